@@ -97,7 +97,8 @@ export function buildConsole(root, target, licensesOf) {
 
 /** Writes a file and its compressed copies. Returns its gzipped size. */
 function writePacked(path, contents) {
-  const gzip = gzipSync(contents, { level: 9 });
+  // A lower memory level makes shorter blocks, whose codes fit minified code better.
+  const gzip = gzipSync(contents, { level: 9, memLevel: 7 });
   writeFileSync(path, contents);
   writeFileSync(`${path}.gz`, gzip);
   writeFileSync(`${path}.br`, brotliCompressSync(contents, { params: { [constants.BROTLI_PARAM_SIZE_HINT]: contents.length } }));

@@ -9,6 +9,8 @@ export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** The only source of time. Implementations: `system/clock.ts` and the simulator's. */
 export interface Clock {
+  /** @internal True for the real clock of this process. */
+  readonly isSystem?: boolean;
   /**
    * Fractional milliseconds from an arbitrary start. It never decreases, and keeps running during
    * SIGSTOP and stalls.

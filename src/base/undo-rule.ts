@@ -14,7 +14,7 @@ export const LEFT_OUT = {
 export type LeftOut = keyof typeof LEFT_OUT;
 
 const QUEUE = /^.*holdfast\/queues\/[^/]+\//s;
-const JOB_KEY = /^(.*holdfast\/queues\/[^/]+\/)(jobs|ready|active|dead)\/(?:([^/]+)\/)?([^/]+)$/s;
+const JOB_KEY = /^(.*holdfast\/queues\/[^/]+\/)(jobs|ready|active|dead|due)\/(?:([^/]+)\/)?([^/]+)$/s;
 
 interface JobKey {
   readonly queue: string;
@@ -66,7 +66,7 @@ export class JobFates {
 
   onExisting(key: string): void {
     const job = jobKeyOf(key);
-    if (job !== undefined) (job.folder === "jobs" ? this.#withPayload : this.#withState).add(job.payload);
+    if (job !== undefined && job.folder !== "due") (job.folder === "jobs" ? this.#withPayload : this.#withState).add(job.payload);
   }
 
   /** With `deletedAt`, the key is one of all that its job ever had, and only the last one counts. */

@@ -17,6 +17,7 @@ export type ClientErrorReason =
   | "lease-lost"
   | "lock-lost"
   | "job-lost"
+  | "wrong-clock"
   | "lock-busy"
   | "election-lost"
   | "barrier-held"

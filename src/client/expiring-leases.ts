@@ -5,11 +5,13 @@
  * longer than needed, so that later writes can use it too. This slack grows with the number of
  * leases that are still running: rare writes expire exactly, and frequent ones leave few leases.
  */
+
 import { DEADLINE_REQUEST_IDS, deadlineRequestId, isRpcError } from "../api/index.ts";
 import { unlessAborted } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import type { CallOptions } from "./deadline.ts";
 import type { LeaseClient } from "./lease.ts";
+import { randomUint32 } from "./random.ts";
 
 /** Limits the work of one expiry, and of the permission check that reads all keys of a lease. */
 const USES_MAX = 1000;
@@ -121,7 +123,7 @@ export class ExpiringLeases {
     // A lease that is granted twice is unused and expires, so retrying is harmless.
     const retry = options.retry === "never" ? "never" : "always";
     for (let attempt = 1; ; attempt++) {
-      const id = this.#countsDowntime ? deadlineRequestId(Math.floor(Math.random() * DEADLINE_REQUEST_IDS)) : 0n;
+      const id = this.#countsDowntime ? deadlineRequestId(randomUint32() % DEADLINE_REQUEST_IDS) : 0n;
       try {
         return (await this.#leases.grant({ ...options, retry, id, ttlSeconds })).id;
       } catch (error) {

@@ -121,6 +121,8 @@ export interface AboutResponse extends AtRevision {
   readonly leader?: { readonly id: Int64; readonly name: string };
   /** The oldest readable revision; "-1" if the store was never compacted. */
   readonly compactRevision: Int64;
+  /** The number of schedules whose last run failed. Absent if there are none. */
+  readonly failingSchedules?: number;
   /** The member rejects writes from the console (`--console read-only`). */
   readonly readOnly: boolean;
   readonly auth: {

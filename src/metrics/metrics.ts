@@ -15,6 +15,7 @@ import { requirePackage } from "../base/system/require.ts";
 import type { PeerObserver, SnapshotEvent } from "../peer/observer.ts";
 import type { Pressure, Usage } from "../server/space/pressure.ts";
 import { BackupMetrics } from "./backup.ts";
+import { JobMetrics } from "./jobs.ts";
 import { type ProcessFacts, ProcessReader, processFamilies } from "./process.ts";
 import { RpcCounterFamily, RpcHandledFamily, RpcSecondsFamily, type RpcSeries, type RpcShape, rpcSeriesOf } from "./rpc.ts";
 import { addServed, type ServedCounts, type ServedParts, takeServed } from "./served.ts";
@@ -306,6 +307,8 @@ export class ServerMetrics {
   );
 
   // --- integrity of the store; etcd has none of these ---
+  /** @internal */
+  readonly jobs = new JobMetrics((family) => this.#register(family));
   readonly backup = new BackupMetrics((family) => this.#register(family));
   readonly scrubBytes = this.#counter("holdfast_store_scrub_bytes_total", "Bytes of files and rows that the scrub has verified.");
   readonly scrubPasses = this.#counter("holdfast_store_scrub_passes_total", "Passes of the scrub that found no damage.");
@@ -604,6 +607,11 @@ export class ServerMetrics {
     return () => this.#gathering.delete(gather);
   }
 
+  /** @internal */
+  get isExtensive(): boolean {
+    return this.#extensive;
+  }
+
   /** Collects the counts of other threads. */
   async gather(): Promise<void> {
     await Promise.all([...this.#gathering].map((gather) => gather()));
@@ -611,7 +619,7 @@ export class ServerMetrics {
 
   /** The text of a scrape, families sorted by name. Rejects if a source throws. */
   async text(): Promise<string> {
-    await Promise.all([this.#process.refresh(), this.gather()]);
+    await Promise.all([this.#process.refresh(), this.jobs.refresh(), this.gather()]);
     const metrics: readonly unknown[] = this.#registry?.getMetricsAsArray() ?? this.#own;
     if (this.#families?.length !== metrics.length) {
       const families = metrics.map((metric) => (isFamily(metric) ? metric : new ForeignFamily(metric as PromClient.Metric)));

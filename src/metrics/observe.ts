@@ -156,10 +156,17 @@ function observeWork(metrics: ServerMetrics, work: TimedWork, ms: number, clock:
   }
 }
 
+const JOB_CENSUS_MS = 1000;
+
 /** Lets scrapes read the gauges of a running member. */
 export function bindMetrics(metrics: ServerMetrics, server: Server): void {
   const quota = server.config.quotaBackendBytes;
   metrics.backup.bind(() => server.backupStatus);
+  metrics.jobs.bind(async () => {
+    const folders = await server.jobs.read(JOB_CENSUS_MS);
+    // Metrics need no user, and these names are parts of keys.
+    return server.state.auth.enabled && !metrics.isExtensive ? folders.map((folder) => ({ ...folder, name: "" })) : folders;
+  });
   metrics.bind({
     hasLeader: () => server.leader !== 0n,
     isLeader: () => server.isLeader,

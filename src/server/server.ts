@@ -20,6 +20,7 @@ import type { ServerConfig, ServerDependencies } from "./config.ts";
 import { Peers } from "./consensus/peers.ts";
 import { RequestIdGenerator } from "./consensus/request-id.ts";
 import type { ConsoleMemory, ConsoleService } from "./console/console.contract.ts";
+import { JobCensus } from "./diagnostics/job-census.ts";
 import type { History } from "./history/history.ts";
 import { JoinClient } from "./joining/join-client.ts";
 import { JoinLoop } from "./joining/join-loop.ts";
@@ -120,6 +121,7 @@ export class Server {
   readonly failed: Promise<ServerFailedError>;
 
   readonly #member: Member;
+  #jobs: JobCensus | undefined;
   #console: Promise<ConsoleService> | undefined;
 
   /** Boots from disk and starts. Resolves before the member is ready: see {@link ready}. */
@@ -251,10 +253,16 @@ export class Server {
     return this.#member.consensus.driver.status();
   }
 
+  /** @internal */
+  get jobs(): JobCensus {
+    this.#jobs ??= new JobCensus(this.#member.requests.core);
+    return this.#jobs;
+  }
+
   /** The console's service, loaded on first use. The arguments of the first call are kept. */
   console(memory?: () => ConsoleMemory | undefined): Promise<ConsoleService> {
     this.#console ??= import("./console/index.ts").then(({ createConsole }) =>
-      createConsole({ member: this.#member.requests.core, services: this.services, memory }),
+      createConsole({ member: this.#member.requests.core, services: this.services, jobs: this.jobs, memory }),
     );
     return this.#console;
   }

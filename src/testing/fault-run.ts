@@ -34,7 +34,7 @@ export interface FaultRunOptions<T> {
 /** The environment passed to the program under test. */
 export interface FaultRun {
   readonly seed: number;
-  /** Seeded randomness. `Math.random` and `crypto.randomUUID` are also seeded during the run. */
+  /** Seeded randomness. The run also seeds `Math.random`, `randomUUID` and `getRandomValues`. */
   readonly random: Random;
   /**
    * The simulated clock. During the run, Node's timers (also `node:timers/promises`), `Date`,

@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { type ScheduleOptions, schedule } from "../../src/client/concurrency/index.ts";
-import { Timetable } from "../../src/client/concurrency/schedule/timetable.ts";
+import { standardCron, Timetable } from "../../src/client/concurrency/schedule/timetable.ts";
+import type { EtcdClient } from "../../src/client/index.ts";
 import { type FaultRun, faultRun, startTestEtcd } from "../../src/testing/index.ts";
 
 function times(cron: string, timeZone: string, from: string, count: number): string[] {
@@ -20,6 +21,15 @@ describe("a timetable", () => {
 
   it("keeps an interval through the repeated hour", () => {
     expect(times("30 * * * *", "America/New_York", "2026-11-01T05:00Z", 3)).toEqual(["11-01T05:30", "11-01T06:30", "11-01T07:30"]);
+  });
+
+  it.each([
+    ["0/5 * * * *", "*/5 * * * *"],
+    ["7/20,1 2/6 1/10 * *", "7-59/20,1 2-23/6 1-31/10 * *"],
+    ["3/10 0/5 * * 2/3 1/2", "3-59/10 */5 * * 2-12/3 1-6/2"],
+    ["10-40/5  * * * *", "10-40/5  * * * *"],
+  ])("reads %s as %s", (typed, standard) => {
+    expect(new Timetable(standardCron(typed), "UTC").cron).toBe(standard);
   });
 
   it("finds the last time of a gap", () => {
@@ -48,6 +58,24 @@ async function simulated<T>(body: (run: FaultRun, second: (date: Date) => number
     },
   });
   return result.value;
+}
+
+const MONTH_MS = 30 * 86_400_000;
+
+/** A client whose wall clock differs from the others'. */
+function skewed(client: EtcdClient, offsetMs: () => number): EtcdClient {
+  const clock: EtcdClient["clock"] = {
+    monotonicMs: () => client.clock.monotonicMs(),
+    wallMs: () => client.clock.wallMs() + offsetMs(),
+    timer: (ms, fn) => client.clock.timer(ms, fn),
+  };
+  return new Proxy(client, {
+    get(target, name) {
+      const value = name === "clock" ? clock : Reflect.get(target, name);
+      if (name === "raw" || name === "withTextKeys") return () => skewed(value.call(target), offsetMs);
+      return typeof value === "function" ? value.bind(target) : value;
+    },
+  });
 }
 
 const EVERY_10_S = "*/10 * * * * *";
@@ -120,6 +148,79 @@ describe("a schedule", { timeout: 90_000 }, () => {
     expect(seen).toEqual([10, 25, 35]);
   });
 
+  it("keeps a new definition when old code restarts, and drops it when the new code is gone", async () => {
+    const seen = await simulated(async (run, second) => {
+      const seen: number[] = [];
+      const start = (cron: string) => schedule(run.client(), "s", cron, (one) => seen.push(second(one.scheduledAt)));
+      const old = start(EVERY_10_S);
+      await run.sleep(12_000);
+      const canary = start("5/10 * * * * *");
+      await run.sleep(5000);
+      await old.close();
+      start(EVERY_10_S);
+      await run.sleep(10_000);
+      await canary.close();
+      await run.sleep(15_000);
+      return seen;
+    });
+    expect(seen).toEqual([10, 15, 25, 30, 40]);
+  });
+
+  it.each([
+    [25_000, [10, 40, 50, 60, 70, 80]],
+    [500_000, [10, 80]],
+  ])("starts no run beside a handler that ignores its timeout for %i ms, until it counts as hung", async (ms, expected) => {
+    await simulated(async (run, second) => {
+      const [seen, errors] = [[] as number[], [] as string[]];
+      const onError = (error: unknown) => errors.push(`${(error as Error).name} at ${second(new Date())}`);
+      const handler = () => seen.push(second(new Date())) === 1 && run.sleep(ms);
+      for (const _ of "ab") schedule(run.client(), "s", EVERY_10_S, handler, { overlap: "skip", timeoutMs: 1000, attempts: 1, onError });
+      await run.sleep(85_000);
+      expect([seen, errors]).toEqual([expected, ["TimeoutError at 11"]]);
+    });
+  });
+
+  it.each<[string, ScheduleOptions, number, (ms: number) => number]>([
+    ["a second process is a month ahead", { missed: "all" }, 1, () => MONTH_MS],
+    ["a second process is a month behind", {}, 1, () => -MONTH_MS],
+    ["the only clock is a month ahead for a moment", { missed: "all" }, 0, (ms) => (ms > 19_000 && ms < 22_000 ? MONTH_MS : 0)],
+  ])("runs each time once if %s", async (_, options, others, offsetAt) => {
+    await simulated(async (run, second) => {
+      const [seen, startedMs] = [[] as number[], Date.now()];
+      const start = (client: EtcdClient) =>
+        schedule(client, "s", EVERY_10_S, (one) => seen.push(second(one.scheduledAt)), { ...options, onError: () => undefined });
+      if (others > 0) await start(run.client()).ready;
+      start(skewed(run.client(), () => offsetAt(Date.now() - startedMs)));
+      await run.sleep(55_000);
+      expect(seen).toEqual([10, 20, 30, 40, 50]);
+    });
+  });
+
+  it("continues after a wrong clock has moved it ahead, reports that, and repeats no run", async () => {
+    await simulated(async (run, second) => {
+      const [seen, errors] = [[] as number[], [] as string[]];
+      const options = { overlap: "skip", onError: (error: unknown) => errors.push((error as Error).name) } as const;
+      for (const [offsetMs, forMs] of [
+        [0, 15_000],
+        [80_000, 2000],
+        [0, 88_000],
+        [-80_000, 20_000],
+      ] as const) {
+        const task = schedule(
+          skewed(run.client(), () => offsetMs),
+          "s",
+          EVERY_10_S,
+          (one) => seen.push(second(one.scheduledAt)),
+          options,
+        );
+        await run.sleep(forMs);
+        await task.close();
+      }
+      expect(seen).toEqual([10, 90, 20, 30, 40, 50, 60, 70, 80, 100]);
+      expect(errors).toEqual(["ScheduleClockError", "ScheduleClockError"]);
+    });
+  });
+
   it("retries a failed run, reports its last outcomes and keeps nothing else", async () => {
     await simulated(async (run, second) => {
       const client = run.client();
@@ -133,7 +234,7 @@ describe("a schedule", { timeout: 90_000 }, () => {
       expect([second(next!), runs, second(lastSuccess!.scheduledAt), second(lastFailure!.finishedAt)]).toEqual([30, 2, 20, 11]);
       expect(lastFailure).toMatchObject({ attempts: 2, error: "Error: no disk" });
       const { keys } = await client.namespace("holdfast/schedules/s/").keys("", { prefix: true });
-      expect(keys.map(({ key }) => key)).toEqual(["last-failure", "last-success", "state"]);
+      expect(keys.map(({ key }) => key)).toEqual(["failures", "last-failure", "last-success", "state"]);
     });
   });
 

@@ -242,6 +242,48 @@ describe("a work queue", { timeout: 90_000 }, () => {
     expect(seen.sort()).toEqual(["long 2", "untouched 1"]);
   });
 
+  it("looks a job up in each state, and cancels or reschedules one that is not running", async () => {
+    await using etcd = await startTestEtcd();
+    const queue = new WorkQueue(etcd.client, "q", { ...quiet, attempts: 2, backoffMs: 3_600_000 });
+    const stateIs = (id: string, state: string) => eventually(`${id} is ${state}`, async () => (await queue.get(id))?.state === state);
+    for (const id of ["fails", "dies", "runs", "waits/1"]) await queue.add(id, { id });
+    for (const id of ["later", "never"]) await queue.add(id, { id, delayMs: 3_600_000 });
+    expect(await queue.get("waits/1")).toEqual({ id: "waits/1", value: "waits/1", state: "waiting", attempts: 0, dueAt: expect.any(Date) });
+    expect([await queue.cancel("waits/1"), await queue.cancel("never"), await queue.cancel("never")]).toEqual([true, true, false]);
+    const seen: string[] = [];
+    await using _worker = queue.work(async ({ id }) => {
+      if (id === "fails" || id === "dies") throw new Error("no route");
+      seen.push(`${id} ${(await queue.get(id))?.state} ${await queue.cancel(id)} ${await queue.reschedule(id, { delayMs: 1 })}`);
+    });
+    await stateIs("dies", "delayed");
+    expect(await queue.get("fails")).toMatchObject({ state: "delayed", attempts: 1, error: "Error: no route" });
+    for (const id of ["dies", "later"]) expect(await queue.reschedule(id, { delayMs: 0 })).toBe(true);
+    await stateIs("dies", "dead");
+    expect([await queue.reschedule("dies", { delayMs: 0 }), await queue.cancel("dies"), await queue.cancel("fails")]).toEqual([
+      false,
+      true,
+      true,
+    ]);
+    await drained(queue);
+    expect(seen).toEqual(["runs active false false", "later active false false"]);
+    await eventually("the failures are counted", async () => (await etcd.client.get("holdfast/queues/q/failures"))?.value === "3");
+    const { keys } = await etcd.client.keys("holdfast/", { prefix: true });
+    expect(keys.filter(({ key }) => !/added|workers|failures/.test(key))).toEqual([]);
+  });
+
+  it("lets a handler add a successor with its own ID", async () => {
+    await using etcd = await startTestEtcd();
+    const queue = new WorkQueue(etcd.client, "q");
+    const seen: string[] = [];
+    await queue.add("x", { id: "poll" });
+    await using _worker = queue.work(({ id, value, attempt, finish }) => {
+      seen.push(`${id} ${value} ${attempt}`);
+      return value.length < 3 ? finish(queue.addOp(`${value}x`, { id, delayMs: value.length - 1 })) : undefined;
+    });
+    await drained(queue);
+    expect(seen).toEqual(["poll x 1", "poll xx 1", "poll xxx 1"]);
+  });
+
   it("rejects invalid arguments by name", async () => {
     await using etcd = await startTestEtcd();
     const queue = new WorkQueue(etcd.client, "q");

@@ -462,10 +462,13 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await eventually(async () => (await queue.counts()).dead === 2);
     isBroken = false;
     await client.put("shop/holdfast/schedules/odd/state", '{"cron": {"a": 1}, "next": 1e300}');
+    await client.put("shop/holdfast/schedules/odd/last-failure", "{}");
     await use("#/jobs/", async (page) => {
+      await page.sees("1 schedule failing");
+      await client.delete("shop/holdfast/schedules/odd/last-failure");
       await page.tabTo(page.page.getByRole("link", { name: "shop/" }));
       await page.press("Enter");
-      await page.sees(page.page.getByRole("row", { name: /^nightly 0 3 1 1 \* Europe\/Berlin .* never/ }));
+      await page.sees(page.page.getByRole("row", { name: /^nightly 0 3 1 1 \* Europe\/Berlin .*:00 [A-Z]{3}.* never/ }));
       await page.sees(page.page.getByRole("row", { name: /^odd / }));
       await page.sees(page.page.getByRole("row", { name: /^mails 0 1 0 .*2 1$/ }));
       await page.tabTo(page.page.getByRole("link", { name: "Dead letters of mails: 2" }));

@@ -1,9 +1,31 @@
-/** Bugs in joining and leaving, which the deployment test must detect. */
+/** Bugs in joining, leaving and jobs, which the deployment test must detect. */
 import type { Mutant } from "./mutant.ts";
 
 const ADMISSIONS = "src/server/autopilot/admissions.ts";
 
 export const DEPLOY_MUTANTS: readonly Mutant[] = [
+  {
+    name: "deploy-jobs-start-together",
+    breaks: "a busy worker keeps its jobs",
+    edits: [{ file: "src/client/concurrency/jobs/worker-session.ts", from: "await this.#shared.starts.wait();", to: "" }],
+  },
+  {
+    name: "deploy-poison-not-isolated",
+    breaks: "a job that crashes its process makes no other a dead letter",
+    edits: [{ file: "src/client/concurrency/jobs/ready-window.ts", from: "!isNewRecord(value) &&", to: "false &&" }],
+  },
+  {
+    name: "deploy-producers-fill-quota",
+    breaks: "a backlog leaves space for its workers",
+    edits: [{ file: "src/server/services/kv.ts", from: "core.space.jobs.concerns(request, costBytes)", to: "false" }],
+  },
+  {
+    name: "deploy-canary-keeps-cron",
+    breaks: "the expression of the running code applies",
+    edits: [
+      { file: "src/client/concurrency/schedule/definition.ts", from: "if (isHeld && (!isNew || before.includes(own)))", to: "if (!isNew)" },
+    ],
+  },
   {
     name: "deploy-joins-any-service",
     breaks: "a replica joins only the cluster of its own service",

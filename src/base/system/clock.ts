@@ -5,6 +5,7 @@ import { realTimers } from "./timers.ts";
 /** The process's clock. Timers keep the process alive unless `unref` is requested. */
 export function systemClock(options: { unref?: boolean } = {}): Clock {
   return {
+    isSystem: true,
     monotonicMs: () => performance.now(),
     wallMs: () => Date.now(),
     timer(ms, fn) {

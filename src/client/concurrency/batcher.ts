@@ -19,6 +19,8 @@ export interface BatcherOptions<Item, Result> {
    * Otherwise the callers form two groups that alternate, and each waits twice as long.
    */
   readonly clock?: Clock;
+  /** If it returns a promise, more calls are about to arrive, and the next batch waits for it. */
+  readonly gather?: () => Promise<void> | undefined;
 }
 
 interface Call<Item, Result> {
@@ -50,8 +52,10 @@ export class Batcher<Item, Result> {
   }
 
   async #drain(): Promise<void> {
-    const { clock } = this.#options;
+    const { clock, gather } = this.#options;
     while (this.#waiting.length > 0) {
+      const gathering = gather?.();
+      if (gathering !== undefined) await gathering;
       const batch = this.#nextBatch();
       const isBacklog = this.#waiting.length > 0;
       await this.#send(batch);

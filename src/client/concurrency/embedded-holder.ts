@@ -6,7 +6,9 @@
  * member unlocks its data directory while it waits for disk space, and a machine can be cloned. The
  * old holder then still relies on its lease.
  */
+
 import type { EtcdClient } from "../client.ts";
+import { randomName } from "../random.ts";
 
 /** On the global object, because hot reloading gives a process several copies of this module. */
 const OPEN = Symbol.for("holdfast.openEmbeddedClients");
@@ -27,7 +29,7 @@ export function holderOf(client: Client): string | undefined {
   if (embedding === undefined) return undefined;
   const known = holders.get(embedding);
   if (known !== undefined) return known;
-  const holder = `member ${embedding.memberId()} client ${Math.random().toString(36).slice(2)}@${embedding.process}`;
+  const holder = `member ${embedding.memberId()} client ${randomName()}@${embedding.process}`;
   holders.set(embedding, holder);
   openHolders().add(holder);
   client.onClose(() => openHolders().delete(holder));

@@ -1,3 +1,4 @@
+import { RpcError } from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
 import { ClientError } from "../errors.ts";
 
@@ -56,5 +57,24 @@ export class JobLostError extends ClientError {
     super("job-lost", GrpcCode.FailedPrecondition, `this attempt no longer holds the job ${facts.key}`, options);
     this.name = "JobLostError";
     this.key = facts.key;
+  }
+}
+
+/** The job was rejected, because the remaining space is reserved for workers and other writes. */
+export class QueueFullError extends RpcError {
+  constructor(queue: string, options?: { cause?: unknown }) {
+    super("no-space", options);
+    this.name = "QueueFullError";
+    this.message += `: the queue ${queue} accepts no jobs; let its workers catch up, or raise the space quota or the memory limit`;
+  }
+}
+
+/** A schedule has reached a time that lies in this process's future, so some clock is or was wrong. */
+export class ScheduleClockError extends ClientError {
+  constructor({ key, reachedMs, nowMs, continues }: { key: string; reachedMs: number; nowMs: number; continues: boolean }) {
+    const finding = `the schedule has reached ${new Date(reachedMs).toJSON()}, but this process's clock shows ${new Date(nowMs).toJSON()}`;
+    const effect = continues ? "The runs that were skipped still start" : `It pauses until then, unless you delete the key ${key}`;
+    super("wrong-clock", GrpcCode.FailedPrecondition, `${finding}; check the clocks of all replicas. ${effect}`);
+    this.name = "ScheduleClockError";
   }
 }

@@ -12,7 +12,15 @@ export {
   leaderOf,
   observeLeader,
 } from "./election.ts";
-export { BarrierHeldError, JobLostError, LockLostError, StmConflictError, TooManyClientsError } from "./errors.ts";
+export {
+  BarrierHeldError,
+  JobLostError,
+  LockLostError,
+  QueueFullError,
+  ScheduleClockError,
+  StmConflictError,
+  TooManyClientsError,
+} from "./errors.ts";
 export type { AttemptContext } from "./jobs/attempt.ts";
 export type { CloseOptions, Worker } from "./jobs/dispatcher.ts";
 export type { FailedAttempt, RetryOptions } from "./jobs/policy.ts";
@@ -21,7 +29,9 @@ export {
   type DeadLetterOptions,
   type Job,
   type JobOptions,
+  type JobStatus,
   type QueueCounts,
+  type RescheduleOptions,
   type WorkOptions,
   WorkQueue,
   type WorkQueueOptions,

@@ -1,7 +1,9 @@
 /**
  * Unique key suffixes in the format of etcd's recipes: decimal nanoseconds since the Unix epoch.
  */
+
 import type { Clock } from "../../base/clock.ts";
+import { randomUint32 } from "../random.ts";
 
 /** The last value returned for each clock. */
 const lastOf = new WeakMap<Clock, bigint>();
@@ -11,7 +13,7 @@ const lastOf = new WeakMap<Clock, bigint>();
  * milliseconds.
  */
 export function uniqueNanos(clock: Clock): string {
-  const now = BigInt(Math.floor(clock.wallMs())) * 1_000_000n + BigInt(Math.floor(Math.random() * 1_000_000));
+  const now = BigInt(Math.floor(clock.wallMs())) * 1_000_000n + BigInt(randomUint32() % 1_000_000);
   const last = lastOf.get(clock) ?? 0n;
   const unique = now > last ? now : last + 1n;
   lastOf.set(clock, unique);

@@ -31,6 +31,11 @@ export function State({ isCutOff }: { readonly isCutOff: boolean }) {
       <a href="#/cluster/" class={`verdict ${tone}`}>
         <span aria-hidden="true">{SIGNS[tone]}</span> {words}
       </a>
+      {member.failingSchedules && (
+        <a href="#/jobs/" class="verdict bad">
+          {texts.failingSchedules(member.failingSchedules)}
+        </a>
+      )}
       <span>
         <b>{member.member.name}</b>
         <span class="muted">

@@ -1,6 +1,7 @@
 /** A queue's dead letters. Retry and Discard write the same keys as the client's `WorkQueue`. */
+
 import { useState } from "preact/hooks";
-import { moment, plural } from "../bytes/amounts.ts";
+import { plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import type { KeyRow } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
@@ -14,6 +15,7 @@ import { Table } from "../parts/table.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 import { recordOf } from "./records.ts";
+import { zonedMoment } from "./zoned-time.ts";
 
 const EVERY_MS = 3000;
 const SHOWN = 100;
@@ -51,7 +53,7 @@ export function DeadLetters({ name, folder }: { readonly name: ByteText; readonl
                     {idText(id)}
                   </a>
                 </td>
-                <td class="one-line">{failedAt !== undefined && moment(failedAt, memberNow.value)}</td>
+                <td class="one-line">{failedAt !== undefined && zonedMoment(failedAt, memberNow.value)}</td>
                 <td>{record.number("attempt")}</td>
                 <td class="name">{record.text("error")}</td>
                 <td class="buttons">

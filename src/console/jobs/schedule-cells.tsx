@@ -1,9 +1,11 @@
 /** A schedule's definition, its next run and its last results. */
-import { duration, moment } from "../bytes/amounts.ts";
+
+import { duration } from "../bytes/amounts.ts";
 import type { JobsRow } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
 import { texts } from "../texts.ts";
 import { recordOf } from "./records.ts";
+import { zonedMoment } from "./zoned-time.ts";
 
 export const SCHEDULE_COLUMNS = [texts.cron, texts.nextRun, texts.lastSuccess, texts.lastFailure];
 /** The page's data can be a few seconds old, so a smaller delay means nothing. */
@@ -15,7 +17,7 @@ export function ScheduleCells({ row }: { readonly row: JobsRow }) {
   const failure = recordOf(row.lastFailure);
   const [next, succeeded, failed] = [state.number("next"), recordOf(row.lastSuccess).number("finishedAt"), failure.number("finishedAt")];
   const now = memberNow.value;
-  const when = (time: number | undefined): string => (time === undefined ? texts.never : moment(time, now));
+  const when = (time: number | undefined): string => (time === undefined ? texts.never : zonedMoment(time, now));
   return (
     <>
       <td class="one-line">

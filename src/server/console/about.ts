@@ -11,12 +11,15 @@ import type { CallContext } from "../services/services.contract.ts";
 import type { ConsoleCore, ConsoleHandler } from "./console-core.ts";
 import { Fields } from "./request.ts";
 
+/** The page polls, so a slow count appears with the next response. */
+const CENSUS_MS = 20;
 const ALARMS: Readonly<Record<number, "NOSPACE" | "CORRUPT">> = { [AlarmType.NOSPACE]: "NOSPACE", [AlarmType.CORRUPT]: "CORRUPT" };
 
 /** The HTTP layer adds `readOnly` and `openToPages`, which are listener settings. */
 export const about: ConsoleHandler = async (core, request, context) => {
   new Fields(request).end();
   const { member } = core;
+  const failing = (await core.jobs.read(CENSUS_MS)).filter(({ isFailing }) => isFailing).length;
   const { membership, store, alarms, clusterVersion } = member.state;
   const leader = member.leader === NO_MEMBER ? undefined : membership.get(member.leader);
   const own = membership.get(member.memberId);
@@ -31,6 +34,7 @@ export const about: ConsoleHandler = async (core, request, context) => {
     auth: await identityOf(core, context),
     alarms: alarms.list().map(({ memberId, alarm }) => ({ member: String(memberId), alarm: ALARMS[alarm] ?? "UNKNOWN" })),
     limits: { txnOps: member.config.maxTxnOps, requestBytes: member.config.maxRequestBytes },
+    ...(failing === 0 ? {} : { failingSchedules: failing }),
     now: member.clock.wallMs(),
   };
   return response;

@@ -1,8 +1,10 @@
 /** Shared by all console calls: access to the member, and the caller's identity and permissions. */
+
 import type { Identity, Permissions } from "../../auth/index.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes/bytes.ts";
 import { endOfPrefix, OPEN_END } from "../../base/bytes/range-end.ts";
 import { EtcdError } from "../../base/errors.ts";
+import type { JobCensus } from "../diagnostics/job-census.ts";
 import type { ServiceCore } from "../services/core.ts";
 import type { CallContext, Services } from "../services/services.contract.ts";
 import type { ConsoleContext, ConsoleMemory } from "./console.contract.ts";
@@ -12,6 +14,7 @@ import type { LowPriorityScheduler } from "./scheduler.ts";
 export interface ConsoleParts {
   readonly member: ServiceCore;
   readonly services: Services;
+  readonly jobs: JobCensus;
   /** Returns undefined until the recorder has started. */
   readonly memory?: (() => ConsoleMemory | undefined) | undefined;
 }

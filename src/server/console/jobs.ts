@@ -2,10 +2,11 @@
  * The `jobs` call: the schedules and work queues of our client's recipes.
  * `src/client/concurrency/jobs/layout.ts` describes their keys.
  */
+
 import type { KeyString } from "../../base/bytes/bytes.ts";
-import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import type { JobsResponse, JobsRow } from "../../console/contract.ts";
 import type { StoreBrowser } from "../../mvcc/index.ts";
+import { countsOf } from "../diagnostics/job-census.ts";
 import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { foldersBelow } from "./folders.ts";
@@ -17,7 +18,6 @@ const NAMESPACES_MAX = 20;
 const SLASH = "/" as KeyString;
 /** A restricted user's queues are found among this many. */
 const SEARCHED_MAX = 10_000;
-const TIME_DIGITS = 15;
 
 export const jobs: ConsoleHandler = async (core, request, context) => {
   const fields = new Fields(request);
@@ -38,7 +38,7 @@ export const jobs: ConsoleHandler = async (core, request, context) => {
     const rows: JobsRow[] = [];
     for (const folder of folders) {
       const name = encoded(folder.slice(root.length, -1) as KeyString);
-      rows.push({ name, ...(await countsOf(browser, folder, core.member.clock.wallMs())), ...(await recordsOf(browser, budget, folder)) });
+      rows.push({ name, ...countsOf(browser, folder, core.member.clock.wallMs()), ...(await recordsOf(browser, budget, folder)) });
       await budget.maybeYield();
     }
     const namespaces = page === undefined ? await namespacesOf(core, budget, reader, kind) : [];
@@ -62,14 +62,6 @@ async function ownFolders(
 ): ReturnType<typeof foldersBelow> {
   const { folders } = await foldersBelow(browser, budget, root, SLASH, root, SEARCHED_MAX);
   return { folders: folders.filter((folder) => reader.mayReadPrefix(folder)).slice(0, limit), next: undefined };
-}
-
-async function countsOf(browser: StoreBrowser, folder: KeyString, nowMs: number): Promise<Omit<JobsRow, "name">> {
-  const countIn = (name: string, from = ""): Promise<number> =>
-    browser.count(`${folder}${name}/${from}` as KeyString, endOfPrefix(`${folder}${name}/` as KeyString));
-  const delayed = await countIn("ready", String(Math.floor(nowMs) + 1).padStart(TIME_DIGITS, "0"));
-  const waiting = (await countIn("ready")) - delayed;
-  return { waiting, delayed, active: await countIn("active"), dead: await countIn("dead"), workers: await countIn("workers") };
 }
 
 async function recordsOf(browser: StoreBrowser, budget: CallBudget, folder: KeyString): Promise<Partial<JobsRow>> {

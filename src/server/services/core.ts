@@ -51,7 +51,7 @@ export interface ServiceCore {
   readonly leases: LeaseKeeper;
   readonly quorumClock: QuorumClock;
   readonly compaction: CompactionRunner;
-  readonly space: Pick<SpaceGuard, "admit" | "admitRecord">;
+  readonly space: Pick<SpaceGuard, "admit" | "admitRecord" | "jobs">;
   readonly pressure: Pressure;
   readonly autopilotActions: AutopilotActions;
   readonly requestTimeoutMs: number;

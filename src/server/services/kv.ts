@@ -134,11 +134,20 @@ export function createKvService(core: KvCore): KvService {
     try {
       core.admit(context);
       const costBytes = txnCost(request);
-      const space = costBytes === 0 ? undefined : core.space.admit(costBytes, context);
-      return space === undefined ? admittedTxn(request, context) : later(space, admittedTxn, request, context);
+      if (costBytes === 0) return admittedTxn(request, context);
+      return core.space.jobs.concerns(request, costBytes) ? addJobs(request, context, costBytes) : growingTxn(request, context, costBytes);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  function addJobs(request: api.TxnRequest, context: CallContext, costBytes: number): Promise<api.TxnResponse> {
+    return core.space.jobs.run(costBytes, context.signal, () => growingTxn(request, context, costBytes));
+  }
+
+  function growingTxn(request: api.TxnRequest, context: CallContext, costBytes: number): Promise<api.TxnResponse> {
+    const space = core.space.admit(costBytes, context);
+    return space === undefined ? admittedTxn(request, context) : later(space, admittedTxn, request, context);
   }
 
   function admittedTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {

@@ -16,9 +16,10 @@ import type { Member } from "../member.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
 import type { CallContext } from "../services/services.contract.ts";
 import { footprintOf } from "./footprint.ts";
+import { JobAdmission } from "./job-admission.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 import { NoSpaceAlarm } from "./nospace-alarm.ts";
-import { type Pressure, quotaBytes, type Usage, usageOf } from "./pressure.ts";
+import { type Pressure, quotaBytes, shareOf, type Usage, usageOf } from "./pressure.ts";
 import { PressureCompactor } from "./pressure-compactor.ts";
 import { PressureWarnings } from "./warnings.ts";
 
@@ -36,6 +37,7 @@ interface WaitingWrite {
 
 export class SpaceGuard {
   readonly alarm: NoSpaceAlarm;
+  readonly jobs: JobAdmission;
   readonly #member: Member;
   readonly #quotaBytes: number;
   readonly #memory: MemoryMonitor | undefined;
@@ -63,6 +65,13 @@ export class SpaceGuard {
       });
     this.#warnings = new PressureWarnings({ logger: deps.logger, autopilot, onWarning: (code, text) => observer.onWarning?.(code, text) });
     this.#compactor = autopilot ? new PressureCompactor(member, this.#quotaBytes) : undefined;
+    this.jobs = new JobAdmission({
+      clock: deps.clock,
+      quotaBytes: this.#quotaBytes,
+      usedBytes: () => member.state.sizeInUse,
+      memoryShare: () => (this.#memory?.reading === undefined ? 0 : shareOf(this.#memory.reading)),
+      mayBeFreed: () => member.state.store.compactionPending || this.#compactor?.foundNothing === false,
+    });
   }
 
   get pressure(): Pressure {

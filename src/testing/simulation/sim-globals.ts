@@ -94,7 +94,7 @@ export function takeGlobals(clock: Clock, random: Random): () => void {
     replaceIn(process, { hrtime: hrtimeOf(nanoseconds) }),
     replaceIn(AbortSignal, { timeout: (ms: number) => timeoutSignal(clock, ms) }),
     replaceIn(Math, { random: fraction }),
-    replaceIn(crypto, { randomUUID }),
+    replaceIn(crypto, { randomUUID, getRandomValues: seededValues(random) }),
     replaceIn(nodePromises.scheduler, scheduler),
     replaceExports([
       { name: "node:timers", imported: nodeTimers, values: timers },
@@ -105,6 +105,15 @@ export function takeGlobals(clock: Clock, random: Random): () => void {
   return () => {
     isOver = true;
     for (const restore of undo.reverse()) restore();
+  };
+}
+
+/** Replaces `crypto.getRandomValues`. */
+export function seededValues(random: Random): <View extends ArrayBufferView>(view: View) => View {
+  return (view) => {
+    const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+    bytes.set(bytes.map(() => random.below(256)));
+    return view;
   };
 }
 

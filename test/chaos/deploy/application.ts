@@ -14,6 +14,8 @@ const KEYS = 4;
 const TTL_SECONDS = [3, 10, 40];
 const LOCK_TTL_SECONDS = 10;
 const LOCK_WAIT_MS = 1000;
+/** A fault can cost a worker its lease so much later. */
+const WORKER_TTL_MS = 10_000;
 const KEPT_REVISIONS = 30;
 
 type Request = keyof typeof REQUESTS;
@@ -41,6 +43,7 @@ export class Application {
     const onError = (error: unknown): void => service.world.trace(container.host.name, `== a recipe reports ${error}`);
     this.#queue = new WorkQueue(client, "jobs", { onError });
     this.#worker = this.#queue.work(async (job) => {
+      this.#onHandler(job.value);
       await container.sleep(this.#dice.below(200));
       await job.finish(op.put(job.value, this.#newValue()));
     });
@@ -49,6 +52,7 @@ export class Application {
       "report",
       `*/${SCHEDULE_SECONDS} * * * * *`,
       async (run) => {
+        this.#onHandler(runKey(run.scheduledAt.getTime()));
         service.jobs.onRun(run.scheduledAt.getTime());
         await run.finish(op.put(runKey(run.scheduledAt.getTime()), this.#newValue()));
       },
@@ -100,6 +104,13 @@ export class Application {
     keepAlive: () => this.#keepAlive(),
     cleanUp: () => this.#cleanUp(),
   };
+
+  #onHandler(key: string): void {
+    const service = this.#service;
+    const earlierMs = service.jobs.onStart(key);
+    if (earlierMs !== undefined && service.wasGracefulSince(earlierMs - WORKER_TTL_MS))
+      service.world.violate("D13", `all operations were graceful, but the handler of ${key} ran twice`);
+  }
 
   #newValue(): string {
     return `${this.#service.name}:${this.#container.random.bits64().toString(36)}`;

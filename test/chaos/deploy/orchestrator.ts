@@ -5,6 +5,7 @@ import { totalLoss } from "./scenarios/disaster.ts";
 import { crashDuringUpdate, crashLoop, loseVolumes, partition, reschedule } from "./scenarios/faults.ts";
 import { blueGreen, dnsOutage, evict, rollback, rollingUpdate, scale, stopAll } from "./scenarios/graceful.ts";
 import { forcedMinority, forgottenCluster, founding, neighbour, partialDns, restoreEach, wipedFounder } from "./scenarios/identity.ts";
+import { blockingJobs, changingCron, drainingJobs, fullQuota, poisonJob } from "./scenarios/jobs.ts";
 import { Service } from "./service.ts";
 import { DNS_AGE_MS_MAX } from "./system/dns.ts";
 import type { World } from "./world.ts";
@@ -44,6 +45,11 @@ const SCENARIOS = {
   "restore-each": { weight: 1, run: restoreEach },
   "forced-minority": { weight: 1, run: forcedMinority },
   "total-loss": { weight: 1, run: totalLoss },
+  "blocking-jobs": { weight: 1, run: blockingJobs },
+  "poison-job": { weight: 1, run: poisonJob },
+  "full-quota": { weight: 1, run: fullQuota },
+  "draining-jobs": { weight: 1, run: drainingJobs },
+  "changing-cron": { weight: 1, run: changingCron },
 } satisfies Record<string, Scenario>;
 
 export type ScenarioName = keyof typeof SCENARIOS;

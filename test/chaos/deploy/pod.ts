@@ -148,12 +148,14 @@ export class Pod implements Host {
     try {
       const replica = await joinCluster({ ...service.config, dataDir: DATA, logger: container.logger }, { signal, onStatus, onWarning });
       this.#trace(`is ready as ${replica.id} in cluster ${replica.clusterId}`);
-      const application = this.servesUsers ? new Application(service, container, replica) : undefined;
+      const workers = service.program?.(replica.client, container);
+      const application = this.servesUsers && workers === undefined ? new Application(service, container, replica) : undefined;
       Object.assign(running, { replica, application });
       const failure = await Promise.race([terminated, replica.failed]);
       if (failure !== undefined) throw failure;
       running.application = undefined;
       await application?.close();
+      await Promise.all((workers ?? []).map((worker) => worker.close()));
       this.#trace("closes its replica");
       await replica.close();
     } catch (error) {

@@ -2,12 +2,14 @@
  * A service: its configuration, its pods, the requests of its users, and the checks of their
  * results.
  */
+import type { Worker } from "../../../src/client/concurrency/index.ts";
+import type { EtcdClient } from "../../../src/client/index.ts";
 import type { JoinConfig } from "../../../src/embed/start.ts";
 import { HistoryChecks } from "./checks/history.ts";
 import { JobChecks } from "./checks/jobs.ts";
 import { LeaseChecks } from "./checks/leases.ts";
 import { Pod, type PodOptions } from "./pod.ts";
-import type { Volume } from "./system/container.ts";
+import type { Container, Volume } from "./system/container.ts";
 import type { World } from "./world.ts";
 
 export interface Shape {
@@ -31,6 +33,8 @@ export class Service {
   readonly jobs: JobChecks;
   /** For the containers that start from now on. */
   config: JoinConfig;
+  /** Replaces the application in the containers that start from now on. */
+  program: ((client: EtcdClient, container: Container) => readonly Worker[]) | undefined;
   /** By ordinal. */
   pods: readonly Pod[] = [];
   /** An operator has forced a second history, so replicas may report that and stop. */

@@ -1,4 +1,5 @@
 /** A process that runs one plan at a time. It works only as build.ts bundles it. */
+import { seededValues } from "../../../src/testing/simulation/sim-globals.ts";
 import { Dice, seedFor } from "../sim/dice.ts";
 import { sandboxed } from "../sim/sandbox.ts";
 import { type DeployPlan, orchestrate } from "./orchestrator.ts";
@@ -26,8 +27,9 @@ function run(plan: DeployPlan, onReport: (report: DeployReport) => void): void {
   let isDone = false;
   const isOver = (): boolean => isDone || world.violation !== undefined;
   const steps = (): void => {
-    // The client uses it for jitter and unique names.
+    // The client uses them for jitter and unique names.
     Math.random = () => dice.below(2 ** 30) / 2 ** 30;
+    Object.assign(crypto, { getRandomValues: seededValues(dice.random) });
     const startedMs = world.now;
     for (let left = SLICE_EVENTS; left > 0 && !isOver(); left--) world.scheduler.step(Infinity);
     if (world.now === startedMs && !isOver()) world.violate("stuck", `${SLICE_EVENTS} events took no time`);

@@ -1,4 +1,5 @@
 /** One call of a handler, from the claim of a job to the write that ends the claim. */
+import type { Timer } from "../../../base/clock.ts";
 import type { EtcdClient } from "../../client.ts";
 import { InvalidUseError } from "../../errors.ts";
 import { type Compare, compare, type Op, op } from "../../txn.ts";
@@ -18,7 +19,7 @@ export interface AttemptContext<V = string, K = string> {
   readonly token: number;
   /**
    * Aborted when the job may be delivered again: the worker lost its lease or was closed, or the
-   * attempt timed out. Stop working when it fires.
+   * attempt timed out. Stop working when it fires, and throw.
    */
   readonly signal: AbortSignal;
   /**
@@ -43,6 +44,23 @@ export interface AttemptHost<V, K> {
   readonly stopped: AbortSignal;
 }
 
+export interface HandlerOptions<V, K> {
+  readonly handler: (attempt: Attempt<V, K>) => unknown;
+  /** The time limit of one attempt; 0 for none. */
+  readonly timeoutMs: number;
+  /** How long a handler that has timed out keeps its claim, so that none starts beside it. */
+  readonly lingerMs: number;
+  /** Returns a job's name in error reports. */
+  readonly describe: (id: string) => string;
+}
+
+/** The writes that go with the end of a claim. */
+export interface Ending {
+  readonly ops: readonly Op[];
+  /** "done": the handler has certainly done all its work. */
+  readonly result?: "done" | "failed" | undefined;
+}
+
 type Outcome = { readonly kind: "succeeded" | "interrupted" } | { readonly kind: "failed"; readonly error: unknown };
 
 const SUCCEEDED: Outcome = { kind: "succeeded" };
@@ -52,6 +70,10 @@ export class Attempt<V, K> {
   readonly job: ActiveJob;
   readonly payload: Uint8Array;
   readonly #host: AttemptHost<V, K>;
+  readonly #options: HandlerOptions<V, K>;
+  #timer: Timer | undefined;
+  /** Once set, it is the outcome, however the handler ends. */
+  #timedOut: Outcome | undefined;
   /** Created lazily, because most handlers never read their signal. */
   #controller: AbortController | undefined;
   #abortReason: unknown;
@@ -62,8 +84,9 @@ export class Attempt<V, K> {
   /** Set if the last call of `finishIf` did not commit. */
   #unfinished: Outcome | undefined;
 
-  constructor(host: AttemptHost<V, K>, job: ActiveJob, payload: Uint8Array) {
+  constructor(host: AttemptHost<V, K>, options: HandlerOptions<V, K>, job: ActiveJob, payload: Uint8Array) {
     this.#host = host;
+    this.#options = options;
     this.job = job;
     this.payload = payload;
   }
@@ -91,34 +114,30 @@ export class Attempt<V, K> {
     this.abort(reason);
   }
 
-  /**
-   * Calls the handler. Returns the writes that go with the end of the claim, or undefined if the
-   * handler has ended it with `finish`. Never rejects.
-   * @param describe returns the job's name in error reports
-   */
-  async run(
-    handler: (attempt: Attempt<V, K>) => unknown,
-    timeoutMs: number,
-    describe: (id: string) => string,
-  ): Promise<readonly Op[] | undefined> {
+  /** Calls the handler. Returns undefined if that has ended the claim with `finish`. Never rejects. */
+  async run(): Promise<Ending | undefined> {
     const { policy, client } = this.#host;
-    const timer = timeoutMs === 0 ? undefined : client.clock.timer(timeoutMs, () => this.#timeOut(timeoutMs));
+    const { handler, timeoutMs } = this.#options;
+    if (timeoutMs > 0) this.#timer = client.clock.timer(timeoutMs, () => this.#timeOut());
     let outcome = await new Promise<Outcome>((resolve) => {
       this.#resolve = resolve;
       void this.#call(handler);
     });
-    timer?.cancel();
+    this.#timer?.cancel();
     if (this.#finishing !== undefined) await this.#finishing;
     // Acknowledging the job now would drop the writes that the handler tried to commit.
     if (outcome.kind === "succeeded") outcome = this.#unfinished ?? outcome;
-    if (outcome.kind === "failed") policy.report(outcome.error, { id: describe(this.job.id), attempt: this.job.record.attempt });
+    if (outcome.kind === "failed" && outcome !== this.#timedOut) this.#report(outcome.error);
     if (this.#finished) return undefined;
-    if (outcome.kind === "failed") return policy.failed(this.job, outcome.error, client.clock.wallMs());
-    return outcome.kind === "succeeded" ? policy.succeeded(this.job) : policy.interrupted(this.job, client.clock.wallMs());
+    if (outcome.kind === "failed") return { ops: policy.failed(this.job, outcome.error, client.clock.wallMs()), result: "failed" };
+    if (outcome.kind === "interrupted") return { ops: policy.interrupted(this.job, client.clock.wallMs(), "alive") };
+    // A handler that has seen its signal abort may have returned early.
+    return { ops: policy.succeeded(this.job), result: this.#controller?.signal.aborted === true ? undefined : "done" };
   }
 
   finishIf(conditions: readonly Compare<V, K>[], ops: readonly Op<V, K>[]): Promise<boolean> {
-    if (this.#resolve === undefined) return Promise.reject(new JobLostError({ key: this.job.key }, { cause: this.#abortReason }));
+    if (this.#resolve === undefined || this.#timedOut !== undefined)
+      return Promise.reject(new JobLostError({ key: this.job.key }, { cause: this.#abortReason }));
     const commit = (): Promise<boolean> => this.#commit(conditions, ops);
     const result = this.#finishing === undefined ? commit() : this.#finishing.then(commit);
     this.#finishing = result.then(
@@ -140,7 +159,7 @@ export class Attempt<V, K> {
     const txn = client
       .txn()
       .if(compare.modRevision(key, "=", revision))
-      .do(op.txn({ if: conditions, do: [op.delete(key), ...policy.succeeded(this.job), ...ops] }))
+      .do(op.txn({ if: conditions, do: [op.delete(key), ...policy.finished(this.job, ops)] }))
       .else(op.txn({ if: [compare.exists(workerKey)] }));
     const { succeeded, results } = await untilAnswered(client.clock, stopped, (options) => txn.commit(options));
     // If the claim is gone and the worker's key is not, no other process can have moved the job. An
@@ -166,14 +185,23 @@ export class Attempt<V, K> {
     return this.#abortReason === undefined ? { kind: "failed", error } : INTERRUPTED;
   }
 
-  #timeOut(timeoutMs: number): void {
+  #timeOut(): void {
+    const { timeoutMs, lingerMs } = this.#options;
     const error = Object.assign(new Error(`the handler did not finish within ${timeoutMs} ms`), { name: "TimeoutError" });
-    this.#end({ kind: "failed", error });
+    const outcome: Outcome = { kind: "failed", error };
+    this.#timedOut = outcome;
+    if (lingerMs === 0) this.#end(outcome);
+    else this.#timer = this.#host.client.clock.timer(lingerMs, () => this.#end(outcome));
     this.abort(error);
+    this.#report(error);
+  }
+
+  #report(error: unknown): void {
+    this.#host.policy.report(error, { id: this.#options.describe(this.job.id), attempt: this.job.record.attempt });
   }
 
   #end(outcome: Outcome): void {
-    this.#resolve?.(outcome);
+    this.#resolve?.(this.#timedOut ?? outcome);
     this.#resolve = undefined;
   }
 }

@@ -1,17 +1,14 @@
 /** One handler, and the jobs that it is running. */
-import type { Attempt } from "./attempt.ts";
+import type { Attempt, HandlerOptions } from "./attempt.ts";
+import type { StallLimit } from "./stall-limit.ts";
 
-export interface ConsumerOptions<V, K> {
-  readonly handler: (attempt: Attempt<V, K>) => unknown;
+export interface ConsumerOptions<V, K> extends HandlerOptions<V, K> {
   readonly concurrency: number;
-  /** The time limit of one attempt; 0 for none. */
-  readonly timeoutMs: number;
-  /** Returns a job's name in error reports. */
-  readonly describe: (id: string) => string;
 }
 
 export class Consumer<V, K> {
   readonly options: ConsumerOptions<V, K>;
+  readonly limit: StallLimit;
   readonly running = new Set<Attempt<V, K>>();
   /** Jobs that are being claimed or run. */
   busy = 0;
@@ -21,12 +18,13 @@ export class Consumer<V, K> {
   #unsettled = 0;
   #onSettled: (() => void) | undefined;
 
-  constructor(options: ConsumerOptions<V, K>) {
+  constructor(options: ConsumerOptions<V, K>, limit: StallLimit) {
+    this.limit = limit;
     this.options = options;
   }
 
   get free(): number {
-    return this.closing ? 0 : this.options.concurrency - this.busy;
+    return this.closing ? 0 : Math.max(0, Math.min(this.options.concurrency, this.limit.value) - this.busy);
   }
 
   begin(): void {

@@ -9,7 +9,8 @@ import { milliseconds } from "../recipe-input.ts";
 import { openSession } from "../session.ts";
 import { Consumer, type ConsumerOptions } from "./consumer.ts";
 import type { JobPolicy } from "./policy.ts";
-import { WorkerSession } from "./worker-session.ts";
+import { StallLimit } from "./stall-limit.ts";
+import { type Registration, type SessionOwner, WorkerSession } from "./worker-session.ts";
 
 export interface CloseOptions {
   /**
@@ -36,19 +37,24 @@ const GRACE_MS = 10_000;
 const RETURN_MS = 2000;
 const NEW_SESSION_PAUSE_MS = 50;
 const ERROR_PAUSE_MS = 2000;
+/** A stall of this share of the TTL is harmless, even if it doubles. */
+const STALL_SHARE = 1 / 4;
 
 export class Dispatcher<V, K> {
   readonly #client: EtcdClient<V, K>;
   readonly #policy: JobPolicy;
   readonly #consumers = new Set<Consumer<V, K>>();
   readonly #stop = new AbortController();
+  readonly #owner: SessionOwner<V, K>;
   readonly #ready: Promise<void>;
   #done: Promise<void> | undefined;
   #current: WorkerSession<V, K> | undefined;
 
-  constructor(client: EtcdClient<V, K>, policy: JobPolicy) {
+  constructor(client: EtcdClient<V, K>, policy: JobPolicy, registration?: Registration) {
     this.#client = client;
     this.#policy = policy;
+    const onFree = (): void => this.#current?.dispatchSoon();
+    this.#owner = { policy, registration, consumers: this.#consumers, stopped: this.#stop.signal, unacknowledged: new Map(), onFree };
     this.#ready = new Promise((resolve, reject) => {
       const forget = abortWhenUnusable(client, this.#stop);
       this.#done = this.#run(resolve, reject).finally(forget);
@@ -61,8 +67,18 @@ export class Dispatcher<V, K> {
     return this.#stop.signal.aborted;
   }
 
+  /** The key of the current session's worker. */
+  get workerKey(): string | undefined {
+    return this.#current?.workerKey;
+  }
+
+  holds(id: string): boolean {
+    return this.#current?.holds(id) === true;
+  }
+
   start(options: ConsumerOptions<V, K>): Worker {
-    const consumer = new Consumer(options);
+    const limit = new StallLimit(this.#client.clock, 1000 * this.#policy.ttlSeconds * STALL_SHARE, this.#owner.onFree, this.#stop.signal);
+    const consumer = new Consumer(options, limit);
     this.#consumers.add(consumer);
     this.#current?.dispatchSoon();
     let closed: Promise<void> | undefined;
@@ -82,6 +98,7 @@ export class Dispatcher<V, K> {
       for (const attempt of consumer.running) attempt.interrupt(reason);
       await settlesWithin(clock, RETURN_MS, settled);
     }
+    consumer.limit.stop();
     this.#consumers.delete(consumer);
     if (this.#consumers.size > 0) return;
     this.#stop.abort(reason);
@@ -96,7 +113,7 @@ export class Dispatcher<V, K> {
     while (!signal.aborted) {
       try {
         const session = await untilAnswered(client.clock, signal, (options) => openSession(client, { ...options, ttlSeconds }));
-        this.#current = new WorkerSession(session, this.#policy, this.#consumers, signal, () => this.#current?.dispatchSoon());
+        this.#current = new WorkerSession(session, this.#owner);
         await this.#current.run(onReady);
       } catch (error) {
         if (signal.aborted || client.closed) break;

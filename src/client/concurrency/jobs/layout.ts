@@ -5,6 +5,7 @@
  *     ready/<due>-<order>/<id>   the job waits for a worker, or for its due time
  *     active/<worker>/<id>       a worker runs the job
  *     dead/<id>                  the job has used up its attempts
+ *     due/<id>                   a hint that finds the `ready` key of a delayed job; it may be stale
  *     workers/<worker>           attached to the worker's lease, whose ID is its name
  *
  * Invariants:
@@ -17,6 +18,7 @@
  *
  * The payload has its own key so that moves and watch events stay small.
  */
+import { utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { verbatim } from "../../coding.ts";
 import { compare, type Op, op, type TxnOp } from "../../txn.ts";
 import { decodeRecord, encodeRecord } from "../records.ts";
@@ -27,8 +29,15 @@ export interface JobRecord {
   readonly attempt: number;
   /** How many of them failed. The others were interrupted. */
   readonly failures: number;
+  /** How many of the interruptions its worker survived. */
+  readonly returns?: number | undefined;
   /** The last error. */
   readonly error?: string | undefined;
+}
+
+export interface ReadyRecord extends JobRecord {
+  /** The job has a `due` key, which its claim deletes. */
+  readonly hinted?: boolean;
 }
 
 export interface ActiveRecord extends JobRecord {
@@ -52,7 +61,8 @@ export interface ActiveJob {
 
 const TIME_DIGITS = 15;
 const ORDER_DIGITS = 4;
-const NEW_RECORD = verbatim(encodeRecord({ attempt: 0, failures: 0 }));
+const NEW: JobRecord = { attempt: 0, failures: 0 };
+const NEW_RECORD = verbatim(encodeRecord(NEW));
 
 /** Formats Unix milliseconds so that keys sort by time. */
 export function sortableTime(ms: number): string {
@@ -63,12 +73,18 @@ export function jobRecord<T extends JobRecord>(value: Uint8Array): JobRecord & P
   return { attempt: 0, failures: 0, ...decodeRecord<T>(value) };
 }
 
+/** Much faster than {@link jobRecord}, which matters because every worker sees every job. */
+export function isNewRecord(value: Uint8Array): boolean {
+  return value.length === NEW_RECORD.length && value.every((byte, at) => byte === NEW_RECORD[at]);
+}
+
 export class QueueLayout {
   readonly prefix: string;
   readonly jobs: string;
   readonly ready: string;
   readonly active: string;
   readonly dead: string;
+  readonly due: string;
   readonly workers: string;
 
   constructor(prefix: string) {
@@ -77,6 +93,7 @@ export class QueueLayout {
     this.ready = `${prefix}ready/`;
     this.active = `${prefix}active/`;
     this.dead = `${prefix}dead/`;
+    this.due = `${prefix}due/`;
     this.workers = `${prefix}workers/`;
   }
 
@@ -94,9 +111,25 @@ export class QueueLayout {
   }
 
   /** Creates a job, unless one with this ID exists. */
-  add(id: string, payload: Uint8Array, dueAt: number, order = 0): TxnOp {
+  add(id: string, payload: Uint8Array, dueAt: number, order = 0, isDelayed = false): TxnOp {
     const key = this.jobs + id;
-    return op.txn({ if: [compare.absent(key)], do: [op.put(key, payload), op.put(this.readyKey(id, dueAt, order), NEW_RECORD)] });
+    const readyKey = this.readyKey(id, dueAt, order);
+    const ready = isDelayed ? this.hinted(readyKey, NEW) : [op.put(readyKey, NEW_RECORD)];
+    return op.txn({ if: [compare.absent(key)], do: [op.put(key, payload), ...ready] });
+  }
+
+  /** The unconditional writes of `operation`, if {@link add} has made it for this ID. */
+  additionIn(operation: Op, id: string): readonly Op[] | undefined {
+    if (operation.op !== "txn" || operation.if.length !== 1 || operation.if[0]?.key !== this.jobs + id) return undefined;
+    const ops = operation.do as readonly Op[];
+    return ops[0]?.op === "put" && ops[0].key === this.jobs + id ? ops : undefined;
+  }
+
+  /** Writes a `ready` key with its hint. */
+  hinted(readyKey: string, record: JobRecord): readonly Op<never, never>[] {
+    const position = utf8Bytes(readyKey.slice(this.ready.length, readyKey.lastIndexOf("/")));
+    const value = encodeRecord({ ...record, hinted: true } satisfies ReadyRecord);
+    return [op.put(readyKey, verbatim(value)), op.put(this.due + this.idOf(readyKey), verbatim(position))];
   }
 
   /** Makes a dead job ready, with all its attempts. */

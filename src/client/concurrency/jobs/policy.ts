@@ -50,6 +50,8 @@ export interface Endings {
 }
 
 const ERROR_LENGTH_MAX = 1000;
+/** A single crash mostly has another cause, and isolating all its jobs would be slow. */
+const SUSPECT_CRASHES = 2;
 
 export class JobPolicy {
   readonly layout: QueueLayout;
@@ -87,25 +89,39 @@ export class JobPolicy {
     return [op.delete(this.layout.jobs + job.id), ...this.#endings.succeeded(job)];
   }
 
+  /** The writes of `finish`. A successor with the job's own ID overwrites its payload. */
+  finished(job: ActiveJob, ops: readonly Op[]): readonly Op[] {
+    const hasSuccessor = ops.some((one) => this.layout.additionIn(one, job.id) !== undefined);
+    return hasSuccessor ? ops.flatMap((one) => this.layout.additionIn(one, job.id) ?? one) : [...this.succeeded(job), ...ops];
+  }
+
+  /** Whether the next attempt must run in isolation. */
+  isSuspect({ attempt, failures, returns = 0 }: JobRecord): boolean {
+    const crashes = attempt - failures - returns;
+    return crashes >= SUSPECT_CRASHES || (crashes > 0 && attempt - failures >= this.#redeliveries);
+  }
+
   failed(job: ActiveJob, error: unknown, nowMs: number): readonly Op[] {
-    const record = { attempt: job.record.attempt, failures: job.record.failures + 1, error: textOf(error) };
+    const { attempt, failures, returns } = job.record;
+    const record = { attempt, failures: failures + 1, returns, error: textOf(error) };
     if (record.failures >= this.#attempts) return this.#endings.exhausted(job, { ...record, failedAt: nowMs });
-    const factor = Math.min(2 ** job.record.failures, DURATION_MS_MAX);
+    const factor = Math.min(2 ** failures, DURATION_MS_MAX);
     return this.#ready(job, nowMs + Math.min(this.#backoffMs * factor, this.#backoffMaxMs), record);
   }
 
   /** The job keeps its due time, so it returns to the front of the queue. */
-  interrupted(job: ActiveJob, nowMs: number): readonly Op[] {
+  interrupted(job: ActiveJob, nowMs: number, worker: "alive" | "gone"): readonly Op[] {
     const { attempt, failures, error, dueAt } = job.record;
-    if (attempt - failures <= this.#redeliveries) return this.#ready(job, dueAt, { attempt, failures, error });
+    const returns = worker === "alive" ? (job.record.returns ?? 0) + 1 : job.record.returns;
+    if (attempt - failures <= this.#redeliveries) return this.#ready(job, dueAt, { attempt, failures, returns, error });
     const text = `interrupted ${attempt - failures} times, because its worker died, lost its lease or was closed`;
     return this.#endings.exhausted(job, { attempt, failures, error: text, failedAt: nowMs });
   }
 
   /** Returns a job whose handler was never called. This does not count as an attempt. */
   unstarted(job: ActiveJob): readonly Op[] {
-    const { attempt, failures, error, dueAt } = job.record;
-    return this.#ready(job, dueAt, { attempt: attempt - 1, failures, error });
+    const { attempt, failures, returns, error, dueAt } = job.record;
+    return this.#ready(job, dueAt, { attempt: attempt - 1, failures, returns, error });
   }
 
   #ready(job: ActiveJob, dueAt: number, record: JobRecord): readonly Op[] {

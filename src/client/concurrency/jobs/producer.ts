@@ -6,11 +6,13 @@
  * nothing if that exists. The receipt has a lease. A request that arrives after the receipt has
  * expired names the same lease, so the cluster rejects it.
  */
+
 import { isRpcError, rpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import { Deadline } from "../../deadline.ts";
 import { mayHaveHappened } from "../../errors.ts";
 import { ExpiringLeases } from "../../expiring-leases.ts";
+import { randomName } from "../../random.ts";
 import { compare, type Op, op, type TxnOp } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
 import { untilAnswered } from "../outages.ts";
@@ -34,8 +36,8 @@ export class Producer {
   readonly #layout: QueueLayout;
   readonly #leases: ExpiringLeases;
   readonly #batcher: Batcher<Addition, undefined>;
-  /** About 80 random bits, which make this producer's IDs unique. */
-  readonly #name = randomText() + randomText();
+  /** Makes this producer's IDs unique. */
+  readonly #name = randomName();
   #ids = 0;
   #lastMs = 0;
   #order = 0;
@@ -61,7 +63,7 @@ export class Producer {
     const nowMs = Math.floor(this.#client.clock.wallMs());
     this.#order = nowMs === this.#lastMs ? this.#order + 1 : 0;
     this.#lastMs = nowMs;
-    return this.#layout.add(id, payload, nowMs + delayMs, this.#order);
+    return this.#layout.add(id, payload, nowMs + delayMs, this.#order, delayMs > 0);
   }
 
   /** @param isNew the ID comes from {@link newId}, so the check for a duplicate can be left out */
@@ -85,6 +87,8 @@ export class Producer {
         txn.commit(options).catch((error: unknown) => {
           // Without the receipt, another attempt could add the jobs a second time.
           if (uncertain && isRpcError(error, "lease-not-found")) throw rpcError("canceled", { cause: error });
+          // The rejection of a retry does not show that the jobs were not added.
+          if (uncertain && isRpcError(error, "no-space")) throw rpcError("canceled", { cause: error });
           uncertain ||= mayHaveHappened(error);
           throw error;
         }),
@@ -97,10 +101,4 @@ export class Producer {
       deadline.done();
     }
   }
-}
-
-function randomText(): string {
-  return Math.floor(Math.random() * 36 ** 8)
-    .toString(36)
-    .padStart(8, "0");
 }

@@ -3,7 +3,7 @@
  * request steps over every deleted key that has not been compacted.
  */
 import type { KeyValue } from "../../coding.ts";
-import type { QueueLayout } from "./layout.ts";
+import { isNewRecord, type JobRecord, jobRecord, type QueueLayout } from "./layout.ts";
 
 /** The number of jobs that the window is filled to. */
 export const WINDOW_SIZE = 1024;
@@ -20,6 +20,8 @@ export interface ReadyJob {
   readonly record: Uint8Array;
   readonly dueAt: number;
   readonly hash: number;
+  /** It must run in isolation. */
+  readonly isSuspect: boolean;
   /** When this worker first found the job due and near the front, in monotonic time. */
   seenMs: number | undefined;
   /** It is deleted, or this worker has tried to claim it and the watch will delete it. */
@@ -44,13 +46,15 @@ export interface Demand {
 /** Holds every `ready` key up to {@link last}, in key order. */
 export class ReadyWindow {
   readonly #layout: QueueLayout;
+  readonly #isSuspect: (record: JobRecord) => boolean;
   /** Also holds deleted jobs, until a quarter are deleted. Splicing out each one is slow. */
   #sorted: ReadyJob[] = [];
   readonly #jobs = new Map<string, ReadyJob>();
   /** The greatest key that the window covers, or undefined if it covers the whole queue. */
   last: string | undefined;
 
-  constructor(layout: QueueLayout) {
+  constructor(layout: QueueLayout, isSuspect: (record: JobRecord) => boolean = () => false) {
+    this.#isSuspect = isSuspect;
     this.#layout = layout;
     this.last = layout.ready;
   }
@@ -69,7 +73,8 @@ export class ReadyWindow {
     if ((this.last !== undefined && key > this.last) || this.#jobs.get(key)?.revision === modRevision) return;
     const id = this.#layout.idOf(key);
     const dueAt = this.#layout.dueAtOf(key) || 0;
-    const job = { key, id, revision: modRevision, record: value, dueAt, hash: hashOf(id), seenMs: undefined, tried: false };
+    const isSuspect = !isNewRecord(value) && this.#isSuspect(jobRecord(value));
+    const job = { key, id, revision: modRevision, record: value, dueAt, hash: hashOf(id), isSuspect, seenMs: undefined, tried: false };
     const index = this.#indexOf(key);
     this.#sorted.splice(index, this.#sorted[index]?.key === key ? 1 : 0, job);
     this.#jobs.set(key, job);
@@ -97,12 +102,14 @@ export class ReadyWindow {
    * If all workers tried the first job, all but one would waste a write. The hash of its ID
    * therefore assigns each job to one worker. A worker takes its own jobs near the front first. If
    * there are too few, it takes the oldest jobs of other workers, which may be busy or dead. This
-   * only affects efficiency and order: the claim's transaction decides who runs a job.
+   * only affects efficiency and order: the claim's transaction decides who runs a job. The first
+   * suspect is returned separately.
    */
-  choose(demand: Demand): { readonly jobs: readonly ReadyJob[]; readonly waitMs: number } {
+  choose(demand: Demand): { readonly jobs: readonly ReadyJob[]; readonly suspect: ReadyJob | undefined; readonly waitMs: number } {
     const { count, rank, workers, held, wallMs, monotonicMs } = demand;
     const own: ReadyJob[] = [];
     const others: ReadyJob[] = [];
+    let suspect: ReadyJob | undefined;
     let waitMs = Number.POSITIVE_INFINITY;
     let lookAhead = LOOK_AHEAD * demand.capacity * workers;
     // A claim may wait for the worker's current write before it is sent.
@@ -112,6 +119,10 @@ export class ReadyWindow {
       if (job.dueAt > wallMs) waitMs = Math.min(waitMs, job.dueAt - wallMs);
       if (job.dueAt > wallMs || own.length === count || lookAhead === 0) break;
       if (held.has(job.id)) continue;
+      if (job.isSuspect) {
+        suspect ??= job;
+        continue;
+      }
       job.seenMs ??= monotonicMs;
       lookAhead -= 1;
       const distance = (job.hash + rank) % workers;
@@ -120,7 +131,7 @@ export class ReadyWindow {
       else if (leftMs <= 0) others.push(job);
       else waitMs = Math.min(waitMs, leftMs);
     }
-    return { jobs: own.concat(others.slice(0, count - own.length)), waitMs };
+    return { jobs: own.concat(others.slice(0, count - own.length)), suspect, waitMs };
   }
 
   /** The index of the first job whose key is not less than `key`. */

@@ -1,4 +1,5 @@
 /** A durable job queue with acknowledgements, retries, delays and dead letters. */
+import { isRpcError } from "../../../api/index.ts";
 import { copyBytes } from "../../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../../client.ts";
 import { type ValueInput, verbatim } from "../../coding.ts";
@@ -6,12 +7,15 @@ import { type CallOptions, Deadline } from "../../deadline.ts";
 import { InvalidUseError } from "../../errors.ts";
 import { CALL_NAMES, CALL_OPTIONS, OptionNames, WAIT_NAMES } from "../../option-names.ts";
 import { compare, type Op, op } from "../../txn.ts";
+import { warnOnce } from "../../warning.ts";
+import { QueueFullError } from "../errors.ts";
 import { callback, integer, milliseconds, prefixOf } from "../recipe-input.ts";
 import { encodeRecord, type RecordClient } from "../records.ts";
 import type { WaitOptions } from "../session.ts";
 import type { AttemptContext } from "./attempt.ts";
 import { Dispatcher, type Worker } from "./dispatcher.ts";
 import { type DeadRecord, jobRecord, QueueLayout, sortableTime } from "./layout.ts";
+import { type FoundJob, JobLookup } from "./lookup.ts";
 import { type Endings, JobPolicy, RETRY_NAMES, type RetryOptions } from "./policy.ts";
 import { Producer } from "./producer.ts";
 
@@ -51,6 +55,25 @@ export interface QueueCounts {
   readonly workers: number;
 }
 
+/** An unfinished or dead job. */
+export interface JobStatus<V = string> {
+  readonly id: string;
+  readonly state: "waiting" | "delayed" | "active" | "dead";
+  /** Undefined if the client's codec cannot decode it. */
+  readonly value: V | undefined;
+  /** The number of attempts that have started. */
+  readonly attempts: number;
+  /** The last error. */
+  readonly error: string | undefined;
+  /** Defined for a waiting or delayed job. */
+  readonly dueAt: Date | undefined;
+}
+
+export interface RescheduleOptions extends CallOptions {
+  /** The new delay, from now. */
+  readonly delayMs: number;
+}
+
 /** A job that has used up its attempts. */
 export interface DeadLetter<V = string> {
   readonly id: string;
@@ -73,6 +96,7 @@ const QUEUE_OPTIONS = new OptionNames<WorkQueueOptions>(RETRY_NAMES);
 const JOB_OPTIONS = new OptionNames<JobOptions>(JOB_NAMES);
 const ADD_OPTIONS = new OptionNames<JobOptions & WaitOptions>({ ...JOB_NAMES, ...WAIT_NAMES });
 const WORK_OPTIONS = new OptionNames<WorkOptions>({ concurrency: true, timeoutMs: true });
+const RESCHEDULE_OPTIONS = new OptionNames<RescheduleOptions>({ ...CALL_NAMES, delayMs: true });
 const DEAD_LETTER_OPTIONS = new OptionNames<DeadLetterOptions>({ ...CALL_NAMES, limit: true, after: true });
 
 /**
@@ -89,6 +113,7 @@ export class WorkQueue<V = string, K = string> {
   readonly #layout: QueueLayout;
   readonly #policy: JobPolicy;
   readonly #producer: Producer;
+  readonly #lookup: JobLookup;
   #dispatcher: Dispatcher<V, K> | undefined;
 
   constructor(client: EtcdClient<V, K>, name: string, options: WorkQueueOptions = {}) {
@@ -100,16 +125,22 @@ export class WorkQueue<V = string, K = string> {
     this.#records = client.raw().withTextKeys();
     this.#layout = layout;
     this.#policy = new JobPolicy(`queue ${name}`, layout, endings, options);
+    this.#lookup = new JobLookup(this.#records, layout);
     this.#producer = new Producer(this.#records, layout);
   }
 
   /**
    * Adds a job and returns its ID. The request is retried for 15 s during an outage, and never adds
    * the job twice. A rejected call may still have added it: see `mayHaveHappened`.
+   * @throws QueueFullError if the store is nearly full
    */
   async add(value: ValueInput<V>, options: JobOptions & WaitOptions = {}): Promise<string> {
     ADD_OPTIONS.check("add", options);
     const { id = this.#producer.newId(), delayMs = 0, signal, timeoutMs } = options;
+    if (delayMs > 0 && this.#dispatcher?.holds(encodeId(id)) === true) {
+      const remedy = "to add a successor, call job.finish(queue.addOp(value, { id: job.id }))";
+      warnOnce("HOLDFAST_JOB_EXISTS", `queue ${this.name}: add does nothing while a job with the same ID runs; ${remedy}`);
+    }
     const add = (): Promise<void> =>
       this.#producer.add(encodeId(id), options.id === undefined, this.#client.encodeValue(value), milliseconds("delayMs", delayMs));
     const deadline = signal === undefined && timeoutMs === undefined ? undefined : new Deadline(this.#client.clock, timeoutMs ?? 0, signal);
@@ -117,6 +148,8 @@ export class WorkQueue<V = string, K = string> {
       deadline?.throwIfOver();
       await (deadline === undefined ? add() : deadline.race(add()));
       return id;
+    } catch (error) {
+      throw isRpcError(error, "no-space") ? new QueueFullError(this.name, { cause: error }) : error;
     } finally {
       deadline?.done();
     }
@@ -125,6 +158,7 @@ export class WorkQueue<V = string, K = string> {
   /**
    * Returns an operation that adds a job, for `txn().do()` or `finish()`. The job is then added
    * atomically with other writes. The transaction's client must have the queue's namespace.
+   * In `finish`, the new job may have the ID of the finished one.
    */
   addOp(value: ValueInput<V>, options: JobOptions = {}): Op<never, never> {
     JOB_OPTIONS.check("addOp", options);
@@ -146,8 +180,44 @@ export class WorkQueue<V = string, K = string> {
       handler: (attempt) => handler(attempt.context({ id: decodeId(attempt.job.id), value: this.#client.decodeValue(attempt.payload) })),
       concurrency,
       timeoutMs,
+      lingerMs: 0,
       describe: decodeId,
     });
+  }
+
+  /** Looks a job up. Undefined if it has finished or never existed. */
+  async get(id: string, options?: CallOptions): Promise<JobStatus<V> | undefined> {
+    CALL_OPTIONS.check("get", options);
+    const job = await this.#lookup.find(encodeId(id), options);
+    if (job === undefined) return undefined;
+    const { attempt, error } = jobRecord(job.entry.value);
+    const common = { id, value: this.#decoded(job.payload), attempts: attempt, error };
+    if (job.folder !== "ready") return { ...common, state: job.folder, dueAt: undefined };
+    const dueAt = this.#layout.dueAtOf(job.entry.key);
+    return { ...common, state: dueAt > this.#client.clock.wallMs() ? "delayed" : "waiting", dueAt: new Date(dueAt) };
+  }
+
+  /** Deletes a job, so that no further attempt starts. False if it is active or does not exist. */
+  async cancel(id: string, options?: CallOptions): Promise<boolean> {
+    CALL_OPTIONS.check("cancel", options);
+    const { jobs, due } = this.#layout;
+    const name = encodeId(id);
+    const plan = ({ folder, entry }: FoundJob): Op<never, never>[] | undefined =>
+      folder === "active" ? undefined : [entry.key, jobs + name, due + name].map((key) => op.delete(key));
+    return this.#lookup.change(name, plan, options);
+  }
+
+  /** Gives a job a new due time. False unless it is waiting or delayed. */
+  async reschedule(id: string, options: RescheduleOptions): Promise<boolean> {
+    RESCHEDULE_OPTIONS.check("reschedule", options);
+    const { delayMs, ...call } = { ...options };
+    const name = encodeId(id);
+    const key = this.#layout.readyKey(name, this.#client.clock.wallMs() + milliseconds("delayMs", delayMs));
+    const plan = ({ folder, entry }: FoundJob): Op<never, never>[] | undefined => {
+      if (folder !== "ready") return undefined;
+      return entry.key === key ? [] : [op.delete(entry.key), ...this.#layout.hinted(key, jobRecord(entry.value))];
+    };
+    return this.#lookup.change(name, plan, call);
   }
 
   /** Counts the jobs in each state, at one revision. */

@@ -9,34 +9,51 @@
 import { soon } from "../../../base/async/waiting.ts";
 import type { Timer } from "../../../base/clock.ts";
 import type { EtcdClient } from "../../client.ts";
-import type { KeyValue } from "../../coding.ts";
 import { type CallOptions, linked } from "../../deadline.ts";
 import { LeaseLostError } from "../../lease.ts";
-import { compare, op, type TxnOp } from "../../txn.ts";
+import { op } from "../../txn.ts";
 import type { WatchEvent } from "../../watch.ts";
-import { Batcher } from "../batcher.ts";
+import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
 import { encodeRecord, type RecordClient } from "../records.ts";
 import type { Session } from "../session.ts";
-import { Attempt, type AttemptHost } from "./attempt.ts";
+import { Attempt, type AttemptHost, type Ending } from "./attempt.ts";
 import type { Consumer } from "./consumer.ts";
-import { type ActiveJob, type ActiveRecord, jobRecord, type QueueLayout } from "./layout.ts";
+import type { IsolatedWorker } from "./isolation.ts";
+import { type ActiveRecord, jobRecord, type QueueLayout } from "./layout.ts";
+import { type Claim, Moves } from "./moves.ts";
 import type { JobPolicy } from "./policy.ts";
+import { type ProcessState, processStateOf } from "./process-state.ts";
 import { type ReadyJob, ReadyWindow, WINDOW_SIZE } from "./ready-window.ts";
 
-/** Moves per transaction. With their nested operations, they fit the default limit of 128. */
-const BATCH_MAX = 96;
 /** The wall clock may be set while the worker waits for a delayed job. */
 const SLEEP_MAX_MS = 30_000;
+const UNACKNOWLEDGED_MAX = 10_000;
 
-interface MoveResult {
-  readonly succeeded: boolean;
-  readonly results: readonly unknown[];
-  /** The revision of the whole batch. */
-  readonly revision: number;
+/** How a schedule takes part in the list of workers. */
+export interface Registration {
+  /** Stored in the worker's key. */
+  readonly definition: string;
+  onWorkersChanged(): void;
 }
 
-export class WorkerSession<V, K> implements AttemptHost<V, K> {
+/** What outlives a session. */
+export interface SessionOwner<V, K> {
+  readonly policy: JobPolicy;
+  readonly registration: Registration | undefined;
+  readonly consumers: ReadonlySet<Consumer<V, K>>;
+  readonly stopped: AbortSignal;
+  /**
+   * The payloads' revisions of jobs that succeeded here, but are not acknowledged. If such a job
+   * returns, it is acknowledged without a run. Otherwise a handler that blocks for longer
+   * than the TTL would pass it between the workers until it is a dead letter.
+   */
+  readonly unacknowledged: Map<string, number>;
+  /** A consumer can take another job, which a later session may supply. */
+  readonly onFree: () => void;
+}
+
+export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   readonly client: EtcdClient<V, K>;
   readonly policy: JobPolicy;
   readonly workerKey: string;
@@ -44,21 +61,20 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
   readonly #session: Session<V, K>;
   readonly #records: RecordClient;
   readonly #layout: QueueLayout;
-  readonly #consumers: ReadonlySet<Consumer<V, K>>;
-  readonly #onFree: () => void;
+  readonly #owner: SessionOwner<V, K>;
+  readonly #shared: ProcessState;
   readonly #window: ReadyWindow;
-  readonly #moves: Batcher<TxnOp, MoveResult>;
+  readonly #moves: Moves;
   readonly #retired = new AbortController();
   /** The keys of all live workers, sorted. */
   #workers: string[] = [];
   readonly #held = new Set<string>();
   readonly #attempts = new Set<Attempt<V, K>>();
-  #writeMs = 0;
   #dispatchDue = false;
   #timer: Timer | undefined;
 
-  /** @param onFree called when a consumer can take another job, which a later session may supply */
-  constructor(session: Session<V, K>, policy: JobPolicy, consumers: ReadonlySet<Consumer<V, K>>, stopped: AbortSignal, onFree: () => void) {
+  constructor(session: Session<V, K>, owner: SessionOwner<V, K>) {
+    const { policy, stopped } = owner;
     this.client = session.client;
     this.policy = policy;
     this.stopped = stopped;
@@ -66,11 +82,22 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
     this.#session = session;
     this.#records = session.raw.withTextKeys();
     this.#layout = policy.layout;
-    this.#consumers = consumers;
-    this.#onFree = onFree;
-    this.#window = new ReadyWindow(policy.layout);
-    this.#moves = new Batcher({ share: () => 1 / BATCH_MAX, send: (moves) => this.#send(moves), clock: this.client.clock });
-    session.over.onEnd((error) => this.#lose(error));
+    this.#owner = owner;
+    this.#window = new ReadyWindow(policy.layout, (record) => policy.isSuspect(record));
+    this.#moves = new Moves(this.#records, policy.layout, session.suffix, stopped);
+    this.#shared = processStateOf(this.client.clock);
+    this.#shared.isolation.add(this);
+    this.#shared.starts.leases.add(session.lease);
+    if (session.over.over) this.#lose(session.over.error);
+    else session.over.onEnd((error) => this.#lose(error));
+  }
+
+  get heldCount(): number {
+    return this.#held.size;
+  }
+
+  holds(id: string): boolean {
+    return this.#held.has(id);
   }
 
   /** Follows the queue until the session is retired, and rejects with the reason. */
@@ -83,6 +110,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
       await this.#reclaim(this.#layout.active, signal);
       await this.#refill(signal);
       onReady();
+      this.#owner.registration?.onWorkersChanged();
       for await (const { events } of watch) {
         for (const event of events) {
           const gone = this.#apply(event);
@@ -108,12 +136,14 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
   dispatchSoon(): void {
     if (this.#dispatchDue) return;
     this.#dispatchDue = true;
-    soon(() => this.#dispatch());
+    const { burst } = this.#shared.starts;
+    if (burst === undefined) soon(() => this.#dispatch());
+    else void burst.then(() => this.#dispatch());
   }
 
   /** Returns the revision at which the list of workers was read. */
   async #register(signal: AbortSignal): Promise<number> {
-    const record = encodeRecord({ startedAt: Math.floor(this.client.clock.wallMs()) });
+    const record = encodeRecord({ startedAt: Math.floor(this.client.clock.wallMs()), definition: this.#owner.registration?.definition });
     const txn = this.#records
       .txn()
       .do(op.put(this.workerKey, record, { lease: this.#session.lease.id }), op.range(this.#layout.workers, { prefix: true }));
@@ -129,6 +159,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
       if (event.type === "put") this.#window.put(event.kv);
       else this.#window.delete(key);
     } else if (key.startsWith(this.#layout.workers)) {
+      this.#owner.registration?.onWorkersChanged();
       this.#workers = this.#workers.filter((other) => other !== key);
       if (event.type === "put") this.#workers = [...this.#workers, key].sort();
       else if (key === this.workerKey) this.#lose(new LeaseLostError({ lease: this.#session.lease.id, end: "expired" }));
@@ -156,8 +187,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
       if (this.#workers.includes(worker)) return [];
       const record = { dueAt: 0, from: 0, ...jobRecord<ActiveRecord>(value) };
       const job = { id: this.#layout.idOf(key), key, revision: modRevision, record };
-      const move = this.#layout.leave(job, this.policy.interrupted(job, this.client.clock.wallMs()));
-      return [this.#moves.submit({ ...move, if: [...move.if, compare.absent(worker)] })];
+      return [this.#moves.reclaim(job, worker, this.policy.interrupted(job, this.client.clock.wallMs(), "gone"))];
     });
     await Promise.all(moves);
   }
@@ -166,94 +196,92 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
     this.#dispatchDue = false;
     this.#timer?.cancel();
     const rank = this.#workers.indexOf(this.workerKey);
-    if (this.#retired.signal.aborted || this.stopped.aborted || rank < 0) return;
+    const { isolation } = this.#shared;
+    if (!this.#mayClaim || rank < 0 || isolation.isPaused) return;
     let count = 0;
     let capacity = 0;
-    for (const consumer of this.#consumers) {
+    for (const consumer of this.#owner.consumers) {
       count += consumer.free;
       capacity += consumer.options.concurrency;
     }
     if (count === 0) return;
     const { clock } = this.client;
     const workers = this.#workers.length;
-    const times = { writeMs: this.#writeMs, wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
+    const times = { writeMs: this.#moves.writeMs, wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const demand = { count, capacity, rank, workers, held: this.#held, ...times };
-    const { jobs, waitMs } = this.#window.choose(demand);
+    const { jobs: ordinary, suspect, waitMs } = this.#window.choose(demand);
+    const jobs = suspect !== undefined && isolation.isFree ? [suspect, ...ordinary] : ordinary;
     let next = 0;
-    for (const consumer of this.#consumers)
+    for (const consumer of this.#owner.consumers)
       for (; consumer.free > 0 && next < jobs.length; next += 1) void this.#process(jobs[next] as ReadyJob, consumer);
     if (jobs.length < count && waitMs !== Number.POSITIVE_INFINITY)
       this.#timer = clock.timer(Math.min(Math.ceil(waitMs), SLEEP_MAX_MS), () => this.#dispatch());
   }
 
+  get #mayClaim(): boolean {
+    return !this.#retired.signal.aborted && !this.stopped.aborted;
+  }
+
   async #process(ready: ReadyJob, consumer: Consumer<V, K>): Promise<void> {
-    ready.tried = true;
+    const { isolation } = this.#shared;
     this.#held.add(ready.id);
     consumer.begin();
     try {
-      let move: TxnOp | undefined;
+      let claim: Claim | undefined;
+      let ending: Ending | undefined;
       try {
-        const claimed = await this.#claim(ready);
-        if (claimed !== undefined) move = await this.#attempt(claimed.job, claimed.payload, consumer);
+        // A suspect waits before its claim, because a crash counts against every claimed job.
+        if (!ready.isSuspect || (await isolation.acquire(this, () => this.#mayClaim && !ready.tried && !consumer.closing))) {
+          ready.tried = true;
+          claim = await this.#moves.claim(ready);
+        }
+        if (claim !== undefined) ending = await this.#attempt(claim, consumer);
       } finally {
         // The next claim can share a transaction with this job's last move.
         consumer.busy -= 1;
-        this.#onFree();
+        this.#owner.onFree();
       }
-      if (move !== undefined) await this.#moves.submit(move);
+      if (claim !== undefined && ending !== undefined) await this.#end(claim, ending, consumer);
     } catch (error) {
       this.#retired.abort(error);
     }
     this.#held.delete(ready.id);
+    if (ready.isSuspect) isolation.release(this);
     consumer.settle();
     this.dispatchSoon();
     this.#endIfDrained();
   }
 
-  /** Returns undefined if another worker was first. */
-  async #claim(ready: ReadyJob): Promise<{ readonly job: ActiveJob; readonly payload: Uint8Array | undefined } | undefined> {
-    const { id, dueAt, revision: from } = ready;
-    const { attempt, failures, error } = jobRecord(ready.record);
-    const record: ActiveRecord = { attempt: attempt + 1, failures, error, dueAt, from };
-    const key = `${this.#layout.active}${this.#session.suffix}/${id}`;
-    const payloadKey = this.#layout.jobs + id;
-    const { succeeded, results, revision } = await this.#moves.submit(
-      op.txn({
-        if: [compare.modRevision(ready.key, "=", from), compare.exists(this.workerKey)],
-        do: [op.get(payloadKey), op.delete(ready.key), op.put(key, encodeRecord(record))],
-        else: [op.get(key)],
-      }),
-    );
-    const found = results[0] as KeyValue<Uint8Array> | undefined;
-    if (succeeded) return { job: { id, key, revision, record }, payload: found?.value };
-    if (found === undefined || jobRecord<ActiveRecord>(found.value).from !== from) return undefined;
-    // An earlier request made the claim, and its response was lost.
-    const payload = await this.#request(this.stopped, (options) => this.#records.get(payloadKey, options));
-    return { job: { id, key, revision: found.modRevision, record }, payload: payload?.value };
-  }
-
-  /** Returns the move that ends the claim, or undefined if the handler has ended it. */
-  async #attempt(job: ActiveJob, payload: Uint8Array | undefined, consumer: Consumer<V, K>): Promise<TxnOp | undefined> {
+  /** Returns undefined if the handler has ended the claim. */
+  async #attempt({ job, payload }: Claim, consumer: Consumer<V, K>): Promise<Ending | undefined> {
     // Deleting its payload cancels a job.
-    if (payload === undefined) return this.#layout.leave(job, []);
+    if (payload === undefined) return { ops: [] };
+    if (this.#owner.unacknowledged.get(job.id) === payload.modRevision) return { ops: this.policy.succeeded(job), result: "done" };
+    await this.#shared.starts.wait();
     // After a pause of this process, the lease may be over before its timer has fired.
-    if (consumer.closing || this.#session.lease.safeForMs === 0) return this.#layout.leave(job, this.policy.unstarted(job));
-    const attempt = new Attempt(this, job, payload);
-    const { handler, timeoutMs, describe } = consumer.options;
+    if (consumer.closing || this.#session.lease.safeForMs === 0) return { ops: this.policy.unstarted(job) };
+    const attempt = new Attempt(this, consumer.options, job, payload.value);
     this.#attempts.add(attempt);
     consumer.running.add(attempt);
-    const ops = await attempt.run(handler, timeoutMs, describe);
+    consumer.limit.onStarted();
+    const ending = await attempt.run();
+    consumer.limit.onEnded();
     this.#attempts.delete(attempt);
     consumer.running.delete(attempt);
-    return ops === undefined ? undefined : this.#layout.leave(job, ops);
+    return ending;
   }
 
-  async #send(moves: readonly TxnOp[]): Promise<MoveResult[]> {
-    const txn = this.#records.txn().do(...moves);
-    const sentMs = this.client.clock.monotonicMs();
-    const { results, revision } = await this.#request(this.stopped, (options) => txn.commit(options));
-    this.#writeMs = this.client.clock.monotonicMs() - sentMs;
-    return (results as readonly MoveResult[]).map((one) => ({ succeeded: one.succeeded, results: one.results, revision }));
+  async #end(claim: Claim, { ops, result }: Ending, consumer: Consumer<V, K>): Promise<void> {
+    const { job, payload } = claim;
+    const { unacknowledged } = this.#owner;
+    if (unacknowledged.size >= UNACKNOWLEDGED_MAX) unacknowledged.clear();
+    // Before the request, because this process's next session may be claiming the job already.
+    if (result === "done") unacknowledged.set(job.id, payload?.modRevision ?? 0);
+    const { succeeded } = await this.#moves.leave(job, ops);
+    if (result === "failed") await this.#moves.countFailure();
+    if (result !== "done") return;
+    if (succeeded || (await this.#moves.acknowledgeLate(claim, ops))) unacknowledged.delete(job.id);
+    else this.policy.report(new JobLostError({ key: job.key }), { id: consumer.options.describe(job.id), attempt: job.record.attempt });
   }
 
   #request<T>(signal: AbortSignal, request: (options: CallOptions) => Promise<T>): Promise<T> {
@@ -263,6 +291,8 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
   #lose(reason: unknown): void {
     this.#retired.abort(reason);
     for (const attempt of this.#attempts) attempt.abort(reason);
+    this.#shared.isolation.remove(this);
+    this.#shared.starts.leases.delete(this.#session.lease);
     this.#session.lease.abandon();
   }
 

@@ -12,9 +12,10 @@ import { type Endings, JobPolicy, RETRY_NAMES, type RetryOptions } from "../jobs
 import { abortWhenUnusable } from "../outages.ts";
 import { callback, milliseconds, oneOf, prefixOf } from "../recipe-input.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
+import { signatureOf } from "./definition.ts";
 import { type Definition, type MissedPolicy, type OverlapPolicy, UNFINISHED_MAX } from "./plan.ts";
 import { stateIn, Ticker } from "./ticker.ts";
-import { Timetable } from "./timetable.ts";
+import { standardCron, Timetable } from "./timetable.ts";
 
 /** A run, as its handler receives it. */
 export interface ScheduledRun<V = string, K = string> extends AttemptContext<V, K> {
@@ -67,6 +68,9 @@ interface RunRecord {
   readonly error?: string | undefined;
 }
 
+/** A handler that ignores its timeout for this long is taken to hang, and blocks no run any more. */
+const LINGER = { timeouts: 10, minMs: 60_000 } as const;
+
 const OPTIONS = new OptionNames<ScheduleOptions>({
   ...RETRY_NAMES,
   timeZone: true,
@@ -95,30 +99,41 @@ export function schedule<V, K>(
   OPTIONS.check("schedule", options);
   callback("the handler", handler);
   const definition: Definition = {
-    cron,
+    cron: standardCron(cron),
     timeZone: options.timeZone ?? "UTC",
     missed: oneOf("missed", options.missed ?? "latest", ["latest", "all", "skip"]),
     overlap: oneOf("overlap", options.overlap ?? "allow", ["allow", "wait", "skip"]),
     graceMs: milliseconds("graceMs", options.graceMs ?? 10_000),
   };
   const timeoutMs = milliseconds("timeoutMs", options.timeoutMs ?? 0);
-  const timetable = new Timetable(cron, definition.timeZone);
+  const timetable = new Timetable(definition.cron, definition.timeZone);
   if (timetable.after(0) === undefined) throw new InvalidUseError(`the cron expression ${JSON.stringify(cron)} never matches`);
   const records = client.raw().withTextKeys();
   const layout = new QueueLayout(prefixOf("schedules", name));
   const policy = new JobPolicy(`schedule ${name}`, layout, endingsOf(records, layout), options);
 
-  const worker = new Dispatcher(client, policy).start({
+  const stop = new AbortController();
+  const ticker: Ticker = new Ticker({
+    client: records,
+    policy,
+    definition,
+    timetable,
+    signal: stop.signal,
+    workerKey: () => dispatcher.workerKey,
+  });
+  const dispatcher = new Dispatcher(client, policy, { definition: signatureOf(definition), onWorkersChanged: () => ticker.wake() });
+  const mayOverlap = definition.overlap === "allow";
+  const worker = dispatcher.start({
     handler: (attempt) => handler(attempt.context({ scheduledAt: new Date(Number(attempt.job.id)) })),
-    concurrency: UNFINISHED_MAX,
+    concurrency: mayOverlap ? UNFINISHED_MAX : 1,
+    lingerMs: mayOverlap ? 0 : Math.max(LINGER.timeouts * timeoutMs, LINGER.minMs),
     timeoutMs,
     describe: (id) => new Date(Number(id)).toJSON(),
   });
-  const stop = new AbortController();
   const forget = abortWhenUnusable(client, stop);
   let ticking: Promise<void> | undefined;
   const defined = new Promise<void>((resolve, reject) => {
-    ticking = new Ticker(records, policy, definition, timetable, stop.signal).run(resolve, reject).finally(forget);
+    ticking = ticker.run(resolve, reject).finally(forget);
   });
   const ready = Promise.all([worker.ready, defined]).then(() => undefined);
   ready.catch(() => undefined);

@@ -9,26 +9,43 @@
  * Every process wakes at the scheduled time and tries. An elected scheduler would save the losers'
  * requests, but its death would stop the schedule until its lease had expired.
  */
+
 import { pauseUnlessAborted } from "../../../base/async/waiting.ts";
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import { EtcdError } from "../../../base/errors.ts";
-import { type CallOptions, Deadline } from "../../deadline.ts";
+import type { KeyValue } from "../../coding.ts";
+import { type CallOptions, Deadline, linked } from "../../deadline.ts";
 import { compare, type Op, op } from "../../txn.ts";
+import { ScheduleClockError } from "../errors.ts";
 import { type QueueLayout, sortableTime } from "../jobs/layout.ts";
 import type { JobPolicy } from "../jobs/policy.ts";
 import { untilAnswered } from "../outages.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
-import { type Definition, nextStep, redefined, type ScheduleState } from "./plan.ts";
+import { ClockDoubt } from "./clock-doubt.ts";
+import { redefined, signatureOf } from "./definition.ts";
+import { type Definition, type Gap, gapAt, nextStep, nextTime, opened, type ScheduleState, SKEW_MS } from "./plan.ts";
 import { Timetable } from "./timetable.ts";
 
 /** The state is read at least this often, because the definition or the wall clock may change. */
 const SLEEP_MAX_MS = 30_000;
+/** Within this time, every other process has read the state. */
+const DOUBT_MS = SLEEP_MAX_MS + 5000;
 const ERROR_PAUSE_MS = 2000;
+const PLAN_AGE_MS = 10_000;
 
 /** Returns undefined if the key is missing or another program has overwritten it. */
 export function stateIn(value: Uint8Array | undefined): ScheduleState | undefined {
   const state = value === undefined ? {} : decodeRecord<ScheduleState>(value);
   return typeof state.cron === "string" && typeof state.cursor === "number" ? (state as ScheduleState) : undefined;
+}
+
+export interface TickerOptions {
+  readonly client: RecordClient;
+  readonly policy: JobPolicy;
+  readonly definition: Definition;
+  readonly timetable: Timetable;
+  readonly signal: AbortSignal;
+  readonly workerKey: () => string | undefined;
 }
 
 export class Ticker {
@@ -39,11 +56,17 @@ export class Ticker {
   readonly #definition: Definition;
   readonly #ownTimetable: Timetable;
   readonly #signal: AbortSignal;
-  /** The timetable of the stored definition, which the process that started last has written. */
+  readonly #workerKey: () => string | undefined;
+  readonly #doubt: ClockDoubt;
+  /** The timetable of the stored definition. */
   #timetable: Timetable;
   #defined = false;
+  #isAhead = false;
+  #woken = new AbortController();
 
-  constructor(client: RecordClient, policy: JobPolicy, definition: Definition, timetable: Timetable, signal: AbortSignal) {
+  constructor({ client, policy, definition, timetable, signal, workerKey }: TickerOptions) {
+    this.#workerKey = workerKey;
+    this.#doubt = new ClockDoubt(client.clock, DOUBT_MS);
     this.#client = client;
     this.#policy = policy;
     this.#layout = policy.layout;
@@ -52,6 +75,11 @@ export class Ticker {
     this.#ownTimetable = timetable;
     this.#timetable = timetable;
     this.#signal = signal;
+  }
+
+  /** A process has come or gone, so another definition may apply. */
+  wake(): void {
+    this.#woken.abort();
   }
 
   /** Runs until the signal is aborted. Never rejects. */
@@ -71,32 +99,69 @@ export class Ticker {
   }
 
   async #step(onDefined: () => void): Promise<void> {
-    const { clock } = this.#client;
+    if (this.#woken.signal.aborted) this.#woken = new AbortController();
     const stored = await this.#request((options) => this.#client.get(this.#stateKey, options));
     const revision = stored?.modRevision ?? 0;
     const state = stateIn(stored?.value);
-    const differs = Object.entries(this.#definition).some(([name, value]) => state?.[name as keyof Definition] !== value);
-    if (state === undefined || (differs && !this.#defined)) {
-      await this.#write(revision, redefined(state, this.#definition, this.#ownTimetable, Math.floor(clock.wallMs())), []);
-      return;
+    if (state === undefined || signatureOf(state) !== signatureOf(this.#definition)) {
+      const workers = await this.#workers();
+      // The others would undo the definition of a process that they cannot see.
+      if (!workers.some(({ key }) => key === this.#workerKey())) return this.#sleep(SLEEP_MAX_MS);
+      const running = workers.map(({ value }) => decodeRecord<{ definition: string }>(value).definition);
+      const proposal = { definition: this.#definition, timetable: this.#ownTimetable, isNew: !this.#defined, running };
+      const changed = redefined(state, proposal, Math.floor(this.#client.clock.wallMs()));
+      if (changed !== undefined) return this.#write(revision, changed, []);
     }
     this.#defined = true;
     onDefined();
-    if (this.#timetable.cron !== state.cron || this.#timetable.timeZone !== state.timeZone)
-      this.#timetable = new Timetable(state.cron, state.timeZone);
-    const dueAt = this.#timetable.after(state.cursor) ?? Number.POSITIVE_INFINITY;
-    const earlyMs = dueAt - clock.wallMs();
-    if (earlyMs > 0) await pauseUnlessAborted(clock, Math.min(Math.ceil(earlyMs), SLEEP_MAX_MS), this.#signal);
-    else await this.#advance(revision, state, dueAt);
+    if (state !== undefined) await this.#follow(revision, state);
   }
 
-  async #advance(revision: number, state: ScheduleState, dueAt: number): Promise<void> {
+  async #follow(revision: number, state: ScheduleState): Promise<void> {
+    if (this.#timetable.cron !== state.cron || this.#timetable.timeZone !== state.timeZone)
+      this.#timetable = new Timetable(state.cron, state.timeZone);
+    const nowMs = Math.floor(this.#client.clock.wallMs());
+    const gap = this.#gapToOpen(state, nowMs);
+    const dueAt = nextTime(state, this.#timetable, nowMs) ?? Number.POSITIVE_INFINITY;
+    if (gap !== undefined || nowMs - dueAt > SKEW_MS) {
+      const delayMs = this.#doubt.delayMs(revision, (await this.#workers())[0]?.key === this.#workerKey());
+      if (delayMs > 0) return this.#sleep(Math.min(delayMs, ERROR_PAUSE_MS));
+    } else this.#doubt.reset();
+    if (gap !== undefined) return this.#write(revision, opened(state, gap, this.#timetable, nowMs), []);
+    return dueAt > nowMs ? this.#sleep(dueAt - nowMs) : this.#advance(revision, state, dueAt, nowMs);
+  }
+
+  /** Also reports, once, that the cursor is in the future. */
+  #gapToOpen(state: ScheduleState, nowMs: number): Gap | undefined {
+    const wasAhead = this.#isAhead;
+    this.#isAhead = state.cursor - nowMs > SKEW_MS;
+    if (!this.#isAhead) return undefined;
+    const gap = gapAt(state, nowMs);
+    if (!wasAhead)
+      this.#policy.report(new ScheduleClockError({ key: this.#stateKey, reachedMs: state.cursor, nowMs, continues: gap !== undefined }));
+    return gap?.isOpen === true ? undefined : gap;
+  }
+
+  /** Oldest first. */
+  async #workers(): Promise<KeyValue<Uint8Array>[]> {
+    const { kvs } = await this.#request((options) => this.#client.range(this.#layout.workers, { ...options, prefix: true }));
+    return [...kvs].sort((a, b) => a.createRevision - b.createRevision);
+  }
+
+  async #sleep(ms: number): Promise<void> {
+    const { signal, done } = linked(this.#signal, this.#woken.signal);
+    await pauseUnlessAborted(this.#client.clock, Math.min(Math.ceil(ms), SLEEP_MAX_MS), signal).finally(done);
+  }
+
+  async #advance(revision: number, state: ScheduleState, dueAt: number, nowMs: number): Promise<void> {
     const { jobs } = this.#layout;
     // Starting at `oldest` skips the deleted keys of all earlier runs.
     const first = jobs + sortableTime(state.oldest);
     const listed = await this.#request((options) => this.#client.keys(first, { ...options, end: `${jobs}\x7f` }));
     const unfinished = listed.keys.map(({ key }) => Number(this.#layout.idOf(key)));
-    const step = nextStep(state, this.#timetable, dueAt, unfinished, Math.max(dueAt, Math.floor(this.#client.clock.wallMs())));
+    // After an outage or a clock step, the plan is made again.
+    if (Math.abs(this.#client.clock.wallMs() - nowMs) > PLAN_AGE_MS) return;
+    const step = nextStep(state, this.#timetable, dueAt, unfinished, nowMs);
     if (step.action === "wait") return this.#untilRunEnds(listed.revision + 1);
     const ops = step.action === "start" ? [this.#layout.add(sortableTime(step.scheduledAt), EMPTY_BYTES, step.scheduledAt)] : [];
     await this.#write(revision, step.state, ops);

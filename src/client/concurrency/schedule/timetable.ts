@@ -26,6 +26,13 @@ export class Timetable {
     return this.#parsed.nextRun(new Date(ms))?.getTime();
   }
 
+  /** The number of times from `firstMs`, which is one, and before `endMs`, up to `max`. */
+  count(firstMs: number, endMs: number, max: number): number {
+    let count = 0;
+    for (let ms: number | undefined = firstMs; ms !== undefined && ms < endMs && count < max; ms = this.after(ms)) count += 1;
+    return count;
+  }
+
   /** The last time up to `nowMs`, given an earlier one. Bisection keeps a long gap cheap. */
   latest(knownMs: number, nowMs: number): number {
     let found = knownMs;
@@ -39,6 +46,23 @@ export class Timetable {
     }
     return found;
   }
+}
+
+/** The greatest value of each field, from the seconds on. */
+const FIELD_ENDS = [59, 59, 23, 31, 12, 6, 9999];
+
+/**
+ * Rewrites steps such as "0/5", which Quartz and Kubernetes accept, in the standard form. The stored
+ * expression is also read by release 0.3.0, which rejects them.
+ */
+export function standardCron(cron: string): string {
+  const fields = typeof cron === "string" ? cron.trim().split(/\s+/) : [];
+  const rewritten = fields.map((field, at) => {
+    const position = at + (fields.length === 5 ? 1 : 0);
+    const whole = position < 3 ? field.replace(/^0\//, "*/") : field;
+    return whole.replace(/(^|,)(\d+)\//g, `$1$2-${FIELD_ENDS[position]}/`);
+  });
+  return rewritten.join() === fields.join() ? cron : rewritten.join(" ");
 }
 
 function zoneOption(timeZone: string): { readonly utcOffset: number } | { readonly timezone: string } {

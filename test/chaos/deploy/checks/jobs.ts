@@ -13,6 +13,7 @@ export class JobChecks {
   readonly #committed = new Map<string, number>();
   /** Since when each missing result is due, in the time that the service has served. */
   readonly #due = new Map<string, number>();
+  readonly #startedMs = new Map<string, number>();
   #nextRunWallMs: number | undefined;
   #servedMs = 0;
   #readMs = 0;
@@ -27,6 +28,13 @@ export class JobChecks {
 
   expect(key: string): void {
     if (!this.#committed.has(key)) this.#due.set(key, this.#servedMs);
+  }
+
+  /** Returns the time of the handler's previous start, if it had one. */
+  onStart(key: string): number | undefined {
+    const earlierMs = this.#startedMs.get(key);
+    this.#startedMs.set(key, this.#world.now);
+    return earlierMs;
   }
 
   /** From the first run on, every scheduled time is due. */

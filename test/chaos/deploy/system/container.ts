@@ -1,4 +1,5 @@
 /** One run of a process, with the host and the volume that outlive it. */
+import type { Clock } from "../../../../src/base/clock.ts";
 import type { Logger } from "../../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../../src/base/random.ts";
 import type { ServerDependencies } from "../../../../src/server/config.ts";
@@ -38,7 +39,7 @@ export class Container implements Process {
   readonly world: World;
   readonly host: Host;
   readonly machineClock: MachineClock;
-  readonly clock: ProcessClock;
+  readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly sockets = new Set<ModelSocket>();
@@ -57,8 +58,23 @@ export class Container implements Process {
     const clock = new MachineClock(world.scheduler, { startMs, rate: 1 });
     clock.jumpWall(world.now - startMs);
     this.machineClock = clock;
-    this.clock = new ProcessClock(world.scheduler, clock, this, this.random);
+    const timers = new ProcessClock(world.scheduler, clock, this, this.random);
+    this.clock = {
+      monotonicMs: () => clock.monotonicMs() + this.#blockedMs,
+      wallMs: () => clock.wallMs() + this.#blockedMs,
+      timer: (ms, fn) => timers.timer(ms + this.#blockedMs, fn),
+    };
     this.logger = machineLogger(world.isTraced ? (line) => world.trace(host.name, line) : undefined);
+  }
+
+  /** The code after {@link block} still runs in the same event, but sees the later time. */
+  get #blockedMs(): number {
+    return Math.max(0, this.blockedUntil - this.world.now);
+  }
+
+  /** Computes without yielding to the event loop. */
+  block(ms: number): void {
+    this.world.scheduler.block(this, this.#blockedMs + ms, false);
   }
 
   after(ms: number, run: () => void): void {

@@ -1,0 +1,73 @@
+/** Finds a job by its ID, and changes a job that is not running. */
+import { utf8Text } from "../../../base/bytes/bytes.ts";
+import type { KeyValue } from "../../coding.ts";
+import type { CallOptions } from "../../deadline.ts";
+import { compare, type Op, op } from "../../txn.ts";
+import type { RecordClient } from "../records.ts";
+import type { QueueLayout } from "./layout.ts";
+
+const PAGE_SIZE = 10_000;
+
+type Entry = KeyValue<Uint8Array>;
+
+export interface FoundJob {
+  readonly folder: "ready" | "active" | "dead";
+  /** Its key in that folder. */
+  readonly entry: Entry;
+  readonly payload: Uint8Array;
+}
+
+export class JobLookup {
+  readonly #client: RecordClient;
+  readonly #layout: QueueLayout;
+
+  constructor(client: RecordClient, layout: QueueLayout) {
+    this.#client = client;
+    this.#layout = layout;
+  }
+
+  /** All reads use one revision, so a job that moves meanwhile is still found. */
+  async find(id: string, options: CallOptions | undefined): Promise<FoundJob | undefined> {
+    const { jobs, dead, due, ready, active } = this.#layout;
+    const txn = this.#client.txn().do(op.get(jobs + id), op.get(dead + id), op.get(due + id));
+    const { results, revision } = await txn.commit(options);
+    const [payload, letter, hint] = results;
+    if (payload === undefined) return undefined;
+    const at = { ...options, revision };
+    const found = (folder: FoundJob["folder"], entry: Entry | undefined): FoundJob | undefined =>
+      entry && { folder, entry, payload: payload.value };
+    const added = payload.modRevision;
+    return (
+      found("dead", letter) ??
+      found("ready", hint && (await this.#client.get(`${ready}${utf8Text(hint.value)}/${id}`, at))) ??
+      found("active", await this.#search(active, id, at)) ??
+      // Until its first claim, a job's key has the revision of its payload.
+      found("ready", await this.#search(ready, id, { ...at, minModRevision: added, maxModRevision: added })) ??
+      found("ready", await this.#search(ready, id, at))
+    );
+  }
+
+  /** Applies the writes that `plan` returns for the job's current state. False if it has none. */
+  async change(
+    id: string,
+    plan: (job: FoundJob) => readonly Op<never, never>[] | undefined,
+    options: CallOptions | undefined,
+  ): Promise<boolean> {
+    for (;;) {
+      const job = await this.find(id, options);
+      const ops = job && plan(job);
+      if (job === undefined || ops === undefined) return false;
+      const txn = this.#client.txn().if(compare.modRevision(job.entry.key, "=", job.entry.modRevision));
+      if ((await txn.do(...ops).commit(options)).succeeded) return true;
+    }
+  }
+
+  async #search(folder: string, id: string, options: Parameters<RecordClient["range"]>[1]): Promise<Entry | undefined> {
+    for (let from = folder; ; ) {
+      const { kvs, more } = await this.#client.range(from, { ...options, end: `${folder}\x7f`, limit: PAGE_SIZE });
+      const entry = kvs.find(({ key }) => this.#layout.idOf(key) === id);
+      if (entry !== undefined || !more) return entry;
+      from = `${kvs.at(-1)?.key}\0`;
+    }
+  }
+}

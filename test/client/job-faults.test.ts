@@ -1,0 +1,157 @@
+/** Work queues whose handlers block or crash, whose store is full, or whose IDs could collide. */
+import { afterEach, describe, expect, it, vi } from "vitest";
+import type { Clock } from "../../src/base/clock.ts";
+import { type Job, QueueFullError, WorkQueue } from "../../src/client/concurrency/index.ts";
+import { StallLimit } from "../../src/client/concurrency/jobs/stall-limit.ts";
+import type { EtcdClient } from "../../src/client/index.ts";
+import { type FaultRun, faultRun, startTestEtcd } from "../../src/testing/index.ts";
+import { eventually } from "../support/waiting.ts";
+
+const quiet = { onError: () => undefined };
+async function simulated(body: (run: FaultRun) => Promise<void>): Promise<void> {
+  await faultRun({ seed: 1, members: 1, faults: [], settleMs: 600_000, body });
+}
+
+const stored = (client: EtcdClient): Promise<number> => client.count("holdfast/queues/q/jobs/", { prefix: true });
+
+async function revokeWorkerOfJob(client: EtcdClient): Promise<void> {
+  const { keys } = await client.keys("holdfast/queues/q/active/", { prefix: true });
+  await client.leases.revoke(BigInt(`0x${keys[0]?.key.split("/").at(-2)}`));
+}
+
+afterEach(() => void vi.restoreAllMocks());
+
+it("adds every job of several producers while Math.random is stubbed", async () => {
+  await using etcd = await startTestEtcd();
+  vi.spyOn(Math, "random").mockReturnValue(0.5);
+  for (const value of "ab") await new WorkQueue(etcd.client, "q").add(value);
+  expect(await stored(etcd.client)).toBe(2);
+});
+
+describe("a handler that succeeds after its worker has lost the lease", { timeout: 60_000 }, () => {
+  it.each([0, 10])("is acknowledged if no other worker has the job, with %i redeliveries", (redeliveries) =>
+    simulated(async (run) => {
+      const client = run.client();
+      const queue = new WorkQueue(client, "q", { ...quiet, redeliveries });
+      const handler = vi.fn(() => revokeWorkerOfJob(client).then(() => run.sleep(1000)));
+      queue.work(handler);
+      await queue.add("x");
+      await run.sleep(5000);
+      expect([handler.mock.calls.length, await stored(client)]).toEqual([1, 0]);
+    }),
+  );
+
+  it("runs again if it returned because its signal was aborted", () =>
+    simulated(async (run) => {
+      const client = run.client();
+      const queue = new WorkQueue(client, "q", quiet);
+      const completed: number[] = [];
+      queue.work(async ({ attempt, signal }) => {
+        if (attempt === 1) await revokeWorkerOfJob(client).then(() => run.sleep(1000));
+        if (!signal.aborted) completed.push(attempt);
+      });
+      await queue.add("x");
+      await run.sleep(5000);
+      expect(completed).toEqual([2]);
+    }));
+
+  it("reports the repetition, and runs at most once in each worker", () =>
+    simulated(async (run) => {
+      const client = run.client();
+      const errors: string[] = [];
+      const handler = vi.fn(async () => {
+        await run.sleep(2000);
+        await revokeWorkerOfJob(client);
+        await run.sleep(1000);
+      });
+      for (const _ of "ab") new WorkQueue(run.client(), "q", { onError: (error) => errors.push((error as Error).name) }).work(handler);
+      await new WorkQueue(client, "q").add("x");
+      await run.sleep(10_000);
+      expect([handler.mock.calls.length, await stored(client)]).toEqual([2, 0]);
+      expect(errors).toContain("JobLostError");
+    }));
+});
+
+it("lowers the concurrency of handlers that stall together, and raises it when they stop", () => {
+  let nowMs = 0;
+  let tick = (): void => undefined;
+  const timer: Clock["timer"] = (_, fn) => {
+    tick = fn;
+    return { cancel: () => undefined };
+  };
+  const limit = new StallLimit({ monotonicMs: () => nowMs, wallMs: () => 0, timer }, 2500, () => undefined, new AbortController().signal);
+  const round = (count: number, blockMs: number): number => {
+    for (let left = count; left > 0; left--) limit.onStarted();
+    for (let left = count; left > 0; left--) {
+      nowMs += blockMs;
+      limit.onEnded();
+    }
+    tick();
+    return limit.value;
+  };
+  expect([round(8, 100), round(8, 2000), round(1, 2000), round(1, 0), round(2, 0)]).toEqual([Infinity, 1, 1, 2, 4]);
+});
+
+describe("a job that crashes its process", { timeout: 60_000 }, () => {
+  it.each([
+    [1, 500],
+    [3, 500],
+    [3, 40_000],
+  ])("is the only dead letter with %i redeliveries, beside jobs of %i ms in two queues", (redeliveries, ms) =>
+    simulated(async (run) => {
+      const queues = ["q", "r"].map((name) => new WorkQueue(run.client(), name));
+      for (const [at, value] of ["poison", "a", "b"].entries()) await queues[at % 2]?.add(value, { delayMs: 1000 });
+      const done: string[] = [];
+      const start = (): void => {
+        const client = run.client();
+        const handler = async ({ value }: Job): Promise<void> => {
+          await run.sleep(value === "poison" ? 300 : ms);
+          if (client.closed) return;
+          if (value !== "poison") return void done.push(value);
+          client.close();
+          start();
+        };
+        for (const { name } of queues)
+          new WorkQueue(client, name, { ...quiet, redeliveries, ttlSeconds: 2 }).work(handler, { concurrency: 4 });
+      };
+      start();
+      await run.sleep(20_000 + 2 * ms);
+      const dead = (await Promise.all(queues.map((queue) => queue.deadLetters()))).flat().map(({ value }) => value);
+      expect({ dead, done: done.sort() }).toEqual({ dead: ["poison"], done: ["a", "b"] });
+    }),
+  );
+
+  it.each([
+    ["crashed once", { attempt: 1 }, 1],
+    ["was closed three times", { attempt: 3, returns: 3 }, 1],
+    ["crashed twice", { attempt: 2 }, 10],
+  ])("a long job whose worker %s lets the next job start: %o, second %i", (_, record, expected) =>
+    simulated(async (run) => {
+      const client = run.client();
+      await client.put("holdfast/queues/q/jobs/long", "");
+      await client.put(`holdfast/queues/q/ready/${"0".repeat(15)}-0000/long`, JSON.stringify(record));
+      const queue = new WorkQueue(client, "q");
+      const [startedMs, seconds] = [Date.now(), [] as number[]];
+      queue.work(() => seconds.push(Math.round((Date.now() - startedMs) / 1000)) && run.sleep(60_000), { concurrency: 2 });
+      await queue.add("next", { delayMs: 1000 });
+      await run.sleep(12_000);
+      expect(seconds).toEqual([0, expected]);
+    }),
+  );
+});
+
+it("rejects concurrent producers before the quota, and accepts them again after the drain", { timeout: 90_000 }, async () => {
+  await using etcd = await startTestEtcd({ config: { quotaBackendBytes: 1 << 20, autopilot: true } });
+  const { client } = etcd;
+  const value = "x".repeat(50_000);
+  const results = await Promise.allSettled(Array.from({ length: 40 }, () => new WorkQueue(client, "q").add(value)));
+  const errors = results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
+  expect(errors.every((error) => error instanceof QueueFullError && error.reason === "no-space")).toBe(true);
+  expect([errors.length, await stored(client)]).toEqual([23, 17]);
+  const queue = new WorkQueue(client, "q");
+  await expect(client.txn().do(queue.addOp(value)).commit()).rejects.toMatchObject({ reason: "no-space" });
+  await client.put("other", value);
+  await using _worker = queue.work((job) => (job.value === value ? job.finish(queue.addOp("successor")) : undefined));
+  await eventually("the queue is drained", async () => (await stored(client)) === 0);
+  await eventually("a job is accepted", () => queue.add(value));
+});
