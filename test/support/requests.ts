@@ -17,6 +17,10 @@ export function setCredentials(url: string, credentials: Credentials): void {
   members.set(new URL(url).origin, credentials);
 }
 
+export function credentialsFor(url: string): Credentials | undefined {
+  return members.get(new URL(url).origin);
+}
+
 /** Tokens of users, by the beginning of their members' URLs. */
 const tokens = new Map<string, string>();
 

@@ -1,9 +1,11 @@
 /**
- * A minimal gRPC client over plain HTTP/2. The load generator shares the CPUs with the server, and
+ * A minimal gRPC client. The load generator shares the CPUs with the server, and
  * `node:http2` needs about as much CPU time for a call as the server does. This client does not
  * decode response headers: a call that ends without a message has failed.
  */
 import { connect, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
+import { credentialsFor } from "../../support/requests.ts";
 
 const [DATA, HEADERS, RST_STREAM, SETTINGS, PING, WINDOW_UPDATE] = [0, 1, 3, 4, 6, 8];
 const [END_STREAM, ACK, END_HEADERS] = [1, 1, 4];
@@ -19,7 +21,8 @@ const EMPTY = Buffer.alloc(0);
 interface Stream {
   readonly id: number;
   readonly onMessage: (message: Buffer) => void;
-  readonly onEnd: () => void;
+  /** Receives the payload of the last frame, unless the connection has closed. */
+  readonly onEnd: (payload?: Buffer) => void;
   readonly halfCloses: boolean;
   unsent: Buffer;
   /** Added to the server's initial window size, this is the send window. */
@@ -58,7 +61,10 @@ export class Connection implements Disposable {
     const { host, hostname, port } = new URL(url);
     this.#authority = host;
     const onread = { buffer: () => this.#input.subarray(this.#inputLength), callback: (length: number) => this.#read(length) };
-    this.#socket = connect({ host: hostname, port: Number(port), noDelay: true, onread });
+    const options = { host: hostname, port: Number(port), onread };
+    const credentials = credentialsFor(url);
+    this.#socket = credentials === undefined ? connect(options) : connectTls({ ...options, ...credentials, ALPNProtocols: ["h2"] });
+    this.#socket.setNoDelay();
     // "close" follows every error, and fails the calls.
     this.#socket.on("error", () => undefined);
     this.#socket.on("close", () => {
@@ -76,12 +82,16 @@ export class Connection implements Disposable {
       const onMessage = (message: Buffer): void => {
         last = { value: read(message) };
       };
-      this.open(method, request, onMessage, () => (last === undefined ? reject(new Error(`${method} failed`)) : resolve(last.value)), true);
+      const onEnd = (payload?: Buffer): void => {
+        if (last !== undefined) resolve(last.value);
+        else reject(new Error(`${method} failed: ${JSON.stringify(payload?.toString("latin1") ?? "the connection has closed")}`));
+      };
+      this.open(method, request, onMessage, onEnd, true);
     });
   }
 
   /** Sends one request, which is copied before this returns. */
-  open(method: string, request: Uint8Array, onMessage: Stream["onMessage"], onEnd: () => void, halfCloses: boolean): void {
+  open(method: string, request: Uint8Array, onMessage: Stream["onMessage"], onEnd: Stream["onEnd"], halfCloses: boolean): void {
     if (this.#socket.destroyed) {
       setImmediate(onEnd);
       return;
@@ -193,7 +203,7 @@ export class Connection implements Disposable {
     } else if (type === PING && (flags & ACK) === 0) {
       this.#frame(PING, ACK, 0, Buffer.from(payload));
     }
-    if (stream !== undefined && (type === RST_STREAM || (type <= HEADERS && (flags & END_STREAM) !== 0))) this.#end(stream);
+    if (stream !== undefined && (type === RST_STREAM || (type <= HEADERS && (flags & END_STREAM) !== 0))) this.#end(stream, payload);
   }
 
   /** Returns the number of bytes that remain unacknowledged. */
@@ -224,11 +234,11 @@ export class Connection implements Disposable {
     append(stream, bytes.subarray(at));
   }
 
-  #end(stream: Stream): void {
+  #end(stream: Stream, payload?: Buffer): void {
     this.#streams.delete(stream.id);
     this.#sending.delete(stream);
     if (stream.buffer.length > this.#spare.length) this.#spare = stream.buffer;
-    stream.onEnd();
+    stream.onEnd(payload);
   }
 }
 

@@ -31,7 +31,7 @@ function checkDiskSpace(options: Options): void {
 
 /** A failure is reported, and the run continues with the next server. */
 async function measure(scenario: Scenario, kind: ServerKind, options: Options, table: Table): Promise<void> {
-  const server = new Server(kind, scenario.members ?? 1, await freePorts(6));
+  const server = new Server(kind, scenario.members ?? 1, await freePorts(6), scenario.secure);
   current = server;
   const note = (text: string): void => console.log(`  ${kind.name}: ${text}`);
   const record: Run["record"] = (label, value, goal) => {

@@ -4,11 +4,11 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { etcdKind, holdfastKind, type ServerKind } from "../../support/server-process.ts";
 import { busyMachine, largeValues, manyKeys, mediumValues, smallValues } from "./key-scenarios.ts";
-import { largestCluster, lateWatcher, learner, manyBytes } from "./kubernetes-scenarios.ts";
+import { largestCluster, largestSecureCluster, lateWatcher, learner, manyBytes } from "./kubernetes-scenarios.ts";
 import type { Scenario, Sizes } from "./scenario.ts";
 
 /** The short ones come first. */
-const SCENARIOS = [smallValues, largeValues, busyMachine, mediumValues, largestCluster, lateWatcher, manyKeys, learner, manyBytes];
+const SCENARIOS = [smallValues, largeValues, busyMachine, mediumValues, largestCluster, largestSecureCluster, lateWatcher, manyKeys, learner, manyBytes];
 const ROWS = SCENARIOS.flatMap(({ rows }) => Object.entries(rows));
 
 export const USAGE = `Usage: npm run bench -- large [options]

@@ -21,6 +21,8 @@ export interface Scenario {
   readonly rows: Readonly<Record<string, string>>;
   /** Default 1. */
   readonly members?: number;
+  /** Mutual TLS for clients and peers. */
+  readonly secure?: boolean;
   /** A generous estimate of the disk space that the larger server needs. */
   diskBytes(sizes: Sizes): number;
   measure(run: Run): Promise<void>;

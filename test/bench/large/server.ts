@@ -29,8 +29,8 @@ export class Server extends Target {
   #peakBytes = 0;
   readonly #sampler = setInterval(() => this.#sampleMemory(), MEMORY_SAMPLE_MS);
 
-  constructor(kind: ServerKind, size: number, portBase: number) {
-    super(kind, size, portBase, FLAGS);
+  constructor(kind: ServerKind, size: number, portBase: number, secure = false) {
+    super(kind, size, portBase, FLAGS, secure);
   }
 
   get url(): string {
