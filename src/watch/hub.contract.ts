@@ -9,6 +9,16 @@ import type { Taps } from "./taps.ts";
 
 export type WatchSource = Pick<MvccStoreInterface, "revision" | "compactRevision" | "history" | "rowAt" | "rowsAt">;
 
+/** The state that a hub shares with its parts. */
+export interface HubState {
+  source: WatchSource;
+  /** Incremented when the source is replaced, so that reads from the old source are discarded. */
+  generation: number;
+  /** All revisions up to here were notified. Invariant: at most the source's revision. */
+  notified: Revision;
+  eventsTotal: number;
+}
+
 export interface WatchHubOptions {
   readonly source: WatchSource;
   /**

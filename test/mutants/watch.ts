@@ -1,6 +1,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const HUB = "src/watch/hub.ts";
+const ROUNDS = "src/watch/catch-up-rounds.ts";
 /** What a watcher that had everything goes on from when a snapshot replaces the store. */
 const GOES_ON = "if (watcher.next <= everyoneHas) watcher.next = everyoneHas + 1;";
 
@@ -37,10 +38,10 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     name: "lagging-watcher-advanced-on-full-queue",
     breaks: "what a slow reader's queue has no room for comes later",
     edits: [
-      { file: HUB, from: "const next = waits ?? batchNext;", to: "const next = batchNext;" },
+      { file: ROUNDS, from: "const next = waits ?? batchNext;", to: "const next = batchNext;" },
       {
-        file: HUB,
-        from: "else if (eventCount === 0 && waits !== undefined && !watcher.stream.nothingUnread) this.#setAside(watcher);",
+        file: ROUNDS,
+        from: "else if (eventCount === 0 && waits !== undefined && !watcher.stream.nothingUnread) this.#watchers.setAside(watcher);",
         to: "",
       },
       { file: HUB, from: "// ones from the store, so nothing is lost.", to: "return;" },
@@ -49,6 +50,6 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   {
     name: "future-start-lowered-on-snapshot",
     breaks: "a watch that was asked for from a future revision gets nothing from before it",
-    edits: [{ file: HUB, from: GOES_ON, to: `${GOES_ON}\n        watcher.next = Math.min(watcher.next, this.#notified);` }],
+    edits: [{ file: HUB, from: GOES_ON, to: `${GOES_ON}\n        watcher.next = Math.min(watcher.next, this.#state.notified);` }],
   },
 ];

@@ -1,0 +1,241 @@
+/** Serves lagging watchers in rotation, from the cache of recent revisions or from the store. */
+
+import { assert } from "../base/assert.ts";
+import { inSteps, STEP_ITEMS, type Steps } from "../base/async/steps.ts";
+import { EtcdError } from "../base/errors.ts";
+import type { Revision } from "../base/ids.ts";
+import type { MvccEvent } from "../mvcc/index.ts";
+import { type Portion, portionOf } from "./backpressure.ts";
+import { HistoryBatch, previousMissing, type RecentRevisions } from "./catch-up.ts";
+import { CatchUpThrottle } from "./catch-up-throttle.ts";
+import type { HubState, WatchHubOptions } from "./hub.contract.ts";
+import type { PreviousValues } from "./previous-values.ts";
+import { headerOf } from "./progress.ts";
+import { type SharedEvent, WatchEvent } from "./watch-event.ts";
+import { type Watcher, WatchOption } from "./watcher.ts";
+import type { WatcherSet } from "./watcher-set.ts";
+
+/** Reads of the store in one call of `catchUp`. */
+const READS_PER_ROUND = 16;
+/** A throttled read takes about a millisecond, and counts as a fraction of a read. */
+const THROTTLED = { revisionsMax: 100, bytesMax: 128 * 1024, reads: 1 / 16 };
+/**
+ * The approximate size of one read from the store. With less, long histories would arrive in
+ * smaller responses than etcd's.
+ */
+const HISTORY_BYTES = 4 * 1024 * 1024;
+/**
+ * The read size for a slow client. Events that do not fit in its queue would be read repeatedly.
+ */
+const HISTORY_BYTES_MIN = 256 * 1024;
+/** Read this multiple of the queue's free space, because a watcher may match only some events. */
+const HISTORY_BYTES_PER_ROOM = 4;
+/**
+ * The work between two yields during catch-up: events delivered plus watchers visited, about 2 ms.
+ */
+export const SLICE_WORK = 2000;
+/**
+ * Up to this many previous key-values are looked up synchronously. More are read in an asynchronous
+ * batch.
+ */
+const PREVIOUS_NOW_MAX = 32;
+
+export interface CatchUpParts {
+  readonly state: HubState;
+  readonly watchers: WatcherSet;
+  readonly previous: PreviousValues;
+  readonly recent: RecentRevisions;
+  /** Notifies the owners of streams that became readable. */
+  readonly flush: () => void;
+}
+
+export class CatchUpRounds {
+  readonly #throttle = new CatchUpThrottle();
+  readonly #options: WatchHubOptions;
+  readonly #state: HubState;
+  readonly #watchers: WatcherSet;
+  readonly #previous: PreviousValues;
+  readonly #recent: RecentRevisions;
+  readonly #flush: () => void;
+
+  constructor(options: WatchHubOptions, parts: CatchUpParts) {
+    this.#options = options;
+    this.#state = parts.state;
+    this.#watchers = parts.watchers;
+    this.#previous = parts.previous;
+    this.#recent = parts.recent;
+    this.#flush = parts.flush;
+  }
+
+  /** Runs one round. Calls must not overlap. */
+  async run(): Promise<void> {
+    const { yieldNow, pause } = this.#options;
+    for (let reads = 0; reads < READS_PER_ROUND; ) {
+      const generation = this.#state.generation;
+      // Serve watchers from the cache first. They need no read and should not wait for those far
+      // behind.
+      if (this.#someAreRecent()) {
+        await this.#serve(this.#recent.batch(), generation, true);
+        if (this.#state.generation !== generation) return;
+      }
+      const head = this.#nextInTurn();
+      if (head === undefined) {
+        this.#throttle.onIdle();
+        return;
+      }
+      let isThrottled = false;
+      if (!this.#recent.covers(head.next)) {
+        isThrottled = pause !== undefined && this.#throttle.throttles(this.#state.notified, this.#watchers.lagging.size);
+        const batch = await this.#read(head.next, head.stream.roomBytes, isThrottled);
+        if (this.#state.generation !== generation) return;
+        if (batch !== undefined) this.#throttle.onRead(batch.next - batch.from);
+        if (batch !== undefined) await this.#serve(batch, generation, false);
+        if (this.#state.generation !== generation) return;
+      }
+      reads += isThrottled ? THROTTLED.reads : 1;
+      await (isThrottled ? pause?.() : yieldNow());
+    }
+  }
+
+  #someAreRecent(): boolean {
+    for (const watcher of this.#watchers.lagging) if (this.#recent.covers(watcher.next)) return true;
+    return false;
+  }
+
+  /**
+   * Returns the first lagging watcher that can be served. Earlier ones are cancelled (compacted) or
+   * stalled (their stream is full).
+   */
+  #nextInTurn(): Watcher | undefined {
+    for (const watcher of this.#watchers.lagging) {
+      if (watcher.next < this.#state.source.compactRevision) this.#watchers.cancelCompacted(watcher, this.#state.source.compactRevision);
+      else if (watcher.stream.full) this.#watchers.stall(watcher);
+      else {
+        this.#flush();
+        return watcher;
+      }
+    }
+    this.#flush();
+    return undefined;
+  }
+
+  /** Reads a batch of history. Returns undefined if it is oversized or was compacted meanwhile. */
+  async #read(from: Revision, roomBytes: number, isThrottled: boolean): Promise<HistoryBatch | undefined> {
+    const source = this.#state.source;
+    const generation = this.#state.generation;
+    const upTo = this.#state.notified;
+    try {
+      const { events, next, isOversized } = await source.history(from, upTo, {
+        revisionBytesMax: this.#options.watcherBytesMax,
+        revisionsMax: Math.min(this.#options.catchUpRevisionsMax, isThrottled ? THROTTLED.revisionsMax : Number.POSITIVE_INFINITY),
+        bytesMax: Math.min(
+          isThrottled ? THROTTLED.bytesMax : HISTORY_BYTES,
+          Math.max(HISTORY_BYTES_MIN, HISTORY_BYTES_PER_ROOM * roomBytes),
+        ),
+      });
+      assert(next <= upTo + 1, "a history read went past its last revision", { next, upTo });
+      if (isOversized === true && next === from) {
+        if (this.#state.generation === generation) this.#cancelAt(from);
+        return undefined;
+      }
+      const changes = await inSteps(watchEventsOf(events), this.#options.yieldNow);
+      return this.#state.generation === generation ? new HistoryBatch(changes, from, next) : undefined;
+    } catch (error) {
+      // The store was closed because it was replaced or the hub closed, so the result is not
+      // needed.
+      if (this.#state.generation !== generation) return undefined;
+      if (!EtcdError.is(error) || error.reason !== "compacted") throw error;
+      // The next pass cancels the watcher with the compaction revision that made this read fail.
+      assert(source.compactRevision > from, "a history read failed as compacted above the compaction revision", { from });
+      return undefined;
+    }
+  }
+
+  /** Serves all lagging watchers whose next revision is in the batch. */
+  async #serve(batch: HistoryBatch, generation: number, recent: boolean): Promise<void> {
+    const waiting: Watcher[] = [];
+    for (const watcher of this.#watchers.lagging) if (batch.covers(watcher)) waiting.push(watcher);
+    let work = 0;
+    let at = 0;
+    while (at < waiting.length) {
+      const watcher = waiting[at] as Watcher;
+      if (watcher.state !== "lagging" || !batch.covers(watcher)) {
+        at += 1;
+        continue;
+      }
+      const matching = await this.#inSteps(batch.matching(watcher));
+      const missing = matching === undefined ? undefined : await this.#inSteps(previousMissing(watcher, matching));
+      if (matching === undefined || missing === undefined) return;
+      if (missing.length > PREVIOUS_NOW_MAX) {
+        this.#flush();
+        await this.#previous.lookUp(missing);
+        if (this.#state.generation !== generation) return;
+        work = 0;
+        // New revisions were cached during the wait. Only a fresh batch can bring a watcher up to
+        // date.
+        if (recent && batch.next <= this.#state.notified) return;
+      }
+      const portion = await this.#inSteps(portionOf(watcher, matching, this.#formFor(watcher), this.#options.fragmentBytes));
+      if (portion === undefined) return;
+      // It may have been cancelled meanwhile.
+      if (watcher.state === "lagging") this.#handOutHistory(watcher, portion, batch.next);
+      at += 1;
+      work += 1 + matching.length;
+      if (work >= SLICE_WORK) {
+        this.#flush();
+        await this.#options.yieldNow();
+        if (this.#state.generation !== generation || (recent && batch.next <= this.#state.notified)) return;
+        work = 0;
+      }
+    }
+    this.#flush();
+  }
+
+  /**
+   * Runs the steps, synchronously if there is little work. Returns undefined if the source was
+   * replaced meanwhile.
+   */
+  #inSteps<Result>(steps: Steps<Result>): Result | undefined | Promise<Result | undefined> {
+    const generation = this.#state.generation;
+    const result = inSteps(steps, this.#options.yieldNow);
+    if (!(result instanceof Promise)) return result;
+    return result.then((value) => (this.#state.generation === generation ? value : undefined));
+  }
+
+  #formFor(watcher: Watcher): (event: WatchEvent) => SharedEvent {
+    return watcher.has(WatchOption.prevKv) ? this.#previous.lookUpOne : (event) => event.plain;
+  }
+
+  /** Queues the prepared events and advances the watcher past them. */
+  #handOutHistory(watcher: Watcher, { pieces, eventCount, waits }: Portion, batchNext: Revision): void {
+    if (eventCount > 0) {
+      watcher.stream.pushPieces(watcher, headerOf(this.#state.notified), pieces, eventCount);
+      this.#state.eventsTotal += eventCount;
+    }
+    const next = waits ?? batchNext;
+    assert(next >= watcher.next, "a watcher's next revision decreased");
+    watcher.next = next;
+    this.#watchers.lagging.delete(watcher);
+    if (watcher.next > this.#state.notified) this.#watchers.sync(watcher);
+    else if (eventCount === 0 && waits !== undefined && !watcher.stream.nothingUnread) this.#watchers.setAside(watcher);
+    else this.#watchers.lagging.add(watcher);
+  }
+
+  /**
+   * A revision is delivered as a whole, and this one does not fit into memory. Its watchers would end
+   * the process each time they resume. "Compacted" is the response that makes clients list again.
+   */
+  #cancelAt(revision: Revision): void {
+    for (const watcher of this.#watchers.lagging) if (watcher.next === revision) this.#watchers.cancelCompacted(watcher, revision + 1);
+    this.#flush();
+  }
+}
+
+function* watchEventsOf(events: readonly MvccEvent[]): Steps<WatchEvent[]> {
+  const changes: WatchEvent[] = [];
+  for (const event of events) {
+    changes.push(new WatchEvent(event));
+    if (changes.length % STEP_ITEMS === 0) yield;
+  }
+  return changes;
+}
