@@ -412,6 +412,7 @@ export class Machine {
         watchStreamBytesMax: settings.watchStreamBytesMax,
         catchUpRevisionsMax: settings.catchUpRevisionsMax,
         savedIndexKeysMin: 4,
+        ...(settings.logBytesMax === undefined ? {} : { logBytesMax: settings.logBytesMax }),
         ...(settings.pendingBytesMax === undefined ? {} : { pendingBytesMax: settings.pendingBytesMax }),
       },
       ...this.#options.config,

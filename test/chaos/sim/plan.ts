@@ -158,6 +158,7 @@ export interface MemberSettings {
   readonly watchStreamBytesMax: number;
   readonly catchUpRevisionsMax: number;
   readonly pendingBytesMax?: number;
+  readonly logBytesMax?: number;
 }
 
 export interface NetworkSettings {
@@ -294,8 +295,10 @@ export function makePlan(seed: number, options: PlanOptions = {}): Plan {
   const etcd = etcdMachines(seed, count, options.etcd);
   // A quarter of the seeds keep the store in memory, as members without a data directory do.
   const storeSegmentBytes = new Dice(seedFor(seed, 71)).pick([0, 2000, 10_000, 100_000]);
+  const logBytesMax = new Dice(seedFor(seed, 72)).pick([0, 0, 0, 4000, 30_000]);
   const settingsBy = (by: Dice): MemberSettings => ({
     ...(storeSegmentBytes === 0 ? {} : { storeSegmentBytes }),
+    ...(logBytesMax === 0 ? {} : { logBytesMax }),
     ...forLoad(makeSettings(by, heartbeatMs, heartbeatMs * electionTicks, reorder), rate),
     // Such syncs take no simulated time, in which nothing can go wrong: most seeds do without.
     ...(seed % 7 === 6 ? { walInlineSyncMs: 20 } : {}),
