@@ -157,6 +157,31 @@ test("a compaction that waits for a stalled store does not queue a batch for eac
   await state.close();
 });
 
+test("a compaction's slices grow with the rows written between them, up to the batch limit", async () => {
+  const state = await open();
+  const { store, writer } = state;
+  let index = 0;
+  const write = (rows: number): void => {
+    for (let n = 0; n < rows; n++) store.put(api.PutRequest.create({ key: Buffer.from("k") }), noLeases, writer.batch);
+    writer.advance(++index, 1);
+  };
+  write(3000);
+  store.compact({ revision: store.revision }, writer.batch);
+  await writer.idle();
+  const writes = [200, 500];
+  const limits: number[] = [];
+  const compactSlice = store.compactSlice.bind(store);
+  store.compactSlice = (batch, rows) => {
+    limits.push(rows);
+    return compactSlice(batch, rows).finally(() => write(writes.shift() ?? 0));
+  };
+  const compaction = runnerOf(state, 1000);
+  compaction.kick();
+  await compaction.finished(undefined);
+  expect(limits.slice(0, 4)).toEqual([250, 600, 1000, 250]);
+  await state.close();
+});
+
 test("a compaction with the smallest batch limit leaves fewer batches behind than it removes", async () => {
   const state = await open();
   const { store, writer } = state;

@@ -4,8 +4,9 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import * as api from "../../src/api/index.ts";
+import { SystemMemoryGauge } from "../../src/base/system/memory-gauge.ts";
 import { op } from "../../src/client/index.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
@@ -96,6 +97,30 @@ describe("without autopilot", () => {
       () => `${storeBytes()} bytes on disk for ${server.state.sizeInUse}`,
     );
   });
+});
+
+test("a learner that is short of memory raises the alarm only once it is promoted", async () => {
+  const cluster = await startCluster(["a"], { inMemory: true });
+  onTestFinished(() => cluster.close());
+  const leader = cluster.member("a");
+  const read = vi.spyOn(SystemMemoryGauge.prototype, "read");
+  onTestFinished(() => read.mockRestore());
+  expect(leader.server.pressure.memory?.level).toBe("ok");
+  const [leaderGauge] = read.mock.contexts;
+  read.mockImplementation(function (this: SystemMemoryGauge) {
+    return { kind: "process", usedBytes: this === leaderGauge ? 0 : 2, limitBytes: 1, collections: 0 };
+  });
+  await leader.services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: ["http://b.test:2380"], isLearner: true }), {});
+  const learner = await cluster.start("b", {
+    initialCluster: "a=http://a.test:2380,b=http://b.test:2380",
+    initialClusterState: "existing",
+  });
+  await learner.ready;
+  await eventually(() => learner.server.pressure.memory?.level === "full");
+  for (let i = 0; i < 20; i++) await leader.client.put("key", "v");
+  expect(hasAlarm(leader)).toBe(false);
+  await eventually(() => leader.services.cluster.memberPromote(api.MemberPromoteRequest.create({ id: learner.server.memberId }), {}));
+  await eventually(() => hasAlarm(leader));
 });
 
 describe("with autopilot", () => {
