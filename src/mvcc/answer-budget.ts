@@ -16,6 +16,10 @@ export class AnswerBudget {
     this.#max = max;
   }
 
+  get leftBytes(): number {
+    return this.#max - this.#bytes;
+  }
+
   /** @throws answer-too-large if these bytes exceed the budget */
   take(bytes: number): void {
     this.#bytes += bytes;

@@ -36,6 +36,8 @@ export interface HistoryLimits {
   readonly bytesMax: number;
   /** The memory that the events of one revision may take. Default: no limit. */
   readonly revisionBytesMax?: number | undefined;
+  /** Selects the events to return. Others count toward no limit. Default: all. */
+  readonly wants?: (key: KeyString, isPut: boolean) => boolean;
 }
 
 export interface HistoryPage {
@@ -71,6 +73,7 @@ class Page {
 
   /** Returns false, and drops the whole revision, if that is oversized. */
   add(main: number, event: ChangeEvent): boolean {
+    if (this.limits.wants?.(event.key, event.pair !== undefined) === false) return true;
     if (main !== this.#last) {
       this.#last = main;
       this.#revisions += 1;

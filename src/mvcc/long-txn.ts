@@ -6,6 +6,7 @@
 import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,
+  type KeyValue,
   RangeRequest,
   type RangeResponse,
   type RequestOp,
@@ -88,15 +89,21 @@ export class LongTxn extends WriteTxn {
   async #runOp({ requestRange, requestPut, requestDeleteRange, requestTxn }: RequestOp): Promise<ResponseOp> {
     const response = emptyResponseOp();
     if (requestRange !== undefined) response.responseRange = await this.#read(requestRange);
-    else if (requestPut !== undefined) response.responsePut = this.put(requestPut);
-    else if (requestDeleteRange !== undefined) response.responseDeleteRange = await this.deleteMany(requestDeleteRange);
+    else if (requestPut !== undefined) {
+      response.responsePut = this.put(this.#isAnswered ? requestPut : { ...requestPut, prevKv: false });
+      this.#charge(response.responsePut.prevKv);
+    } else if (requestDeleteRange !== undefined) response.responseDeleteRange = await this.deleteMany(requestDeleteRange);
     else if (requestTxn !== undefined) response.responseTxn = await this.#run(requestTxn, false);
     return response;
   }
 
   async #read(request: RangeRequest): Promise<RangeResponse> {
     if (!this.#isAnswered) return { header: responseHeader(this.revision), kvs: [], more: false, count: 0 };
-    if (request.rangeEnd.length === 0) return this.range(request);
+    if (request.rangeEnd.length === 0) {
+      const single = this.range(request);
+      this.#charge(single.kvs[0]);
+      return single;
+    }
     const response = await this.#readMany(request, this.readRevision(request), this.revision);
     return response ?? { header: responseHeader(this.revision), kvs: [], more: false, count: 0 };
   }
@@ -110,16 +117,32 @@ export class LongTxn extends WriteTxn {
     try {
       return await new RangeRead(index, rows, request, revision).sliced(headerRevision, this.#slicer, this.#budget);
     } catch (error) {
-      if (!EtcdError.is(error) || error.reason !== "answer-too-large") throw error;
-      this.refusal = error;
-      this.#isAnswered = false;
+      this.#dropResponse(error);
       return undefined;
     }
   }
 
+  #charge(kv: KeyValue | undefined): void {
+    try {
+      if (kv !== undefined) this.#budget.take(kv.key.length + kv.value.length);
+    } catch (error) {
+      this.#dropResponse(error);
+    }
+  }
+
+  #dropResponse(error: unknown): void {
+    if (!EtcdError.is(error) || error.reason !== "answer-too-large") throw error;
+    this.refusal = error;
+    this.#isAnswered = false;
+  }
+
   /** As `deleteRange`. */
   async deleteMany(request: DeleteRangeRequest): Promise<DeleteRangeResponse> {
-    if (request.rangeEnd.length === 0) return this.deleteRange(request);
+    if (request.rangeEnd.length === 0) {
+      const single = this.deleteRange({ ...request, prevKv: request.prevKv && this.#isAnswered });
+      this.#charge(single.prevKvs[0]);
+      return single;
+    }
     const { index } = this.parts;
     const from = keyStringOf(request.key);
     const to = endOf(request.rangeEnd, from);

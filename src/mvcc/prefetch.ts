@@ -12,6 +12,9 @@ import { endOf, RangeRead } from "./range.ts";
 import { LOAD_CHUNK_ROWS, type PinnedRows, type Rows } from "./rows.ts";
 import { NEWEST, type TreeIndex } from "./tree-index.ts";
 
+/** A prefetch holds about this much. Execution reads further rows one at a time. */
+const PINNED_BYTES_MAX = 8 << 20;
+
 /** Rows held for a group of requests that is about to be executed. */
 export interface Prefetched {
   /** Lets the rows go; call it when the group was executed, or will not be. */
@@ -88,7 +91,8 @@ export class Needs {
     const subs: number[] = [];
     const places: number[] = [];
     const seen = new Map<number, Set<number>>();
-    for (let i = 0; i < this.#mains.length; i += 1) {
+    let bytes = 0;
+    for (let i = 0; i < this.#mains.length && bytes < PINNED_BYTES_MAX; i += 1) {
       const main = this.#mains[i] as number;
       const sub = this.#subs[i] as number;
       if (this.#rows.peek(main, sub) !== undefined) continue;
@@ -96,6 +100,7 @@ export class Needs {
       if (known?.has(sub) === true) continue;
       if (known === undefined) seen.set(main, new Set([sub]));
       else known.add(sub);
+      bytes += this.#rows.bytesAt(main, sub);
       mains.push(main);
       subs.push(sub);
       places.push(this.#places[i] as number);

@@ -219,7 +219,7 @@ export class RangeRead {
     while (!this.#walk(this.#fetchMax, WALK_KEYS)) if (slicer.due) await slicer.pause();
     if (this.#next !== undefined) while (!this.#countStep(COUNT_LEAVES)) if (slicer.due) await slicer.pause();
     const count = this.#next === undefined ? this.#found : this.#counted;
-    if (this.#sortsByValue) this.#values = await this.#load(slicer);
+    if (this.#sortsByValue) this.#values = await this.#load(slicer, budget);
     if (this.#beginSort()) {
       while (!this.#fillSort(SORT_STEPS)) if (slicer.due) await slicer.pause();
       while (!this.#runSort(SORT_STEPS)) if (slicer.due) await slicer.pause();
@@ -371,7 +371,7 @@ export class RangeRead {
   }
 
   /** Loads the rows of the response in order, in slices. */
-  async #load(slicer: Slicer, budget?: AnswerBudget): Promise<KeyValue[]> {
+  async #load(slicer: Slicer, budget: AnswerBudget): Promise<KeyValue[]> {
     const length = this.#length;
     const keep = length <= CACHED_READ_PAIRS_MAX;
     // The backend allocates a buffer per row. Copying into an arena saves the garbage collector
@@ -388,6 +388,7 @@ export class RangeRead {
         subs.push(this.#subAt(n));
         places.push(this.#placeAt(n));
       }
+      this.#rows.requireFit(mains, subs, budget);
       const pairs = await this.#rows.loadMany(mains, subs, keep, places);
       let bytes = 0;
       for (let i = 0; i < pairs.length; i += 1) {
@@ -395,7 +396,7 @@ export class RangeRead {
         bytes += pair.wireLength + PAIR_OVERHEAD_BYTES;
         kvs[from + i] = keep ? pair.keyValue : pair.unslabbed(arena);
       }
-      budget?.take(bytes);
+      budget.take(bytes);
       // A load served from memory resolves without yielding to the event loop.
       if (slicer.due) await slicer.pause();
       else slicer.throwIfAborted();

@@ -4,11 +4,12 @@
  */
 import type { Backend } from "../backend/backend.ts";
 import { ByteArena } from "../base/bytes/byte-arena.ts";
+import type { AnswerBudget } from "./answer-budget.ts";
 import type { ChangeEvent } from "./change-event.ts";
 import { RowCorruptError } from "./errors.ts";
 import type { RecentChanges } from "./recent-changes.ts";
 import { rowKey, rowKeyIn } from "./revision.ts";
-import { RowReader, type StoredPair } from "./row.ts";
+import { CHECKSUM_BYTES, RowReader, type StoredPair } from "./row.ts";
 import type { RowList } from "./row-list.ts";
 import type { ValueCache } from "./value-cache.ts";
 import type { WireCache } from "./wire-cache.ts";
@@ -26,6 +27,9 @@ export const LOAD_CHUNK_ROWS = 512;
 const KEPT_TWICE_BYTES_MAX = 2048;
 /** For the same reason, larger values are cached only once they are read, or for `prev_kv`. */
 const KEPT_UNREAD_BYTES_MAX = 32 << 10;
+
+/** Above the default request limit. With this much budget per row, sizes are not looked up. */
+const LARGE_ROW_BYTES = 2 << 20;
 
 /** Rows that a prefetch holds, by main and sub revision. */
 export type PinnedRows = Map<number, Map<number, StoredPair>>;
@@ -74,6 +78,19 @@ export class Rows {
   peekWire(main: number, place: number): Uint8Array | undefined {
     const arena = this.#arena;
     return this.wire.copyOne(place, main, arena) ? arena.view(arena.offset, arena.offset + this.wire.copied) : undefined;
+  }
+
+  /** The size of the pair put at that position, without reading it. 0 if it has been removed. */
+  bytesAt(main: number, sub: number): number {
+    const unwritten = this.recent.at(main, sub)?.pair;
+    return unwritten?.wireLength ?? (this.backend.valueBytes(rowKeyIn(this.#keys, main, sub)) ?? CHECKSUM_BYTES) - CHECKSUM_BYTES;
+  }
+
+  /** Call this before loading rows, which could exhaust the memory. @throws answer-too-large */
+  requireFit(mains: readonly number[], subs: readonly number[], budget: AnswerBudget): void {
+    if (mains.length * LARGE_ROW_BYTES <= budget.leftBytes) return;
+    const bytes = mains.reduce((sum, main, i) => sum + this.bytesAt(main, subs[i] as number), 0);
+    if (bytes > budget.leftBytes) budget.take(bytes);
   }
 
   /** Decides whether a pair that was just written goes into the value cache. */

@@ -299,6 +299,11 @@ export class MvccStore {
     return result;
   }
 
+  /** The size of the key-value at that position, without reading it. 0 if it has been removed. */
+  bytesAt({ main, sub }: RevisionPosition): number {
+    return this.#rows.bytesAt(main, sub);
+  }
+
   /**
    * History for watchers: events of complete revisions in [from, upTo], oldest first, at most
    * `revisionsMax` revisions and about `bytesMax` bytes (at least one revision). `next` is the
@@ -426,9 +431,9 @@ export class MvccStore {
     return this.#commit(txn, undefined, batch);
   }
 
-  /** Estimates how many keys the request reads or changes. Counting may stop above `max`. */
+  /** Estimates the request's work, in changed keys. Counting may stop above `max`. */
   weightOf(request: DeleteRangeRequest | TxnRequest, max: number): number {
-    return weightOf(this.#index, request, max);
+    return weightOf(this.#history, request, max);
   }
 
   // -- long writes, in slices: the applier starts nothing else until the result is committed --

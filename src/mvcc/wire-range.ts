@@ -95,7 +95,7 @@ export class WireRange {
   async #read(headerRevision: number, slicer: Slicer, budget: AnswerBudget): Promise<EncodedRange> {
     while (this.#next !== undefined && this.#found < this.#limit) {
       this.#place(this.#loadPairs);
-      const piece = this.#list.gaps.length === 0 ? this.#take([]) : await this.#load();
+      const piece = this.#list.gaps.length === 0 ? this.#take([]) : await this.#load(budget);
       budget.take(piece);
       if (slicer.due) await slicer.pause();
       else slicer.throwIfAborted();
@@ -131,8 +131,9 @@ export class WireRange {
     return this.#join(present, gapsAt, pairs);
   }
 
-  async #load(): Promise<number> {
+  async #load(budget: AnswerBudget): Promise<number> {
     const { gapKeys, gapMains, gapSubs } = this.#list;
+    this.#rows.requireFit(gapMains, gapSubs, budget);
     const gapsAt: number[] = [];
     // Read the cached entries now: they may be overwritten while the rest is loaded.
     const present = this.#rows.wire.read(this.#list, gapsAt, this.#held);

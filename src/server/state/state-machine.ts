@@ -13,7 +13,7 @@ import { atOnce, inSlices, type Steps } from "../../base/async/steps.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { type LeaseId, type LogIndex, type MemberId, NO_LEASE, type Revision, type Term } from "../../base/ids.ts";
 import { encodeLeaseRow, leaseRowKey } from "../../lease/index.ts";
-import type { ExecutedEvent, ManyEvents, MvccEvent, Prepared } from "../../mvcc/index.ts";
+import { BYTES_PER_KEY, type ExecutedEvent, type ManyEvents, type MvccEvent, type Prepared } from "../../mvcc/index.ts";
 import {
   type ConfChange,
   ConfChangeDecodeError,
@@ -470,8 +470,6 @@ export class RejectedConfChangeError extends EtcdError {
 
 /** The work that fits into one event-loop iteration (about 8 ms), in changed keys. */
 const ITERATION_WEIGHT = 2000;
-/** Copying and summing so many bytes takes as long as changing a key. */
-const BYTES_PER_KEY = 4096;
 
 function weightOf(state: State, request: RaftRequest): number {
   switch (request.kind) {
