@@ -2,13 +2,15 @@
 
 import { assert } from "../base/assert.ts";
 import { inSteps, STEP_ITEMS, type Steps } from "../base/async/steps.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
-import type { MvccEvent } from "../mvcc/index.ts";
+import type { HistoryLimits, MvccEvent } from "../mvcc/index.ts";
 import { type Portion, portionOf } from "./backpressure.ts";
 import { HistoryBatch, previousMissing, type RecentRevisions } from "./catch-up.ts";
 import { CatchUpThrottle } from "./catch-up-throttle.ts";
 import type { HubState, WatchHubOptions } from "./hub.contract.ts";
+import type { Bucket } from "./interval-tree.ts";
 import type { PreviousValues } from "./previous-values.ts";
 import { headerOf } from "./progress.ts";
 import { type SharedEvent, WatchEvent } from "./watch-event.ts";
@@ -86,10 +88,7 @@ export class CatchUpRounds {
       let isThrottled = false;
       if (!this.#recent.covers(head.next)) {
         isThrottled = pause !== undefined && this.#throttle.throttles(this.#state.notified, this.#watchers.lagging.size);
-        const batch = await this.#read(head.next, head.stream.roomBytes, isThrottled);
-        if (this.#state.generation !== generation) return;
-        if (batch !== undefined) this.#throttle.onRead(batch.next - batch.from);
-        if (batch !== undefined) await this.#serve(batch, generation, false);
+        await this.#serveFromStore(head, isThrottled);
         if (this.#state.generation !== generation) return;
       }
       reads += isThrottled ? THROTTLED.reads : 1;
@@ -119,25 +118,37 @@ export class CatchUpRounds {
     return undefined;
   }
 
-  /** Reads a batch of history. Returns undefined if it is oversized or was compacted meanwhile. */
-  async #read(from: Revision, roomBytes: number, isThrottled: boolean): Promise<HistoryBatch | undefined> {
-    const source = this.#state.source;
-    const generation = this.#state.generation;
-    const upTo = this.#state.notified;
+  /** Reads the next batch of `head`, and serves all watchers that it covers. */
+  async #serveFromStore(head: Watcher, isThrottled: boolean): Promise<void> {
+    const { generation, notified } = this.#state;
+    const batch = await this.#read(head.next, notified, {
+      revisionsMax: Math.min(this.#options.catchUpRevisionsMax, isThrottled ? THROTTLED.revisionsMax : Number.POSITIVE_INFINITY),
+      bytesMax: Math.min(
+        isThrottled ? THROTTLED.bytesMax : HISTORY_BYTES,
+        Math.max(HISTORY_BYTES_MIN, HISTORY_BYTES_PER_ROOM * head.stream.roomBytes),
+      ),
+    });
+    if (batch === undefined || this.#state.generation !== generation) return;
+    if (batch === "oversized") {
+      const wantsDeletes = head.wants(false);
+      const alike = [...this.#watchers.lagging].filter((watcher) => watcher.next === head.next && watcher.wants(false) === wantsDeletes);
+      await this.#serveOversized(head.next, alike, wantsDeletes);
+    } else {
+      this.#throttle.onRead(batch.next - batch.from);
+      await this.#serve(batch, generation, false);
+    }
+  }
+
+  /** Reads a batch of history. Returns undefined if it was compacted meanwhile. */
+  async #read(from: Revision, upTo: Revision, limits: HistoryLimits): Promise<HistoryBatch | "oversized" | undefined> {
+    const { source, generation } = this.#state;
     try {
       const { events, next, isOversized } = await source.history(from, upTo, {
+        ...limits,
         revisionBytesMax: this.#options.watcherBytesMax,
-        revisionsMax: Math.min(this.#options.catchUpRevisionsMax, isThrottled ? THROTTLED.revisionsMax : Number.POSITIVE_INFINITY),
-        bytesMax: Math.min(
-          isThrottled ? THROTTLED.bytesMax : HISTORY_BYTES,
-          Math.max(HISTORY_BYTES_MIN, HISTORY_BYTES_PER_ROOM * roomBytes),
-        ),
       });
       assert(next <= upTo + 1, "a history read went past its last revision", { next, upTo });
-      if (isOversized === true && next === from) {
-        if (this.#state.generation === generation) this.#cancelAt(from);
-        return undefined;
-      }
+      if (isOversized === true && next === from) return "oversized";
       const changes = await inSteps(watchEventsOf(events), this.#options.yieldNow);
       return this.#state.generation === generation ? new HistoryBatch(changes, from, next) : undefined;
     } catch (error) {
@@ -151,10 +162,15 @@ export class CatchUpRounds {
     }
   }
 
-  /** Serves all lagging watchers whose next revision is in the batch. */
-  async #serve(batch: HistoryBatch, generation: number, recent: boolean): Promise<void> {
+  /** Serves the watchers whose next revision is in the batch. */
+  async #serve(
+    batch: HistoryBatch,
+    generation: number,
+    recent: boolean,
+    watchers: Iterable<Watcher> = this.#watchers.lagging,
+  ): Promise<void> {
     const waiting: Watcher[] = [];
-    for (const watcher of this.#watchers.lagging) if (batch.covers(watcher)) waiting.push(watcher);
+    for (const watcher of watchers) if (batch.covers(watcher)) waiting.push(watcher);
     let work = 0;
     let at = 0;
     while (at < waiting.length) {
@@ -166,6 +182,17 @@ export class CatchUpRounds {
       const matching = await this.#inSteps(batch.matching(watcher));
       const missing = matching === undefined ? undefined : await this.#inSteps(previousMissing(watcher, matching));
       if (matching === undefined || missing === undefined) return;
+      const excess = missing.length === 0 ? undefined : await this.#inSteps(this.#previous.firstExcess(missing));
+      if (this.#state.generation !== generation) return;
+      if (excess === watcher.next) {
+        this.#cancelOversized(watcher);
+        continue;
+      }
+      if (excess !== undefined) {
+        for (const events of [matching, missing]) events.length = events.findIndex(({ revision }) => revision >= excess);
+        // The cached events would keep all their previous values alive.
+        if (recent) this.#recent.clear(this.#state.notified + 1);
+      }
       if (missing.length > PREVIOUS_NOW_MAX) {
         this.#flush();
         await this.#previous.lookUp(missing);
@@ -178,7 +205,7 @@ export class CatchUpRounds {
       const portion = await this.#inSteps(portionOf(watcher, matching, this.#formFor(watcher), this.#options.fragmentBytes));
       if (portion === undefined) return;
       // It may have been cancelled meanwhile.
-      if (watcher.state === "lagging") this.#handOutHistory(watcher, portion, batch.next);
+      if (watcher.state === "lagging") this.#handOutHistory(watcher, portion, excess ?? batch.next);
       at += 1;
       work += 1 + matching.length;
       if (work >= SLICE_WORK) {
@@ -222,12 +249,41 @@ export class CatchUpRounds {
   }
 
   /**
-   * A revision is delivered as a whole, and this one does not fit into memory. Its watchers would end
-   * the process each time they resume. "Compacted" is the response that makes clients list again.
+   * Serves a revision whose events do not fit into memory together. It reads only the events of
+   * these watchers, and halves their ranges until those fit. A read per range would take too long.
+   *
+   * Invariant: a watcher is canceled only if its own events do not fit.
    */
-  #cancelAt(revision: Revision): void {
-    for (const watcher of this.#watchers.lagging) if (watcher.next === revision) this.#watchers.cancelCompacted(watcher, revision + 1);
-    this.#flush();
+  async #serveOversized(revision: Revision, watchers: readonly Watcher[], wantsDeletes: boolean): Promise<void> {
+    const { generation } = this.#state;
+    const ranges = new Set(watchers.map(({ bucket }) => bucket));
+    const wants = (key: KeyString, isPut: boolean): boolean => {
+      const buckets: Bucket<Watcher>[] = [];
+      if (isPut || wantsDeletes) this.#watchers.index.collect(key, buckets);
+      return buckets.some((bucket) => ranges.has(bucket));
+    };
+    const batch = await this.#read(revision, revision, { revisionsMax: STEP_ITEMS, bytesMax: HISTORY_BYTES, wants });
+    if (batch === undefined || this.#state.generation !== generation) return;
+    if (batch !== "oversized") return this.#serve(batch, generation, false, watchers);
+    if (ranges.size === 1) {
+      for (const watcher of watchers) this.#cancelOversized(watcher);
+      return this.#flush();
+    }
+    const half = new Set([...ranges].slice(ranges.size >> 1));
+    for (const isInHalf of [false, true]) {
+      const some = watchers.filter(({ state, bucket }) => state === "lagging" && half.has(bucket) === isInHalf);
+      if (some.length > 0 && this.#state.generation === generation) await this.#serveOversized(revision, some, wantsDeletes);
+    }
+  }
+
+  /**
+   * A revision is delivered as a whole, so this watcher's next one would end the process each time it
+   * resumes. "Compacted" is the response that makes clients list again.
+   */
+  #cancelOversized(watcher: Watcher): void {
+    if (watcher.state !== "lagging") return;
+    this.#watchers.cancelCompacted(watcher, watcher.next + 1);
+    this.#options.onOversized?.(watcher.next);
   }
 }
 

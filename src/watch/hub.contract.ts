@@ -7,7 +7,7 @@ import type { Revision } from "../base/ids.ts";
 import type { ManyEvents, MvccEvent, MvccStoreInterface } from "../mvcc/index.ts";
 import type { Taps } from "./taps.ts";
 
-export type WatchSource = Pick<MvccStoreInterface, "revision" | "compactRevision" | "history" | "rowAt" | "rowsAt">;
+export type WatchSource = Pick<MvccStoreInterface, "revision" | "compactRevision" | "history" | "bytesAt" | "rowAt" | "rowsAt">;
 
 /** The state that a hub shares with its parts. */
 export interface HubState {
@@ -31,7 +31,10 @@ export interface WatchHubOptions {
   /** Distinct revisions per catch-up response: 1000. */
   readonly catchUpRevisionsMax: number;
   readonly watchersPerStreamMax: number;
-  /** The memory for all watchers, and again for the events of one revision. Default: no limit. */
+  /**
+   * The memory for all watchers. The same limit applies to a watcher's events of one revision, and to
+   * their previous values. Default: no limit.
+   */
   readonly watcherBytesMax?: number | undefined;
   /** Resolves in a later event-loop iteration. */
   readonly yieldNow: () => Promise<void>;
@@ -42,6 +45,8 @@ export interface WatchHubOptions {
    * it.
    */
   readonly onLagging?: () => void;
+  /** A watcher was canceled because its events of this revision exceed `watcherBytesMax`. */
+  readonly onOversized?: (revision: Revision) => void;
 }
 
 export interface WatchHubInterface {

@@ -14,6 +14,7 @@
  */
 import type { ResponseHeader } from "../api/index.ts";
 import { assert } from "../base/assert.ts";
+import { atOnce } from "../base/async/steps.ts";
 import type { Revision } from "../base/ids.ts";
 import type { ManyEvents, MvccEvent } from "../mvcc/index.ts";
 import { RecentRevisions } from "./catch-up.ts";
@@ -27,7 +28,7 @@ import { type Selection, Selections } from "./selection.ts";
 import { type StreamHost, WatchStream } from "./stream.ts";
 import { Taps } from "./taps.ts";
 import { WatchEvent } from "./watch-event.ts";
-import type { Watcher } from "./watcher.ts";
+import { type Watcher, WatchOption } from "./watcher.ts";
 import { WatcherSet } from "./watcher-set.ts";
 
 /**
@@ -289,12 +290,23 @@ export class WatchHub implements WatchHubInterface {
       }
       empty(buckets);
     }
+    for (const [{ items }, matching] of gathered) if (matching.length > 1) this.#lagIfOversized(items, matching, revision);
     if (watchersIn(gathered.keys()) > SLICE_WORK) {
       const targets = Array.from(gathered, ([{ items }, matching]): Target => [[...items], new Selections(matching)]);
       return this.#handOutSlowly(targets, header);
     }
     for (const [{ items }, matching] of gathered) this.#handOutTo(items, new Selections(matching), header);
     return undefined;
+  }
+
+  /** Leaves watchers to catch up if the previous values that they need may not fit into memory. */
+  #lagIfOversized(watchers: readonly Watcher[], events: readonly WatchEvent[], revision: Revision): void {
+    const needing = watchers.filter((watcher) => watcher.has(WatchOption.prevKv) && watcher.state === "synced" && watcher.next <= revision);
+    if (needing.length === 0 || atOnce(this.#previous.firstExcess(events)) === undefined) return;
+    for (const watcher of needing) {
+      watcher.next = revision;
+      this.#watchers.lag(watcher);
+    }
   }
 
   async #handOutSlowly(targets: readonly Target[], header: ResponseHeader): Promise<void> {

@@ -1,7 +1,8 @@
 /** Looks up the previous key-values of events, for watchers with `prev_kv`. */
 
 import type { KeyValue } from "../api/index.ts";
-import { STEP_ITEMS } from "../base/async/steps.ts";
+import { STEP_ITEMS, type Steps } from "../base/async/steps.ts";
+import type { Revision } from "../base/ids.ts";
 import type { HubState, WatchHubOptions, WatchSource } from "./hub.contract.ts";
 import type { SharedEvent, WatchEvent } from "./watch-event.ts";
 
@@ -12,6 +13,19 @@ export class PreviousValues {
   constructor(state: HubState, options: WatchHubOptions) {
     this.#state = state;
     this.#options = options;
+  }
+
+  /** The revision at which the events' previous values exceed the memory limit. It reads no value. */
+  *firstExcess(events: readonly WatchEvent[]): Steps<Revision | undefined> {
+    const { source, generation } = this.#state;
+    let leftBytes = this.#options.watcherBytesMax ?? Number.POSITIVE_INFINITY;
+    for (let at = 0; at < events.length && this.#state.generation === generation; at += 1) {
+      const { previousToLookUp, revision } = events[at] as WatchEvent;
+      if (previousToLookUp !== undefined) leftBytes -= source.bytesAt(previousToLookUp);
+      if (leftBytes < 0) return revision;
+      if (at % STEP_ITEMS === STEP_ITEMS - 1) yield;
+    }
+    return undefined;
   }
 
   async lookUp(missing: readonly WatchEvent[]): Promise<void> {

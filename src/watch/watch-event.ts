@@ -95,6 +95,6 @@ export class WatchEvent {
   /** The approximate memory use. */
   get bytes(): number {
     const { key, value } = this.#change.kv;
-    return 200 + key.length + value.length;
+    return 200 + key.length + value.length + (this.#withPrevious?.prevKv?.value.length ?? 0);
   }
 }

@@ -122,6 +122,10 @@ export class MemberSource implements WatchSource {
     return { events, next };
   }
 
+  bytesAt(position: RevisionPosition): number {
+    return this.history_.row(position, this.compactRevision)?.value.length ?? 0;
+  }
+
   rowAt(position: RevisionPosition): KeyValue | undefined {
     this.rowsNow += 1;
     return this.history_.row(position, this.compactRevision);

@@ -15,6 +15,7 @@ import { checkWatchStream, WatchModel } from "../support/watch-checker.ts";
 import { RecordedStream, type WatchAsk } from "../support/watch-harness.ts";
 
 const NO_LEASES = { exists: () => false, leaseOf: () => NO_LEASE };
+const NO_DELETE = 1;
 const KEYS = ["a", "aa", "ab", "b", "c", "d", "\xfe"];
 const yieldNow = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
@@ -191,23 +192,57 @@ describe("the hub over the store", () => {
   });
 });
 
-it.each([false, true])(
-  "a revision that exceeds the watchers' memory cancels them after the earlier events (written: %s)",
-  async (isWritten) => {
-    const backend = new MemoryBackend();
-    const store = await MvccStore.open({ backend, cacheBytesMax: 0, yieldNow, nowMs: () => 0 });
-    const batch = createBatch();
-    const put = (key: string): unknown => store.put(PutRequest.create({ key: utf8Bytes(key) }), NO_LEASES, batch);
-    for (const key of "abcdef") put(key);
-    store.deleteRange(DeleteRangeRequest.create({ key: utf8Bytes("a"), rangeEnd: utf8Bytes("z") }), batch);
-    put("g");
-    if (isWritten) await backend.write(batch).then(() => store.written(batch));
-    const limits = { streamBytesMax: 1e6, fragmentBytes: 1e6, catchUpRevisionsMax: 100, watchersPerStreamMax: 9, watcherBytesMax: 2000 };
-    const hub = new WatchHub({ source: store, yieldNow, ...limits });
-    const stream = new RecordedStream(hub);
-    for (const from of [6, 9]) stream.create({ key: "a", end: "z", from });
+it.each([false, true])("only watchers whose own events of a revision exceed the memory are canceled (written: %s)", async (isWritten) => {
+  const backend = new MemoryBackend();
+  const store = await MvccStore.open({ backend, cacheBytesMax: 0, yieldNow, nowMs: () => 0 });
+  const batch = createBatch();
+  const put = (key: string): unknown => store.put(PutRequest.create({ key: utf8Bytes(key) }), NO_LEASES, batch);
+  for (const key of "abcdef") put(key);
+  store.deleteRange(DeleteRangeRequest.create({ key: utf8Bytes("a"), rangeEnd: utf8Bytes("z") }), batch);
+  put("g");
+  if (isWritten) await backend.write(batch).then(() => store.written(batch));
+  const limits = { streamBytesMax: 1e6, fragmentBytes: 1e6, catchUpRevisionsMax: 100, watchersPerStreamMax: 9, watcherBytesMax: 2000 };
+  const hub = new WatchHub({ source: store, yieldNow, ...limits });
+  const stream = new RecordedStream(hub);
+  for (const from of [6, 9]) stream.create({ key: "a", end: "z", from });
+  await hub.catchUp();
+  expect(stream.read()).toEqual(["0@9 created", "1@9 created", "0@9 e= f=", "1@9 g=", "0@0 canceled compacted=9"]);
+
+  stream.stream.close();
+  const resume = async (...asks: WatchAsk[]): Promise<string[]> => {
+    const own = new RecordedStream(hub);
+    for (const ask of asks) own.create({ ...ask, from: 8 });
     await hub.catchUp();
-    expect(stream.read()).toEqual(["0@9 created", "1@9 created", "0@9 e= f=", "1@9 g=", "0@0 canceled compacted=9"]);
-    hub.check();
-  },
-);
+    const responses = own.read().slice(asks.length).sort();
+    own.stream.close();
+    return responses;
+  };
+  expect(await resume({ key: "a", end: "d" }, { key: "d", end: "g" })).toEqual(["0@9 -a -b -c", "1@9 -d -e -f"]);
+  const all = { key: "a", end: "z" };
+  expect(await resume(all, { key: "g" }, { ...all, filters: [NO_DELETE] })).toEqual(["0@0 canceled compacted=9", "1@9 g=", "2@9 g="]);
+  hub.check();
+});
+
+it("previous values are loaded within the watchers' memory, and cancel a watcher only if one revision's exceed it", async () => {
+  const store = await MvccStore.open({ backend: new MemoryBackend(), cacheBytesMax: 0, yieldNow, nowMs: () => 0 });
+  const batch = createBatch();
+  for (const key of "abcdef") store.put(PutRequest.create({ key: utf8Bytes(key), value: utf8Bytes("v".repeat(900)) }), NO_LEASES, batch);
+  const limits = { streamBytesMax: 1e6, fragmentBytes: 1e6, catchUpRevisionsMax: 100, watchersPerStreamMax: 9, watcherBytesMax: 2500 };
+  const hub = new WatchHub({ source: store, yieldNow, ...limits });
+  const watch = (ask: WatchAsk): (() => string[]) => {
+    const stream = new RecordedStream(hub);
+    stream.create({ end: "z", ...ask });
+    stream.read();
+    return () => stream.read().map((line) => line.replace(/v+/g, "v"));
+  };
+  const live = [watch({ key: "d", prevKv: true }), watch({ key: "d", filters: [NO_DELETE], prevKv: true }), watch({ key: "d" })];
+  for (const end of "bcdz") {
+    const { events } = store.deleteRange(DeleteRangeRequest.create({ key: utf8Bytes("a"), rangeEnd: utf8Bytes(end) }), batch);
+    hub.notify(store.revision, events);
+  }
+  const late = watch({ key: "a", prevKv: true, from: 8 });
+  await hub.catchUp();
+  expect(live.map((read) => read())).toEqual([["0@0 canceled compacted=12"], [], ["0@11 -d -e -f"]]);
+  expect(late()).toEqual(["0@11 -a(v) -b(v)", "0@11 -c(v)", "0@0 canceled compacted=12"]);
+  hub.check();
+});

@@ -19,6 +19,7 @@ export interface Watches {
 export function createWatches(member: Member): Watches {
   const { config, deps } = member;
   const limits = config.limits ?? {};
+  let loggedRevision = 0;
   const hub: WatchHub = new WatchHub({
     source: member.state.store,
     streamBytesMax: limits.watchStreamBytesMax ?? WATCH_STREAM_BYTES_MAX,
@@ -28,6 +29,14 @@ export function createWatches(member: Member): Watches {
     watcherBytesMax: limits.watcherBytesMax,
     yieldNow: () => new Promise<void>((resolve) => deps.defer(resolve)),
     pause: () => new Promise<void>((resolve) => member.timers.after(CATCH_UP_PAUSE_MS, resolve)),
+    onOversized: (revision) => {
+      if (revision === loggedRevision) return;
+      loggedRevision = revision;
+      deps.logger.warn(
+        { revision, "limit-bytes": limits.watcherBytesMax },
+        "canceled watchers as compacted: their events of one revision exceed the memory budget; delete large ranges in parts",
+      );
+    },
     onLagging: () => deps.defer(() => catchUp.kick()),
   });
   const catchUp = new WatchCatchUp({
