@@ -1,7 +1,8 @@
 /**
  * `npm run suite -- memory [--mib 128] [--shape leases] [--mode embedded]`: fills a member until it
  * rejects requests, kills and restarts it, backs it up, deletes everything, compacts, and writes
- * again. Its peak memory must stay within the limit throughout.
+ * again. Its peak memory must stay within the limit throughout. With `--cgroup DIR`, an empty
+ * memory cgroup that you have created, the kernel also enforces the limit.
  */
 
 import assert from "node:assert/strict";
@@ -13,7 +14,7 @@ import { connect } from "../support/etcd-contents.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ProcessCluster } from "../support/process-cluster.ts";
 import { holdfastKind, peakAnonymousBytes, residentBytes } from "../support/server-process.ts";
-import { onSmallMachine } from "../support/small-machine.ts";
+import { inCgroup, onSmallMachine } from "../support/small-machine.ts";
 import { eventually } from "../support/waiting.ts";
 import { PATIENT, SHAPES, type Shape } from "./memory-shapes.ts";
 
@@ -25,6 +26,7 @@ const REQUESTS_PER_MIB_MAX = 10_000;
 const { values: options } = parseArgs({
   options: {
     server: { type: "string", default: "" },
+    cgroup: { type: "string" },
     mib: { type: "string", default: "128" },
     shape: { type: "string", multiple: true, default: Object.keys(SHAPES) },
     mode: { type: "string", multiple: true, default: ["standalone", "embedded"] },
@@ -58,7 +60,7 @@ async function cycle(cluster: ProcessCluster, shape: Shape, done: (step: string)
   await using client = connect(first.spec.clientUrl);
   for await (const piece of client.maintenance.snapshot(PATIENT)) assert(piece.length > 0);
   done("backup");
-  const watcher = client.watch("", { prefix: true });
+  const watcher = client.watch("", { prefix: true, previous: true });
   await watcher.ready;
   const { deleted } = await client.delete("", { prefix: true, ...PATIENT });
   // A member cancels the watcher if the deletion's events do not fit into its memory.
@@ -83,7 +85,9 @@ async function passes(mode: string, name: string): Promise<boolean> {
   const [program, shape] = [PROGRAMS[mode], SHAPES[name]];
   assert(program !== undefined && shape !== undefined, `the modes are ${Object.keys(PROGRAMS)}, and the shapes ${Object.keys(SHAPES)}`);
   const flags = ["--quota-backend-bytes", String(QUOTA_FACTOR * limitMiB * MIB)];
-  await using cluster = new ProcessCluster({ kind: onSmallMachine(holdfastKind(program), limitMiB), portBase: await freePorts(2), flags });
+  const unlimited = holdfastKind(program);
+  const kind = options.cgroup === undefined ? onSmallMachine(unlimited, limitMiB) : inCgroup(unlimited, limitMiB, options.cgroup);
+  await using cluster = new ProcessCluster({ kind, portBase: await freePorts(2), flags });
   const steps: string[] = [];
   let isRight = true;
   let withFilesMiB = 0;

@@ -70,7 +70,11 @@ export const largestCluster: Scenario = {
     note(`${show(registry.pods)} pods at every size; one compaction in each step of ${seconds} s (Kubernetes: every 300 s)`);
     await p99During(run, registry, "warm-up", () => sleep(seconds * 500));
     const largest = await largestSize(2 * nodes, (size) => holds(run, registry, size));
-    record(`Kubernetes, ${server.list.length}-member store, compaction every ${seconds} s: largest cluster, nodes`, largest, atLeast(3, "etcd"));
+    record(
+      `Kubernetes, ${server.list.length}-member store, compaction every ${seconds} s: largest cluster, nodes`,
+      largest,
+      atLeast(3, "etcd"),
+    );
   },
 };
 

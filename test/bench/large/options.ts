@@ -8,7 +8,18 @@ import { largestCluster, largestSecureCluster, lateWatcher, learner, manyBytes }
 import type { Scenario, Sizes } from "./scenario.ts";
 
 /** The short ones come first. */
-const SCENARIOS = [smallValues, largeValues, busyMachine, mediumValues, largestCluster, largestSecureCluster, lateWatcher, manyKeys, learner, manyBytes];
+const SCENARIOS = [
+  smallValues,
+  largeValues,
+  busyMachine,
+  mediumValues,
+  largestCluster,
+  largestSecureCluster,
+  lateWatcher,
+  manyKeys,
+  learner,
+  manyBytes,
+];
 const ROWS = SCENARIOS.flatMap(({ rows }) => Object.entries(rows));
 
 export const USAGE = `Usage: npm run bench -- large [options]
