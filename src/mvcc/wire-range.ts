@@ -17,7 +17,8 @@ import { frameBytes, type WireSlab, writeFrame } from "./wire-slab.ts";
 const COUNT_LEAVES = 64;
 /** A stretch loads about this much, because decoding and copying it blocks the event loop. */
 const LOAD_BYTES = 512 << 10;
-const LOAD_PAIRS_MIN = 64;
+/** Few, because values can be large, and a stretch is in memory twice while it is copied. */
+const LOAD_PAIRS_MIN = 8;
 
 export function isWireRange(request: RangeRequest): boolean {
   return (
