@@ -60,11 +60,11 @@ async function cycle(cluster: ProcessCluster, shape: Shape, done: (step: string)
   await using client = connect(first.spec.clientUrl);
   for await (const piece of client.maintenance.snapshot(PATIENT)) assert(piece.length > 0);
   done("backup");
-  const watcher = client.watch("", { prefix: true, previous: true });
+  const watcher = client.raw().watch("", { prefix: true, previous: true });
   await watcher.ready;
   const { deleted } = await client.delete("", { prefix: true, ...PATIENT });
   // A member cancels the watcher if the deletion's events do not fit into its memory.
-  if (deleted > 0) await watcher.next().catch((error: unknown) => assert(error instanceof CompactedError));
+  if (deleted > 0) await watcher.next().catch((error: unknown) => assert(error instanceof CompactedError, String(error)));
   await watcher.return();
   await shape.clear?.(client);
   done("delete");
