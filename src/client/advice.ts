@@ -2,7 +2,7 @@
 import { isRpcError } from "../api/rpc-errors.ts";
 
 const NO_SPACE =
-  ". The cluster has reached its space quota or memory limit, and raised the NOSPACE alarm. To recover, delete the keys that you do not " +
+  ". The cluster has reached its space quota or memory limit, and may have a NOSPACE alarm. To recover, delete the keys that you do not " +
   "need, call compact(revision, { physical: true }) with the current revision, and disarm the alarm (holdfastctl alarm disarm). " +
   "Members with autopilot (--autopilot, or autopilot: true) compact and disarm automatically.";
 

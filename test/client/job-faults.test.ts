@@ -122,20 +122,25 @@ describe("a job that crashes its process", { timeout: 60_000 }, () => {
   );
 
   it.each([
-    ["crashed once", { attempt: 1 }, 1],
-    ["was closed three times", { attempt: 3, returns: 3 }, 1],
-    ["crashed twice", { attempt: 2 }, 10],
-  ])("a long job whose worker %s lets the next job start: %o, second %i", (_, record, expected) =>
+    ["crashed once", { attempt: 1 }, 1, 0],
+    ["was closed three times", { attempt: 3, returns: 3 }, 1, 0],
+    ["crashed twice", { attempt: 2 }, 6, 9],
+    ["crashed three times", { attempt: 3 }, 8, 36],
+  ])("delays others only briefly, if the worker of ten long jobs %s", (_, record, nextAt, lastAt) =>
     simulated(async (run) => {
       const client = run.client();
-      await client.put("holdfast/queues/q/jobs/long", "");
-      await client.put(`holdfast/queues/q/ready/${"0".repeat(15)}-0000/long`, JSON.stringify(record));
+      for (const id of "0123456789") {
+        await client.put(`holdfast/queues/q/jobs/${id}`, "");
+        await client.put(`holdfast/queues/q/ready/${"0".repeat(15)}-0000/${id}`, JSON.stringify(record));
+      }
       const queue = new WorkQueue(client, "q");
-      const [startedMs, seconds] = [Date.now(), [] as number[]];
-      queue.work(() => seconds.push(Math.round((Date.now() - startedMs) / 1000)) && run.sleep(60_000), { concurrency: 2 });
-      await queue.add("next", { delayMs: 1000 });
-      await run.sleep(12_000);
-      expect(seconds).toEqual([0, expected]);
+      const [startedMs, seconds] = [Date.now(), new Map<string, number>()];
+      queue.work(({ id }) => seconds.set(id, Math.round((Date.now() - startedMs) / 1000)) && id !== "next" && run.sleep(60_000), {
+        concurrency: 11,
+      });
+      await queue.add("", { id: "next", delayMs: 1000 });
+      await run.sleep(40_000);
+      expect([seconds.get("next"), seconds.get("9")]).toEqual([nextAt, lastAt]);
     }),
   );
 });
@@ -154,4 +159,11 @@ it("rejects concurrent producers before the quota, and accepts them again after 
   await using _worker = queue.work((job) => (job.value === value ? job.finish(queue.addOp("successor")) : undefined));
   await eventually("the queue is drained", async () => (await stored(client)) === 0);
   await eventually("a job is accepted", () => queue.add(value));
+});
+
+it("accepts a large job if only history is in its way", async () => {
+  await using etcd = await startTestEtcd({ config: { quotaBackendBytes: 1 << 20, autopilot: true } });
+  for (let left = 14; left > 0; left--) await etcd.client.put("rewritten", "x".repeat(50_000));
+  await new WorkQueue(etcd.client, "q").add("x".repeat(250_000));
+  expect(await stored(etcd.client)).toBe(1);
 });

@@ -196,6 +196,20 @@ describe("a schedule", { timeout: 90_000 }, () => {
     });
   });
 
+  it("starts no further runs because the oldest process's clock is behind", async () => {
+    await simulated(async (run, second) => {
+      const seen: number[] = [];
+      const start = (client: EtcdClient) =>
+        schedule(client, "s", EVERY_10_S, (one) => seen.push(second(one.scheduledAt)), { onError: () => undefined });
+      const first = start(run.client());
+      await first.ready;
+      for (const offsetMs of [-MONTH_MS, 0]) await start(skewed(run.client(), () => offsetMs)).ready;
+      await first.close();
+      await run.sleep(45_000);
+      expect(seen).toEqual([10, 20, 30, 40]);
+    });
+  });
+
   it("continues after a wrong clock has moved it ahead, reports that, and repeats no run", async () => {
     await simulated(async (run, second) => {
       const [seen, errors] = [[] as number[], [] as string[]];

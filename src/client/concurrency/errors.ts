@@ -73,7 +73,9 @@ export class QueueFullError extends RpcError {
 export class ScheduleClockError extends ClientError {
   constructor({ key, reachedMs, nowMs, continues }: { key: string; reachedMs: number; nowMs: number; continues: boolean }) {
     const finding = `the schedule has reached ${new Date(reachedMs).toJSON()}, but this process's clock shows ${new Date(nowMs).toJSON()}`;
-    const effect = continues ? "The runs that were skipped still start" : `It pauses until then, unless you delete the key ${key}`;
+    const effect = continues
+      ? "It continues from now once no running replica has the later time"
+      : `It pauses until then, unless you delete the key ${key}`;
     super("wrong-clock", GrpcCode.FailedPrecondition, `${finding}; check the clocks of all replicas. ${effect}`);
     this.name = "ScheduleClockError";
   }

@@ -22,8 +22,8 @@ export interface JobSpace {
   readonly quotaBytes: number;
   usedBytes(): number;
   memoryShare(): number;
-  /** A compaction is running or may start. */
-  mayBeFreed(): boolean;
+  /** Starts a compaction if that helps. False if none is running or will start. */
+  mayBeFreed(costBytes: number): Promise<boolean>;
 }
 
 export class JobAdmission {
@@ -45,7 +45,7 @@ export class JobAdmission {
   /** @throws no-space, without raising the alarm */
   async run<T>(costBytes: number, signal: AbortSignal | undefined, propose: () => Promise<T>): Promise<T> {
     for (let polls = 0; !this.#fits(costBytes); polls += 1) {
-      if (polls === POLLS_MAX || !(this.#pendingBytes > 0 || this.#space.mayBeFreed())) throw rpcError("no-space");
+      if (polls === POLLS_MAX || !(this.#pendingBytes > 0 || (await this.#space.mayBeFreed(costBytes)))) throw rpcError("no-space");
       await pause(this.#space.clock, POLL_MS, signal, abortError);
     }
     this.#pendingBytes += costBytes;

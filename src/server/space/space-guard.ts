@@ -70,7 +70,7 @@ export class SpaceGuard {
       quotaBytes: this.#quotaBytes,
       usedBytes: () => member.state.sizeInUse,
       memoryShare: () => (this.#memory?.reading === undefined ? 0 : shareOf(this.#memory.reading)),
-      mayBeFreed: () => member.state.store.compactionPending || this.#compactor?.foundNothing === false,
+      mayBeFreed: (costBytes) => this.#compactForJobs(costBytes),
     });
   }
 
@@ -186,6 +186,14 @@ export class SpaceGuard {
       if (outcome === "nothing" && blockedBytes !== undefined) this.#giveUp(blockedBytes);
       this.check();
     });
+  }
+
+  /** False if no compaction will make space. A large batch of jobs needs one before there is pressure. */
+  async #compactForJobs(costBytes: number): Promise<boolean> {
+    const [compactor, memory] = [this.#compactor, this.#memory?.reading];
+    if (this.#member.state.store.compactionPending) return true;
+    if (compactor === undefined || (compactor.foundNothing && compactor.isPressed(memory))) return false;
+    return (await compactor.consider(memory, costBytes)) !== "nothing";
   }
 
   /** No compaction can make space for a write of `costBytes`. */

@@ -125,6 +125,8 @@ export class Dispatcher<V, K> {
     }
     const reason: unknown = signal.reason ?? new ClosedError();
     onRejected(reason);
+    // Their timers would keep the process alive.
+    for (const { running } of this.#consumers) for (const attempt of running) attempt.interrupt(reason);
     // Deferred, because a member that has already ended gets here before the first `start`.
     soon(() => {
       if (client.embedding !== undefined && [...this.#consumers].some(({ closing }) => !closing)) this.#policy.report(reason);

@@ -52,6 +52,8 @@ export interface Endings {
 const ERROR_LENGTH_MAX = 1000;
 /** A single crash mostly has another cause, and isolating all its jobs would be slow. */
 const SUSPECT_CRASHES = 2;
+/** It grows with each crash, until it is longer than the culprit needs to crash. */
+const PROBATION = { firstMs: 1000, factor: 4 } as const;
 
 export class JobPolicy {
   readonly layout: QueueLayout;
@@ -95,10 +97,11 @@ export class JobPolicy {
     return hasSuccessor ? ops.flatMap((one) => this.layout.additionIn(one, job.id) ?? one) : [...this.succeeded(job), ...ops];
   }
 
-  /** Whether the next attempt must run in isolation. */
-  isSuspect({ attempt, failures, returns = 0 }: JobRecord): boolean {
+  /** For how long the next attempt runs in isolation: see isolation.ts. 0 if it is no suspect. */
+  probationMs({ attempt, failures, returns = 0 }: JobRecord): number {
     const crashes = attempt - failures - returns;
-    return crashes >= SUSPECT_CRASHES || (crashes > 0 && attempt - failures >= this.#redeliveries);
+    if (crashes > 0 && attempt - failures >= this.#redeliveries) return Number.POSITIVE_INFINITY;
+    return crashes < SUSPECT_CRASHES ? 0 : PROBATION.firstMs * PROBATION.factor ** (crashes - SUSPECT_CRASHES);
   }
 
   failed(job: ActiveJob, error: unknown, nowMs: number): readonly Op[] {

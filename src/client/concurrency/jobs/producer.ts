@@ -84,11 +84,11 @@ export class Producer {
         .if(compare.absent(receipt))
         .do(op.put(receipt, EMPTY_BYTES, { lease }), ...operations);
       return untilAnswered(clock, deadline.signal, (options) =>
-        txn.commit(options).catch((error: unknown) => {
+        txn.commit(options).catch(async (error: unknown) => {
           // Without the receipt, another attempt could add the jobs a second time.
           if (uncertain && isRpcError(error, "lease-not-found")) throw rpcError("canceled", { cause: error });
           // The rejection of a retry does not show that the jobs were not added.
-          if (uncertain && isRpcError(error, "no-space")) throw rpcError("canceled", { cause: error });
+          if (uncertain && isRpcError(error, "no-space") && (await this.#client.get(receipt, options)) !== undefined) return;
           uncertain ||= mayHaveHappened(error);
           throw error;
         }),

@@ -20,8 +20,8 @@ export interface ReadyJob {
   readonly record: Uint8Array;
   readonly dueAt: number;
   readonly hash: number;
-  /** It must run in isolation. */
-  readonly isSuspect: boolean;
+  /** Positive for a suspect, which must run in isolation. */
+  readonly probationMs: number;
   /** When this worker first found the job due and near the front, in monotonic time. */
   seenMs: number | undefined;
   /** It is deleted, or this worker has tried to claim it and the watch will delete it. */
@@ -46,15 +46,15 @@ export interface Demand {
 /** Holds every `ready` key up to {@link last}, in key order. */
 export class ReadyWindow {
   readonly #layout: QueueLayout;
-  readonly #isSuspect: (record: JobRecord) => boolean;
+  readonly #probationOf: (record: JobRecord) => number;
   /** Also holds deleted jobs, until a quarter are deleted. Splicing out each one is slow. */
   #sorted: ReadyJob[] = [];
   readonly #jobs = new Map<string, ReadyJob>();
   /** The greatest key that the window covers, or undefined if it covers the whole queue. */
   last: string | undefined;
 
-  constructor(layout: QueueLayout, isSuspect: (record: JobRecord) => boolean = () => false) {
-    this.#isSuspect = isSuspect;
+  constructor(layout: QueueLayout, probationOf: (record: JobRecord) => number = () => 0) {
+    this.#probationOf = probationOf;
     this.#layout = layout;
     this.last = layout.ready;
   }
@@ -73,8 +73,8 @@ export class ReadyWindow {
     if ((this.last !== undefined && key > this.last) || this.#jobs.get(key)?.revision === modRevision) return;
     const id = this.#layout.idOf(key);
     const dueAt = this.#layout.dueAtOf(key) || 0;
-    const isSuspect = !isNewRecord(value) && this.#isSuspect(jobRecord(value));
-    const job = { key, id, revision: modRevision, record: value, dueAt, hash: hashOf(id), isSuspect, seenMs: undefined, tried: false };
+    const probationMs = isNewRecord(value) ? 0 : this.#probationOf(jobRecord(value));
+    const job = { key, id, revision: modRevision, record: value, dueAt, hash: hashOf(id), probationMs, seenMs: undefined, tried: false };
     const index = this.#indexOf(key);
     this.#sorted.splice(index, this.#sorted[index]?.key === key ? 1 : 0, job);
     this.#jobs.set(key, job);
@@ -119,7 +119,7 @@ export class ReadyWindow {
       if (job.dueAt > wallMs) waitMs = Math.min(waitMs, job.dueAt - wallMs);
       if (job.dueAt > wallMs || own.length === count || lookAhead === 0) break;
       if (held.has(job.id)) continue;
-      if (job.isSuspect) {
+      if (job.probationMs > 0) {
         suspect ??= job;
         continue;
       }

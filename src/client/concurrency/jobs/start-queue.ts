@@ -15,7 +15,7 @@ import { despiteOutages } from "../outages.ts";
 /** After the handlers have computed for this long, the event loop runs. */
 const SLICE_MS = 100;
 /** A handler may compute after it has awaited settled promises, so it gets this head start. */
-const MICROTASKS_PER_START = 48;
+const MICROTASKS_PER_START = 32;
 const FRESH_SHARE = 0.9;
 /** The handlers may have blocked an embedded leader, so a keep-alive may need an election. */
 const RENEW_MS = 10_000;

@@ -83,7 +83,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     this.#records = session.raw.withTextKeys();
     this.#layout = policy.layout;
     this.#owner = owner;
-    this.#window = new ReadyWindow(policy.layout, (record) => policy.isSuspect(record));
+    this.#window = new ReadyWindow(policy.layout, (record) => policy.probationMs(record));
     this.#moves = new Moves(this.#records, policy.layout, session.suffix, stopped);
     this.#shared = processStateOf(this.client.clock);
     this.#shared.isolation.add(this);
@@ -210,10 +210,11 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     const times = { writeMs: this.#moves.writeMs, wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const demand = { count, capacity, rank, workers, held: this.#held, ...times };
     const { jobs: ordinary, suspect, waitMs } = this.#window.choose(demand);
-    const jobs = suspect !== undefined && isolation.isFree ? [suspect, ...ordinary] : ordinary;
+    const jobs = suspect !== undefined && isolation.admits(suspect) ? [suspect, ...ordinary] : ordinary;
     let next = 0;
     for (const consumer of this.#owner.consumers)
-      for (; consumer.free > 0 && next < jobs.length; next += 1) void this.#process(jobs[next] as ReadyJob, consumer);
+      for (; consumer.free > 0 && next < jobs.length && !isolation.isPaused; next += 1)
+        void this.#process(jobs[next] as ReadyJob, consumer);
     if (jobs.length < count && waitMs !== Number.POSITIVE_INFINITY)
       this.#timer = clock.timer(Math.min(Math.ceil(waitMs), SLEEP_MAX_MS), () => this.#dispatch());
   }
@@ -231,7 +232,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       let ending: Ending | undefined;
       try {
         // A suspect waits before its claim, because a crash counts against every claimed job.
-        if (!ready.isSuspect || (await isolation.acquire(this, () => this.#mayClaim && !ready.tried && !consumer.closing))) {
+        if (ready.probationMs === 0 || (await isolation.acquire(this, ready, () => this.#mayClaim && !ready.tried && !consumer.closing))) {
           ready.tried = true;
           claim = await this.#moves.claim(ready);
         }
@@ -246,7 +247,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       this.#retired.abort(error);
     }
     this.#held.delete(ready.id);
-    if (ready.isSuspect) isolation.release(this);
+    if (ready.probationMs > 0) isolation.release(ready);
     consumer.settle();
     this.dispatchSoon();
     this.#endIfDrained();

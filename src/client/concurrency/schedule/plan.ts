@@ -3,7 +3,8 @@
  *
  * A clock that is far ahead moves the cursor into the future. Moving it back could repeat runs,
  * because the process that does so may be the one with the wrong clock. The state therefore lists
- * the gaps that the cursor has jumped over, and a process whose time lies in one continues there.
+ * the gaps that the cursor has jumped over, and continues in one if all processes find the cursor
+ * to be in the future.
  *
  * Invariant: no run was started for a time within a gap. Gaps are disjoint and only shrink.
  */
@@ -93,7 +94,9 @@ export function opened(state: ScheduleState, gap: Gap, timetable: Timetable, now
 /** Marks the times up to `ms` as dealt with. */
 export function movedTo(state: ScheduleState, timetable: Timetable, ms: number, skipsTimes = true): ScheduleState {
   const { cursor } = state;
-  const gaps = (state.gaps ?? []).map((gap) => (gap.from < ms && ms < gap.to ? { ...gap, from: ms } : gap));
+  const gaps = (state.gaps ?? []).map((gap) =>
+    gap.from < ms && ms < gap.to ? { ...gap, from: ms } : ms > cursor ? { ...gap, isOpen: false } : gap,
+  );
   if (skipsTimes && ms - cursor > SKEW_MS) gaps.push({ from: cursor, to: ms });
   const moved = { ...state, cursor: Math.max(cursor, ms), gaps: gaps.slice(-GAPS_MAX) };
   return { ...moved, next: nextTime(moved, timetable, ms) ?? null };

@@ -23,7 +23,7 @@ import { untilAnswered } from "../outages.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
 import { ClockDoubt } from "./clock-doubt.ts";
 import { redefined, signatureOf } from "./definition.ts";
-import { type Definition, type Gap, gapAt, nextStep, nextTime, opened, type ScheduleState, SKEW_MS } from "./plan.ts";
+import { type Definition, gapAt, nextStep, nextTime, opened, type ScheduleState, SKEW_MS } from "./plan.ts";
 import { Timetable } from "./timetable.ts";
 
 /** The state is read at least this often, because the definition or the wall clock may change. */
@@ -121,9 +121,13 @@ export class Ticker {
     if (this.#timetable.cron !== state.cron || this.#timetable.timeZone !== state.timeZone)
       this.#timetable = new Timetable(state.cron, state.timeZone);
     const nowMs = Math.floor(this.#client.clock.wallMs());
-    const gap = this.#gapToOpen(state, nowMs);
+    await this.#noteIfAhead(state, nowMs);
+    // While some process agrees with the cursor, the schedule follows that one's clock alone.
+    if (this.#isAhead && !(await this.#allObject())) return this.#sleep(SLEEP_MAX_MS);
+    const around = this.#isAhead ? gapAt(state, nowMs) : undefined;
+    const gap = around?.isOpen === true ? undefined : around;
     const dueAt = nextTime(state, this.#timetable, nowMs) ?? Number.POSITIVE_INFINITY;
-    if (gap !== undefined || nowMs - dueAt > SKEW_MS) {
+    if (nowMs - dueAt > SKEW_MS) {
       const delayMs = this.#doubt.delayMs(revision, (await this.#workers())[0]?.key === this.#workerKey());
       if (delayMs > 0) return this.#sleep(Math.min(delayMs, ERROR_PAUSE_MS));
     } else this.#doubt.reset();
@@ -131,15 +135,29 @@ export class Ticker {
     return dueAt > nowMs ? this.#sleep(dueAt - nowMs) : this.#advance(revision, state, dueAt, nowMs);
   }
 
-  /** Also reports, once, that the cursor is in the future. */
-  #gapToOpen(state: ScheduleState, nowMs: number): Gap | undefined {
-    const wasAhead = this.#isAhead;
-    this.#isAhead = state.cursor - nowMs > SKEW_MS;
-    if (!this.#isAhead) return undefined;
-    const gap = gapAt(state, nowMs);
-    if (!wasAhead)
-      this.#policy.report(new ScheduleClockError({ key: this.#stateKey, reachedMs: state.cursor, nowMs, continues: gap !== undefined }));
-    return gap?.isOpen === true ? undefined : gap;
+  async #noteIfAhead(state: ScheduleState, nowMs: number): Promise<void> {
+    const isAhead = state.cursor - nowMs > SKEW_MS;
+    if (isAhead === this.#isAhead) return;
+    const continues = gapAt(state, nowMs) !== undefined;
+    if (isAhead) this.#policy.report(new ScheduleClockError({ key: this.#stateKey, reachedMs: state.cursor, nowMs, continues }));
+    else await this.#request((options) => this.#client.delete(this.#objectionOf(this.#workerKey()), options));
+    this.#isAhead = isAhead;
+  }
+
+  /** States that the cursor is in this process's future. True if all processes have stated that. */
+  async #allObject(): Promise<boolean> {
+    const workers = await this.#workers();
+    const own = workers.find(({ key }) => key === this.#workerKey());
+    if (own === undefined) return false;
+    const key = this.#objectionOf(own.key);
+    const objection = op.txn({ if: [compare.exists(own.key), compare.absent(key)], do: [op.put(key, EMPTY_BYTES, { lease: own.lease })] });
+    const txn = this.#client.txn().do(objection, op.range(this.#objectionOf(undefined), { prefix: true }));
+    const { results } = await this.#request((options) => txn.commit(options));
+    return workers.every((worker) => results[1]?.kvs.some((one) => one.key === this.#objectionOf(worker.key)));
+  }
+
+  #objectionOf(workerKey: string | undefined): string {
+    return `${this.#layout.prefix}objections/${this.#layout.idOf(workerKey ?? "")}`;
   }
 
   /** Oldest first. */

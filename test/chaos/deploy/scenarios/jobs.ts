@@ -101,8 +101,13 @@ class Queues {
 /** Each handler blocks its replica, and so its member, for longer than an election timeout. */
 export async function blockingJobs(main: Service): Promise<void> {
   const { dice } = main.world;
-  const queues = await new Queues(main).work((_, container) => container.block(dice.between(1000, 2000))).launch(dice.between(1, 3));
-  await queues.add(24);
+  // Leases expire only while a quorum runs, so mostly the other replicas do not block.
+  const slow = dice.pick([0, 1, 2, "all"] as const);
+  const queues = new Queues(main).work((_, container) =>
+    slow === "all" || slow === (container.host as Pod).ordinal ? container.block(dice.between(1000, 2000)) : container.sleep(3000),
+  );
+  await queues.launch(slow === "all" ? dice.between(1, 3) : 3);
+  await queues.add(slow === "all" ? 24 : 48);
   await queues.verify(1);
 }
 
@@ -164,14 +169,16 @@ export async function changingCron(main: Service): Promise<void> {
   await service.launch(service.createMany(3));
   for (let left = dice.between(1, 3); left > 0; left--) {
     const next = dice.below(5);
-    for (const [at, version] of [next, second].entries()) {
-      setSecond(version);
-      await rollingUpdate(service, service.pods.slice(at, at + 1));
-    }
-    const isWithdrawn = dice.percent(50);
-    if (!isWithdrawn) second = next;
+    setSecond(next);
+    await scaleTo(service, 4);
     setSecond(second);
-    await rollingUpdate(service, isWithdrawn ? service.pods.slice(0, 1) : service.pods.slice(1));
+    if (dice.percent(50)) await rollingUpdate(service, service.pods.slice(0, 1));
+    if (dice.percent(50)) {
+      second = next;
+      setSecond(second);
+      await rollingUpdate(service, service.pods.slice(0, 3));
+    }
+    await scaleTo(service, 3);
     await world.sleep(1000);
     const before = runs.length;
     await world.sleep(11_000);
