@@ -380,7 +380,7 @@ describe("names", () => {
   it("are in kebab-case", () => {
     const ours = files.filter((path) => /^(src|test|scripts)\//.test(path) && !isForeign(path));
     const good =
-      /^[a-z0-9]+(-[a-z0-9]+)*(\.(test|contract|bench))?\.(ts|tsx|cts|cjs|mjs|json|jsonl|txt|md|html|css|js|svg|go|mod|sum|yaml|bin)$/;
+      /^[a-z0-9]+(-[a-z0-9]+)*(\.(test|spec|contract|bench))?\.(ts|tsx|cts|cjs|mjs|json|jsonl|txt|md|html|css|js|svg|go|mod|sum|yaml|bin)$/;
     expect(
       ours.filter(
         (path) =>
@@ -458,7 +458,7 @@ describe("the package", () => {
     engines: { node: string };
     bin: Record<string, string>;
     files: string[];
-    exports: Record<string, string | { types: string; default: string }>;
+    exports: Record<string, string | { types: { default: string }; default: string }>;
     scripts: Record<string, string>;
   };
   const sourceOf = (built: string): string =>
@@ -492,7 +492,7 @@ describe("the package", () => {
   it("points to what the build makes", () => {
     const targets = [
       ...Object.values(manifest.bin),
-      ...Object.values(manifest.exports).flatMap((target) => (typeof target === "string" ? [] : [target.types, target.default])),
+      ...Object.values(manifest.exports).flatMap((target) => (typeof target === "string" ? [] : [target.types.default, target.default])),
     ];
     expect(targets.map(sourceOf).filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
   });

@@ -9,7 +9,9 @@ import { createRequire } from "node:module";
 import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildBrowserClient } from "./browser-client.mjs";
+import { buildCommonJs } from "./commonjs.mjs";
 import { buildConsole } from "./console.mjs";
+import { publishDeclarations } from "./declarations.mjs";
 import { logCallers } from "./log-callers.mjs";
 import { writeSettingTexts } from "./setting-texts.mjs";
 
@@ -161,19 +163,7 @@ function sourceHash() {
 }
 
 function inputs() {
-  return [
-    ...SETTINGS,
-    "package.json",
-    "tsconfig.build.json",
-    "scripts/lib/setup.mjs",
-    "scripts/lib/console.mjs",
-    "scripts/lib/browser-client.mjs",
-    "scripts/lib/log-callers.mjs",
-    "scripts/lib/setting-texts.mjs",
-    "scripts/lib/router.cjs",
-    "scripts/lib/unused.cjs",
-    ...sources(),
-  ];
+  return [...SETTINGS, "package.json", "tsconfig.build.json", ...filesBelow(join(ROOT, "scripts/lib")), ...sources()];
 }
 
 function sources() {
@@ -255,6 +245,15 @@ function bundle(built) {
     buildBrowserClient(buildSync, settings, built);
     includePackages(buildSync, settings);
     bundleServer(buildSync, settings, built);
+    const entries = Object.values(exports).flatMap((one) => one.default?.slice("./dist/".length, -".js".length) ?? []);
+    buildCommonJs(
+      buildSync,
+      { ...settings, ...ON_DEMAND_SETTINGS.s3, lineLimit: 200, alias: FASTIFY_ALIASES },
+      built,
+      entries,
+      Object.keys(dependencies),
+    );
+    publishDeclarations(built, entries);
     for (const file of filesBelow(built)) if (/\.js(\.map)?$/.test(file)) rmSync(join(ROOT, file));
     cpSync(bundled, built, { recursive: true });
     cpSync(join(ROOT, "node_modules/msgpackr/LICENSE"), join(built, "client/msgpack.js.LICENSE"));

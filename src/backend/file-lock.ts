@@ -4,7 +4,9 @@
  * when it closes any descriptor of the file, for example while copying a directory. The two kinds
  * exclude each other.
  */
+
 import { requireAddon } from "../base/system/require.ts";
+import { rejectOn } from "../base/system/runtime.ts";
 
 /** LevelDB takes its lock on this file of a directory before it looks at any other. */
 export const LOCK_FILE = "LOCK";
@@ -34,6 +36,8 @@ export function isUnknownKind(error: unknown): boolean {
 
 /** Undefined where the package has no binary for this machine, or it is not installed. */
 export function systemFileLocks(): FileLocks | undefined {
+  // Deno lacks a libuv function that the addon calls, so the process would be killed.
+  rejectOn(["deno"], "a data directory");
   let native: Native;
   try {
     native = requireAddon("fs-native-extensions") as Native;

@@ -8,6 +8,7 @@
  */
 
 import * as net from "node:net";
+import { rejectOn } from "../base/system/runtime.ts";
 import { removeStaleSocket } from "../base/system/socket-file.ts";
 
 export type ListenAddress =
@@ -53,6 +54,7 @@ export class Listener {
 
   /** @throws the system error if the address cannot be bound. `onError` receives later errors. */
   async listen(address: ListenAddress, onError: (error: Error) => void): Promise<void> {
+    rejectOn(["deno"], "a listen URL");
     if (address.kind === "unix") await removeStaleSocket(address.path);
     if (!(await this.#listenWithOwnHandle(address))) {
       await this.#listening(() => {

@@ -169,6 +169,12 @@ describe("the guide", () => {
     });
   }, 120_000);
 
+  it("uses no syntax that Node 20 lacks", () => {
+    const forTarget = (code: string, target: string): string => transformSync(code, { loader: "ts", target }).code;
+    const rewritten = all.filter(({ code }) => forTarget(code, "node20.19") !== forTarget(code, "esnext"));
+    expect(rewritten.map(({ place }) => place)).toEqual([]);
+  });
+
   it.each(someOf(documents))(
     "runs: $name",
     async ({ snippets }) => {

@@ -17,6 +17,8 @@ import { checkedOnce, PACKAGE_TYPES } from "../support/known-good.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
+const ENTRY_POINTS = ["", "/client", "/concurrency", "/fastify", "/grpc", "/msgpack", "/testing"].map((path) => `holdfast${path}`);
+
 interface Ended {
   readonly code: number;
   readonly stdout: string;
@@ -136,9 +138,9 @@ describe("the packed package", () => {
     expect(readdirSync(scratch).some((name) => name.endsWith(".tgz"))).toBe(true);
   });
 
-  it("holds one copy of fastify", () => {
+  it("holds one copy of fastify for Node and one for Jest", () => {
     const textOf = (path: string): string => readFileSync(join(scratch, "node_modules/holdfast", path), "latin1");
-    expect(packed.filter((path) => textOf(path).includes("FST_ERR_NOT_FOUND"))).toEqual(["dist/packages/fastify.cjs"]);
+    expect(packed.filter((path) => textOf(path).includes("FST_ERR_NOT_FOUND"))).toEqual(["dist/library.cjs", "dist/packages/fastify.cjs"]);
   });
 
   it("works in an ESM project", async () => {
@@ -209,7 +211,7 @@ describe("the packed package", () => {
     120_000,
   );
 
-  it("works in a CommonJS project", async () => {
+  it("works in a CommonJS project, where require and import give the same instance", async () => {
     const directory = project("cjs", "commonjs");
     writeFileSync(
       join(directory, "main.js"),
@@ -218,7 +220,10 @@ describe("the packed package", () => {
       const { withLock } = require("holdfast/concurrency");
       const { grpc } = require("holdfast/grpc");
       const { startTestEtcd } = require("holdfast/testing");
-      (async () => { ${BODY} })();`,
+      (async () => {
+        for (const name of ${JSON.stringify(ENTRY_POINTS)}) require("node:assert").deepStrictEqual({ ...require(name), __esModule: true }, { ...(await import(name)), __esModule: true });
+        ${BODY}
+      })();`,
     );
     const { code, stdout, stderr } = await node(["main.js"], directory);
     expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
@@ -326,15 +331,15 @@ describe("the packed package", () => {
   );
 
   it("documents each option in its types, and exposes no internals", () => {
-    const dist = join(scratch, "node_modules/holdfast/dist");
+    const dist = join(scratch, "node_modules/holdfast/dist/types");
     const textOf = (path: string): string => readFileSync(join(dist, path), "utf8");
     const entries = ["index", "client/index", "client/grpc/index", "client/concurrency/index", "testing/index"].map((name) =>
       textOf(`${name}.d.ts`),
     );
     const named = new Set(entries.join("\n").match(/\w+/g));
     const options = packed
-      .filter((path) => /^dist\/(client|config|embed|testing)\/.*\.d\.ts$/.test(path))
-      .flatMap((path) => [...textOf(path.replace("dist/", "")).matchAll(/^export interface (\w+)[^{]*\{\n([\s\S]*?)^\}/gm)])
+      .filter((path) => /^dist\/types\/(client|config|embed|testing)\/.*\.d\.ts$/.test(path))
+      .flatMap((path) => [...textOf(path.replace("dist/types/", "")).matchAll(/^export interface (\w+)[^{]*\{\n([\s\S]*?)^\}/gm)])
       .filter(
         ([, name = ""]) =>
           name === "SettingInputs" || (named.has(name) && /Options$|^(EtcdConfig|Credentials|ClientTls|KeySelection)$/.test(name)),

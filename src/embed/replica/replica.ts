@@ -1,10 +1,12 @@
 /** The object that `joinCluster` returns. It outlives the members that `MemberAccess` provides. */
+
 import type { Socket } from "node:net";
 import * as api from "../../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { systemClock } from "../../base/system/clock.ts";
+import { rejectOn } from "../../base/system/runtime.ts";
 import { type Channel, createClient, type EtcdClient } from "../../client/index.ts";
 import { ServerFailedError, type Services } from "../../server/index.ts";
 import { sharedEmbeddingOf } from "../embedding.ts";
@@ -30,6 +32,8 @@ const WARN_MS = 20_000;
 
 /** Resolves before the member is ready. @throws ConfigError, the signal's reason */
 export async function startReplica(config: JoinConfig, options: JoinOptions): Promise<Replica> {
+  // Bun lacks the pre-shared-key cipher that the processes of one host use.
+  rejectOn(["bun", "deno"], "joinCluster");
   try {
     const settings = readJoinSettings(config, options);
     // The marker keeps a member of `startEtcd` with equal settings from being reused.

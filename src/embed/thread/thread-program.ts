@@ -6,8 +6,10 @@ import { pathToFileURL } from "node:url";
 import { Worker } from "node:worker_threads";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { HERE } from "../../base/system/require.ts";
+import { rejectOn } from "../../base/system/runtime.ts";
 
 export function startThread(workerData: object, heapMiB?: number): Worker {
+  rejectOn(["deno"], "a worker thread");
   return new Worker(programOfThread(), { workerData, resourceLimits: heapMiB === undefined ? {} : { maxOldGenerationSizeMb: heapMiB } });
 }
 
