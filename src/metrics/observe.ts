@@ -3,9 +3,8 @@
 import { SERVER_VERSION } from "../api/versions.ts";
 import type { Clock } from "../base/clock.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
-import type { ServerObserver } from "../server/observer.ts";
+import type { ServerObserver, TimedWork } from "../server/observer.ts";
 import type { Server } from "../server/server.ts";
-import type { TimedWork } from "../server/services/core.ts";
 import { quotaBytes } from "../server/space/pressure.ts";
 import type { ServerMetrics } from "./metrics.ts";
 

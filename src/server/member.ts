@@ -1,77 +1,70 @@
 /**
- * The components of one server instance, as they see each other.
- *
- * They depend on each other in cycles: Raft feeds the apply loop, which reports back to Raft.
- * `server.ts` builds them in the order of the fields below. While a component is being built, it
- * may read only earlier fields. Its callbacks run later and may read any field.
+ * All components of one server instance, for the code that builds, starts and stops them. The
+ * components themselves name only the parts that they use (`parts.ts`).
  */
 
-import type { Timers } from "../base/async/timers.ts";
-import type { ClusterId, MemberId } from "../base/ids.ts";
-import type { PeerTransport } from "../peer/index.ts";
-import type { AutopilotActions } from "./autopilot/actions.ts";
+import type { PasswordHasher, TokenProvider } from "../auth/index.ts";
+import type { Ending } from "../base/async/abort-listeners.ts";
 import type { Autopilot } from "./autopilot/autopilot.ts";
+import type { AutoCompactor } from "./background/auto-compactor.ts";
 import type { ClusterVersionDecider } from "./background/cluster-version.ts";
-import type { ContinuousBackup } from "./backup.contract.ts";
-import type { ServerConfig, ServerDependencies } from "./config.ts";
+import type { CompactionRunner } from "./background/compactor.ts";
+import type { CorruptionChecker } from "./background/corruption-checker.ts";
+import type { IndexSaver } from "./background/index-saver.ts";
+import type { LeaseDeadlines } from "./background/lease-deadlines.ts";
+import type { LeaseKeeper } from "./background/lease-keeper.ts";
+import type { QuorumClock } from "./background/quorum-clock.ts";
+import type { RevisionAges } from "./background/revision-ages.ts";
+import type { Scrubber } from "./background/scrubber.ts";
 import type { Peers } from "./consensus/peers.ts";
-import type { RequestIdGenerator } from "./consensus/request-id.ts";
 import type { JoinLoop } from "./joining/join-loop.ts";
-import type { ServerObserver } from "./observer.ts";
-import type { Shutdown } from "./shutdown.ts";
-import type { SnapshotInstaller } from "./snapshots/installer.ts";
-import type { Snapshots } from "./snapshots/snapshots.ts";
-import type { Booted } from "./start/booted.ts";
-import type { Joining } from "./start/joining.ts";
+import type { CoreParts, Parts } from "./parts.ts";
+import { isLearner } from "./parts.ts";
+import type { ServiceCore } from "./services/core.ts";
+import type { ServerServices } from "./services/index.ts";
+import type { Reads } from "./services/reads.ts";
+import type { Writes } from "./services/writes.ts";
+import type { SpaceGuard } from "./space/space-guard.ts";
 import type { Quarantine } from "./start/quarantine.ts";
-import type { Startup } from "./start/startup.ts";
-import type { ApplyLoop } from "./state/apply-loop.ts";
-import type { State } from "./state/state.ts";
-import type { Background } from "./wiring/background.ts";
-import type { Consensus } from "./wiring/consensus.ts";
-import type { Requests } from "./wiring/requests.ts";
-import type { Watches } from "./wiring/watches.ts";
 
-export interface Member {
-  readonly config: ServerConfig;
-  readonly deps: ServerDependencies;
-  readonly transport: PeerTransport;
-  readonly observer: ServerObserver;
-  readonly booted: Booted;
-  readonly memberId: MemberId;
-  readonly clusterId: ClusterId;
-  readonly requestTimeoutMs: number;
-  readonly electionTicks: number;
-  /** Canceled when the member stops. */
-  readonly timers: Timers;
-  readonly ids: RequestIdGenerator;
-  /** Replaced when a snapshot is installed, so read it again after every `await`. */
-  state: State;
+export interface Background {
+  readonly leases: LeaseKeeper;
+  readonly quorumClock: QuorumClock;
+  readonly deadlines: LeaseDeadlines;
+  readonly index: IndexSaver;
+  readonly scrubber: Scrubber;
+  readonly compaction: CompactionRunner;
+  readonly ages: RevisionAges;
+  readonly autoCompactor: AutoCompactor;
+  readonly space: SpaceGuard;
+  readonly corruption: CorruptionChecker;
+}
 
-  readonly autopilotActions: AutopilotActions;
-  readonly startup: Startup;
-  readonly shutdown: Shutdown;
-  readonly quarantine: Quarantine;
+export interface Requests {
+  readonly reads: Reads;
+  readonly writes: Writes;
+  readonly passwords: PasswordHasher;
+  readonly tokens: TokenProvider<Ending>;
+  readonly core: ServiceCore;
+  readonly services: ServerServices;
+}
+
+export interface Member extends Parts<keyof CoreParts> {
   readonly peers: Peers;
+  readonly quarantine: Quarantine;
   readonly clusterVersion: ClusterVersionDecider;
-  readonly installer: SnapshotInstaller;
-
-  readonly snapshots: Snapshots;
-  readonly consensus: Consensus;
-  readonly watches: Watches;
   readonly background: Background;
-  readonly backup: ContinuousBackup | undefined;
-  readonly applyLoop: ApplyLoop;
-  readonly joining: Joining;
   readonly requests: Requests;
   /** These two are undefined without `--autopilot`, unless the member is a replica. */
   readonly joinLoop: JoinLoop | undefined;
   readonly autopilot: Autopilot | undefined;
 }
 
-export function isLearner({ state, memberId }: Member): boolean {
-  return state.membership.get(memberId)?.isLearner === true;
-}
+/** A member under construction, which has at least these components. */
+export type Built<Name extends keyof Member = never> = Parts & Pick<Member, Name>;
+
+/** For callbacks, which run later. It throws while the member is being built. */
+export type Assembled = () => Member;
 
 /** As in etcd, a learner serves few requests. A ready replica or a demoted voter serves all. */
 export function rejectsAsLearner(member: Member): boolean {

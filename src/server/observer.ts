@@ -2,7 +2,6 @@ import type { EtcdError } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";
 import type { Entry } from "../raft/index.ts";
 import type { AutopilotActionKind } from "./autopilot/actions.ts";
-import type { TimedWork } from "./services/core.ts";
 import type { State } from "./state/state.ts";
 import type { OperationCounts } from "./state/state-machine.ts";
 
@@ -47,3 +46,18 @@ export interface ServerObserver {
   /** An entry was applied; `state` is as of it. For the simulator's oracle. */
   onEntry?(entry: Entry, state: State): void;
 }
+
+/** Operations whose duration is exported as a metric. */
+export type TimedWork =
+  | "wal-write"
+  | "defragmentation"
+  | "backup"
+  | "hash"
+  | "hash-of-revision"
+  | "compaction"
+  | "compaction-slice"
+  | "compaction-pause"
+  | "checkpoint"
+  | "checkpoint-mark"
+  | "snapshot-receive"
+  | "snapshot-sync";

@@ -25,8 +25,9 @@ import type { History } from "./history/history.ts";
 import { JoinClient } from "./joining/join-client.ts";
 import { JoinLoop } from "./joining/join-loop.ts";
 import type { Intent, JoinNetwork } from "./joining/protocol.ts";
-import { isLearner, type Member } from "./member.ts";
+import type { Assembled, Built, Member } from "./member.ts";
 import type { ServerObserver } from "./observer.ts";
+import { isLearner, type MemberBase } from "./parts.ts";
 import type { ServerFailedError } from "./server-failed.ts";
 import type { ServerServices } from "./services/index.ts";
 import { Shutdown } from "./shutdown.ts";
@@ -59,19 +60,34 @@ export interface ServerOptions {
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
   readonly observer?: ServerObserver | undefined;
   /** Default: there is no continuous backup. */
-  readonly createBackup?: ((member: Member) => ContinuousBackup) | undefined;
+  readonly createBackup?:
+    | ((member: Built<"startup" | "shutdown" | "consensus" | "joining" | "background">) => ContinuousBackup)
+    | undefined;
   /** Default: a new cluster starts empty. */
   readonly restorer?: BackupRestorer | undefined;
   /** Called once, when the IDs are known and before any peer is contacted. */
   readonly onIdentity?: ((identity: { memberId: MemberId; clusterId: ClusterId }) => void) | undefined;
 }
 
-/** Builds the components in the order that {@link Member} describes. */
-function assemble(options: ServerOptions, booted: Booted, stateOptions: Omit<StateOptions, "backend">, joinClient: JoinClient): Member {
+type WholeMember = Member & { readonly startup: Startup; readonly shutdown: Shutdown };
+
+/** Adds components to the one object that all share, and to its type. */
+function add<Earlier extends object, More>(member: Earlier, more: More): asserts member is Earlier & More {
+  // With Object.assign, V8 would turn the member into a hash table.
+  Object.defineProperties(member, Object.getOwnPropertyDescriptors(more));
+}
+
+/** A component that is built before one that it needs does not compile. */
+function assemble(
+  options: ServerOptions,
+  booted: Booted,
+  stateOptions: Omit<StateOptions, "backend">,
+  joinClient: JoinClient,
+): WholeMember {
   const { config, transport, observer = {} } = options;
   const { deps, memberId, clusterId } = booted;
-  // The cast is needed because each component is built from the earlier ones.
-  const member = {
+  const assembled: Assembled = () => whole;
+  const member: MemberBase = {
     config,
     deps,
     transport,
@@ -84,26 +100,24 @@ function assemble(options: ServerOptions, booted: Booted, stateOptions: Omit<Sta
     timers: new Timers(deps.clock),
     ids: new RequestIdGenerator(memberId, deps.random),
     state: booted.state,
-  } as { -readonly [Field in keyof Member]: Member[Field] };
-  member.autopilotActions = new AutopilotActions({ ...deps, onAction: (kind) => observer.onAutopilotAction?.(kind) });
-  member.startup = new Startup(member);
-  member.shutdown = new Shutdown(member);
-  member.quarantine = new Quarantine(member);
-  member.peers = new Peers(member);
-  member.clusterVersion = new ClusterVersionDecider(member);
-  member.installer = new SnapshotInstaller(member, { ...stateOptions, indexPlace: indexPlace(config, deps) });
-  member.snapshots = createSnapshots(member);
-  member.consensus = createConsensus(member);
-  member.watches = createWatches(member);
-  member.background = createBackground(member);
-  member.backup = options.createBackup?.(member);
-  member.applyLoop = createApplyLoop(member);
-  member.joining = createJoining(member);
-  member.requests = createRequests(member);
+    autopilotActions: new AutopilotActions({ ...deps, onAction: (kind) => observer.onAutopilotAction?.(kind) }),
+  };
+  add(member, { startup: new Startup(assembled), shutdown: new Shutdown(assembled) });
+  add(member, { installer: new SnapshotInstaller(assembled, { ...stateOptions, indexPlace: indexPlace(config, deps) }) });
+  add(member, { snapshots: createSnapshots(member, assembled) });
+  add(member, { consensus: createConsensus(member, assembled), watches: createWatches(member) });
+  add(member, { joining: createJoining(member, assembled) });
+  add(member, { peers: new Peers(member) });
+  add(member, { quarantine: new Quarantine(member), clusterVersion: new ClusterVersionDecider(member) });
+  add(member, { background: createBackground(member, assembled) });
+  add(member, { backup: options.createBackup?.(member) });
+  add(member, { applyLoop: createApplyLoop(member, assembled) });
+  add(member, { requests: createRequests(member, assembled) });
   const isManaged = config.autopilot === true || config.replica !== undefined;
-  member.joinLoop = isManaged ? new JoinLoop(member, joinClient) : undefined;
-  member.autopilot = isManaged ? new Autopilot(member) : undefined;
-  return member;
+  add(member, { joinLoop: isManaged ? new JoinLoop(member, joinClient, () => assembled().autopilot?.admissions) : undefined });
+  add(member, { autopilot: isManaged ? new Autopilot(member) : undefined });
+  const whole: WholeMember = member;
+  return whole;
 }
 
 /** One server instance, as the embedder, the transports and the tests use it. */
@@ -120,7 +134,7 @@ export class Server {
   /** Resolves with the reason when the member ended by itself; never on `close`. */
   readonly failed: Promise<ServerFailedError>;
 
-  readonly #member: Member;
+  readonly #member: WholeMember;
   #jobs: JobCensus | undefined;
   #console: Promise<ConsoleService> | undefined;
 
@@ -128,7 +142,7 @@ export class Server {
   static async start(options: ServerOptions): Promise<Server> {
     const { config, deps } = options;
     // The store and the WAL are opened first, and call back once the member exists.
-    let member: Member | undefined;
+    let member: WholeMember | undefined;
     const stateOptions = stateOptionsOf(config, deps, options.observer, (error) => member?.shutdown.onError(error));
     const onWaiting = (reason: string | undefined): void => options.observer?.onWaiting?.(reason);
     const joinClient = new JoinClient({ config, deps, network: options.joinNetwork, onWaiting });
@@ -164,7 +178,7 @@ export class Server {
     return server;
   }
 
-  private constructor(member: Member) {
+  private constructor(member: WholeMember) {
     this.#member = member;
     this.config = member.config;
     this.services = member.requests.services;

@@ -5,14 +5,14 @@ import { isReadFault } from "../backend/index.ts";
 import { InvariantError } from "../base/assert.ts";
 import type { EtcdError } from "../base/errors.ts";
 import { RejoiningError } from "./joining/admitted-start.ts";
-import type { Member } from "./member.ts";
+import type { Assembled } from "./member.ts";
 import { type FailureReason, ServerFailedError } from "./server-failed.ts";
 import { backendDirectory } from "./start/directories.ts";
 import { shortageError, shortageIn, UnreadableDiskError } from "./storage-failure.ts";
 import { damageIn, RestartingError, rememberDamage } from "./store-damage.ts";
 
 export class Shutdown {
-  readonly #member: Member;
+  readonly #member: Assembled;
   /** See `Server.failed`. */
   readonly failed: Promise<ServerFailedError>;
   #settleFailed: (error: ServerFailedError) => void = () => undefined;
@@ -21,7 +21,7 @@ export class Shutdown {
   /** The marker of a damaged store, or of a quarantine, is being written. Never rejects. */
   #marking: Promise<unknown> | undefined;
 
-  constructor(member: Member) {
+  constructor(member: Assembled) {
     this.#member = member;
     this.failed = new Promise((resolve) => {
       this.#settleFailed = resolve;
@@ -56,7 +56,7 @@ export class Shutdown {
    * responding.
    */
   fail(error: ServerFailedError): void {
-    const member = this.#member;
+    const member = this.#member();
     if (this.#stopped !== undefined) return;
     member.deps.logger.error(
       { error: error.message, reason: error.failure, stack: error.cause instanceof Error ? error.cause.stack : undefined },
@@ -74,7 +74,7 @@ export class Shutdown {
   }
 
   #stopForRepair(damage: EtcdError): void {
-    const member = this.#member;
+    const member = this.#member();
     const { disk, logger } = member.deps;
     member.observer.onDamage?.();
     const marking = rememberDamage(disk, backendDirectory(member.config), damage).catch((error: unknown) => {
@@ -86,7 +86,7 @@ export class Shutdown {
   }
 
   async #close(transfer: boolean): Promise<void> {
-    const member = this.#member;
+    const member = this.#member();
     const isGraceful = this.#stopped === undefined;
     if (isGraceful && member.backup !== undefined) await member.backup.flush();
     if (transfer && this.#stopped === undefined) await member.consensus.leadership.handOver();
@@ -110,7 +110,7 @@ export class Shutdown {
 
   /** Stops all work and rejects pending requests, whose outcome may be unknown. */
   #stop(error: EtcdError): void {
-    const member = this.#member;
+    const member = this.#member();
     if (this.#stopped !== undefined) return;
     this.#stopped = error;
     member.consensus.leadership.forget();

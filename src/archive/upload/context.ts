@@ -1,7 +1,12 @@
 import type { BackupConfig } from "../../config/backup-settings.ts";
-import type { Member } from "../../server/member.ts";
+import type { Parts } from "../../server/parts.ts";
+import type { Pressure } from "../../server/space/pressure.ts";
 import type { Bucket } from "../bucket/bucket.ts";
 import type { Coding } from "../format/object.ts";
+
+export interface UploaderParts extends Parts<"startup" | "shutdown" | "consensus" | "joining"> {
+  readonly background: { readonly space: { readonly pressure: Pressure } };
+}
 
 /** Bounds that no flag sets. The simulator lowers them to reach them cheaply. */
 export interface UploadLimits {
@@ -23,7 +28,7 @@ export const DEFAULT_LIMITS: UploadLimits = {
 
 /** Shared by the parts of one member's uploader. */
 export interface UploadContext {
-  readonly member: Member;
+  readonly member: UploaderParts;
   readonly config: BackupConfig;
   readonly limits: UploadLimits;
   readonly bucket: Bucket;

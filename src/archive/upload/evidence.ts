@@ -10,37 +10,37 @@ import { createHmac } from "node:crypto";
 import { hexId, type Revision } from "../../base/ids.ts";
 import { rowKey, tombstoneKey } from "../../mvcc/revision.ts";
 import { entryAt, fingerprintOf, historyText, sameFingerprint } from "../../server/history/history.ts";
-import type { Member } from "../../server/member.ts";
 import { clusterDigest, type Point, shortDigest } from "../format/names.ts";
 import type { Header } from "../format/object.ts";
+import type { UploaderParts } from "./context.ts";
 
 export type Evidence = Pick<Header, "entry" | "row">;
 
 /** "unknown": the member's log and store no longer reach back to the point. */
 export type Verdict = "own" | "foreign" | "unknown";
 
-function identityOf({ clusterId, consensus }: Member): string {
+function identityOf({ clusterId, consensus }: UploaderParts): string {
   return `${hexId(clusterId)}/${historyText(consensus.guard.history)}`;
 }
 
 /** The part of a timeline's name that stands for the cluster id and the history identity. */
-export function historyDigest(member: Member): string {
+export function historyDigest(member: UploaderParts): string {
   return shortDigest(identityOf(member));
 }
 
 /** Tells a later founder where this cluster would respond if it still ran. */
-export function clusterOf({ clusterId, state }: Member): Header["cluster"] {
+export function clusterOf({ clusterId, state }: UploaderParts): Header["cluster"] {
   const voters = state.membership.list().filter(({ isLearner }) => !isLearner);
   return { digest: clusterDigest(clusterId), peerUrls: voters.flatMap(({ peerUrls }) => peerUrls).sort() };
 }
 
 /** For a point that the member has applied. */
-export async function evidenceOf(member: Member, { index, revision }: Pick<Point, "index" | "revision">): Promise<Evidence> {
+export async function evidenceOf(member: UploaderParts, { index, revision }: Pick<Point, "index" | "revision">): Promise<Evidence> {
   const entry = entryAt(member.consensus.log, index);
   return { entry: entry === undefined ? undefined : fingerprintOf(entry), row: await rowDigest(member, index, revision) };
 }
 
-async function rowDigest(member: Member, index: number, revision: Revision): Promise<string | undefined> {
+async function rowDigest(member: UploaderParts, index: number, revision: Revision): Promise<string | undefined> {
   const { writer, backend } = member.state;
   await writer.reached(index);
   const row = (await backend.get(rowKey(revision, 0))) ?? (await backend.get(tombstoneKey(revision, 0)));
@@ -49,7 +49,7 @@ async function rowDigest(member: Member, index: number, revision: Revision): Pro
 }
 
 /** The member must have applied everything that was committed when the point was listed. */
-export async function judge(member: Member, point: Point, recorded: Evidence): Promise<Verdict> {
+export async function judge(member: UploaderParts, point: Point, recorded: Evidence): Promise<Verdict> {
   const { appliedIndex, store } = member.state;
   if (point.index > appliedIndex || point.revision > store.revision) return "foreign";
   const { entry, row } = await evidenceOf(member, point);

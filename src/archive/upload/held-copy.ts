@@ -3,10 +3,10 @@
  * bucket must not fill the store that way, so the copy is aborted when one has waited too long.
  */
 import type { Timer } from "../../base/clock.ts";
-import type { Member } from "../../server/member.ts";
 import { StateCopy } from "../../server/snapshots/state-copy.ts";
 import { quotaBytes, shareOf } from "../../server/space/pressure.ts";
 import { BucketError } from "../errors.ts";
+import type { UploaderParts } from "./context.ts";
 
 const CHECK_MS = 1000;
 const WAIT_MS_MAX = 15 * 60_000;
@@ -19,13 +19,13 @@ export interface HeldCopy {
   release(): void;
 }
 
-function isNearlyFull({ state, config, background }: Member): boolean {
+function isNearlyFull({ state, config, background }: UploaderParts): boolean {
   const { memory } = background.space.pressure;
   if (memory !== undefined && memory.level !== "ok" && shareOf(memory) > SHARE_MAX) return true;
   return state.sizeInUse > SHARE_MAX * quotaBytes(config.quotaBackendBytes);
 }
 
-export async function holdCopy(member: Member): Promise<HeldCopy> {
+export async function holdCopy(member: UploaderParts): Promise<HeldCopy> {
   const { clock } = member.deps;
   const copy = await StateCopy.take(member.state);
   let waitedMs = 0;

@@ -2,15 +2,15 @@
 
 import { utf8Text } from "../../base/bytes/bytes.ts";
 import { EMPTY_ORIGIN, entryAt, fingerprintOf, sameFingerprint } from "../../server/history/history.ts";
-import type { Member } from "../../server/member.ts";
 import { openRow } from "../../server/state/checked-row.ts";
 import { RESTORED_FROM_KEY } from "../../server/state/meta-rows.ts";
 import { BUMP_MARGIN, replaces, type Summary } from "../format/lineage.ts";
 import { historyOfTimeline } from "../format/names.ts";
 import type { Origin } from "../format/object.ts";
+import type { UploaderParts } from "./context.ts";
 import { historyDigest } from "./evidence.ts";
 
-export async function originOf(member: Member, timelines: readonly Summary[]): Promise<Origin> {
+export async function originOf(member: UploaderParts, timelines: readonly Summary[]): Promise<Origin> {
   const row = await member.state.backend.get(RESTORED_FROM_KEY);
   const [restoredFrom, endedAt] = row === undefined ? [] : utf8Text(openRow(RESTORED_FROM_KEY, row, "restored timeline")).split(" ");
   const { history } = member.consensus.guard;
@@ -34,13 +34,13 @@ export async function originOf(member: Member, timelines: readonly Summary[]): P
 }
 
 /** True after `--force-new-cluster` on a current member, and after a first history identity. */
-function hasLastEntry({ consensus: { log } }: Member, { header }: Summary): boolean {
+function hasLastEntry({ consensus: { log } }: UploaderParts, { header }: Summary): boolean {
   const entry = header?.entry && entryAt(log, header.entry.index);
   return entry !== undefined && header?.entry?.nonce !== "0" && sameFingerprint(fingerprintOf(entry), header?.entry);
 }
 
 /** A snapshot file does not name its timeline, but `backup restore --output` advises this bump. */
-function isBumpedPast({ consensus, state }: Member, timelines: readonly Summary[]): boolean {
+function isBumpedPast({ consensus, state }: UploaderParts, timelines: readonly Summary[]): boolean {
   return (
     consensus.guard.history?.origin !== EMPTY_ORIGIN &&
     timelines.every(({ newest }) => state.store.revision >= newest.revision + BUMP_MARGIN)

@@ -12,11 +12,10 @@ import { pauseUnlessAborted, settlesWithin, unlessAborted } from "../../base/asy
 import type { Clock } from "../../base/clock.ts";
 import type { LogIndex, Revision, Term } from "../../base/ids.ts";
 import type { BackupStatus, ContinuousBackup } from "../../server/backup.contract.ts";
-import type { Member } from "../../server/member.ts";
 import { damageIn } from "../../server/store-damage.ts";
 import { type ArchiveObject, newestOf, timelineOf } from "../format/names.ts";
 import { Audit } from "./audit.ts";
-import type { UploadContext } from "./context.ts";
+import type { UploadContext, UploaderParts } from "./context.ts";
 import { Expiry } from "./expiry.ts";
 import { Failures, type Task } from "./failures.ts";
 import { type HeldCopy, holdCopy } from "./held-copy.ts";
@@ -39,7 +38,7 @@ const TAKEOVER_STEP_MS = 5000;
 
 export class Uploader implements ContinuousBackup {
   readonly #context: UploadContext;
-  readonly #member: Member;
+  readonly #member: UploaderParts;
   readonly #clock: Clock;
   readonly #abort = new AbortController();
   readonly #journal: Journal;

@@ -9,6 +9,7 @@
 import type { MemberChange } from "../../api/member-change.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
+import type { Peers } from "../consensus/peers.ts";
 import { compareHistories, hasCommitted } from "../history/compare.ts";
 import { parseStamp } from "../history/history.ts";
 import {
@@ -20,11 +21,15 @@ import {
   type RequestingMember,
 } from "../joining/protocol.ts";
 import { serviceMismatch, tokenDigest } from "../joining/service.ts";
-import type { Member } from "../member.ts";
+import type { Parts } from "../parts.ts";
 import { settledHistory } from "../start/heal.ts";
 import { memberIdOf } from "../start/identity.ts";
 import { identityToJson, idFromHex } from "../start/identity-file.ts";
 import { type Applicant, describe, sharesUrl } from "./observation.ts";
+
+interface AdmissionsParts extends Parts<"startup" | "consensus"> {
+  readonly peers: Peers;
+}
 
 /** The member name in a removal that autopilot proposed. Applying a removal ignores the name. */
 export const REMOVED_BY_AUTOPILOT = "autopilot";
@@ -42,7 +47,7 @@ export interface Steering {
 }
 
 export class Admissions {
-  readonly #member: Member;
+  readonly #member: AdmissionsParts;
   readonly #steering: Steering;
   /** An applicant that has not repeated its request for this long is gone. */
   readonly #goneAfterMs: number;
@@ -50,7 +55,7 @@ export class Admissions {
   /** Members that an operator removed, as far as this instance has applied the removals. */
   #dismissed: readonly MemberId[] = [];
 
-  constructor(member: Member, steering: Steering) {
+  constructor(member: AdmissionsParts, steering: Steering) {
     this.#member = member;
     this.#steering = steering;
     this.#goneAfterMs = 3 * member.config.electionMs + 2000;

@@ -3,16 +3,25 @@
  * takes at most one step (decide.ts) and probes them again. A deploy waits for the steps for
  * replicas, so those follow each other without a pause. See docs/operations/autopilot.md.
  */
+
 import type { MemberChange } from "../../api/member-change.ts";
 import { hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import type { Peers } from "../consensus/peers.ts";
 import { type Decision, type JoinRequest, MAX_VOTERS_DEFAULT, MEMBERS_MAX, MOVE_TO_TLS } from "../joining/protocol.ts";
-import type { Member } from "../member.ts";
+import type { Parts } from "../parts.ts";
+import type { Writes } from "../services/writes.ts";
 import { Admissions, REMOVED_BY_AUTOPILOT, type Steering } from "./admissions.ts";
 import { Cooldowns } from "./cooldowns.ts";
 import { decide, hasReplicas } from "./decide.ts";
 import { LeaderView } from "./leader-view.ts";
 import { describe, type Observation, type Policy, type Step } from "./observation.ts";
+import type { ProbeParts } from "./probe.ts";
 import { whyNeeded, whyUnsettled } from "./votes.ts";
+
+interface AutopilotParts extends ProbeParts, Parts<"startup" | "shutdown"> {
+  readonly peers: Peers;
+  readonly requests: { readonly writes: Writes };
+}
 
 const DEAD_AFTER_MS_DEFAULT = 300_000;
 // In rounds.
@@ -23,7 +32,7 @@ const HURRY_MS = 40;
 
 export class Autopilot implements Steering {
   readonly admissions: Admissions;
-  readonly #member: Member;
+  readonly #member: AutopilotParts;
   readonly #policy: Policy;
   readonly #cooldowns: Cooldowns;
   #view: LeaderView | undefined;
@@ -35,7 +44,7 @@ export class Autopilot implements Steering {
   #unconfirmedIndex: LogIndex = 0;
   #hurriedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(member: Member) {
+  constructor(member: AutopilotParts) {
     const { config } = member;
     this.#member = member;
     this.#policy = {

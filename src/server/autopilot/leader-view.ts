@@ -2,11 +2,16 @@
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { MemberId, Term } from "../../base/ids.ts";
-import type { Member } from "../member.ts";
+import type { Peers } from "../consensus/peers.ts";
 import type { Cooldowns } from "./cooldowns.ts";
 import { type Health, HealthTracker } from "./health.ts";
 import type { ObservedMember, Presence } from "./observation.ts";
+import type { ProbeParts } from "./probe.ts";
 import { type ProbeResult, probe, reportOf } from "./probe.ts";
+
+interface ViewParts extends ProbeParts {
+  readonly peers: Peers;
+}
 
 // In rounds.
 const PROBE_TIMEOUT = 2;
@@ -16,7 +21,7 @@ const TOGETHER_MS = 400;
 
 export class LeaderView {
   readonly term: Term;
-  readonly #member: Member;
+  readonly #member: ViewParts;
   readonly #cooldowns: Cooldowns;
   readonly #health: HealthTracker;
   readonly #results = new Map<MemberId, { readonly result: ProbeResult; readonly connection: number | undefined }>();
@@ -24,7 +29,7 @@ export class LeaderView {
   /** The process of each member that has requested to stop. */
   readonly #closing = new Map<MemberId, { readonly instance: string; readonly sinceMs: number; mayStop: boolean }>();
 
-  constructor(member: Member, cooldowns: Cooldowns) {
+  constructor(member: ViewParts, cooldowns: Cooldowns) {
     const { driver } = member.consensus;
     this.#member = member;
     this.#cooldowns = cooldowns;

@@ -4,9 +4,21 @@ import * as api from "../../api/index.ts";
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
+import type { JoinClient } from "../joining/join-client.ts";
 import type { Intent } from "../joining/protocol.ts";
-import type { Member } from "../member.ts";
+import type { Parts } from "../parts.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
+
+export interface ProbeParts extends Parts<"consensus" | "joining"> {
+  readonly joinLoop:
+    | {
+        readonly client: JoinClient;
+        readonly intent: Intent | undefined;
+        readonly isStopping: boolean;
+        readonly followsAddress: boolean;
+      }
+    | undefined;
+}
 
 export interface Report {
   readonly autopilot: boolean;
@@ -33,7 +45,7 @@ interface ReplicaReport {
 /** "no-report": it is connected, but runs etcd or an earlier release. */
 export type ProbeResult = Report | "no-report" | "healing";
 
-export function reportOf({ config, state, consensus, joining, memberId, joinLoop }: Member): Report {
+export function reportOf({ config, state, consensus, joining, memberId, joinLoop }: ProbeParts): Report {
   const slowDisk = consensus.watchdog.problem !== undefined;
   const isCorrupt = state.alarms.list(api.AlarmType.CORRUPT).some((alarm) => alarm.memberId === memberId);
   const report: Report = {
@@ -51,7 +63,7 @@ export function reportOf({ config, state, consensus, joining, memberId, joinLoop
 }
 
 /** Resolves to undefined if the member does not respond in time. Never rejects. */
-export async function probe({ transport, deps }: Member, id: MemberId, timeoutMs: number): Promise<ProbeResult | undefined> {
+export async function probe({ transport, deps }: ProbeParts, id: MemberId, timeoutMs: number): Promise<ProbeResult | undefined> {
   if (transport.activeSince(id) === undefined) return undefined;
   if (transport.kindOf?.(id) === "etcd") return "no-report";
   const deadline = new CallDeadline(deps.clock, timeoutMs, undefined);

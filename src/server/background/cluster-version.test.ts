@@ -2,8 +2,7 @@ import { expect, test } from "vitest";
 import { ManualClock } from "../../../test/support/manual-clock.ts";
 import { Timers } from "../../base/async/timers.ts";
 import { silentLogger } from "../../base/logger.ts";
-import type { Member } from "../member.ts";
-import { ClusterVersionDecider } from "./cluster-version.ts";
+import { ClusterVersionDecider, type DeciderParts } from "./cluster-version.ts";
 
 /** A leader whose proposals all time out. */
 function leader() {
@@ -25,7 +24,7 @@ function leader() {
       },
     },
   };
-  return { clock, member, decider: new ClusterVersionDecider(member as unknown as Member) };
+  return { clock, member, decider: new ClusterVersionDecider(member as unknown as DeciderParts) };
 }
 
 type Leader = ReturnType<typeof leader>["member"];

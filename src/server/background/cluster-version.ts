@@ -2,17 +2,22 @@
 
 import * as api from "../../api/index.ts";
 import { CLUSTER_VERSION } from "../../api/versions.ts";
+import type { Peers } from "../consensus/peers.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
-import type { Member } from "../member.ts";
+import type { Parts } from "../parts.ts";
 import { firstVersion } from "./first-version.ts";
+
+export interface DeciderParts extends Parts<"shutdown" | "consensus"> {
+  readonly peers: Peers;
+}
 
 const RETRY_MS = 4000;
 
 export class ClusterVersionDecider {
-  readonly #member: Member;
+  readonly #member: DeciderParts;
   #deciding: Promise<void> | undefined;
 
-  constructor(member: Member) {
+  constructor(member: DeciderParts) {
     this.#member = member;
   }
 

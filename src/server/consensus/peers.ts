@@ -4,19 +4,21 @@ import type { MemberChange } from "../../api/member-change.ts";
 import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { PeerAddress } from "../../peer/index.ts";
 import { isPlaceholder } from "../autopilot/roster.ts";
-import type { Member } from "../member.ts";
+import type { Parts } from "../parts.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
 import { peersOf } from "../start/initial-cluster.ts";
 
+type PeersParts = Parts<"consensus" | "joining">;
+
 export class Peers {
-  readonly #member: Member;
+  readonly #member: PeersParts;
   /** Whether any peer runs etcd, as of the last tick. */
   #anyEtcd = false;
   #recorded: readonly PeerAddress[];
   /** Where members have stated that they run. */
   readonly #announced = new Map<MemberId, readonly string[]>();
 
-  constructor(member: Member) {
+  constructor(member: PeersParts) {
     this.#member = member;
     this.#recorded = member.booted.peers;
   }
@@ -86,7 +88,6 @@ export class Peers {
     const hasMoved = change.action === "update" && !peerUrls.some((url) => isPlaceholder(url) || this.urlsOf(id).includes(url));
     if (hasMoved && member.joining.published) this.#announced.delete(id);
     this.followMembers();
-    member.autopilot?.admissions.onMembersChanged(change);
     member.deps.logger.info({ action: change.action, "member-id": hexId(change.member.id) }, "applied a configuration change through raft");
     if (change.action !== "remove" || change.member.id !== member.memberId) return;
     const { leader } = member.consensus.driver;

@@ -2,6 +2,7 @@
  * Collects the state of all members for `holdfastctl doctor` and the console. It uses the peer
  * connections, so one reachable client URL is enough, and it needs no quorum.
  */
+
 import * as api from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
@@ -9,11 +10,15 @@ import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { ClusterReport, MemberReport, Vitals } from "../../doctor/doctor.contract.ts";
 import { memberStatusOf, restricted } from "../../doctor/index.ts";
-import type { Member } from "../member.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
+import type { ServiceCore } from "../services/core.ts";
 import { alarmName, statusHere } from "../services/maintenance.ts";
 import type { CallContext } from "../services/services.contract.ts";
-import { vitalsHere } from "./vitals.ts";
+import { type VitalsParts, vitalsHere } from "./vitals.ts";
+
+interface ReporterParts extends VitalsParts {
+  readonly requests: { readonly core: ServiceCore };
+}
 
 /** A member that takes longer is reported as down. */
 const RESPONSE_TIMEOUT_MS = 2000;
@@ -21,11 +26,11 @@ const RESPONSE_TIMEOUT_MS = 2000;
 type Observation = Pick<MemberReport, "isUp" | "version" | "problem" | "lastSeen" | "status" | "vitals">;
 
 export class Reporter {
-  readonly #member: Member;
+  readonly #member: ReporterParts;
   /** Concurrent callers share one collection, which bounds the requests to the peers. */
   #running: Promise<ClusterReport> | undefined;
 
-  constructor(member: Member) {
+  constructor(member: ReporterParts) {
     this.#member = member;
   }
 

@@ -1,9 +1,17 @@
 /** This member's measurements for the health checks. */
+
 import type { AutoCompaction, Vitals } from "../../doctor/doctor.contract.ts";
 import type { ServerConfig } from "../config.ts";
-import type { Member } from "../member.ts";
+import type { Peers } from "../consensus/peers.ts";
+import type { Parts } from "../parts.ts";
+import type { Pressure } from "../space/pressure.ts";
 
-export async function vitalsHere(member: Member): Promise<Vitals> {
+export interface VitalsParts extends Parts<"backup"> {
+  readonly peers: Peers;
+  readonly background: { readonly space: { readonly pressure: Pressure } };
+}
+
+export async function vitalsHere(member: VitalsParts): Promise<Vitals> {
   const { deps, config, transport, peers } = member;
   // A diagnosis must not stop the member, which may be out of file descriptors or memory.
   const ofProcess = await deps.processVitals?.().catch((error: unknown) => {

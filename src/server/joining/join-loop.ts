@@ -7,10 +7,14 @@
 import { pause } from "../../base/async/waiting.ts";
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { hexId, type MemberId, NO_MEMBER, type Term } from "../../base/ids.ts";
-import { isLearner, type Member } from "../member.ts";
+import type { Admissions } from "../autopilot/admissions.ts";
+import type { Peers } from "../consensus/peers.ts";
+import type { Parts } from "../parts.ts";
+import { isLearner } from "../parts.ts";
 import { ServerFailedError } from "../server-failed.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
 import { type Identity, identityFromJson, idFromHex } from "../start/identity-file.ts";
+import type { Quarantine } from "../start/quarantine.ts";
 import { markAdmitted } from "./admitted-start.ts";
 import type { JoinClient } from "./join-client.ts";
 import { memberStep, rivalsIn } from "./member-step.ts";
@@ -25,6 +29,11 @@ import {
   type Responses,
 } from "./protocol.ts";
 import { readRecord, writeRecord } from "./replica-record.ts";
+
+interface JoinLoopParts extends Parts<"startup" | "shutdown" | "consensus" | "joining" | "backup"> {
+  readonly peers: Peers;
+  readonly quarantine: Quarantine;
+}
 
 /** Less than the time for which a founder listens. */
 const REPLICA_ROUND_MS = 1000;
@@ -44,7 +53,8 @@ export class JoinLoop {
   /** Whether its advertised URLs may replace those in the membership. */
   followsAddress: boolean;
   readonly client: JoinClient;
-  readonly #member: Member;
+  readonly #member: JoinLoopParts;
+  readonly #admissions: () => Admissions | undefined;
   readonly #hasPeers: boolean;
   /** Stops the member as removed. Defined once it knows of its removal. */
   #giveUp: (() => void) | undefined;
@@ -60,7 +70,8 @@ export class JoinLoop {
   #managedTerm: Term = 0;
   #tookOverMs = Number.NEGATIVE_INFINITY;
 
-  constructor(member: Member, client: JoinClient) {
+  constructor(member: JoinLoopParts, client: JoinClient, admissions: () => Admissions | undefined) {
+    this.#admissions = admissions;
     this.#member = member;
     this.client = client;
     const { replica } = member.config;
@@ -86,10 +97,10 @@ export class JoinLoop {
 
   /** This member was removed. It joins again, or `stop` is called. */
   onRemoved(stop: () => void): void {
-    const { autopilot, memberId } = this.#member;
+    const { memberId } = this.#member;
     this.#giveUp = stop;
     if (this.intent !== undefined) return;
-    if (!this.#canRejoin || (autopilot?.admissions.isDismissed(memberId) === true && !this.#returns)) stop();
+    if (!this.#canRejoin || (this.#admissions()?.isDismissed(memberId) === true && !this.#returns)) stop();
     else void this.#round();
   }
 
@@ -256,9 +267,9 @@ export class JoinLoop {
   }
 
   async #requestFromLeader(): Promise<MemberResponse | undefined> {
-    const { consensus, autopilot, peers } = this.#member;
+    const { consensus, peers } = this.#member;
     const { isLeader, leader } = consensus.driver;
-    if (isLeader) return autopilot?.admissions.decide(this.client.requestOf(this.#state()));
+    if (isLeader) return this.#admissions()?.decide(this.client.requestOf(this.#state()));
     const linked = await this.#requestOverLink(leader);
     if (linked !== undefined) return linked;
     // The leader sends nothing to a member that it has removed.

@@ -1,4 +1,4 @@
-/** The interface through which the services use their member. `member-core.ts` implements it. */
+/** The interface through which the services use their member. `wiring/service-core.ts` implements it. */
 
 import type * as api from "../../api/index.ts";
 import type { MemberChange, MemberRecord } from "../../api/member-change.ts";
@@ -19,26 +19,12 @@ import type { ContinuousBackup } from "../backup.contract.ts";
 import type { ServerConfig } from "../config.ts";
 import type { RaftRequest } from "../consensus/raft-request.ts";
 import type { RequestIdGenerator } from "../consensus/request-id.ts";
+import type { TimedWork } from "../observer.ts";
 import type { Pressure } from "../space/pressure.ts";
 import type { SpaceGuard } from "../space/space-guard.ts";
 import type { State } from "../state/state.ts";
 import type { Access } from "./access.ts";
 import type { CallContext } from "./services.contract.ts";
-
-/** Operations whose duration is exported as a metric. */
-export type TimedWork =
-  | "wal-write"
-  | "defragmentation"
-  | "backup"
-  | "hash"
-  | "hash-of-revision"
-  | "compaction"
-  | "compaction-slice"
-  | "compaction-pause"
-  | "checkpoint"
-  | "checkpoint-mark"
-  | "snapshot-receive"
-  | "snapshot-sync";
 
 export interface ServiceCore {
   readonly config: ServerConfig;

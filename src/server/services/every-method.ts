@@ -12,8 +12,14 @@ export type ServiceName = keyof ApiServices;
 /** The signature of every method. A watch takes only a context, as its first argument. */
 type Call = (request: object, context: CallContext) => unknown;
 
-// Services and tables have the same names.
+// Services and tables have the same names, so an RPC without an implementation does not compile.
+type Tables = typeof SERVICE_METHODS;
 SERVICE_METHODS satisfies { readonly [S in ServiceName]: { readonly [M in keyof Services[S]]: object } };
+SERVICE_METHODS satisfies {
+  readonly [S in keyof Tables]: {
+    readonly [M in keyof Tables[S]]: S extends ServiceName ? (M extends keyof Services[S] ? object : never) : never;
+  };
+};
 
 /** `make` gives the function of each method. */
 export function servicesFrom(make: (method: MethodDescriptor<object, object>, service: ServiceName, name: string) => unknown): ApiServices {

@@ -1,15 +1,15 @@
 /** Replaces the member's state with a received snapshot, and pauses the state's users meanwhile. */
 
 import type { LogIndex } from "../../base/ids.ts";
-import type { Member } from "../member.ts";
+import type { Assembled } from "../member.ts";
 import type { StateOptions } from "../state/state.ts";
 
 export class SnapshotInstaller {
-  readonly #member: Member;
+  readonly #member: Assembled;
   readonly #stateOptions: Omit<StateOptions, "backend">;
   #running = false;
 
-  constructor(member: Member, stateOptions: Omit<StateOptions, "backend">) {
+  constructor(member: Assembled, stateOptions: Omit<StateOptions, "backend">) {
     this.#member = member;
     this.#stateOptions = stateOptions;
   }
@@ -20,7 +20,7 @@ export class SnapshotInstaller {
   }
 
   async install(index: LogIndex): Promise<void> {
-    const member = this.#member;
+    const member = this.#member();
     this.#running = true;
     member.observer.onInstall?.(true);
     await member.applyLoop.pauseAt(index);

@@ -18,7 +18,7 @@ import type { WriteAheadLog } from "../../wal/index.ts";
 import type { ServerConfig, ServerDependencies } from "../config.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";
-import type { TimedWork } from "../services/core.ts";
+import type { TimedWork } from "../observer.ts";
 import { isDamage } from "../start/bootstrap-error.ts";
 import { backendDirectory, snapshotDirectory } from "../start/directories.ts";
 import { putFirstLink } from "../state/backend-writer.ts";

@@ -7,20 +7,23 @@
  * - With autopilot, the leader clears those of removed and unreachable members, which cannot.
  * - The member that an alarm names leaves it alone if it saw a client activate it.
  */
+
 import * as api from "../../api/index.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
-import type { Member } from "../member.ts";
+import type { Parts } from "../parts.ts";
 import type { ActiveAlarm } from "../state/alarms.ts";
 import { type Usage, usageText } from "./pressure.ts";
 import { memoryFields } from "./warnings.ts";
+
+type AlarmParts = Parts<"consensus" | "joining">;
 
 const { NOSPACE } = api.AlarmType;
 /** A member that is unreachable for less may be restarting, and would raise its alarm again. */
 const ABSENT_MS = 30_000;
 
 export class NoSpaceAlarm {
-  readonly #member: Member;
+  readonly #member: AlarmParts;
   /** Why this member has the alarm. Undefined if it has none, or had it before its start. */
   #cause: "quota" | "memory" | "client" | undefined;
   /** The cause of an activation that was proposed and has not been seen applied. */
@@ -29,7 +32,7 @@ export class NoSpaceAlarm {
   /** Since when the leader has seen each alarmed member unreachable. */
   #absentSinceMs = new Map<bigint, number>();
 
-  constructor(member: Member) {
+  constructor(member: AlarmParts) {
     this.#member = member;
   }
 

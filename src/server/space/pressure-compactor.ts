@@ -9,16 +9,26 @@
  *
  * Invariant: no revision that was current within `--autopilot-min-history` is compacted here.
  */
+
 import * as api from "../../api/index.ts";
 import { settlesWithin } from "../../base/async/waiting.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { MemoryReading } from "../../base/memory-gauge.ts";
 import type { HistorySize } from "../../mvcc/index.ts";
+import type { CompactionRunner } from "../background/compactor.ts";
+import type { RevisionAges } from "../background/revision-ages.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
-import type { Member } from "../member.ts";
+import type { Parts } from "../parts.ts";
 import { chooseForMemory, chooseForQuota } from "./compaction-choice.ts";
 import { shareOf, usageText } from "./pressure.ts";
+
+type CompactorParts = Parts<"shutdown" | "installer" | "consensus" | "watches">;
+
+export interface CompactionTasks {
+  readonly ages: RevisionAges;
+  readonly compaction: CompactionRunner;
+}
 
 /** Both are below the share at which the member warns. */
 const LEADER_SHARE = 0.75;
@@ -36,7 +46,8 @@ const RECLAIM_WAIT_MS = 2000;
 export type RoundOutcome = "compacted" | "nothing" | "retry";
 
 export class PressureCompactor {
-  readonly #member: Member;
+  readonly #member: CompactorParts;
+  readonly #tasks: CompactionTasks;
   readonly #quotaBytes: number;
   #isRunning = false;
   /** The last round, if it found nothing. */
@@ -45,7 +56,8 @@ export class PressureCompactor {
   /** Memory readings up to this collection do not reflect the last compaction. */
   #staleCollections = -1;
 
-  constructor(member: Member, quotaBytes: number) {
+  constructor(member: CompactorParts, tasks: CompactionTasks, quotaBytes: number) {
+    this.#tasks = tasks;
     this.#member = member;
     this.#quotaBytes = quotaBytes;
   }
@@ -94,9 +106,9 @@ export class PressureCompactor {
 
   /** The newest revision that may be compacted. */
   get #upTo(): Revision {
-    const { config, state, background } = this.#member;
+    const { config, state } = this.#member;
     const keptMs = config.autopilotMinHistoryMs ?? 0;
-    return keptMs === 0 ? state.store.revision : Math.min(state.store.revision, background.ages.revisionAged(keptMs));
+    return keptMs === 0 ? state.store.revision : Math.min(state.store.revision, this.#tasks.ages.revisionAged(keptMs));
   }
 
   #mayHaveChanged(nowMs: number): boolean {
@@ -135,8 +147,8 @@ export class PressureCompactor {
 
   /** Otherwise fast writers could fill the disk with compacted rows. They wait at the quota. */
   async #letDiskSpaceReturn(): Promise<void> {
-    const { background, deps } = this.#member;
-    const { compaction } = background;
+    const { deps } = this.#member;
+    const { compaction } = this.#tasks;
     // The runner starts to reclaim in the same step in which it reports the end of a compaction.
     const returned = compaction.finished(undefined).then(() => compaction.reclaiming);
     await settlesWithin(deps.clock, RECLAIM_WAIT_MS, returned);

@@ -12,7 +12,7 @@
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { addAbortListener, endingOf } from "../../base/async/abort-listeners.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import type { Member } from "../member.ts";
+import type { Parts } from "../parts.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
 import type { CallContext } from "../services/services.contract.ts";
 import { footprintOf } from "./footprint.ts";
@@ -20,8 +20,10 @@ import { JobAdmission } from "./job-admission.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 import { NoSpaceAlarm } from "./nospace-alarm.ts";
 import { type Pressure, quotaBytes, shareOf, type Usage, usageOf } from "./pressure.ts";
-import { PressureCompactor } from "./pressure-compactor.ts";
+import { type CompactionTasks, PressureCompactor } from "./pressure-compactor.ts";
 import { PressureWarnings } from "./warnings.ts";
+
+type SpaceParts = Parts<"shutdown" | "installer" | "consensus" | "watches" | "joining">;
 
 const RECHECK_MS = 500;
 const WAITING_MAX = 10_000;
@@ -38,7 +40,7 @@ interface WaitingWrite {
 export class SpaceGuard {
   readonly alarm: NoSpaceAlarm;
   readonly jobs: JobAdmission;
-  readonly #member: Member;
+  readonly #member: SpaceParts;
   readonly #quotaBytes: number;
   readonly #memory: MemoryMonitor | undefined;
   readonly #warnings: PressureWarnings;
@@ -49,7 +51,7 @@ export class SpaceGuard {
   #isExceeded = false;
   #isRecheckDue = false;
 
-  constructor(member: Member) {
+  constructor(member: SpaceParts, tasks: CompactionTasks) {
     const { config, deps, observer } = member;
     const autopilot = config.autopilot === true;
     this.#member = member;
@@ -64,7 +66,7 @@ export class SpaceGuard {
         onCollected: () => this.check(),
       });
     this.#warnings = new PressureWarnings({ logger: deps.logger, autopilot, onWarning: (code, text) => observer.onWarning?.(code, text) });
-    this.#compactor = autopilot ? new PressureCompactor(member, this.#quotaBytes) : undefined;
+    this.#compactor = autopilot ? new PressureCompactor(member, tasks, this.#quotaBytes) : undefined;
     this.jobs = new JobAdmission({
       clock: deps.clock,
       quotaBytes: this.#quotaBytes,

@@ -5,19 +5,24 @@
 
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { ServerConfig, ServerDependencies } from "../config.ts";
+import type { Peers } from "../consensus/peers.ts";
 import { isOnlyVoter, knownMembers, whyLossIsFinal } from "../history/lost-state.ts";
-import type { Member } from "../member.ts";
+import type { Parts } from "../parts.ts";
 import { ServerFailedError } from "../server-failed.ts";
 import { memberDirectory } from "./directories.ts";
 import { removeHealMarker, writeHealMarker } from "./heal-marker.ts";
 import { Healer, HealingError } from "./healer.ts";
 import type { Identity } from "./identity-file.ts";
 
+interface QuarantineParts extends Parts<"startup" | "shutdown" | "consensus"> {
+  readonly peers: Peers;
+}
+
 export class Quarantine {
-  readonly #member: Member;
+  readonly #member: QuarantineParts;
   #healer: Healer | undefined;
 
-  constructor(member: Member) {
+  constructor(member: QuarantineParts) {
     this.#member = member;
   }
 

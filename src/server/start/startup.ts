@@ -7,20 +7,20 @@ import { NO_MEMBER } from "../../base/ids.ts";
 import { isPristine } from "../history/history.ts";
 import { NEW_MEMBER } from "../joining/admitted-start.ts";
 import { LISTEN_MS } from "../joining/applicant.ts";
-import type { Member } from "../member.ts";
+import type { Assembled } from "../member.ts";
 import { peerHandlersOf } from "../wiring/peer-port.ts";
 import { REPLAY_MS } from "./joining.ts";
 import { notReadyReason } from "./not-ready-reason.ts";
 
 export class Startup {
-  readonly #member: Member;
+  readonly #member: Assembled;
   /** See `Server.ready`. */
   readonly ready: Promise<void>;
   #settle: { resolve: () => void; reject: (error: EtcdError) => void } = { resolve: () => undefined, reject: () => undefined };
   #checking = false;
   #resumed: Promise<void> | undefined;
 
-  constructor(member: Member) {
+  constructor(member: Assembled) {
     this.#member = member;
     this.ready = new Promise((resolve, reject) => {
       this.#settle = { resolve, reject };
@@ -36,12 +36,12 @@ export class Startup {
 
   /** See `Server.notReadyReason`. */
   get notReadyReason(): string | undefined {
-    return this.#member.joining.published ? undefined : this.obstacle;
+    return this.#member().joining.published ? undefined : this.obstacle;
   }
 
   /** What keeps a member from serving, given that it cannot. */
   get obstacle(): string {
-    const member = this.#member;
+    const member = this.#member();
     return notReadyReason({
       memberId: member.memberId,
       leader: member.joining.published ? NO_MEMBER : member.consensus.leadership.leader,
@@ -55,7 +55,7 @@ export class Startup {
   }
 
   async run(): Promise<void> {
-    const member = this.#member;
+    const member = this.#member();
     await member.snapshots.start();
     const { soleMemberFrom } = member.booted;
     if (soleMemberFrom > 0) {
@@ -89,7 +89,7 @@ export class Startup {
 
   /** These need the current revision and size, which are known once the member is ready. */
   async #startUpkeep(): Promise<void> {
-    const { ages, autoCompactor, space } = this.#member.background;
+    const { ages, autoCompactor, space } = this.#member().background;
     await ages.start();
     autoCompactor.start();
     space.check();
@@ -101,7 +101,7 @@ export class Startup {
    * in that case.
    */
   async #listenBeforeFounding(): Promise<boolean> {
-    const { config, booted, consensus, deps, shutdown } = this.#member;
+    const { config, booted, consensus, deps, shutdown } = this.#member();
     if (config.listensBeforeFounding !== true || config.replica !== undefined || booted.peers.length > 0 || !isPristine(consensus.log))
       return true;
     this.#checking = true;
@@ -112,7 +112,7 @@ export class Startup {
 
   /** @throws InconsistentDataError */
   async #checkBeforeServing(): Promise<void> {
-    const member = this.#member;
+    const member = this.#member();
     const { fresh, peers, soleMemberFrom } = member.booted;
     if (!member.config.initialCorruptCheck || fresh || peers.length === 0 || soleMemberFrom > 0 || member.quarantine.healer !== undefined)
       return;
@@ -123,7 +123,7 @@ export class Startup {
 
   /** Publishes the member through the log, and then resolves `ready`. */
   join(): void {
-    const member = this.#member;
+    const member = this.#member();
     const published = member.joining.join();
     this.#resumed ??= member.config.replica === undefined ? published : published.then(() => member.joinLoop?.untilResumed());
     this.#resumed.then(

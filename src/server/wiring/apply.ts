@@ -4,18 +4,20 @@ import { hexId, type LeaseId, type LogIndex, type MemberId, type Revision, type 
 import { minimumTtlSeconds } from "../../lease/index.ts";
 import type { MvccEvent } from "../../mvcc/index.ts";
 import type { ConfChange, ConfState } from "../../raft/index.ts";
-import type { Member } from "../member.ts";
+import type { Assembled, Built } from "../member.ts";
 import { alarmName } from "../services/maintenance.ts";
 import { quotaBytes } from "../space/pressure.ts";
 import { ApplyLoop } from "../state/apply-loop.ts";
 import { logAuthChange } from "../state/auth-log.ts";
 import { type ApplySinks, StateMachine } from "../state/state-machine.ts";
 
-export function createApplyLoop(member: Member): ApplyLoop {
+type Earlier = Built<"shutdown" | "snapshots" | "consensus" | "watches" | "joining" | "peers" | "clusterVersion" | "background" | "backup">;
+
+export function createApplyLoop(member: Earlier, assembled: Assembled): ApplyLoop {
   const { config, deps, observer, backup, electionTicks } = member;
   const { clock, logger } = deps;
   const stateMachine = new StateMachine({
-    sinks: sinksOf(member),
+    sinks: sinksOf(member, assembled),
     nowMs: () => clock.monotonicMs(),
     leaseNowMs: () => member.background.leases.nowMs(),
     quotaBytes: quotaBytes(config.quotaBackendBytes),
@@ -44,7 +46,7 @@ export function createApplyLoop(member: Member): ApplyLoop {
   });
 }
 
-function onApplied(member: Member, index: LogIndex): void {
+function onApplied(member: Earlier, index: LogIndex): void {
   member.consensus.driver.applied(index);
   member.consensus.guard.onApplied(index);
   member.joining.onApplied();
@@ -56,7 +58,7 @@ function onApplied(member: Member, index: LogIndex): void {
   member.background.space.check();
 }
 
-function sinksOf(member: Member): ApplySinks {
+function sinksOf(member: Earlier, assembled: Assembled): ApplySinks {
   const { driver, proposals } = member.consensus;
   const { leases, deadlines, compaction, space } = member.background;
   const { hub } = member.watches;
@@ -67,7 +69,10 @@ function sinksOf(member: Member): ApplySinks {
     onEvents: (revision: Revision, events: readonly MvccEvent[]) => hub.notify(revision, events),
     onManyEvents: (revision, events) => hub.notifyMany(revision, events),
     onConfChange: (change: ConfChange | undefined): ConfState => driver.applyConfChange(change),
-    onMembersChanged: (change) => member.peers.onMembersChanged(change),
+    onMembersChanged: (change) => {
+      assembled().autopilot?.admissions.onMembersChanged(change);
+      member.peers.onMembersChanged(change);
+    },
     onTermStart: (term) => onTermStart(member, term),
     onCompacted: () => compaction.kick(),
     onLeaseRevoked: (id: LeaseId) => {
@@ -91,8 +96,9 @@ function sinksOf(member: Member): ApplySinks {
     },
     onClusterVersion: (version) => logger.info({ "cluster-version": version }, "set cluster version"),
     onQuotaExceeded: () => space.onExceeded(),
-    onLogin: (grant) => member.requests.tokens.remember(grant),
-    onTokensVoid: (username) => (username === undefined ? member.requests.tokens.forgetAll() : member.requests.tokens.forgetUser(username)),
+    onLogin: (grant) => assembled().requests.tokens.remember(grant),
+    onTokensVoid: (username) =>
+      username === undefined ? assembled().requests.tokens.forgetAll() : assembled().requests.tokens.forgetUser(username),
     onMemberAttributes: (id, request) => {
       if (id !== member.memberId || member.joining.published) return;
       logger.info({ "local-member-id": hexId(id) }, "published local member to cluster through raft");
@@ -105,7 +111,7 @@ function sinksOf(member: Member): ApplySinks {
  * Called when a term's empty entry is applied. If this member leads that term, it takes over
  * lease expiry.
  */
-function onTermStart(member: Member, term: Term): void {
+function onTermStart(member: Earlier, term: Term): void {
   member.consensus.proposals.proposeLostAgain(term, member.peers.amongEtcd || member.transport.takesLateProposals?.());
   // ReadIndex requests could not be confirmed before this point.
   member.consensus.barrier.retryNow();

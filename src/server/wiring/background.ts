@@ -15,30 +15,19 @@ import { QuorumClock } from "../background/quorum-clock.ts";
 import { RevisionAges } from "../background/revision-ages.ts";
 import { Scrubber } from "../background/scrubber.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
-import type { Member } from "../member.ts";
+import type { Assembled, Background, Built } from "../member.ts";
 import { hashKvHere } from "../services/maintenance.ts";
 import { SpaceGuard } from "../space/space-guard.ts";
 import { indexPlace, memberDirectory } from "../start/directories.ts";
 
-export interface Background {
-  readonly leases: LeaseKeeper;
-  readonly quorumClock: QuorumClock;
-  readonly deadlines: LeaseDeadlines;
-  readonly index: IndexSaver;
-  readonly scrubber: Scrubber;
-  readonly compaction: CompactionRunner;
-  readonly ages: RevisionAges;
-  readonly autoCompactor: AutoCompactor;
-  readonly space: SpaceGuard;
-  readonly corruption: CorruptionChecker;
-}
+type Earlier = Built<"shutdown" | "installer" | "consensus" | "watches" | "joining" | "peers">;
 
-export function createBackground(member: Member): Background {
+export function createBackground(member: Earlier, assembled: Assembled): Background {
   const { config, deps, observer } = member;
   const { clock, logger } = deps;
   const { driver, proposals } = member.consensus;
-  const leases = createLeaseKeeper(member);
-  const quorumClock = createQuorumClock(member);
+  const leases = createLeaseKeeper(member, assembled);
+  const quorumClock = createQuorumClock(member, assembled);
   const deadlines = new LeaseDeadlines({
     clock,
     realMs: deps.realMs ?? (() => clock.monotonicMs()),
@@ -64,7 +53,6 @@ export function createBackground(member: Member): Background {
     onRead: (bytes) => observer.onScrubbed?.(bytes),
     onPassed: () => observer.onScrubPassed?.(),
   });
-  const space = new SpaceGuard(member);
   const compaction = new CompactionRunner({
     clock,
     logger,
@@ -88,6 +76,7 @@ export function createBackground(member: Member): Background {
     place: config.inMemory ? undefined : { disk: deps.disk, directory: memberDirectory(config) },
     revision: () => member.state.store.revision,
   });
+  const space: SpaceGuard = new SpaceGuard(member, { ages, compaction });
   const autoCompactor = new AutoCompactor({
     clock,
     logger,
@@ -108,11 +97,11 @@ export function createBackground(member: Member): Background {
     ages,
     autoCompactor,
     space,
-    corruption: createCorruptionChecker(member),
+    corruption: createCorruptionChecker(member, assembled),
   };
 }
 
-function createLeaseKeeper(member: Member): LeaseKeeper {
+function createLeaseKeeper(member: Earlier, assembled: Assembled): LeaseKeeper {
   const { config, deps, observer, requestTimeoutMs } = member;
   const { clock, logger } = deps;
   const { driver, proposals, barrier, leadership } = member.consensus;
@@ -127,8 +116,8 @@ function createLeaseKeeper(member: Member): LeaseKeeper {
     term: () => driver.term,
     tenure: () => leadership.tenure,
     appliedIndex: () => member.state.appliedIndex,
-    waitApplied: (index, signal) => member.applyLoop.waitFor(index, requestTimeoutMs, signal),
-    leadsAlone: () => member.requests.reads.leadsAlone,
+    waitApplied: (index, signal) => assembled().applyLoop.waitFor(index, requestTimeoutMs, signal),
+    leadsAlone: () => assembled().requests.reads.leadsAlone,
     confirmLeadership: (signal) => barrier.confirm(signal),
     revoker: () => {
       const { auth } = member.state;
@@ -144,13 +133,13 @@ function createLeaseKeeper(member: Member): LeaseKeeper {
   });
 }
 
-function checkpointPolicyOf({ config, peers }: Member): CheckpointPolicy | undefined {
+function checkpointPolicyOf({ config, peers }: Earlier): CheckpointPolicy | undefined {
   if (config.autopilot === true && !peers.amongEtcd) return idleCheckpoints;
   if (config.leaseCheckpoint) return periodicCheckpoints;
   return config.autopilot === true ? clearedCheckpoints : undefined;
 }
 
-function createQuorumClock(member: Member): QuorumClock {
+function createQuorumClock(member: Earlier, assembled: Assembled): QuorumClock {
   const { clock } = member.deps;
   return new QuorumClock({
     clock,
@@ -159,12 +148,12 @@ function createQuorumClock(member: Member): QuorumClock {
     voters: () => member.state.confState.voters,
     wallMsOf: async (id, deadline) => {
       if (id === member.memberId) return clock.wallMs();
-      return (JSON.parse(utf8Text(await member.requests.core.requestPeer(id, "vitals", EMPTY_BYTES, deadline))) as Vitals).now;
+      return (JSON.parse(utf8Text(await assembled().requests.core.requestPeer(id, "vitals", EMPTY_BYTES, deadline))) as Vitals).now;
     },
   });
 }
 
-function createCorruptionChecker(member: Member): CorruptionChecker {
+function createCorruptionChecker(member: Earlier, assembled: Assembled): CorruptionChecker {
   const { config, booted, requestTimeoutMs } = member;
   const { clock, logger } = member.deps;
   const { driver, barrier } = member.consensus;
@@ -178,7 +167,7 @@ function createCorruptionChecker(member: Member): CorruptionChecker {
     isLeader: () => driver.isLeader,
     peers: () => member.peers.ids(),
     hashAt: async (revision) => {
-      const { result, revision: now } = await hashKvHere(member.requests.core, api.HashKVRequest.create({ revision }), undefined);
+      const { result, revision: now } = await hashKvHere(assembled().requests.core, api.HashKVRequest.create({ revision }), undefined);
       return { ...result, revision: now };
     },
     storeBytes: () => member.state.sizeInUse,
@@ -186,6 +175,6 @@ function createCorruptionChecker(member: Member): CorruptionChecker {
     compactionHashes: () => member.state.store.compactionHashes,
     caughtUp: (signal) => barrier.wait(signal),
     requestHash: (to, body, signal) => member.transport.request(to, "hash-kv", body, { signal }),
-    raiseAlarm: (id) => member.requests.writes.raiseCorrupt(id),
+    raiseAlarm: (id) => assembled().requests.writes.raiseCorrupt(id),
   });
 }

@@ -3,7 +3,7 @@
  */
 
 import { hexId, NO_MEMBER, type Term } from "../../base/ids.ts";
-import { type LogView, RawNode, type SoftState } from "../../raft/index.ts";
+import { RawNode, type SoftState } from "../../raft/index.ts";
 import { DiskWatchdog } from "../consensus/disk-watchdog.ts";
 import { Leadership } from "../consensus/leadership.ts";
 import { OwnRemoval } from "../consensus/own-removal.ts";
@@ -11,8 +11,11 @@ import { Proposals } from "../consensus/proposals.ts";
 import { RaftDriver } from "../consensus/raft-driver.ts";
 import { ReadBarrier } from "../consensus/read-barrier.ts";
 import { HistoryGuard } from "../history/history-guard.ts";
-import type { Member } from "../member.ts";
+import type { Assembled, Built, Member } from "../member.ts";
+import type { Consensus } from "../parts.ts";
 import { ServerFailedError } from "../server-failed.ts";
+
+type Earlier = Built<"shutdown" | "installer" | "snapshots">;
 
 const APPEND_BYTES_MAX = 1024 * 1024;
 const INFLIGHT_MESSAGES_MAX = 512;
@@ -22,23 +25,12 @@ const COMMITTED_BYTES_MAX = 4 * 1024 * 1024;
 const PENDING_PROPOSALS_MAX = 100_000;
 const PENDING_READS_MAX = 100_000;
 
-export interface Consensus {
-  readonly driver: RaftDriver;
-  readonly log: LogView;
-  readonly guard: HistoryGuard;
-  readonly leadership: Leadership;
-  readonly watchdog: DiskWatchdog;
-  readonly ownRemoval: OwnRemoval;
-  readonly proposals: Proposals;
-  readonly barrier: ReadBarrier;
-}
-
-export function createConsensus(member: Member): Consensus {
+export function createConsensus(member: Earlier, assembled: Assembled): Consensus {
   const { config, deps, booted, transport, observer, requestTimeoutMs, electionTicks } = member;
   const { clock, logger } = deps;
   const realMs = deps.realMs ?? (() => clock.monotonicMs());
   const raft = createRaft(member);
-  const driver = createDriver(member, raft);
+  const driver = createDriver(member, assembled, raft);
   const guard = new HistoryGuard({
     clock,
     random: deps.random,
@@ -50,7 +42,7 @@ export function createConsensus(member: Member): Consensus {
     saveFork: (finding) => booted.identity?.setFork(finding),
     isLeader: () => driver.isLeader,
     state: () => member.state,
-    onStateLost: (reason) => member.quarantine.enter(reason),
+    onStateLost: (reason) => assembled().quarantine.enter(reason),
     onFatal: (error) => member.shutdown.fail(error),
     onError: (error) => member.shutdown.onError(error),
   });
@@ -77,7 +69,7 @@ export function createConsensus(member: Member): Consensus {
     electionTicks,
     voterCount: () => member.state.confState.voters.length,
     appliedIndex: () => member.state.appliedIndex,
-    appliesLongRequest: () => member.applyLoop.appliesLongRequest,
+    appliesLongRequest: () => assembled().applyLoop.appliesLongRequest,
     onSlowDisk: (slow) => observer.onSlowDisk?.(slow),
     onTransfer: () => observer.onSlowDiskTransfer?.(),
   });
@@ -86,7 +78,7 @@ export function createConsensus(member: Member): Consensus {
     timers: member.timers,
     logger,
     electionMs: config.electionMs,
-    leave: () => leaveCluster(member),
+    leave: () => leaveCluster(assembled()),
   });
   const proposals = new Proposals({
     clock,
@@ -97,7 +89,7 @@ export function createConsensus(member: Member): Consensus {
     propose: (data, proposal) => driver.propose(data, proposal),
     term: () => driver.proposalTerm,
     isLeader: () => driver.isLeader,
-    byEtcdRules: () => member.peers.amongEtcd,
+    byEtcdRules: () => assembled().peers.amongEtcd,
     applyLag: () => driver.commit - member.state.appliedIndex,
     isRemoved: () => member.state.membership.isRemoved(member.memberId),
     timeoutError: (startedMs) => leadership.timeoutError(startedMs),
@@ -110,7 +102,7 @@ export function createConsensus(member: Member): Consensus {
     waitersMax: PENDING_READS_MAX,
     requestReadIndex: (context) => driver.readIndex(context),
     appliedIndex: () => member.state.appliedIndex,
-    holdsReads: () => member.background.deadlines.settled !== undefined,
+    holdsReads: () => assembled().background.deadlines.settled !== undefined,
     onSlow: () => observer.onSlowRead?.(),
     onFailed: () => observer.onReadFailed?.(),
   });
@@ -126,7 +118,7 @@ function leaveCluster({ deps, shutdown, joinLoop }: Member): void {
   else joinLoop.onRemoved(stop);
 }
 
-function createRaft({ config, deps, booted, electionTicks }: Member): RawNode {
+function createRaft({ config, deps, booted, electionTicks }: Earlier): RawNode {
   const limits = config.limits ?? {};
   return new RawNode(
     {
@@ -148,7 +140,7 @@ function createRaft({ config, deps, booted, electionTicks }: Member): RawNode {
   );
 }
 
-function createDriver(member: Member, raft: RawNode): RaftDriver {
+function createDriver(member: Earlier, assembled: Assembled, raft: RawNode): RaftDriver {
   const { config, deps, booted, transport, electionTicks } = member;
   return new RaftDriver({
     unappliedBytesMax: config.limits?.unappliedBytesMax,
@@ -161,10 +153,10 @@ function createDriver(member: Member, raft: RawNode): RaftDriver {
     heartbeatMs: config.heartbeatMs,
     electionTicks,
     hooks: {
-      onAppend: (entries) => member.background.leases.onAppend(entries),
-      onCommitted: (entries) => member.applyLoop.push(entries),
-      onSoftState: (state, term) => onSoftState(member, state, term),
-      onReadStates: (states) => member.consensus.barrier.onReadStates(states),
+      onAppend: (entries) => assembled().background.leases.onAppend(entries),
+      onCommitted: (entries) => assembled().applyLoop.push(entries),
+      onSoftState: (state, term) => onSoftState(assembled(), state, term),
+      onReadStates: (states) => assembled().consensus.barrier.onReadStates(states),
       decideSnapshot: (snapshot) => member.snapshots.decide(snapshot.metadata.index),
       installSnapshot: (snapshot) => member.installer.install(snapshot.metadata.index),
       sendSnapshot: (message) => member.snapshots.send(message),
@@ -174,11 +166,11 @@ function createDriver(member: Member, raft: RawNode): RaftDriver {
         // An idle member must also notice a lost lock, because a single-node cluster serves reads
         // locally.
         booted.lock.confirm();
-        member.background.leases.tick();
-        member.background.deadlines.tick();
-        member.consensus.guard.tick();
-        member.consensus.watchdog.tick();
-        member.peers.tick();
+        assembled().background.leases.tick();
+        assembled().background.deadlines.tick();
+        assembled().consensus.guard.tick();
+        assembled().consensus.watchdog.tick();
+        assembled().peers.tick();
       },
     },
   });

@@ -1,9 +1,11 @@
 /** Builds the component that publishes a started member to its cluster. */
 
-import type { Member } from "../member.ts";
+import type { Assembled, Built } from "../member.ts";
 import { Joining } from "../start/joining.ts";
 
-export function createJoining(member: Member): Joining {
+type Earlier = Built<"shutdown" | "consensus">;
+
+export function createJoining(member: Earlier, assembled: Assembled): Joining {
   const { config, deps, booted, transport } = member;
   return new Joining({
     config,
@@ -14,7 +16,7 @@ export function createJoining(member: Member): Joining {
     memberId: booted.memberId,
     booted,
     driver: member.consensus.driver,
-    applyLoop: member.applyLoop,
+    applyLoop: { waitFor: (...args) => assembled().applyLoop.waitFor(...args) },
     proposals: member.consensus.proposals,
     transport,
     state: () => member.state,

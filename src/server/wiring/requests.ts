@@ -1,26 +1,17 @@
 /** Builds the services and the read, write and authentication paths behind them. */
 
 import { SERVER_VERSION } from "../../api/versions.ts";
-import { type PasswordHasher, passwordWorker, SimpleTokens, type TokenProvider } from "../../auth/index.ts";
-import type { Ending } from "../../base/async/abort-listeners.ts";
-import type { Member } from "../member.ts";
+import { passwordWorker, SimpleTokens } from "../../auth/index.ts";
+import type { Assembled, Built, Requests } from "../member.ts";
 import { Access } from "../services/access.ts";
-import type { ServiceCore } from "../services/core.ts";
-import { createServices, type ServerServices } from "../services/index.ts";
-import { createCore, probeRead } from "../services/member-core.ts";
+import { createServices } from "../services/index.ts";
 import { Reads } from "../services/reads.ts";
 import { Writes } from "../services/writes.ts";
+import { createCore, probeRead } from "./service-core.ts";
 
-export interface Requests {
-  readonly reads: Reads;
-  readonly writes: Writes;
-  readonly passwords: PasswordHasher;
-  readonly tokens: TokenProvider<Ending>;
-  readonly core: ServiceCore;
-  readonly services: ServerServices;
-}
+type Earlier = Built<"shutdown" | "snapshots" | "consensus" | "watches" | "peers" | "quarantine" | "background" | "backup" | "applyLoop">;
 
-export function createRequests(member: Member): Requests {
+export function createRequests(member: Earlier, assembled: Assembled): Requests {
   const { config, deps, transport, applyLoop, requestTimeoutMs } = member;
   const { clock, logger } = deps;
   const { driver, barrier, proposals } = member.consensus;
@@ -55,11 +46,11 @@ export function createRequests(member: Member): Requests {
     access,
     state: () => member.state,
   });
-  const core = createCore(member, { reads, writes, access });
+  const core = createCore(member, assembled, { reads, writes, access });
   const services = createServices(core, {
     progressJitter: () => deps.random.below(1000) / 1000,
     backup: (signal) => member.snapshots.backup(signal),
-    linearizableProbe: (options) => probeRead(member, options),
+    linearizableProbe: (options) => probeRead(assembled(), options),
     allRunHoldfast: () => transport.kindOf === undefined || member.peers.ids().every((id) => transport.kindOf?.(id) === "holdfast"),
     reachesAll: async () => (await Promise.allSettled(member.peers.reportedVersions())).every(({ status }) => status === "fulfilled"),
     onDefragment: (running) => member.observer.onDefragment?.(running),

@@ -1,11 +1,13 @@
 /** Configures the store and the snapshots of a member. */
 
 import type { ServerConfig, ServerDependencies } from "../config.ts";
-import type { Member } from "../member.ts";
+import type { Assembled, Built } from "../member.ts";
 import type { ServerObserver } from "../observer.ts";
-import { readState } from "../services/member-core.ts";
 import { Snapshots } from "../snapshots/snapshots.ts";
 import type { StateOptions } from "../state/state.ts";
+import { readState } from "./service-core.ts";
+
+type Earlier = Built<"shutdown">;
 
 /** Interval between progress log lines while a large store is opened. */
 const PROGRESS_MS = 1000;
@@ -41,7 +43,7 @@ export function stateOptionsOf(
   };
 }
 
-export function createSnapshots(member: Member): Snapshots {
+export function createSnapshots(member: Earlier, assembled: Assembled): Snapshots {
   const { config, deps, booted, transport } = member;
   const snapshots = new Snapshots({
     config,
@@ -49,10 +51,10 @@ export function createSnapshots(member: Member): Snapshots {
     wal: booted.wal,
     clusterId: booted.clusterId,
     state: () => member.state,
-    reading: (signal, read) => readState(member, signal, read),
+    reading: (signal, read) => readState(assembled(), signal, read),
     transport,
     storage: booted.storage,
-    driver: () => member.consensus.driver,
+    driver: () => assembled().consensus.driver,
     onFatal: (error) => member.shutdown.onError(error),
     onTimed: (work, milliseconds) => member.observer.onTimed?.(work, milliseconds),
   });

@@ -3,7 +3,7 @@
 import { MESSAGE_OVERHEAD_BYTES } from "../../base/net/message-limits.ts";
 import { WatchHub } from "../../watch/index.ts";
 import { WatchCatchUp } from "../background/watch-catch-up.ts";
-import type { Member } from "../member.ts";
+import type { Parts, Watches } from "../parts.ts";
 
 const WATCH_STREAM_BYTES_MAX = 16 * 1024 * 1024;
 const WATCHERS_PER_STREAM_MAX = 1_000_000;
@@ -11,12 +11,7 @@ const CATCH_UP_REVISIONS_MAX = 1000;
 /** Between two throttled reads of history. */
 const CATCH_UP_PAUSE_MS = 3;
 
-export interface Watches {
-  readonly hub: WatchHub;
-  readonly catchUp: WatchCatchUp;
-}
-
-export function createWatches(member: Member): Watches {
+export function createWatches(member: Parts<"shutdown" | "installer">): Watches {
   const { config, deps } = member;
   const limits = config.limits ?? {};
   let loggedRevision = 0;

@@ -8,21 +8,29 @@ import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import { Reporter } from "../diagnostics/reporter.ts";
 import { vitalsHere } from "../diagnostics/vitals.ts";
-import { isLearner, type Member, rejectsAsLearner } from "../member.ts";
+import type { Assembled, Built } from "../member.ts";
+import { type Member, rejectsAsLearner } from "../member.ts";
+import { isLearner } from "../parts.ts";
+import type { Access } from "../services/access.ts";
+import { CallDeadline } from "../services/call-deadline.ts";
+import type { ServiceCore } from "../services/core.ts";
+import type { Reads } from "../services/reads.ts";
+import type { CallContext } from "../services/services.contract.ts";
+import type { Writes } from "../services/writes.ts";
 import { HealingError } from "../start/healer.ts";
 import type { State } from "../state/state.ts";
 import { damageIn } from "../store-damage.ts";
-import type { Access } from "./access.ts";
-import { CallDeadline } from "./call-deadline.ts";
-import type { ServiceCore } from "./core.ts";
-import type { Reads } from "./reads.ts";
-import type { CallContext } from "./services.contract.ts";
-import type { Writes } from "./writes.ts";
 
-export function createCore(member: Member, { reads, writes, access }: { reads: Reads; writes: Writes; access: Access }): ServiceCore {
+type Earlier = Built<"consensus" | "watches" | "peers" | "quarantine" | "background" | "backup">;
+
+export function createCore(
+  member: Earlier,
+  assembled: Assembled,
+  { reads, writes, access }: { reads: Reads; writes: Writes; access: Access },
+): ServiceCore {
   const { transport, observer } = member;
   const { driver, leadership, watchdog } = member.consensus;
-  const reporter = new Reporter(member);
+  let reporter: Reporter | undefined;
   // V8 keeps an object literal with getters as a hash table, in which every call would look up
   // all that it uses.
   class Getters {
@@ -51,7 +59,7 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
       return isLearner(member);
     }
     get rejectsAsLearner() {
-      return rejectsAsLearner(member);
+      return rejectsAsLearner(assembled());
     }
     get outage() {
       return member.quarantine.outage;
@@ -80,7 +88,7 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
     access,
     requestTimeoutMs: member.requestTimeoutMs,
     raftStatus: () => driver.status(),
-    admit: (context, options) => admit(member, context, options?.learnerMay ?? false, options?.healingMay ?? false),
+    admit: (context, options) => admit(assembled(), context, options?.learnerMay ?? false, options?.healingMay ?? false),
     linearizable: (signal) => reads.linearizable(signal),
     propose: (request, context) => writes.propose(request, context),
     proposeMemberChange: (change, context) => writes.proposeMemberChange(change, context),
@@ -90,10 +98,13 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
     transferLeader: (to, { signal }) => leadership.transfer(to, { signal }),
     deadline: (context) => new CallDeadline(member.deps.clock, member.requestTimeoutMs, endingOf(context), context.token),
     caughtUp: (signal) => reads.caughtUp(signal),
-    reading: (signal, read) => readState(member, signal, read),
+    reading: (signal, read) => readState(assembled(), signal, read),
     header: (revision) => ({ clusterId: member.clusterId, memberId: member.memberId, revision, raftTerm: driver.term }),
-    report: (context) => reporter.report(context),
-    vitals: () => vitalsHere(member),
+    report: (context) => {
+      reporter ??= new Reporter(assembled());
+      return reporter.report(context);
+    },
+    vitals: () => vitalsHere(assembled()),
     yieldNow: () => new Promise<void>((resolve) => member.deps.defer(resolve)),
     onRead: (kind, ok, milliseconds) => observer.onRead?.(kind, ok, milliseconds),
     onTimed: (work, milliseconds) => observer.onTimed?.(work, milliseconds),
