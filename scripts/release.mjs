@@ -50,4 +50,4 @@ const sums = readdirSync(FOLDER)
 writeFileSync(place("SHA256SUMS"), sums.join(""));
 
 process.env.HOLDFAST_RELEASE = "1";
-endLike(await runNode([join(ROOT, "node_modules/vitest/vitest.mjs"), "run", "test/release/"]));
+endLike(await runNode([join(ROOT, "scripts/test.mjs"), "test/release/"]));

@@ -1,8 +1,8 @@
 /**
  * `npm test [-- vitest arguments]` installs and builds if necessary, runs the tests, and ends with
- * `N passed, N failed`.
+ * `N passed, N failed, N skipped`.
  *
- * With HOLDFAST_TESTS=full, failed files run once more, alone: many tests use real processes,
+ * In CI, which sets HOLDFAST_TESTS, failed files run once more, alone: many tests use real processes,
  * elections and disks, and the machine may be busy. Tests that pass only then are listed, because
  * they may also show a rare bug in the product.
  */
@@ -20,7 +20,7 @@ const asked = process.argv.slice(2);
 let files = await run(asked);
 const broken = files.filter(isBroken);
 if (
-  process.env.HOLDFAST_TESTS === "full" &&
+  process.env.HOLDFAST_TESTS !== undefined &&
   asked.length === 0 &&
   broken.length <= AGAIN_MAX &&
   broken.every(({ status, tests }) => status !== "died" && tests.length > 0)
@@ -38,7 +38,8 @@ if (
 const passed = files.reduce((sum, file) => sum + countOf(file, "passed"), 0);
 // A file that fails to load, or whose setup fails, has no failed test. It counts as one.
 const failed = files.reduce((sum, file) => sum + (isBroken(file) ? Math.max(countOf(file, "failed"), 1) : 0), 0);
-console.log(`${passed} passed, ${failed} failed`);
+const skipped = files.reduce((sum, file) => sum + countOf(file, "skipped"), 0);
+console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 process.exitCode = failed === 0 ? 0 : 1;
 
 /**

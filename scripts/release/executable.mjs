@@ -11,7 +11,7 @@ import { ENTRIES } from "./entry.mjs";
 import { packageFolder } from "./packages.mjs";
 import { foldersOf } from "./parts.mjs";
 
-const NODE = "24.24.0";
+export const NODE = "24.24.0";
 const KOFFI = "3.3.4";
 /** Node's own mark of the place that tells it that a program is inside. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";

@@ -208,8 +208,7 @@ async function main(): Promise<void> {
       else skipped += 1;
     }
   }
-  if (skipped > 0) console.log(`${skipped} skipped`);
-  console.log(`${passed} passed, ${failed} failed`);
+  console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
   process.exitCode = failed === 0 && passed + skipped > 0 ? 0 : 1;
 }
 
