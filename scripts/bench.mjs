@@ -12,7 +12,7 @@ const library = ["--module", join(ROOT, "dist/index.js")];
 const { args, options } = chooseProgram("bench", {
   load: {
     about: "throughput, latency and memory under load; --help lists the workloads",
-    args: typescript("test/bench/run/main.ts", ...server, ...library),
+    args: typescript("test/bench/run/main.ts", ...server),
   },
   large: {
     about: "large stores and large values",

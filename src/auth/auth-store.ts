@@ -121,10 +121,6 @@ export class AuthStore {
     return this.#revision;
   }
 
-  get userCount(): number {
-    return this.#users.size;
-  }
-
   // -- authorization --
 
   /**

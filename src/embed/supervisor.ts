@@ -3,7 +3,9 @@
  * failed read, or damaged data, which the next start repairs or rejects. Listeners, metrics and the
  * embedder's handles survive the restart. Any other failure is fatal.
  */
+
 import { rpcError } from "../api/index.ts";
+import { backoffMs } from "../base/async/backoff.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { EtcdError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
@@ -59,7 +61,7 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
   #outage: EtcdError | undefined;
   /** True if an outage has been logged but its end has not. */
   #outageLogged = false;
-  #pauseMs = PAUSE_MIN_MS;
+  #retries = 0;
   #readySinceMs: number | undefined;
   #pause: { timer: Timer; wake: () => void } | undefined;
   /** The most recent restart, which may have ended. */
@@ -143,7 +145,7 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
       this.#giveUp(failure);
       return;
     }
-    if (this.#readySinceMs !== undefined && clock.monotonicMs() - this.#readySinceMs >= STEADY_MS) this.#pauseMs = PAUSE_MIN_MS;
+    if (this.#readySinceMs !== undefined && clock.monotonicMs() - this.#readySinceMs >= STEADY_MS) this.#retries = 0;
     if (!this.#outageLogged) logger.error({ error: failure.message }, outage.message);
     this.#outageLogged = true;
     this.#outage = outage;
@@ -162,8 +164,8 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
     }
     let lastLogged = because;
     for (;;) {
-      await this.#wait(this.#pauseMs);
-      this.#pauseMs = Math.min(PAUSE_MAX_MS, 2 * this.#pauseMs);
+      await this.#wait(backoffMs(this.#retries, PAUSE_MIN_MS, PAUSE_MAX_MS));
+      this.#retries += 1;
       if (this.#closing !== undefined) return;
       try {
         // If `close` was called meanwhile, it waits for this start and then closes the instance.

@@ -5,7 +5,7 @@
  * leads to it from a restorable parent. A restore follows parents only, so it never mixes two branches.
  */
 
-import { listChangesFolders, listObjects, listSnapshots, listTimelines } from "../format/listing.ts";
+import { listChangesFolders, listObjects, listSnapshots } from "../format/listing.ts";
 import { type ArchiveObject, changesFolder, compareAge, newestOf, type Point } from "../format/names.ts";
 import type { Archive } from "./archive.ts";
 
@@ -95,11 +95,4 @@ export async function readTimeline({ bucket, signal, onProgress }: Archive, name
     ({ sequence }) => sequence >= from,
   );
   return objects.length === 0 ? undefined : new Timeline(name, objects, prunedUpTo);
-}
-
-/** Oldest first. */
-export async function readTimelines(archive: Archive): Promise<Timeline[]> {
-  const timelines: (Timeline | undefined)[] = [];
-  for (const name of await listTimelines(archive.bucket, archive.signal)) timelines.push(await readTimeline(archive, name));
-  return timelines.filter((timeline) => timeline !== undefined);
 }

@@ -1,4 +1,5 @@
 /** Records and logs the failures of the backup's tasks, and spaces their retries. */
+import { backoffMs } from "../../base/async/backoff.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { BackupStatus } from "../../server/backup.contract.ts";
@@ -60,7 +61,7 @@ export class Failures {
     this.#failing.set(task, {
       warnMs: now >= warnMs ? Number.POSITIVE_INFINITY : warnMs,
       count: count + 1,
-      retryMs: now + Math.min(max, first * 2 ** count),
+      retryMs: now + backoffMs(count, first, max),
       loggedMs: isLogged ? now : before.loggedMs,
     });
     this.total += 1;

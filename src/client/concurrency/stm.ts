@@ -5,6 +5,7 @@
  */
 
 import { isRpcError } from "../../api/index.ts";
+import { backoffMs } from "../../base/async/backoff.ts";
 import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../client.ts";
 import type { KeyInput, KeyValue, ValueInput } from "../coding.ts";
@@ -107,7 +108,7 @@ export async function stm<V, K, T>(
       if (attempts >= attemptsMax) throw new StmConflictError(attempts);
       contended = attempt.firstKey;
       if (attempts > CONFLICTS_BEFORE_BACKOFF) {
-        const waitMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(attempts, 10));
+        const waitMs = backoffMs(attempts, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
         await deadline.pause(waitMs * Math.random());
       }
     }

@@ -5,6 +5,7 @@
  */
 
 import { readFile } from "node:fs/promises";
+import { backoffMs } from "../../base/async/backoff.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { hexId } from "../../base/ids.ts";
 import { grpc } from "../../client/grpc/index.ts";
@@ -18,7 +19,7 @@ import type { DiscoveryOptions, InitialCluster } from "./index.ts";
 
 type Registry = Extract<Discovery, { kind: "registry" }>;
 
-const BACKOFF_DOUBLINGS_MAX = 8;
+const BACKOFF_MAX_MS = 256_000;
 const BACKOFF_MS = 1000;
 
 /**
@@ -44,7 +45,7 @@ export async function joinRegistry(options: DiscoveryOptions & { readonly discov
           logger.error({ ...fields, error: error.message }, "discovery failed to join cluster");
           throw error;
         }
-        const pauseMs = BACKOFF_MS * 2 ** Math.min(failures, BACKOFF_DOUBLINGS_MAX);
+        const pauseMs = backoffMs(failures, BACKOFF_MS, BACKOFF_MAX_MS);
         logger.warn({ ...fields, error: String(error), "retry-in": `${pauseMs / 1000}s` }, "failed to query the discovery service");
         await pause(clock, pauseMs, signal);
       }

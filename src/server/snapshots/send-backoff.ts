@@ -1,3 +1,4 @@
+import { backoffMs } from "../../base/async/backoff.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { MemberId } from "../../base/ids.ts";
 
@@ -40,7 +41,7 @@ export class SendBackoff {
   refused(member: MemberId, report: () => void): number {
     const refusals = this.#members.get(member) ?? { count: 0, timer: undefined };
     this.#members.set(member, refusals);
-    const pauseMs = refusals.count === 0 ? 0 : Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** (refusals.count - 1));
+    const pauseMs = refusals.count === 0 ? 0 : backoffMs(refusals.count - 1, PAUSE_MIN_MS, PAUSE_MAX_MS);
     refusals.count += 1;
     if (pauseMs === 0) report();
     else refusals.timer = this.#clock.timer(pauseMs, report);

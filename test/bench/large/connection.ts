@@ -57,12 +57,11 @@ export class Connection implements Disposable {
   #window = DEFAULT_WINDOW;
   #unacknowledged = 0;
 
-  constructor(url: string) {
+  constructor(url: string, credentials = credentialsFor(url)) {
     const { host, hostname, port } = new URL(url);
     this.#authority = host;
     const onread = { buffer: () => this.#input.subarray(this.#inputLength), callback: (length: number) => this.#read(length) };
     const options = { host: hostname, port: Number(port), onread };
-    const credentials = credentialsFor(url);
     this.#socket = credentials === undefined ? connect(options) : connectTls({ ...options, ...credentials, ALPNProtocols: ["h2"] });
     this.#socket.setNoDelay();
     // "close" follows every error, and fails the calls.

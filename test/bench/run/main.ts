@@ -1,27 +1,22 @@
 /** `npm run bench -- load`: see options.ts for what can be chosen. Ends by itself. */
 
 import { etcdBenchmark } from "./etcd-benchmark.ts";
-import { kubernetes } from "./kubernetes.ts";
 import { type BenchOptions, readOptions, type Suite, USAGE, UsageError } from "./options.ts";
 import { scaleRanges } from "./ranges.ts";
 import { Report } from "./report.ts";
-import { eventLoop, scaleKeys, scaleLeases, scaleWatch } from "./scale.ts";
+import { scaleKeys, scaleLeases, scaleWatch } from "./scale.ts";
 import { clientThreads } from "./threads.ts";
-import { embeddedSuite, networkSuite } from "./throughput.ts";
+import { networkSuite } from "./throughput.ts";
 
 const RUNNERS: Record<Suite, (options: BenchOptions, report: Report) => Promise<void>> = {
   json: (options, report) => networkSuite("json", options, report),
   grpc: (options, report) => networkSuite("grpc", options, report),
-  embedded: embeddedSuite,
-  "event-loop": (options, report) => eventLoop(100_000, options, report),
   threads: clientThreads,
   "etcd-benchmark": etcdBenchmark,
-  kubernetes,
   "scale-keys": scaleKeys,
   "scale-ranges": scaleRanges,
   "scale-watch": scaleWatch,
   "scale-leases": scaleLeases,
-  "scale-loop": (options, report) => eventLoop(Math.round(1_000_000 * options.scale), options, report),
 };
 
 async function main(): Promise<void> {

@@ -3,23 +3,10 @@ import { existsSync } from "node:fs";
 import { etcdKind, holdfastKind, type ServerKind } from "../../support/server-process.ts";
 import { isOperation, OPERATIONS, type OperationName } from "./operations.ts";
 
-export const SUITES = [
-  "json",
-  "grpc",
-  "embedded",
-  "event-loop",
-  "threads",
-  "etcd-benchmark",
-  "kubernetes",
-  "scale-keys",
-  "scale-ranges",
-  "scale-watch",
-  "scale-leases",
-  "scale-loop",
-] as const;
+export const SUITES = ["json", "grpc", "threads", "etcd-benchmark", "scale-keys", "scale-ranges", "scale-watch", "scale-leases"] as const;
 export type Suite = (typeof SUITES)[number];
 /** What runs when nothing is chosen. */
-const USUAL: readonly Suite[] = ["json", "grpc", "embedded", "event-loop", "threads"];
+const USUAL: readonly Suite[] = ["json", "grpc", "threads"];
 
 export interface BenchOptions {
   readonly suites: readonly Suite[];
@@ -34,18 +21,12 @@ export interface BenchOptions {
   readonly rounds: number;
   readonly keys: number;
   readonly valueBytes: number;
-  /**
-   * Keys, objects, watchers or leases of the scale suites and of Kubernetes' work, as a part of the
-   * full number.
-   */
+  /** The share of the full number of keys, watchers or leases in the scale suites. */
   readonly scale: number;
   readonly portBase: number;
   readonly json: string | undefined;
-  readonly module: string;
   /** holdfast first, then what it is compared with. */
   readonly kinds: readonly ServerKind[];
-  /** For the processes that embed a member. */
-  readonly nodeFlags: readonly string[];
 }
 
 export const USAGE = `npm run bench -- load [options]
@@ -59,11 +40,11 @@ export const USAGE = `npm run bench -- load [options]
   --seconds 2         measured time of one run, after a warm-up of a quarter of it
   --rounds 3          how often each run is repeated; medians are printed
   --keys 10000        keys that exist, of 16 bytes; --value-bytes 256
-  --scale 1           part of the full size of the scale suites and of kubernetes, such as 0.1
+  --scale 1           part of the full size of the scale suites, such as 0.1
   --json FILE         write all numbers there
   --port-base 26100   first of 16 ports
-  --server PATH       another build of the server's command; --module PATH another build of the package
-  --node-flags "..."  for our servers and embedding processes, such as --cpu-prof`;
+  --server PATH       another build of the server's command
+  --node-flags "..."  for our servers, such as --cpu-prof`;
 
 export class UsageError extends Error {}
 
@@ -120,9 +101,7 @@ export function readOptions(words: readonly string[]): BenchOptions {
     scale: number("scale", "1"),
     portBase: number("port-base", "26100"),
     json: take("json", "") || undefined,
-    module: take("module", ""),
     kinds: against === "" ? [server] : [server, etcdKind(against)],
-    nodeFlags,
   };
   const [unknown] = given.keys();
   if (unknown !== undefined) throw new UsageError(`there is no --${unknown}`);

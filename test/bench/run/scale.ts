@@ -1,18 +1,13 @@
-/**
- * Much of everything: a million keys, ten thousand watchers, a hundred thousand leases, and how
- * long the event loop is held up by work over all of it.
- */
-
+/** A million keys, ten thousand watchers and a hundred thousand leases. */
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { postJson, type ServerKind } from "../../support/server-process.ts";
 import { calm } from "./calm.ts";
-import { LOOP_WORK } from "./embedded-process.ts";
 import type { BenchOptions } from "./options.ts";
 import type { Report } from "./report.ts";
 import { median } from "./samples.ts";
 import type { ScaleAnswer, ScaleJob } from "./scale-process.ts";
-import { Embedded, Loader, Target } from "./targets.ts";
+import { Loader, Target } from "./targets.ts";
 
 const SCALE_PROCESS = fileURLToPath(new URL("scale-process.ts", import.meta.url));
 const MILLION = 1_000_000;
@@ -223,42 +218,4 @@ export async function scaleLeases(options: BenchOptions, report: Report): Promis
 async function leaderChanges(target: Target): Promise<number> {
   const texts = await Promise.all(target.urls.map(async (url) => (await fetch(`${url}/metrics`)).text()));
   return Math.max(...texts.map((text) => Number(/^etcd_server_leader_changes_seen_total (\d+)/m.exec(text)?.[1] ?? 0)));
-}
-
-// -- the event loop --------------------------------------------------------------------------------------------------------------------------
-
-/**
- * How long an embedding program's event loop is held up while its member works, with so many keys.
- */
-export async function eventLoop(keys: number, options: BenchOptions, report: Report): Promise<void> {
-  const [ours] = options.kinds;
-  if (ours === undefined) return;
-  const target = new Target(ours, 1, options.portBase);
-  const embedded = new Embedded(options.nodeFlags);
-  try {
-    const own = target.first.spec;
-    const config = { name: own.name, dataDir: own.dataDir, listenClientUrls: [], listenPeerUrls: [], quotaBackendBytes: 8e9 };
-    await embedded.ask({ kind: "start", module: options.module, config });
-    const shape = { keys, valueBytes: options.valueBytes };
-    await embedded.ask({ kind: "load", from: 0, upTo: keys, valueBytes: options.valueBytes }, 600_000);
-    const table = report.table(`event loop held up, ${keys} keys (delay of a timer of 1 ms)`, [
-      "",
-      "max ms",
-      "p99.9 ms",
-      "p99 ms",
-      "times",
-      "each ms",
-    ]);
-    for (const work of LOOP_WORK) {
-      // Something to remove: every key once more.
-      if (work === "compact") await embedded.ask({ kind: "load", from: 0, upTo: keys, valueBytes: options.valueBytes }, 600_000);
-      const answer = await embedded.ask({ kind: "watch-loop", work, durationMs: options.seconds * 1000, ...shape }, 600_000);
-      if (answer.kind !== "loop") throw new Error("unexpected answer");
-      const { maxMs, p999Ms, p99Ms, times, eachMs } = answer.result;
-      table.row([work, maxMs, p999Ms, p99Ms, times, eachMs]);
-    }
-  } finally {
-    embedded.close();
-    await target.close();
-  }
 }

@@ -3,9 +3,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import type { Credentials } from "../../support/requests.ts";
-import { postJson, residentBytes, type ServerKind } from "../../support/server-process.ts";
-import { eventually } from "../../support/waiting.ts";
-import type { EmbeddedAnswer, EmbeddedRequest } from "./embedded-process.ts";
+import type { ServerKind } from "../../support/server-process.ts";
 import type { FillJob, LoadJob, LoadMessage } from "./load-process.ts";
 import type { LoadResult } from "./samples.ts";
 
@@ -18,7 +16,6 @@ export class Target extends ProcessCluster {
 
 const LARGE_PRIME = 15_485_863;
 const LOAD_PROCESS = fileURLToPath(new URL("load-process.ts", import.meta.url));
-const EMBEDDED_PROCESS = fileURLToPath(new URL("embedded-process.ts", import.meta.url));
 
 /** The load generator. */
 export class Loader {
@@ -67,65 +64,5 @@ export class Loader {
 
   close(): void {
     this.#child.kill();
-  }
-}
-
-/** A process that embeds a member. */
-export class Embedded {
-  readonly #child: ChildProcess;
-
-  constructor(nodeFlags: readonly string[] = []) {
-    this.#child = fork(EMBEDDED_PROCESS, [], { execArgv: [...nodeFlags, "--import", "tsx"] });
-  }
-
-  get pid(): number {
-    return this.#child.pid ?? 0;
-  }
-
-  /** Asks it one thing; nothing else may be under way. */
-  ask(request: EmbeddedRequest, deadlineMs = 120_000): Promise<EmbeddedAnswer> {
-    return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => settle(undefined, new Error("the embedding process does not answer")), deadlineMs);
-      const settle = (answer: EmbeddedAnswer | undefined, error: Error): void => {
-        clearTimeout(timer);
-        this.#child.removeListener("message", listen);
-        this.#child.removeListener("exit", exited);
-        if (answer === undefined) reject(error);
-        else resolve(answer);
-      };
-      const exited = (): void => settle(undefined, new Error("the embedding process has ended"));
-      const listen = (answer: EmbeddedAnswer): void => {
-        if (answer.kind === "failed") settle(undefined, new Error(answer.reason));
-        else settle(answer, new Error("unreachable"));
-      };
-      this.#child.on("message", listen);
-      this.#child.on("exit", exited);
-      this.#child.send(request);
-    });
-  }
-
-  residentBytes(): number {
-    return residentBytes(this.pid);
-  }
-
-  /** Makes the embedded member the leader of its cluster. */
-  async lead(target: Target): Promise<void> {
-    await eventually(
-      "the embedded member leads",
-      async () => {
-        const answer = await this.ask({ kind: "identity" });
-        if (answer.kind !== "identity") return false;
-        if (answer.leader === answer.id) return true;
-        const targetID = BigInt(`0x${answer.id}`).toString();
-        for (const url of target.urls.slice(1)) await postJson(url, "/v3/maintenance/transfer-leadership", { targetID });
-        return false;
-      },
-      30_000,
-    );
-  }
-
-  /** Ends it as it is. */
-  close(): void {
-    this.#child.kill("SIGKILL");
   }
 }

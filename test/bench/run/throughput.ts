@@ -3,12 +3,11 @@
  * so that what the machine does hits all alike.
  */
 
-import type { OperationName } from "./operations.ts";
 import type { BenchOptions } from "./options.ts";
 import type { ProtocolName } from "./protocols.ts";
 import type { Report } from "./report.ts";
 import { type LoadResult, median } from "./samples.ts";
-import { Embedded, Loader, Target } from "./targets.ts";
+import { Loader, Target } from "./targets.ts";
 
 interface Round {
   readonly load: LoadResult;
@@ -103,71 +102,4 @@ function row(
     one.failures,
     ...(other === undefined ? [] : [one.perSecond / other.perSecond, one.p99Ms / other.p99Ms, one.microsEach / other.microsEach]),
   ]);
-}
-
-/**
- * A member inside the callers' own process; of a larger cluster, the others are processes of their
- * own and the embedded one leads.
- */
-export async function embeddedSuite(options: BenchOptions, report: Report): Promise<void> {
-  const [ours, theirs] = options.kinds;
-  if (ours === undefined) return;
-  for (const size of options.sizes) {
-    const target = new Target(ours, size, options.portBase);
-    const reference = theirs === undefined ? undefined : new Target(theirs, size, options.portBase + 8);
-    const embedded = new Embedded(options.nodeFlags);
-    const loader = new Loader();
-    try {
-      const own = target.first.spec;
-      if (reference !== undefined) {
-        await reference.startAll();
-        await fill(loader, reference, options);
-      }
-      for (const member of target.list) if (member !== target.first) target.launch(member);
-      await embedded.ask({
-        kind: "start",
-        module: options.module,
-        config: {
-          name: own.name,
-          dataDir: own.dataDir,
-          listenClientUrls: [],
-          advertiseClientUrls: [own.clientUrl],
-          listenPeerUrls: [own.peerUrl],
-          initialAdvertisePeerUrls: [own.peerUrl],
-          initialCluster: target.initialCluster,
-          initialClusterToken: "bench-holdfast",
-        },
-      });
-      await target.untilServing();
-      await embedded.lead(target);
-      await embedded.ask({ kind: "load", from: 0, upTo: options.keys, valueBytes: options.valueBytes });
-      const title = `in process, ${size} member${size === 1 ? "" : "s"} (CPU: callers and this member; etcd: JSON, server only)`;
-      const table = report.table(title, HEAD);
-      for (const operation of options.operations) {
-        for (const callers of options.callers) {
-          const [mine, other]: [Round[], Round[]] = [[], []];
-          for (let round = 0; round < options.rounds; round += 1) {
-            mine.push(await runEmbedded(embedded, operation, callers, options));
-            if (reference === undefined) continue;
-            const job = { protocol: "json", operation, urls: reference.urls, callers, ...shape(options) } as const;
-            other.push(await loader.run(job, () => reference.processorMs()));
-          }
-          const second = other.length === 0 ? undefined : summarize(other);
-          row(table, `${operation} x${callers} in process`, summarize(mine), embedded.residentBytes() / 1e6, second);
-          if (second !== undefined) row(table, `${operation} x${callers} etcd JSON`, second, undefined, undefined);
-        }
-      }
-    } finally {
-      embedded.close();
-      loader.close();
-      await target.close();
-      await reference?.close();
-    }
-  }
-}
-
-async function runEmbedded(embedded: Embedded, operation: OperationName, callers: number, options: BenchOptions): Promise<Round> {
-  const answer = await embedded.ask({ kind: "run", operation, callers, ...shape(options) });
-  if (answer.kind !== "run") throw new Error("unexpected answer");
-  return { load: answer.result, processorMs: answer.processorMs };
 }

@@ -3,13 +3,15 @@
  * archive must reach the newest revision (A1), be complete (A2), and yield only states that the
  * cluster had (A3). An idle cluster must upload nothing (A4). Only a plan that asks has a backup.
  */
+
 import { TimedBucket } from "../../../src/archive/bucket/timed-bucket.ts";
+import { listTimelines } from "../../../src/archive/format/listing.ts";
 import type { ArchiveObject } from "../../../src/archive/format/names.ts";
 import type { Archive } from "../../../src/archive/restore/archive.ts";
 import { planRestore } from "../../../src/archive/restore/plan.ts";
 import { replay } from "../../../src/archive/restore/replay.ts";
 import { revisionsIn } from "../../../src/archive/restore/spool.ts";
-import { readTimelines, type Timeline } from "../../../src/archive/restore/timeline.ts";
+import { readTimeline, type Timeline } from "../../../src/archive/restore/timeline.ts";
 import { verifyTimeline } from "../../../src/archive/restore/verify.ts";
 import { Uploader } from "../../../src/archive/upload/uploader.ts";
 import { type BackendRow, isLinkKey, RowSpace } from "../../../src/backend/index.ts";
@@ -100,7 +102,9 @@ export class BackupTrial {
     await this.#checkIdle();
     const archive = this.#archive(() => undefined);
     let newest = 0;
-    for (const timeline of await readTimelines(archive)) {
+    for (const name of await listTimelines(archive.bucket, archive.signal)) {
+      const timeline = await readTimeline(archive, name);
+      if (timeline === undefined) continue;
       const ranges = timeline.ranges();
       world.count("backup timeline");
       for (const _ of ranges.slice(1)) world.count("backup gap");

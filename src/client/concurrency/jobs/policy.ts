@@ -1,7 +1,8 @@
 /** Decides where a job goes when an attempt ends. */
+import { backoffMs } from "../../../base/async/backoff.ts";
 import { type Op, op } from "../../txn.ts";
 import { warn } from "../../warning.ts";
-import { callback, DURATION_MS_MAX, integer, milliseconds } from "../recipe-input.ts";
+import { callback, integer, milliseconds } from "../recipe-input.ts";
 import { encodeRecord } from "../records.ts";
 import type { ActiveJob, DeadRecord, JobRecord, QueueLayout } from "./layout.ts";
 
@@ -108,8 +109,7 @@ export class JobPolicy {
     const { attempt, failures, returns } = job.record;
     const record = { attempt, failures: failures + 1, returns, error: textOf(error) };
     if (record.failures >= this.#attempts) return this.#endings.exhausted(job, { ...record, failedAt: nowMs });
-    const factor = Math.min(2 ** failures, DURATION_MS_MAX);
-    return this.#ready(job, nowMs + Math.min(this.#backoffMs * factor, this.#backoffMaxMs), record);
+    return this.#ready(job, nowMs + backoffMs(failures, this.#backoffMs, this.#backoffMaxMs), record);
   }
 
   /** The job keeps its due time, so it returns to the front of the queue. */
