@@ -1,4 +1,6 @@
+import * as http from "node:http";
 import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
 import type { Clock } from "../base/clock.ts";
 import type { TlsIdentity } from "../tls/index.ts";
@@ -22,7 +24,8 @@ export interface DialOptions {
 }
 
 export interface DialledConnection {
-  readonly socket: Socket;
+  readonly socket: Duplex;
+  readonly route: "upgrade" | "tunnel" | "dial-back";
   /** The protocol that the peer chose. */
   readonly protocol: string;
   /** Bytes that came together with the 101. */
@@ -42,11 +45,24 @@ export function dial(options: DialOptions): Promise<DialledConnection> {
   return withEndpoint(options, true, (endpoint) => upgrade(endpoint, options));
 }
 
-function upgrade(endpoint: PeerEndpoint, options: DialOptions): Promise<DialledConnection> {
+/** As {@link dial}, inside a connection that is already open. */
+export function dialOver(socket: Duplex, options: DialOptions): Promise<DialledConnection> {
+  const open: typeof openRequest = (_endpoint, _dialler, request, fail) =>
+    http.request({ ...request, createConnection: () => socket }).on("error", fail);
+  return upgrade({ secure: false, path: "" }, options, open).then(
+    (dialled) => ({ ...dialled, route: "dial-back" }),
+    (error: unknown) => {
+      socket.destroy();
+      throw error;
+    },
+  );
+}
+
+function upgrade(endpoint: PeerEndpoint, options: DialOptions, open: typeof openRequest = openRequest): Promise<DialledConnection> {
   const { signal } = options;
   if (signal.aborted) return Promise.reject(signal.reason);
   return new Promise<DialledConnection>((resolve, reject) => {
-    const request = openRequest(endpoint, options, { path: options.path, headers: { ...options.headers } }, (error) => fail(error));
+    const request = open(endpoint, options, { path: options.path, headers: { ...options.headers } }, (error) => fail(error));
     let settled = false;
     const settle = (act: () => void): void => {
       if (settled) return;
@@ -71,7 +87,7 @@ function upgrade(endpoint: PeerEndpoint, options: DialOptions): Promise<DialledC
         fail(new Error("upgraded to another protocol"));
         return;
       }
-      settle(() => resolve({ socket, protocol, head, instance: senderOf(response.headers).instance }));
+      settle(() => resolve({ socket, protocol, head, instance: senderOf(response.headers).instance, route: "upgrade" }));
     });
     request.on("response", (response) => {
       const pieces: Buffer[] = [];
@@ -80,7 +96,10 @@ function upgrade(endpoint: PeerEndpoint, options: DialOptions): Promise<DialledC
         const text = Buffer.concat(pieces).subarray(0, REFUSAL_TEXT_BYTES_MAX).toString("utf8").trim();
         const clusterId = response.headers["x-etcd-cluster-id"];
         const named = typeof clusterId === "string" ? clusterId : undefined;
-        fail(remoteTlsError(response.statusCode, text) ?? new PeerRefusedError(response.statusCode ?? 0, text, named));
+        fail(
+          remoteTlsError(response.statusCode, text) ??
+            new PeerRefusedError(response.statusCode ?? 0, text, named, senderOf(response.headers).stamp),
+        );
       };
       response.on("data", (piece: Buffer) => {
         pieces.push(piece);

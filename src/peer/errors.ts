@@ -30,14 +30,22 @@ export class PeerRefusedError extends EtcdError {
   readonly text: string;
   /** Cluster id the other side named; undefined when it named none. */
   readonly clusterId: string | undefined;
+  /** The history stamp of a member of another cluster. */
+  readonly stamp: string | undefined;
 
-  constructor(status: number, text: string, clusterId: string | undefined) {
+  constructor(status: number, text: string, clusterId: string | undefined, stamp?: string) {
     super("peer-refused", GrpcCode.FailedPrecondition, `peer refused the connection: ${status} ${text}`);
     this.name = "PeerRefusedError";
     this.status = status;
     this.text = text;
     this.clusterId = clusterId;
+    this.stamp = stamp;
   }
+}
+
+/** etcd responds to holdfast's stream path with a redirect, because it is a directory there. */
+export function isOfEtcd(error: unknown): boolean {
+  return error instanceof PeerRefusedError && error.status >= 300 && error.status < 400;
 }
 
 /** One snapshot is already in flight to (or from) that peer. */

@@ -41,6 +41,8 @@ export const FrameKind = {
    * instance.
    */
   stamp: 9,
+  /** From the acceptor, which cannot reach the dialler: a token for one more connection. */
+  dialBack: 10,
   /** Sender to receiver: a snapshot offer record. */
   snapshotOffer: 16,
   /** Receiver to sender: 8 bytes: send from this offset on. */

@@ -1,4 +1,5 @@
-import type { Socket } from "node:net";
+import { Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import { soon } from "../base/async/waiting.ts";
 import { concatBytes } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
@@ -19,7 +20,7 @@ export interface FramedSocketHandlers {
 
 /** A connection after its upgrade: frames in, bytes out, one end. */
 export class FramedSocket {
-  readonly #socket: Socket;
+  readonly #socket: Duplex;
   readonly #direct: DirectWriter;
   readonly #clock: Clock;
   readonly #handlers: FramedSocketHandlers;
@@ -38,7 +39,7 @@ export class FramedSocket {
   /**
    * `head` holds bytes received with the upgrade. They are decoded later, once the owner is ready.
    */
-  constructor(socket: Socket, head: Uint8Array, options: { clock: Clock; frameBytesMax: number; handlers: FramedSocketHandlers }) {
+  constructor(socket: Duplex, head: Uint8Array, options: { clock: Clock; frameBytesMax: number; handlers: FramedSocketHandlers }) {
     this.#socket = socket;
     this.#direct = new DirectWriter(socket);
     this.#clock = options.clock;
@@ -49,8 +50,7 @@ export class FramedSocket {
     });
     this.lastReceivedMs = options.clock.monotonicMs();
     // The HTTP layer's idle timer must not end a connection that has its own.
-    socket.setTimeout(0);
-    socket.setNoDelay(true);
+    if (socket instanceof Socket) socket.setTimeout(0).setNoDelay(true);
     // Unshift before adding a listener, so that no frame is delivered from the constructor.
     if (head.length > 0) socket.unshift(head);
     readChunks(socket, (chunk) => this.#receive(chunk));

@@ -7,6 +7,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { type ClusterId, hexId, type MemberId } from "../base/ids.ts";
 import { SECRET_REQUIRED } from "../tls/index.ts";
+import type { PeerHandlers } from "./transport.ts";
 
 /**
  * Offered in the `Upgrade` header; the number is the protocol version and fixes the layout of all
@@ -29,11 +30,22 @@ const IN_THEIR_TERM = "in-their-term";
 
 /** In a request and in the 101 response. A member that sends it understands stamp frames. */
 export const INSTANCE_HEADER = "X-Holdfast-Instance";
-const STAMP_HEADER = "X-Holdfast-History";
+export const STAMP_HEADER = "X-Holdfast-History";
 export const STAMP_BYTES_MAX = 1024;
 /** Rejects a second process with the id of a running member. */
 export const DUPLICATE_STATUS = 409;
 
+/** The dialler understands dial-back frames (routes.ts). */
+export const DIALS_BACK_HEADER = "x-holdfast-dials-back";
+/** The token of the dial-back frame that has requested this connection. */
+export const DIAL_BACK_HEADER = "x-holdfast-dial-back";
+
+/** Scripts such as Bitnami's entrypoint wait for these log messages of etcd. */
+export const LOG_CONNECTED = "established TCP streaming connection with remote peer";
+export const LOG_MISADDRESSED = "ignored streaming request; ID mismatch";
+
+/** Sent with status 412: see `PeerHandlers.isSpared`. */
+export const LEFT_CLUSTER = "this member has left the cluster with --force-new-cluster";
 export const CLUSTER_MISMATCH = "cluster ID mismatch";
 export const ADDRESSEE_MISMATCH = "to field mismatch";
 
@@ -82,14 +94,15 @@ export function checkHandshake(
   headers: IncomingHttpHeaders,
   protocol: string,
   self: LocalIdentity,
-  isRemoved: (member: MemberId) => boolean,
+  members: Pick<PeerHandlers, "isRemoved" | "isSpared">,
 ): HandshakeOutcome {
   if (!offers(headers.upgrade, protocol) || !versionsFit(headers, self.serverVersion)) return refusal(412, "incompatible version");
   if (headerText(headers, "x-etcd-cluster-id") !== hexId(self.clusterId)) return refusal(412, CLUSTER_MISMATCH);
   if (headerText(headers, "x-raft-to") !== hexId(self.memberId)) return refusal(412, ADDRESSEE_MISMATCH);
   const from = parseMemberId(headerText(headers, "x-server-from"));
   if (from === undefined) return refusal(404, "invalid from");
-  if (isRemoved(from)) return refusal(410, "removed member");
+  if (members.isSpared?.(from) === true) return refusal(412, LEFT_CLUSTER);
+  if (members.isRemoved(from)) return refusal(410, "removed member");
   // Two processes with one identity: neither may feed the other.
   if (from === self.memberId) return refusal(404, "invalid from");
   const takesLateProposals = headerText(headers, PROPOSALS_HEADER.toLowerCase()) !== IN_THEIR_TERM;
@@ -197,6 +210,10 @@ export const BAD_CERTIFICATE_ANSWER = [
 export function remoteTlsError(status: number | undefined, text: string): Error | undefined {
   if (status === 400 && text.includes(SECRET_REQUIRED)) return new Error("tls: it requires the cluster secret, and this member has none");
   return (status === 401 || status === 403) && text === BAD_CERTIFICATE ? new Error(`remote error: ${text}`) : undefined;
+}
+
+export function isBadCertificate(error: unknown): boolean {
+  return error instanceof Error && error.message.endsWith(BAD_CERTIFICATE);
 }
 
 /** The destination options for an HTTP request. */

@@ -8,6 +8,7 @@
  * - Upgrade on /raft/stream: raft messages and requests from dialler to acceptor (peer-link.ts,
  *   inbound-stream.ts).
  * - Upgrade on /raft/snapshot: a state snapshot (snapshot-send.ts, snapshot-accept.ts).
+ * - The same two paths without an upgrade, behind a proxy: routes.ts.
  *
  * A sender that is not a known member is accepted if it names the right cluster and was not
  * removed, because a joining member may be contacted by members that it does not know yet. Its URLs
@@ -32,20 +33,26 @@ import { fetchVersion } from "./fetch-members.ts";
 import { FramedSocket } from "./framed-socket.ts";
 import {
   ADDRESSEE_MISMATCH,
+  CLUSTER_MISMATCH,
   checkHandshake,
+  DIAL_BACK_HEADER,
+  DIALS_BACK_HEADER,
   DUPLICATE_STATUS,
   headerText,
   INSTANCE_HEADER,
+  LOG_MISADDRESSED,
   parseMemberId,
   parsePeerUrl,
   protocolFor,
   RAFT_PATH,
+  STAMP_HEADER,
   senderOf,
 } from "./handshake.ts";
 import { InboundStream } from "./inbound-stream.ts";
 import { serveJoinRequest } from "./join-requests.ts";
 import { MemberLinks } from "./member-links.ts";
 import { PeerLink } from "./peer-link.ts";
+import { Routes } from "./routes.ts";
 import { HEADERS_TIMEOUT_MS, secureListener } from "./secure-listener.ts";
 import { SnapshotAcceptor } from "./snapshot-accept.ts";
 import { sendSnapshot } from "./snapshot-send.ts";
@@ -60,6 +67,7 @@ import type {
   SnapshotSource,
 } from "./transport.ts";
 import { type HttpPeerTransportOptions, resolveLimits, type TransportContext } from "./transport-context.ts";
+import { acceptTunnel, PROTOCOL_HEADER, TUNNEL_HEADER, TUNNEL_RETURN_HEADER } from "./tunnel.ts";
 
 /** Connections from peers of each kind. */
 const STREAMS_MAX = 64;
@@ -73,6 +81,19 @@ const REFUSALS_MAX = 32;
 interface Sender {
   readonly from: MemberId;
   readonly stamp: string | undefined;
+  readonly dialsBack: boolean;
+}
+
+/** A request for a peer connection, by upgrade or by tunnel. */
+interface Handshake {
+  readonly request: http.IncomingMessage;
+  /** With the offered protocols in `upgrade`. */
+  readonly headers: http.IncomingHttpHeaders;
+  /** Bytes that came after the request. */
+  readonly head: Uint8Array;
+  reject(response: PlainResponse): void;
+  /** `urls` are those of the dialler. */
+  accept(protocol: string, headers: Readonly<Record<string, string>>, urls: readonly string[]): Duplex;
 }
 
 interface PlainResponse {
@@ -110,10 +131,11 @@ class HttpTransport implements HttpPeerTransport {
   /** The listener that is being bound: until then it cannot be closed. */
   #binding: Promise<string> | undefined;
   /** Every connection, of whatever kind, until it is closed. */
-  readonly #sockets = new Set<Socket>();
+  readonly #sockets = new Set<Duplex>();
   #peers: readonly PeerAddress[] = [];
   #applicant: JoinHandlers | undefined;
   #links: MemberLinks | undefined;
+  #routes: Routes | undefined;
   #etcd: EtcdEndpoints | undefined;
   readonly #streams = new Map<MemberId, InboundStream>();
   readonly #snapshotsIn = new Map<MemberId, SnapshotAcceptor>();
@@ -159,6 +181,12 @@ class HttpTransport implements HttpPeerTransport {
       tls,
       localAddress,
       track: (socket) => this.#track(socket),
+      dial: (target) => routes.dial(target),
+      dialBack: (peer, url, token) => routes.dialBack(peer, url, token),
+      otherCluster: (peer, stamp) =>
+        queueMicrotask(() => {
+          if (this.#closing === undefined) handlers.onOtherCluster?.(peer, stamp);
+        }),
       unreachable: (peer) =>
         queueMicrotask(() => {
           if (this.#closing === undefined) handlers.onUnreachable(peer);
@@ -181,9 +209,22 @@ class HttpTransport implements HttpPeerTransport {
       instance: random.bits64().toString(16),
     };
     this.#context = context;
+    const routes: Routes = new Routes(context, {
+      // Only a listener checks the revocation list.
+      dialsBack: handlers.dialsBack === true && tls?.current().revoked === undefined,
+      urlsOf: (peer) => this.#urlsOf(peer),
+      streamFrom: (peer) => this.#streams.get(peer),
+      serve: (socket) => this.#serveDialledBack(socket),
+    });
+    this.#routes = routes;
     const links = new MemberLinks(context, handlers);
     this.#links = links;
-    this.#etcd = new EtcdEndpoints({ context, handlers, links });
+    this.#etcd = new EtcdEndpoints({
+      context,
+      handlers,
+      links,
+      logRejection: (request, text) => this.#warnRefused(context, request, text),
+    });
     await this.bind();
     if (this.#closing !== undefined) throw new PeerTransportClosedError();
     this.#reconcile();
@@ -292,6 +333,7 @@ class HttpTransport implements HttpPeerTransport {
 
   async #close(): Promise<void> {
     this.#links?.close();
+    this.#routes?.close();
     for (const controller of this.#snapshotsOut.values()) controller.abort(new PeerTransportClosedError());
     for (const stream of [...this.#streams.values()]) stream.destroy(new PeerTransportClosedError());
     for (const acceptor of [...this.#snapshotsIn.values()]) acceptor.destroy(new PeerTransportClosedError());
@@ -344,7 +386,7 @@ class HttpTransport implements HttpPeerTransport {
     return this.#links?.urlsOf(peer) ?? [];
   }
 
-  #track(socket: Socket): void {
+  #track(socket: Duplex): void {
     if (this.#closing !== undefined) {
       socket.destroy();
       return;
@@ -375,14 +417,7 @@ class HttpTransport implements HttpPeerTransport {
     }
     server.maxConnections = this.#limits.connectionsMax;
     web.on("request", (request, response) => this.#answer(request, response));
-    web.on("upgrade", (request, socket, head) => {
-      try {
-        this.#upgrade(request, socket as Socket, head);
-      } catch (error) {
-        this.#options.logger.error({ error: String(error) }, "failed to accept a peer connection");
-        socket.destroy();
-      }
-    });
+    web.on("upgrade", (request, socket, head) => this.#upgrade(request, socket, head));
     server.on("connection", (socket) => this.#track(socket));
     web.on("clientError", (_error, socket) => this.#badRequest(socket));
     this.#servers.push(server);
@@ -424,6 +459,7 @@ class HttpTransport implements HttpPeerTransport {
   }
 
   #answer(request: http.IncomingMessage, response: http.ServerResponse): void {
+    if (this.#closing === undefined && this.#serveTunnel(request, response)) return;
     if (this.#closing === undefined && this.#etcd?.serve(request, response) === true) return;
     const joining = this.#closing === undefined ? (this.#handlers ?? this.#applicant) : undefined;
     if (serveJoinRequest({ clock: this.#options.clock, limits: this.#limits }, joining, request, response)) return;
@@ -440,7 +476,7 @@ class HttpTransport implements HttpPeerTransport {
   #takeAnnouncement(request: http.IncomingMessage): PlainResponse | undefined {
     const handlers = this.#handlers;
     const sender = announcementIn(request);
-    if (sender === undefined) return undefined;
+    if (sender === undefined || handlers?.isSpared?.(sender.memberId) === true) return undefined;
     if (sender.clusterId === handlers?.clusterId && handlers.isRemoved(sender.memberId)) {
       return { status: 410, headers: { "X-Etcd-Cluster-Id": hexId(handlers.clusterId) }, body: "removed member\n" };
     }
@@ -469,75 +505,117 @@ class HttpTransport implements HttpPeerTransport {
     }
   }
 
-  #upgrade(request: http.IncomingMessage, socket: Socket, head: Uint8Array): void {
+  /** Expects one upgrade on a connection that this member has opened for a peer. */
+  #serveDialledBack(socket: Duplex): void {
+    const deadline = this.#options.clock.timer(HEADERS_TIMEOUT_MS, () => socket.destroy());
+    socket.once("close", () => deadline.cancel());
+    const web = http.createServer(() => socket.destroy());
+    web.on("upgrade", (request, _socket, head) => {
+      deadline.cancel();
+      this.#upgrade(request, socket, head);
+    });
+    web.emit("connection", socket);
+    this.#track(socket);
+  }
+
+  /** False for a request that is no part of a tunnel. */
+  #serveTunnel(request: http.IncomingMessage, response: http.ServerResponse): boolean {
     const context = this.#context;
-    const handlers = this.#handlers;
-    // Until it is a framed socket, an error ends it quietly.
-    const swallow = (): void => {
-      socket.destroy();
-    };
-    socket.on("error", swallow);
+    const receiver = this.#routes?.tunnelReturns.receiverOf(headerText(request.headers, TUNNEL_RETURN_HEADER) ?? "");
+    if (receiver !== undefined) {
+      receiver(response);
+      return true;
+    }
+    const token = headerText(request.headers, TUNNEL_HEADER);
+    if (token === undefined || context === undefined) return false;
+    this.#handshake({
+      request,
+      headers: { ...request.headers, upgrade: headerText(request.headers, PROTOCOL_HEADER) },
+      head: new Uint8Array(0),
+      reject: ({ status, headers, body }) => void response.writeHead(status, headers).end(body),
+      accept: (protocol, headers, urls) =>
+        acceptTunnel(context, response, { token, urls, headers: { ...headers, [PROTOCOL_HEADER]: protocol } }),
+    });
+    return true;
+  }
+
+  #upgrade(request: http.IncomingMessage, socket: Duplex, head: Uint8Array): void {
+    socket.on("error", () => socket.destroy());
     this.#track(socket);
     if (this.#closing !== undefined) return;
-    if (context === undefined || handlers === undefined) {
-      this.#takeAnnouncement(request);
-      const { status, headers, body } = this.#plain(request.method, request.url);
-      this.#writeResponse(socket, status, headers, body);
-      return;
+    this.#handshake({
+      request,
+      headers: request.headers,
+      head,
+      reject: (response) => this.#writeResponse(socket, response),
+      accept: (protocol, headers) => {
+        socket.write(responseHead(101, { Connection: "Upgrade", Upgrade: protocol, ...headers }));
+        return socket;
+      },
+    });
+  }
+
+  #handshake(handshake: Handshake): void {
+    try {
+      const response = this.#admit(handshake);
+      if (response !== undefined) handshake.reject(response);
+    } catch (error) {
+      this.#options.logger.error({ error: String(error) }, "failed to accept a peer connection");
+      handshake.request.socket.destroy();
     }
+  }
+
+  /** Accepts the connection, or returns its rejection. */
+  #admit({ request, headers, head, accept }: Handshake): PlainResponse | undefined {
+    const context = this.#context;
+    const handlers = this.#handlers;
+    if (context === undefined || handlers === undefined) return this.#takeAnnouncement(request) ?? this.#plain(request.method, request.url);
     const path = (request.url ?? "").split("?", 1)[0];
-    const protocol = protocolFor(path, request.headers);
-    if (protocol === undefined || request.method !== "GET") {
-      // An Upgrade header alone (h2c of some clients) does not change what the plain endpoints
-      // answer.
-      const { status, headers, body } = this.#plain(request.method, request.url);
-      this.#writeResponse(socket, status, headers, body);
-      return;
-    }
-    const outcome = checkHandshake(request.headers, protocol, context.identity, (id) => handlers.isRemoved(id));
+    const protocol = protocolFor(path, headers);
+    // An Upgrade header alone (h2c of some clients) does not change what the plain endpoints return.
+    if (protocol === undefined || request.method !== "GET") return this.#plain(request.method, request.url);
+    const { instance, stamp } = senderOf(headers);
+    const outcome = checkHandshake(headers, protocol, context.identity, handlers);
     if (!outcome.ok) {
       context.observer.receiveFailed?.(undefined);
       this.#warnRefused(context, request, outcome.text);
-      const sender = outcome.text === ADDRESSEE_MISMATCH ? parseMemberId(headerText(request.headers, "x-server-from")) : undefined;
-      if (sender !== undefined) handlers.onMisaddressed?.(sender, senderOf(request.headers).stamp);
-      this.#refuse(socket, outcome.status, outcome.text);
-      return;
+      const sender = parseMemberId(headerText(headers, "x-server-from"));
+      if (sender !== undefined && outcome.text === ADDRESSEE_MISMATCH) handlers.onMisaddressed?.(sender, stamp);
+      const own = sender !== undefined && outcome.text === CLUSTER_MISMATCH ? context.stampFor(sender) : undefined;
+      return rejection(context, outcome.status, outcome.text, own === undefined ? {} : { [STAMP_HEADER]: own });
     }
     const { from } = outcome;
-    const { instance, stamp } = senderOf(request.headers);
-    if (this.#rejectDuplicate(from, instance, socket)) return;
+    const duplicate = this.#rejectDuplicate(context, from, instance, request.socket);
+    if (duplicate !== undefined) return duplicate;
+    const open = (): Duplex =>
+      accept(protocol, { ...identityHeaders(context), [INSTANCE_HEADER]: context.instance }, [...this.#urlsOf(from), ...outcome.peerUrls]);
+    const token = headerText(headers, DIAL_BACK_HEADER);
+    if (token !== undefined) {
+      const receiver = this.#routes?.dialBacks.receiverOf(token);
+      if (receiver === undefined) return rejection(context, 412, "no dial waits for this connection");
+      receiver(open());
+      return undefined;
+    }
     if (path === RAFT_PATH || outcome.takesLateProposals) this.#links?.noteLateProposals(from, outcome.takesLateProposals);
     const streams = path === RAFT_PATH ? this.#streams : this.#snapshotsIn;
     const streamsMax = path === RAFT_PATH ? STREAMS_MAX : SNAPSHOT_STREAMS_MAX;
-    if (streams.size >= streamsMax && !streams.has(from)) {
-      this.#refuse(socket, 503, "too many peer connections");
-      return;
-    }
-    socket.write(
-      `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${protocol}\r\n` +
-        `X-Etcd-Cluster-Id: ${hexId(context.identity.clusterId)}\r\nX-Server-Version: ${context.identity.serverVersion}\r\n` +
-        `${INSTANCE_HEADER}: ${context.instance}\r\n\r\n`,
-    );
+    if (streams.size >= streamsMax && !streams.has(from)) return rejection(context, 503, "too many peer connections");
+    const socket = open();
     this.#links?.found(from, "holdfast");
     this.#links?.learn(from, outcome.peerUrls);
     handlers.onStamp?.(from, stamp);
-    if (path === RAFT_PATH) this.#acceptStream(context, handlers, { from, stamp }, socket, head);
-    else this.#acceptSnapshot(context, handlers, { from, stamp }, socket, head);
-    socket.removeListener("error", swallow);
+    const sender = { from, stamp, dialsBack: headers[DIALS_BACK_HEADER] !== undefined };
+    if (path === RAFT_PATH) this.#acceptStream(context, handlers, sender, socket, head);
+    else this.#acceptSnapshot(context, handlers, sender, socket, head);
+    return undefined;
   }
 
-  /**
-   * A copy of a member must not take over the connections of the original. True when the request
-   * was answered.
-   */
-  #rejectDuplicate(from: MemberId, instance: string | undefined, socket: Socket): boolean {
+  /** A copy of a member must not take over the connections of the original. */
+  #rejectDuplicate(context: TransportContext, from: MemberId, instance: string | undefined, socket: Socket): PlainResponse | undefined {
     const link = this.#links?.get(from);
     const verdict = link instanceof PeerLink ? link.judgeDialler(instance) : "member";
-    if (verdict === "member") return false;
-    if (verdict === "unsure") {
-      this.#refuse(socket, 503, "checking another process with this member id");
-      return true;
-    }
+    if (verdict === "member") return undefined;
+    if (verdict === "unsure") return rejection(context, 503, "checking another process with this member id");
     const address = `${socket.remoteAddress}:${socket.remotePort}`;
     const urls = this.#urlsOf(from).join(",");
     if (this.#isNews(`${socket.remoteAddress} ${hexId(from)} duplicate`)) {
@@ -546,11 +624,10 @@ class HttpTransport implements HttpPeerTransport {
         "rejected a second process that runs as this peer; stop the duplicate",
       );
     }
-    this.#refuse(socket, DUPLICATE_STATUS, `the member runs at ${urls}, and this process connected from ${address}`);
-    return true;
+    return rejection(context, DUPLICATE_STATUS, `the member runs at ${urls}, and this process connected from ${address}`);
   }
 
-  #acceptStream(context: TransportContext, handlers: PeerHandlers, { from, stamp }: Sender, socket: Socket, head: Uint8Array): void {
+  #acceptStream(context: TransportContext, handlers: PeerHandlers, { from, ...sender }: Sender, socket: Duplex, head: Uint8Array): void {
     // The sender has reconnected, so it has abandoned its older connection.
     this.#streams.get(from)?.destroy(new Error("replaced by a newer connection"));
     const connection: FramedSocket = new FramedSocket(socket, head, {
@@ -565,12 +642,12 @@ class HttpTransport implements HttpPeerTransport {
         },
       },
     });
-    const stream = new InboundStream(context, handlers, from, connection, this.#running, stamp);
+    const stream = new InboundStream(context, handlers, from, connection, this.#running, sender);
     this.#streams.set(from, stream);
     context.logger.info({ "remote-peer-id": hexId(from) }, "accepted connection of remote peer");
   }
 
-  #acceptSnapshot(context: TransportContext, handlers: PeerHandlers, { from, stamp }: Sender, socket: Socket, head: Uint8Array): void {
+  #acceptSnapshot(context: TransportContext, handlers: PeerHandlers, { from, stamp }: Sender, socket: Duplex, head: Uint8Array): void {
     const older = this.#snapshotsIn.get(from);
     older?.destroy(new Error("replaced by a newer connection"));
     const ready = async (): Promise<void> => {
@@ -610,7 +687,8 @@ class HttpTransport implements HttpPeerTransport {
   #warnRefused(context: TransportContext, request: http.IncomingMessage, text: string): void {
     const from = request.headers["x-server-from"];
     if (!this.#isNews(`${request.socket.remoteAddress} ${from} ${text}`)) return;
-    context.logger.warn({ "remote-address": request.socket.remoteAddress, "remote-peer-id": from, text }, "rejected a peer connection");
+    const message = text === ADDRESSEE_MISMATCH ? LOG_MISADDRESSED : "rejected a peer connection";
+    context.logger.warn({ "remote-address": request.socket.remoteAddress, "remote-peer-id": from, text }, message);
   }
 
   #isNews(refusal: string): boolean {
@@ -622,33 +700,29 @@ class HttpTransport implements HttpPeerTransport {
     return true;
   }
 
-  #refuse(socket: Socket, status: number, text: string): void {
-    const { identity } = this.#context ?? {};
-    this.#writeResponse(
-      socket,
-      status,
-      {
-        "Content-Type": TEXT,
-        "X-Etcd-Cluster-Id": identity === undefined ? "" : hexId(identity.clusterId),
-        "X-Server-Version": identity?.serverVersion ?? "",
-      },
-      `${text}\n`,
-    );
-  }
-
-  #writeResponse(socket: Socket, status: number, headers: Readonly<Record<string, string>>, body: string): void {
-    const lines = [`HTTP/1.1 ${status} ${http.STATUS_CODES[status] ?? ""}`];
-    for (const [name, value] of Object.entries(headers)) lines.push(`${name}: ${value}`);
-    lines.push(`Content-Length: ${Buffer.byteLength(body)}`, "Connection: close", "", body);
+  #writeResponse(socket: Duplex, { status, headers, body }: PlainResponse): void {
     const linger = this.#options.clock.timer(2000, () => socket.destroy());
     socket.once("close", () => linger.cancel());
     socket.on("end", () => socket.destroy());
     socket.resume();
-    socket.end(lines.join("\r\n"));
+    socket.end(responseHead(status, { ...headers, "Content-Length": String(Buffer.byteLength(body)), Connection: "close" }) + body);
   }
 }
 
 const TEXT = "text/plain; charset=utf-8";
+
+function identityHeaders({ identity }: TransportContext): Record<string, string> {
+  return { "X-Etcd-Cluster-Id": hexId(identity.clusterId), "X-Server-Version": identity.serverVersion };
+}
+
+function rejection(context: TransportContext, status: number, text: string, more: Readonly<Record<string, string>> = {}): PlainResponse {
+  return { status, headers: { "Content-Type": TEXT, ...identityHeaders(context), ...more }, body: `${text}\n` };
+}
+
+function responseHead(status: number, headers: Readonly<Record<string, string>>): string {
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+  return `HTTP/1.1 ${status} ${http.STATUS_CODES[status] ?? ""}\r\n${lines.join("")}\r\n`;
+}
 
 function closeServer(server: net.Server): Promise<void> {
   return new Promise((resolve) => {

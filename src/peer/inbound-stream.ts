@@ -1,6 +1,6 @@
 import { RpcError } from "../api/rpc-errors.ts";
 import { LightAbort } from "../base/async/light-abort.ts";
-import { utf8Text } from "../base/bytes/bytes.ts";
+import { utf8Bytes, utf8Text } from "../base/bytes/bytes.ts";
 import type { Timer } from "../base/clock.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import type { Message } from "../raft/index.ts";
@@ -18,6 +18,9 @@ const ANSWER_BACKLOG_BYTES_MAX = 64 * 1024 * 1024;
 /** The accepting end of a peer's connection: its raft messages and requests come in here. */
 export class InboundStream {
   readonly from: MemberId;
+  /** The peer understands {@link requestDialBack}. */
+  readonly dialsBack: boolean;
+  readonly #closed = new AbortController();
   readonly #context: TransportContext;
   readonly #handlers: PeerHandlers;
   readonly #connection: FramedSocket;
@@ -34,8 +37,9 @@ export class InboundStream {
     from: MemberId,
     connection: FramedSocket,
     running: Set<Promise<void>>,
-    stamp: string | undefined,
+    { stamp, dialsBack }: { readonly stamp: string | undefined; readonly dialsBack: boolean },
   ) {
+    this.dialsBack = dialsBack;
     this.from = from;
     this.#stamp = stamp;
     this.#context = context;
@@ -82,8 +86,17 @@ export class InboundStream {
     }
   }
 
+  get closed(): AbortSignal {
+    return this.#closed.signal;
+  }
+
+  requestDialBack(token: string): void {
+    this.#answer(smallFrame(FrameKind.dialBack, utf8Bytes(token)));
+  }
+
   /** The connection is over. */
   ended(): void {
+    this.#closed.abort();
     this.#tickTimer?.cancel();
     for (const request of this.#requests.values()) request.abort(new PeerTransportClosedError());
     this.#requests.clear();

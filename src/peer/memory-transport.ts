@@ -412,7 +412,7 @@ export class MemoryTransport implements PeerTransport {
 
   /** For the other transports of the network. */
   holdsRemoved(member: MemberId): boolean {
-    return this.#handlers?.isRemoved(member) === true;
+    return this.#handlers?.isRemoved(member) === true && this.#handlers.isSpared?.(member) !== true;
   }
 
   #linkTo(peer: MemberId): Link {

@@ -7,17 +7,17 @@
 import { RpcError } from "../api/rpc-errors.ts";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
 import { soon } from "../base/async/waiting.ts";
-import { utf8Bytes } from "../base/bytes/bytes.ts";
+import { utf8Bytes, utf8Text } from "../base/bytes/bytes.ts";
 import type { Timer } from "../base/clock.ts";
 import { PassingMap } from "../base/collections/passing-map.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Message } from "../raft/index.ts";
-import { dial } from "./dial.ts";
-import { PeerFrameError, PeerRefusedError, PeerTransportClosedError, PeerUnavailableError } from "./errors.ts";
+import type { DialledConnection } from "./dial.ts";
+import { isOfEtcd, PeerFrameError, PeerRefusedError, PeerTransportClosedError, PeerUnavailableError } from "./errors.ts";
 import { FRAME_HEADER_BYTES, FrameKind, numberContent, numberFrame, sealFrame, smallFrame } from "./frame.ts";
 import { FramedSocket } from "./framed-socket.ts";
-import { CLUSTER_MISMATCH, DUPLICATE_STATUS, dialHeaders, RAFT_PATH, RAFT_PROTOCOL, senderHeaders } from "./handshake.ts";
+import { CLUSTER_MISMATCH, DUPLICATE_STATUS, LOG_CONNECTED, RAFT_PATH, RAFT_PROTOCOL } from "./handshake.ts";
 import { isConnectionRefused } from "./http-request.ts";
 import type { MemberLink } from "./member-link.ts";
 import { decodeError, encodeMessages, encodeRequest, messageBytesMax } from "./message-codec.ts";
@@ -250,7 +250,7 @@ export class PeerLink implements MemberLink {
 
   #dial(): void {
     if (this.#closed) return;
-    const { limits, identity, clock, advertisedPeerUrls, tls, localAddress } = this.#context;
+    const { limits, clock } = this.#context;
     const url = this.#urls[this.#urlAt % Math.max(this.#urls.length, 1)];
     this.#urlAt++;
     if (url === undefined) {
@@ -262,47 +262,36 @@ export class PeerLink implements MemberLink {
     this.#attempt = attempt;
     this.#dialledMs = clock.monotonicMs();
     this.#sentStamp = this.#context.stampFor(this.id);
-    dial({
-      url,
-      path: RAFT_PATH,
-      protocol: RAFT_PROTOCOL,
-      headers: {
-        ...dialHeaders(identity, this.id, advertisedPeerUrls, RAFT_PROTOCOL),
-        ...senderHeaders(this.#context.instance, this.#sentStamp),
-      },
-      timeoutMs: limits.dialTimeoutMs,
-      clock,
-      signal: attempt.signal,
-      tls,
-      localAddress,
-    }).then(
-      ({ socket, head, instance }) => {
-        if (this.#closed) {
-          socket.destroy();
-          return;
-        }
-        this.#context.track(socket);
-        const connection = new FramedSocket(socket, head, {
-          clock,
-          frameBytesMax: limits.frameBytesMax,
-          handlers: {
-            onFrame: (kind, content) => this.#receive(kind, content),
-            onClose: (reason) => this.#lost(connection, reason),
-          },
-        });
-        this.#instance = instance;
-        this.#rival = undefined;
-        this.#connected(connection, url);
-      },
-      (error: unknown) => {
-        if (this.#closed) return;
-        this.#refused(error);
-        this.#retryLater(error);
-      },
-    );
+    this.#context
+      .dial({ peer: this.id, url, path: RAFT_PATH, protocol: RAFT_PROTOCOL, stamp: this.#sentStamp, signal: attempt.signal })
+      .then(
+        ({ socket, head, instance, route }) => {
+          if (this.#closed) {
+            socket.destroy();
+            return;
+          }
+          this.#context.track(socket);
+          const connection = new FramedSocket(socket, head, {
+            clock,
+            frameBytesMax: limits.frameBytesMax,
+            handlers: {
+              onFrame: (kind, content) => this.#receive(kind, content),
+              onClose: (reason) => this.#lost(connection, reason),
+            },
+          });
+          this.#instance = instance;
+          this.#rival = undefined;
+          this.#connected(connection, url, route);
+        },
+        (error: unknown) => {
+          if (this.#closed) return;
+          this.#refused(error);
+          this.#retryLater(error);
+        },
+      );
   }
 
-  #connected(connection: FramedSocket, url: string): void {
+  #connected(connection: FramedSocket, url: string, route: DialledConnection["route"]): void {
     const { clock, limits } = this.#context;
     this.#state = "connected";
     this.#connection = connection;
@@ -313,7 +302,9 @@ export class PeerLink implements MemberLink {
     this.#reported = false;
     this.#refusals = 0;
     this.#lastWarnMs = Number.NEGATIVE_INFINITY;
-    this.#logger.info({ url }, "established connection to remote peer");
+    this.#logger.info({ url, route }, LOG_CONNECTED);
+    if (route === "dial-back")
+      this.#logger.warn({ url }, 'a running peer is unreachable at its peer URL; if it has moved, run "member update"');
     this.#context.observer.active?.(this.id, true);
     this.#context.found(this.id, "holdfast");
     this.#sendStamp();
@@ -349,6 +340,9 @@ export class PeerLink implements MemberLink {
     this.#context.observer.received?.(this.id, FRAME_HEADER_BYTES + content.length, 0);
     switch (kind) {
       case FrameKind.alive:
+        return;
+      case FrameKind.dialBack:
+        if (this.#connectedUrl !== undefined) this.#context.dialBack(this.id, this.#connectedUrl, utf8Text(content));
         return;
       case FrameKind.pong: {
         this.#answeredPingMs = numberContent(content, { counter: false });
@@ -434,6 +428,7 @@ export class PeerLink implements MemberLink {
     }
     if (!(error instanceof PeerRefusedError)) return;
     if (isOfEtcd(error)) this.#context.found(this.id, "etcd");
+    if (error.text === CLUSTER_MISMATCH && error.stamp !== undefined) this.#context.otherCluster(this.id, error.stamp);
     if (error.clusterId !== hexId(this.#context.identity.clusterId)) return;
     if (error.status === 410) this.#context.removed(this.id);
     if (error.status === DUPLICATE_STATUS) this.#context.duplicate(`member ${hexId(this.id)} reports that ${error.text}`);
@@ -468,16 +463,11 @@ export class PeerLink implements MemberLink {
     const text = error instanceof Error ? error.message : String(error);
     if (error instanceof PeerRefusedError && error.status === 412 && error.text === CLUSTER_MISMATCH) {
       this.#logger.warn(
-        { "remote-peer-cluster-id": error.clusterId },
+        { "remote-peer-cluster-id": error.clusterId, error: CLUSTER_MISMATCH },
         "request sent was ignored by remote peer due to cluster ID mismatch",
       );
     } else {
       this.#logger.warn({ error: text }, "lost connection to remote peer or could not establish it");
     }
   }
-}
-
-/** etcd responds to holdfast's stream path with a redirect, because it is a directory there. */
-function isOfEtcd(error: unknown): boolean {
-  return error instanceof PeerRefusedError && error.status >= 300 && error.status < 400;
 }

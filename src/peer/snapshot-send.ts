@@ -20,11 +20,11 @@ import { addAbortListener, removeAbortListener } from "../base/async/abort-liste
 import { pauseUnlessAborted } from "../base/async/waiting.ts";
 import type { MemberId } from "../base/ids.ts";
 import type { SnapshotRequest } from "../raft/index.ts";
-import { type DialledConnection, dial } from "./dial.ts";
+import type { DialledConnection } from "./dial.ts";
 import { PeerFrameError, PeerUnavailableError } from "./errors.ts";
 import { FRAME_HEADER_BYTES, FrameKind, frameHeader, numberContent, numberFrame, sealFrame, smallFrame } from "./frame.ts";
 import { FramedSocket } from "./framed-socket.ts";
-import { dialHeaders, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, SNAPSHOT_PROTOCOL_1, senderHeaders } from "./handshake.ts";
+import { SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, SNAPSHOT_PROTOCOL_1 } from "./handshake.ts";
 import { decodeError, encodeSnapshotOffer } from "./message-codec.ts";
 import { chunksOf } from "./snapshot-chunks.ts";
 import type { SnapshotSource } from "./transport.ts";
@@ -119,23 +119,11 @@ class SnapshotSendConnection {
   }
 
   async run(url: string): Promise<Outcome> {
-    const { clock, limits, identity, advertisedPeerUrls, tls, localAddress } = this.#context;
+    const { clock, limits } = this.#context;
     let dialled: DialledConnection;
     try {
-      dialled = await dial({
-        url,
-        path: SNAPSHOT_PATH,
-        protocol: PROTOCOLS,
-        headers: {
-          ...dialHeaders(identity, this.#peer, advertisedPeerUrls, PROTOCOLS),
-          ...senderHeaders(this.#context.instance, this.#context.stampFor(this.#peer)),
-        },
-        timeoutMs: limits.dialTimeoutMs,
-        clock,
-        signal: this.#signal,
-        tls,
-        localAddress,
-      });
+      const stamp = this.#context.stampFor(this.#peer);
+      dialled = await this.#context.dial({ peer: this.#peer, url, path: SNAPSHOT_PATH, protocol: PROTOCOLS, stamp, signal: this.#signal });
     } catch (error) {
       return { type: "broken", error };
     }

@@ -1,9 +1,10 @@
-import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import type { Clock } from "../base/clock.ts";
 import type { LogIndex, MemberId } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import type { TlsIdentity } from "../tls/index.ts";
+import type { DialledConnection, DialOptions } from "./dial.ts";
 import { FRAME_BYTES_MAX } from "./frame.ts";
 import type { LocalIdentity } from "./handshake.ts";
 import type { PeerObserver } from "./observer.ts";
@@ -103,6 +104,11 @@ export const REQUESTS_MAX = 1024;
 /** Bytes that may wait in a socket before more are written. */
 export const SOCKET_BUFFER_BYTES_MAX = 1024 * 1024;
 
+export interface DialTarget extends Pick<DialOptions, "url" | "path" | "protocol" | "signal"> {
+  readonly peer: MemberId;
+  readonly stamp: string | undefined;
+}
+
 /** What the parts of one transport share. */
 export interface TransportContext {
   readonly clock: Clock;
@@ -115,7 +121,12 @@ export interface TransportContext {
   readonly tls: TlsIdentity | undefined;
   readonly localAddress: string | undefined;
   /** The socket is destroyed when the transport closes. */
-  track(socket: Socket): void;
+  track(socket: Duplex): void;
+  /** See `Routes`. */
+  dial(target: DialTarget): Promise<DialledConnection>;
+  dialBack(peer: MemberId, url: string, token: string): void;
+  /** See `PeerHandlers.onOtherCluster`. */
+  otherCluster(peer: MemberId, stamp: string): void;
   /** Notifies the server in a later microtask, never from inside one of its own calls. */
   unreachable(peer: MemberId): void;
   /** As `unreachable`, for a peer whose process has exited. */

@@ -130,6 +130,10 @@ export interface PeerHandlers extends JoinHandlers {
   onStamp?(from: MemberId, stamp: string | undefined): void;
   /** A peer with this cluster's id expected another member at this address, and was rejected. */
   onMisaddressed?(from: MemberId, stamp: string | undefined): void;
+  /** A member of another cluster, with that stamp, responds at the peer's URL. */
+  onOtherCluster?(peer: MemberId, stamp: string): void;
+  /** Whether this member opens connections for peers that cannot reach it. Absent means false. */
+  readonly dialsBack?: boolean;
   /** A peer has found that another process responds at this member's address. */
   onDuplicate?(finding: string): void;
   onMessage(message: Message, stamp?: string): void;
@@ -168,6 +172,8 @@ export interface PeerHandlers extends JoinHandlers {
    * True when that id was removed from the cluster: its connections are rejected with that reason.
    */
   isRemoved(peer: MemberId): boolean;
+  /** True for a removed member that must not learn of it, because its own cluster still runs. */
+  isSpared?(peer: MemberId): boolean;
   /** This member learns from a peer that it has been removed. Called at most once for each. */
   onRemoved(by: MemberId): void;
   /** For GET /members on the peer port (for joining members), and /version. Sent unchanged. */

@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { hexId } from "../../base/ids.ts";
-import { parseMemberId, parsePeerUrls, RAFT_PROTOCOL } from "../handshake.ts";
+import { ADDRESSEE_MISMATCH, LEFT_CLUSTER, parseMemberId, parsePeerUrls, RAFT_PROTOCOL } from "../handshake.ts";
 import type { MemberLinks } from "../member-links.ts";
 import type { PeerHandlers } from "../transport.ts";
 import type { TransportContext } from "../transport-context.ts";
@@ -20,6 +20,7 @@ export interface EndpointPorts {
   readonly context: TransportContext;
   readonly handlers: PeerHandlers;
   readonly links: MemberLinks;
+  logRejection(request: IncomingMessage, text: string): void;
 }
 
 const STREAM = /^\/raft\/stream\/([^/]*)\/([^/]*)$/;
@@ -69,11 +70,15 @@ export class EtcdEndpoints {
     if (kind !== "message" && kind !== "msgapp") throw new HttpRefusal(404, "invalid path");
     const from = parseMemberId(id);
     if (from === undefined || from === context.identity.memberId) throw new HttpRefusal(404, "invalid from");
+    if (handlers.isSpared?.(from) === true) throw new HttpRefusal(412, LEFT_CLUSTER);
     if (handlers.isRemoved(from)) throw new HttpRefusal(410, "removed member");
     requireEtcd(request, response);
     links.learn(from, parsePeerUrls(headerOf(request, "x-peerurls")));
     if (!links.has(from)) throw new HttpRefusal(404, "error sender not found");
-    if (headerOf(request, "x-raft-to") !== hexId(context.identity.memberId)) throw new HttpRefusal(412, "to field mismatch");
+    if (headerOf(request, "x-raft-to") !== hexId(context.identity.memberId)) {
+      this.#ports.logRejection(request, ADDRESSEE_MISMATCH);
+      throw new HttpRefusal(412, ADDRESSEE_MISMATCH);
+    }
     const link = links.etcdLinkTo(from);
     if (link === undefined) throw new HttpRefusal(404, "error sender not found");
     response.writeHead(200);
@@ -130,6 +135,7 @@ export class EtcdEndpoints {
 
   #requireAddressed({ from, to }: EtcdMessage): void {
     const { handlers, context } = this.#ports;
+    if (handlers.isSpared?.(from) === true) throw new HttpRefusal(412, LEFT_CLUSTER);
     if (handlers.isRemoved(from)) {
       throw new HttpRefusal(403, JSON.stringify({ message: "cannot process message from removed member" }), "application/json");
     }

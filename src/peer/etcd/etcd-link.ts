@@ -8,6 +8,7 @@ import { hexId, type MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Message } from "../../raft/index.ts";
 import { PeerRefusedError } from "../errors.ts";
+import { CLUSTER_MISMATCH, LOG_CONNECTED } from "../handshake.ts";
 import { isConnectionRefused } from "../http-request.ts";
 import type { MemberLink } from "../member-link.ts";
 import type { PeerRequestKind, PeerRequestOptions } from "../transport.ts";
@@ -173,7 +174,8 @@ export class EtcdLink implements MemberLink {
 
   #down(error: unknown, wasOpen: boolean): void {
     if (this.#closed) return;
-    this.#warn(error instanceof Error ? error.message : String(error), "lost a stream of a remote peer or could not dial it");
+    const text = error instanceof Error ? error.message : String(error);
+    this.#warn(text.endsWith(CLUSTER_MISMATCH) ? CLUSTER_MISMATCH : text, "lost a stream of a remote peer or could not dial it");
     this.#refused(error);
     if (wasOpen) this.#checkDown();
   }
@@ -190,7 +192,7 @@ export class EtcdLink implements MemberLink {
     this.#context.observer.active?.(this.id, connected);
     this.#prober?.close();
     this.#prober = connected ? new Prober(this.#context, { peer: this.id, url: () => this.#urls.pick(), logger: this.#logger }) : undefined;
-    if (connected) this.#logger.info({}, "established streams with a remote peer that runs etcd");
+    if (connected) this.#logger.info({ runs: "etcd" }, LOG_CONNECTED);
   }
 
   #refused(error: unknown): void {
