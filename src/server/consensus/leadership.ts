@@ -43,6 +43,19 @@ export class Leadership {
     return this.#leader;
   }
 
+  /**
+   * True without a leader, except during a failover. Followers drop a crashed leader immediately,
+   * while etcd's keep it for an election timeout. Its clients reconnect in that time, and many of
+   * them treat "no leader" as final.
+   */
+  get isLeaderless(): boolean {
+    if (this.#leader !== NO_MEMBER) return false;
+    const { clock, electionMs, memberId, transport } = this.#options;
+    if (this.#lostMs === undefined || clock.monotonicMs() - this.#lostMs >= electionMs) return true;
+    const voters = this.#options.voters();
+    return 2 * voters.filter(({ id }) => id === memberId || transport.activeSince(id) !== undefined).length <= voters.length;
+  }
+
   /** Aborted with "leader-changed" when {@link leader} changes next. */
   get tenure(): Ending {
     return this.#tenure;

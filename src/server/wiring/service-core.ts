@@ -5,7 +5,6 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import { isReadFault } from "../../backend/index.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { NO_MEMBER } from "../../base/ids.ts";
 import { Reporter } from "../diagnostics/reporter.ts";
 import { vitalsHere } from "../diagnostics/vitals.ts";
 import type { Assembled, Built } from "../member.ts";
@@ -141,5 +140,5 @@ function admit(member: Member, context: CallContext, learnerMay: boolean, healin
   if (member.shutdown.stopped !== undefined) throw member.shutdown.stopped;
   if (member.quarantine.healer !== undefined && !healingMay) throw new HealingError();
   if (!learnerMay && rejectsAsLearner(member)) throw rpcError("not-supported-for-learner");
-  if (context.requireLeader === true && member.consensus.leadership.leader === NO_MEMBER) throw rpcError("no-leader");
+  if (context.requireLeader === true && member.consensus.leadership.isLeaderless) throw rpcError("no-leader");
 }

@@ -1,0 +1,25 @@
+import { expect, test } from "vitest";
+import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import { Leadership, type LeadershipOptions } from "./leadership.ts";
+
+test("a lost leader is not reported for one election timeout, while a quorum is connected", () => {
+  let nowMs = 0;
+  let connected = [2n];
+  const leadership = new Leadership({
+    clock: { monotonicMs: () => nowMs },
+    memberId: 1n,
+    electionMs: 1000,
+    transport: { activeSince: (id: MemberId) => (connected.includes(id) ? 0 : undefined) },
+    voters: () => [1n, 2n, 3n].map((id) => ({ id })),
+  } as unknown as LeadershipOptions);
+  expect(leadership.isLeaderless).toBe(true);
+  leadership.follow(3n as MemberId);
+  leadership.follow(NO_MEMBER);
+  nowMs = 999;
+  expect(leadership.isLeaderless).toBe(false);
+  connected = [];
+  expect(leadership.isLeaderless).toBe(true);
+  connected = [2n];
+  nowMs = 1000;
+  expect(leadership.isLeaderless).toBe(true);
+});
