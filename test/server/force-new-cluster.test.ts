@@ -1,28 +1,60 @@
 /** `--force-new-cluster` where it would remove members that are running. */
+
+import { cpSync, renameSync, rmSync } from "node:fs";
 import { afterEach, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
+import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
 import { FailingDisk } from "../support/failing-disk.ts";
-import { eventually } from "../support/waiting.ts";
+import { eventually, sleep } from "../support/waiting.ts";
 
 let cluster: TestCluster;
 afterEach(() => cluster.close());
 
-test("--force-new-cluster is rejected while the other members are a quorum, and changes nothing", async () => {
+inFull("--force-new-cluster leaves a running quorum running, also after a restart", async () => {
   cluster = await startCluster(["a", "b", "c"]);
-  await put(cluster.member("a"), "key", "old");
-  await cluster.stop("a");
-  await eventually("a write without a", () => put(cluster.member("b"), "key", "new").catch(() => undefined));
-  await expect(cluster.start("a", { forceNewCluster: true })).rejects.toThrow(/would stop a running cluster: members b, c respond/);
-  const again = await cluster.start("a");
-  await again.ready;
-  expect(await eventually("a read", () => get(again, "key").catch(() => undefined))).toBe("new");
+  for (const forceNewCluster of [true, false]) {
+    await cluster.stop("a");
+    const forced = await cluster.start("a", { forceNewCluster });
+    await forced.ready;
+    expect(forced.server.state.membership.list()).toHaveLength(1);
+  }
+  // A member that learns of its removal exits after one second.
+  await sleep(1500);
+  expect(cluster.member("b").status).not.toBe("failed");
+  await eventually("a write without a", () => put(cluster.member("b"), "key", "new"));
+  expect(await get(cluster.member("a"), "key")).toBeUndefined();
+});
 
-  await cluster.stop("a");
+inFull("--force-new-cluster stops members that had no quorum", async () => {
+  cluster = await startCluster(["a", "b", "c"]);
+  await Promise.all(["a", "b"].map(cluster.stop));
+  await (await cluster.start("a", { forceNewCluster: true })).ready;
+  await cluster.start("b");
+  for (const name of ["b", "c"]) expect(await cluster.member(name).failed).toMatchObject({ failure: "removed" });
+});
+
+inFull("copies of running members wait in quarantine, and --force-new-cluster continues from one", async () => {
+  cluster = await startCluster(["a", "b", "c"]);
+  const walOf = (name: string): string => `${cluster.directory(name)}/member/wal`;
+  for (const name of cluster.names) cpSync(walOf(name), `${walOf(name)}.copy`, { recursive: true });
+  for (const member of cluster.members.values()) await eventually("a write", () => put(member, "key", "during the copy"));
+  await Promise.all(cluster.names.map(cluster.stop));
+  for (const name of cluster.names) {
+    rmSync(walOf(name), { recursive: true });
+    renameSync(`${walOf(name)}.copy`, walOf(name));
+    expect((await cluster.start(name)).server.outage).toContain("being healed");
+  }
+  await Promise.all(cluster.names.map(cluster.stop));
+  for (const forceNewCluster of [true, false]) {
+    await (await cluster.start("a", { forceNewCluster })).ready;
+    expect(await get(cluster.member("a"), "key")).toBe("during the copy");
+    await cluster.stop("a");
+  }
+  rmSync(walOf("b"), { recursive: true });
+  await cluster.start("b");
   await cluster.stop("b");
-  const forced = await cluster.start("a", { forceNewCluster: true });
-  await forced.ready;
-  expect(forced.server.state.membership.list()).toHaveLength(1);
+  await expect(cluster.start("b", { forceNewCluster: true })).rejects.toThrow("so it is incomplete");
 });
 
 test("a restart in process does not remove the members that were added since", async () => {

@@ -147,6 +147,20 @@ describe("two histories", () => {
     await write("newer");
   });
 
+  inFull("one restored member of five forms a cluster with empty ones", async () => {
+    await begin(["a"]);
+    const names = [..."abcde"];
+    await restore("a", await saveBackup("backup"), names);
+    for (const name of names)
+      await cluster.start(name, {
+        initialCluster: flagFor(names),
+        initialClusterState: "existing",
+        advertiseClientUrls: `http://${name}.test:2379`,
+      });
+    for (const member of cluster.members.values()) expect(await eventually("a read", () => get(member, "key"))).toBe("old");
+    await eventually("all have one history", () => new Set(histories()).size === 1);
+  });
+
   test("the survivor of two wiped members keeps its data", async () => {
     await begin();
     await cluster.stop("c");

@@ -109,25 +109,25 @@ inFull("a member with a flipped bit in its log heals from the others and is a fu
  */
 const DAMAGES: readonly {
   readonly what: string;
-  /** Its own log does not suffice to get over it. */
-  readonly byOthers: boolean;
+  /** Its data is moved aside before the others heal it. */
+  readonly isSetAside: boolean;
   damage(directory: string, earlier: string): Promise<void>;
 }[] = [
-  { what: "its store is gone", byOthers: false, damage: (directory) => rm(storeOf(directory), { recursive: true }) },
-  { what: "its store has a flipped bit (BW13)", byOthers: false, damage: (directory) => flipStore(directory) },
+  { what: "its store is gone", isSetAside: false, damage: (directory) => rm(storeOf(directory), { recursive: true }) },
+  { what: "its store has a flipped bit (BW13)", isSetAside: false, damage: (directory) => flipStore(directory) },
   {
     what: "its log is as it was some time ago, so that it ends before what the store has",
-    byOthers: true,
+    isSetAside: false,
     damage: async (directory, earlier) => {
       await rm(join(directory, "member", "wal"), { recursive: true });
       cpSync(join(earlier, "member", "wal"), join(directory, "member", "wal"), { recursive: true });
     },
   },
-  { what: "its store is gone (BW17, BW18)", byOthers: true, damage: (directory) => rm(storeOf(directory), { recursive: true }) },
-  { what: "its log is gone", byOthers: true, damage: (directory) => rm(join(directory, "member", "wal"), { recursive: true }) },
+  { what: "its store is gone (BW17, BW18)", isSetAside: true, damage: (directory) => rm(storeOf(directory), { recursive: true }) },
+  { what: "its log is gone", isSetAside: true, damage: (directory) => rm(join(directory, "member", "wal"), { recursive: true }) },
   {
     what: "both are gone, and only the file beside them tells whose they were",
-    byOthers: true,
+    isSetAside: true,
     damage: async (directory) => {
       await rm(join(directory, "member", "wal"), { recursive: true });
       await rm(join(directory, "member", "snap"), { recursive: true });
@@ -149,7 +149,7 @@ inFull(
     const members = cluster;
     const lost = follower(members);
     let healings = 0;
-    for (const { what, byOthers, damage } of DAMAGES) {
+    for (const { what, isSetAside, damage } of DAMAGES) {
       let earlier = "";
       if (damage.length === 2) {
         await members.stop(lost);
@@ -162,7 +162,7 @@ inFull(
       const healed = await members.start(lost);
       await healed.ready;
       expect(await get(healed, "key/29")).toBe(what);
-      if (byOthers) healings += 1;
+      if (isSetAside) healings += 1;
       const places = (await readdir(join(members.directory(lost), "member"))).filter((name) => name.startsWith("damaged-"));
       expect(places, what).toHaveLength(healings);
       await put(healed, "after", what);

@@ -3,7 +3,11 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import type { EtcdConfig } from "../../src/config/config.ts";
+import { recordingLogger } from "../peer/support.ts";
+import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
+import { freePorts } from "../support/free-ports.ts";
+import { eventually } from "../support/waiting.ts";
 
 let cluster: TestCluster;
 afterEach(() => cluster.close());
@@ -22,29 +26,55 @@ test("a member that returns with an empty data directory is rejected", async () 
   }
 });
 
-test("editing initialCluster from one member to three is rejected by all three", async () => {
+test("editing initialCluster from one member to three is rejected by the new members", async () => {
   cluster = await startCluster(["a"], NO_CLIENT_URLS);
   await put(cluster.member("a"), "key", "1");
   await expect(cluster.start("b", THREE)).rejects.toThrow(/^cluster ID mismatch: .*"member add"/);
   await cluster.stop("a");
-  await expect(cluster.start("a", THREE)).rejects.toThrow(/b, c would found a second, empty cluster/);
-  const again = await cluster.start("a", { ...THREE, initialClusterState: "existing" });
+  const again = await cluster.start("a", THREE);
   await again.ready;
   expect(await get(again, "key")).toBe("1");
 });
 
-test("data that was restored, taken over or upgraded starts with a stale initialCluster", async () => {
-  cluster = await startCluster(["a"], NO_CLIENT_URLS);
-  await put(cluster.member("a"), "key", "1");
-  await cluster.stop("a");
-  // Such data has no record of the flags with which it last ran.
-  rmSync(join(cluster.directory("a"), "member", "identity"));
-  for (let start = 0; start < 2; start++) {
-    const again = await cluster.start("a", THREE);
-    await again.ready;
-    expect(await get(again, "key")).toBe("1");
-    await cluster.stop("a");
+inFull("a second cluster stops when the first one returns, unless it holds data", async () => {
+  const port = await freePorts(3);
+  const urlOf = (name: string): string => `http://127.0.0.1:${port + "abc".indexOf(name)}`;
+  const initialCluster = [..."abc"].map((name) => `${name}=${urlOf(name)}`).join();
+  cluster = await startCluster(["a"], { transport: undefined, initialCluster: `a=${urlOf("a")}` }, (name) => ({
+    listenPeerUrls: [urlOf(name)],
+    initialAdvertisePeerUrls: urlOf(name),
+  }));
+  const logger = recordingLogger();
+  for (const hasData of [false, true]) {
+    await Promise.all([..."abc"].map(cluster.stop));
+    const founders = await Promise.all([..."bc"].map((name) => cluster.start(name, { initialCluster, logger })));
+    for (const founder of founders) await founder.ready;
+    if (hasData) for (const founder of founders) await eventually("a write", () => put(founder, "key", "1"));
+    logger.lines.length = 0;
+    await (await cluster.start("a", { initialCluster })).ready;
+    if (hasData) {
+      await eventually("the mismatch is logged", () => logger.lines.some(({ fields }) => fields.error === "cluster ID mismatch"));
+      await eventually("a write", () => put(cluster.member("b"), "key", "2"));
+    } else for (const founder of founders) expect((await founder.failed).message).toContain("founded a second, empty one");
   }
+});
+
+inFull("a member with emptied snap and wal heals under its id while the cluster lists it", async () => {
+  cluster = await startCluster(["a", "b", "c"], NO_CLIENT_URLS);
+  const { id } = cluster.member("b");
+  await cluster.stop("b");
+  for (const name of ["snap", "wal"]) rmSync(join(cluster.directory("b"), "member", name), { recursive: true });
+  await (await cluster.start("b", { initialClusterState: "existing" })).ready;
+  expect(cluster.member("b").id).toBe(id);
+});
+
+inFull("a wiped member that has gained client URLs starts only in quarantine", async () => {
+  cluster = await startCluster(["a", "b", "c"], NO_CLIENT_URLS);
+  await get(cluster.member("a"), "key");
+  await Promise.all(["b", "c"].map(cluster.stop));
+  rmSync(cluster.directory("b"), { recursive: true });
+  const wiped = await cluster.start("b", { initialClusterState: "existing", advertiseClientUrls: "http://b.test:2379" });
+  expect(wiped.server.outage).toContain("being healed");
 });
 
 test("a restarted member in memory heals if the others are a quorum, and is rejected otherwise", async () => {

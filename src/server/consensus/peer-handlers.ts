@@ -9,6 +9,7 @@ import { withEtcdRules } from "../../etcd-compat/raft/index.ts";
 import type { PeerHandlers, PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { Message } from "../../raft/index.ts";
 import { type HistoryGuard, OtherHistoryError } from "../history/history-guard.ts";
+import { secondClusterText } from "../history/second-cluster.ts";
 import { MEMBER_PROMOTE } from "../services/cluster.ts";
 import type { ServiceCore } from "../services/core.ts";
 import { handleAsLeader } from "../services/forward-to-leader.ts";
@@ -28,6 +29,8 @@ export interface PeerHandlerOptions {
   readonly driver: RaftDriver;
   readonly snapshots: Snapshots;
   readonly guard: HistoryGuard;
+  /** See `Identity.spared`. */
+  readonly spared: readonly MemberId[] | undefined;
   membership(): Membership;
   onRemoved(by: MemberId): void;
   onDuplicate(finding: string): void;
@@ -117,6 +120,12 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     stampFor: (peer) => guard.stampFor(peer),
     onStamp: (from, stamp) => void guard.admitsPeer(from, stamp),
     onMisaddressed: (from, stamp) => guard.onMisaddressed(from, stamp),
+    onOtherCluster: (peer, stamp) => {
+      const finding = secondClusterText(options.core().state, options.clusterId, peer, stamp);
+      if (finding !== undefined) guard.onSecondCluster(finding);
+    },
+    // A replica announces its address, and must not get a vote while that is unreachable.
+    dialsBack: options.core().config.replica === undefined,
     onMessage: (received, stamp) => {
       const message = options.takesPart() ? guard.admit(received, stamp) : undefined;
       if (message === undefined) return;
@@ -143,6 +152,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     onEnded: (peer) => driver.reportEnded(peer),
     onUnsendable: (peer, index) => driver.reportUnsendable(peer, index),
     isRemoved: (peer) => options.membership().isRemoved(peer),
+    isSpared: (peer) => options.spared?.includes(peer) === true,
     onRemoved: options.onRemoved,
     onDuplicate: options.onDuplicate,
     membersJson: () => `[${options.membership().list().map(memberJson).join(",")}]\n`,

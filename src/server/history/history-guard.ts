@@ -14,7 +14,7 @@ import { ServerFailedError } from "../server-failed.ts";
 import { otherHistoryAdvice, otherHistoryText, RESTORED_BESIDE_RUNNING } from "../start/start-checks.ts";
 import type { State } from "../state/state.ts";
 import { assumesSharedRequest, compareHistories, firstConflict, hasCommitted, type Relation } from "./compare.ts";
-import { EMPTY_ORIGIN, type Fingerprint, type History, historyText, isPristine, parseStamp, type Stamp } from "./history.ts";
+import { EMPTY_ORIGIN, type Fingerprint, FOUNDING_TERM, type History, historyText, isPristine, parseStamp, type Stamp } from "./history.ts";
 import { OwnHistory, type OwnHistoryOptions } from "./own-history.ts";
 import { RollbackDetector } from "./rollback-detector.ts";
 
@@ -83,10 +83,15 @@ export class HistoryGuard {
 
   stampFor(peer: MemberId): string {
     const { current: history, recent } = this.#own;
+    const { raft, state } = this.#options;
+    if (history === undefined && state().appliedTerm <= FOUNDING_TERM) {
+      // No member has published itself in this state, so its names are from a restore.
+      return JSON.stringify({ joining: isPristine(raft.log) && !raft.quarantined ? true : undefined } satisfies Stamp);
+    }
     if (this.#stamps === undefined || this.#stamps.history !== history || this.#stamps.recent !== recent) {
       this.#stamps = { history, recent, texts: new Map() };
     }
-    const record = this.#options.state().membership.get(peer);
+    const record = state().membership.get(peer);
     const published = record === undefined || record.name === "" ? undefined : record.clientUrls.length > 0 ? "urls" : "name";
     let text = this.#stamps.texts.get(published);
     if (text === undefined) {
@@ -116,6 +121,11 @@ export class HistoryGuard {
   onMisaddressed(from: MemberId, text: string | undefined): void {
     const stamp = text === undefined ? undefined : parseStamp(text);
     if (stamp !== undefined) this.#note(from, JSON.stringify({ ...stamp, published: undefined } satisfies Stamp));
+  }
+
+  /** See second-cluster.ts. */
+  onSecondCluster(finding: string): void {
+    this.#options.onFatal(new ServerFailedError("other-history", finding));
   }
 
   /** The message as raft may have it, or undefined. */
@@ -205,7 +215,7 @@ export class HistoryGuard {
   #relationTo(from: MemberId, peer: Peer | undefined): Relation {
     if (peer?.stamp === undefined) return "same";
     const { raft, memberId, state } = this.#options;
-    const { history: theirs, recent, published } = peer.stamp;
+    const { history: theirs, recent, published, joining } = peer.stamp;
     const own = this.#own.current;
     if (isPristine(raft.log) && !raft.quarantined) {
       // A restore writes the name into the founding entries; a start from nothing does not. So a
@@ -218,8 +228,8 @@ export class HistoryGuard {
         return "other";
       }
       // Members that are restored from one backup all know their identity. A peer that states none
-      // belongs to a cluster that etcd or an earlier release has founded.
-      if (isRestored(own) && theirs === undefined) return "other";
+      // belongs to a cluster that etcd or an earlier release has founded, unless it is empty.
+      if (isRestored(own) && theirs === undefined && joining !== true) return "other";
     }
     if (peer.matchesLog === undefined) {
       const first = theirs?.settled === true ? theirs.first : undefined;

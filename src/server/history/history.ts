@@ -35,6 +35,8 @@ export interface Stamp {
   readonly recent?: Fingerprint | undefined;
   /** What the sender's member list holds of the receiver: only a name, or client URLs too. */
   readonly published?: "name" | "urls" | undefined;
+  /** The sender has no history because it has started empty, and has no entry of a leader yet. */
+  readonly joining?: true | undefined;
 }
 
 const NO_NONCE = "0";

@@ -70,6 +70,12 @@ async function difference(
   return at < 0 ? undefined : `resolved urls: ${JSON.stringify(ours[at])} != ${JSON.stringify(theirs[at])}`;
 }
 
+/** Replaces host names by addresses. A name that does not resolve in time stays. */
+export function withAddresses(urls: readonly string[], options: AdvertisedUrlsOptions): Promise<string[]> {
+  const deadlineMs = options.clock.monotonicMs() + (options.patienceMs ?? PATIENCE_MS);
+  return Promise.all(urls.map((url) => withAddress(url, deadlineMs, options).catch(() => url)));
+}
+
 /** The URL with the first address of its host. `localhost` stays as it is, which is etcd's rule. */
 async function withAddress(url: string, deadlineMs: number, options: AdvertisedUrlsOptions): Promise<string> {
   const parts = /^(https?:\/\/)([^:/[\]]+)(:\d+)$/.exec(url);

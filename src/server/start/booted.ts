@@ -45,6 +45,8 @@ export interface MemberData {
   readonly identity: IdentityFile | undefined;
   /** Undefined when it is unknown (docs/internals/adr/0006-history-identity.md). */
   readonly history: History | undefined;
+  /** See `Identity.spared`. */
+  readonly spared?: readonly MemberId[] | undefined;
   /** Why this member must be healed by the others before it votes; undefined when it need not. */
   readonly healing: string | undefined;
   /**

@@ -8,15 +8,17 @@ import type { DirectoryLock } from "../../backend/index.ts";
 import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import { Wal } from "../../wal/index.ts";
 import { readRecord } from "../joining/replica-record.ts";
+import { forgetIfAddedAgain } from "./added-again.ts";
 import type { Booted, BootstrapOptions, MemberData } from "./booted.ts";
 import { BootstrapError, DataDamagedError, isDamage } from "./bootstrap-error.ts";
 import { resumeHealing, startDamaged } from "./damaged-start.ts";
 import { indexPlace, memberDirectory, snapshotDirectory } from "./directories.ts";
 import { firstStart } from "./first-start.ts";
-import { readHealMarker } from "./heal-marker.ts";
+import { readHealMarker, removeHealMarker } from "./heal-marker.ts";
 import { readIdentity } from "./identity-file.ts";
 import { replicaFlags } from "./initial-cluster.ts";
 import { lockGuarded } from "./lock-guarded-io.ts";
+import { hasKeptStore } from "./outdated-log.ts";
 import { restart } from "./restart.ts";
 import { RestoreMarker } from "./restore-marker.ts";
 import { otherHistoryText } from "./start-checks.ts";
@@ -64,9 +66,15 @@ async function bootFromDirectory(options: BootstrapOptions): Promise<MemberData>
   await discardInterruptedRestore(options);
   const marker = await readHealMarker(deps.disk, memberDirectory(config));
   const known = await readIdentity(deps.disk, memberDirectory(config), deps.logger);
-  if (marker !== undefined) return resumeHealing(options, marker, known);
-  if (known?.fork !== undefined && !config.forceNewCluster) throw new BootstrapError(otherHistoryText(known.fork, known.memberId));
   const hasLog = await Wal.exists(deps.disk, config.walDirectory);
+  const former = marker === "unreadable" ? undefined : (marker?.identity ?? known);
+  if (!hasLog && former !== undefined && (await forgetIfAddedAgain(options, former))) return startWithoutData(options);
+  if (marker !== undefined) {
+    if (!config.forceNewCluster || !hasLog || !(await hasKeptStore(options, marker))) return resumeHealing(options, marker, known);
+    // The quarantine ends only when the removal of the other members is durable.
+    return restart(options, known, () => removeHealMarker(deps.disk, memberDirectory(config)));
+  }
+  if (known?.fork !== undefined && !config.forceNewCluster) throw new BootstrapError(otherHistoryText(known.fork, known.memberId));
   if (!hasLog && known === undefined) {
     // The setting may be in a unit file from the first start, when there is nothing to force.
     if (config.forceNewCluster) deps.logger.warn({}, "--force-new-cluster is set, but there is no data yet; ignoring it");

@@ -53,7 +53,10 @@ async function startAsApplicant(options: BootstrapOptions): Promise<FirstStart> 
   }
   await restore?.discard();
   const identity = identityFromJson(placement.identity);
-  if (placement.byLog === true) return startAdded(options, identity);
+  return placement.byLog === true ? startAdded(options, identity) : startInQuarantine(options, identity);
+}
+
+async function startInQuarantine(options: BootstrapOptions, identity: Identity): Promise<MemberData> {
   const { backend, state } = await openFresh(options);
   try {
     const marker = await markAdmitted(options, identity);
@@ -170,25 +173,35 @@ async function beginLog(wal: WriteAheadLog, members: readonly MemberRecord[]): P
   return storage;
 }
 
+/** The member list that the other members of `--initial-cluster` report. */
+export function clusterToJoin({ config, deps, fetchMembers }: BootstrapOptions): Promise<RemoteMembers | undefined> {
+  const others = config.initialCluster.filter(({ name }) => name !== config.name).flatMap(({ urls }) => urls);
+  const own = config.initialCluster.find(({ name }) => name === config.name)?.urls ?? [];
+  return newestMembers(others, {
+    clock: deps.clock,
+    timeoutMs: JOIN_MS,
+    fetchFrom: fetchMembers,
+    isEnough: (response) => response.members.some((member) => member.peerUrls.some((url) => own.includes(url))),
+  });
+}
+
 async function joinExisting(options: BootstrapOptions): Promise<FirstStart> {
   const { config, deps } = options;
   const members = configuredMembers(config);
   const own = ownEntry(config, members);
-  const others = members.filter((member) => member.id !== own.id).flatMap((member) => member.peerUrls);
-  const remote = await newestMembers(others, {
-    clock: deps.clock,
-    timeoutMs: JOIN_MS,
-    fetchFrom: options.fetchMembers,
-    isEnough: (response) => response.members.some((member) => member.peerUrls.some((url) => own.peerUrls.includes(url))),
-  });
+  const remote = await clusterToJoin(options);
   if (remote === undefined) {
     throw new BootstrapError("cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");
   }
-  const known = matchMembers(members, remote);
-  const self = known.find((member) => member.name === config.name);
+  const known = await matchMembers(members, remote, { clock: deps.clock, resolveHost: deps.resolveHost });
+  const self = known.find((member) => member.name === own.name);
   assert(self !== undefined, "the local member is missing from the matched members");
-  if (remote.members.some((member) => member.id === self.id && hasStarted(member, remote))) return rejoinEmpty(options, self.id, remote);
-  return startAdded(options, { memberId: self.id, clusterId: remote.clusterId, members: known });
+  const identity = { memberId: self.id, clusterId: remote.clusterId, members: known };
+  if (!remote.members.some((member) => member.id === self.id && hasStarted(member, remote))) return startAdded(options, identity);
+  // It would have published its client URLs, so its name is from a restore of the other members.
+  // The quarantine keeps this safe even if it once ran without client URLs.
+  const isNamedByRestore = self.clientUrls.length === 0 && config.advertiseClientUrls.length > 0;
+  return isNamedByRestore && isHealable(identity) ? startInQuarantine(options, identity) : rejoinEmpty(options, self.id, remote);
 }
 
 /** Starts a member that `member add` has registered. */

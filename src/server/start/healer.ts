@@ -44,7 +44,8 @@ const STEP_MS = 50;
 const REPORT_MS = 10_000;
 const ADVICE =
   "Healing needs a holdfast leader with a quorum of intact members. If a majority has lost its data, stop all members, " +
-  "start an intact one with --force-new-cluster, and add the others again with empty data directories";
+  "start an intact one with --force-new-cluster, and add the others again with empty data directories. " +
+  "A member that was only copied or rolled back counts as intact for that; choose the one with the highest Raft index";
 
 export class Healer {
   readonly #options: HealerOptions;

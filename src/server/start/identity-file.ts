@@ -21,8 +21,8 @@ export interface Identity {
   readonly history?: History | undefined;
   /** Why this member must not serve from its data again (history/history-guard.ts). */
   readonly fork?: string | undefined;
-  /** How many members `--initial-cluster` named at the last start. */
-  readonly initialClusterSize?: number | undefined;
+  /** The members that `--force-new-cluster` removed while they had a quorum (force-guard.ts). */
+  readonly spared?: readonly MemberId[] | undefined;
 }
 
 export const IDENTITY_FILE = "identity";
@@ -38,28 +38,28 @@ export interface IdentityJson {
   }[];
   readonly history?: History | undefined;
   readonly fork?: string | undefined;
-  readonly initialClusterSize?: number | undefined;
+  readonly spared?: readonly string[] | undefined;
 }
 
-export function identityToJson({ memberId, clusterId, members, history, fork, initialClusterSize }: Identity): IdentityJson {
+export function identityToJson({ memberId, clusterId, members, history, fork, spared }: Identity): IdentityJson {
   return {
     memberId: hexId(memberId),
     clusterId: hexId(clusterId),
     members: members.map(({ id, name, peerUrls, isLearner }) => ({ id: hexId(id), name, peerUrls, isLearner })),
     history,
     fork,
-    initialClusterSize,
+    spared: spared?.map(hexId),
   };
 }
 
-export function identityFromJson({ memberId, clusterId, members, history, fork, initialClusterSize }: IdentityJson): Identity {
+export function identityFromJson({ memberId, clusterId, members, history, fork, spared }: IdentityJson): Identity {
   return {
     memberId: idFromHex(memberId),
     clusterId: idFromHex(clusterId) as bigint as ClusterId,
     members: members.map(({ id, name, peerUrls, isLearner }) => ({ id: idFromHex(id), name, peerUrls, clientUrls: [], isLearner })),
     history,
     fork,
-    initialClusterSize,
+    spared: spared?.map(idFromHex),
   };
 }
 

@@ -4,13 +4,13 @@ import type { MemberRecord } from "../../api/member-change.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import type { PeerAddress } from "../../peer/index.ts";
 import type { ServerConfig, ServerDependencies } from "../config.ts";
-import { inOneSpelling } from "./advertised-urls.ts";
+import { type AdvertisedUrlsOptions, inOneSpelling, withAddresses } from "./advertised-urls.ts";
 import { BootstrapError } from "./bootstrap-error.ts";
 import { memberIdOf } from "./identity.ts";
 import type { RemoteMembers } from "./running-members.ts";
 
 /** Members of `initial-cluster` with the ids they get in a new cluster. */
-export function initialMembers(config: ServerConfig): MemberRecord[] {
+function initialMembers(config: ServerConfig): MemberRecord[] {
   return config.initialCluster.map(({ name, urls }) => ({
     id: memberIdOf(urls, config.initialClusterToken),
     name,
@@ -43,23 +43,40 @@ export function ownEntry(config: ServerConfig, members: readonly MemberRecord[])
 
 /**
  * The configured members take over the ids of the running ones with the same URLs; the lists must
- * be equally long.
+ * be equally long. A host name and its address count as equal.
  */
-export function matchMembers(configured: readonly MemberRecord[], remote: RemoteMembers): MemberRecord[] {
+export async function matchMembers(
+  configured: readonly MemberRecord[],
+  remote: RemoteMembers,
+  lookup: AdvertisedUrlsOptions,
+): Promise<MemberRecord[]> {
   const describe = (): string => {
     const list = remote.members.map((member) => `${hexId(member.id)}=${member.peerUrls.join(",")}`).join(" ");
     return `error validating peerURLs {ClusterID:${hexId(remote.clusterId)} Members:[${list}] RemovedMemberIDs:[]}`;
   };
   if (configured.length !== remote.members.length) throw new BootstrapError(`${describe()}: member count is unequal`);
-  return remote.members.map((member) => {
+  // Only URLs that differ are resolved, because a member that is down may have no DNS record.
+  const keysOf = (members: readonly MemberRecord[], others: readonly MemberRecord[]): Promise<string[]> => {
+    const literal = others.map(({ peerUrls }) => urlsKey(peerUrls));
+    return Promise.all(
+      members.map(async ({ peerUrls }) => urlsKey(literal.includes(urlsKey(peerUrls)) ? peerUrls : await withAddresses(peerUrls, lookup))),
+    );
+  };
+  const [configuredKeys, remoteKeys] = await Promise.all([keysOf(configured, remote.members), keysOf(remote.members, configured)]);
+  const unmatched = new Set(configured);
+  return remote.members.map((member, at) => {
     const urls = [...member.peerUrls].sort();
-    const wanted = urls.map(inOneSpelling).sort().join();
-    const match = configured.find((one) => one.peerUrls.map(inOneSpelling).sort().join() === wanted);
+    const match = configured.find((one, index) => unmatched.has(one) && configuredKeys[index] === remoteKeys[at]);
     if (match === undefined) {
       throw new BootstrapError(`${describe()}: PeerURLs: no match found for existing member (${hexId(member.id)}, [${urls.join(" ")}])`);
     }
+    unmatched.delete(match);
     return { ...member, name: match.name };
   });
+}
+
+function urlsKey(urls: readonly string[]): string {
+  return urls.map(inOneSpelling).sort().join();
 }
 
 export function peersOf(members: readonly MemberRecord[], own: MemberId): PeerAddress[] {

@@ -111,13 +111,7 @@ export async function writeIdentity(
 ): Promise<IdentityFile | undefined> {
   const { config, deps } = options;
   if (config.inMemory) return undefined;
-  const file = new IdentityFile(
-    deps.disk,
-    memberDirectory(config),
-    deps.logger,
-    { ...identity, initialClusterSize: config.initialCluster.length },
-    written,
-  );
+  const file = new IdentityFile(deps.disk, memberDirectory(config), deps.logger, identity, written);
   if (identity.members.length > 0) file.update(identity.members);
   await file.settled();
   return file;

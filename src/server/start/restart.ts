@@ -13,25 +13,24 @@ import { untilPlaced } from "../joining/applicant.ts";
 import type { State } from "../state/state.ts";
 import type { BootstrapOptions, MemberData } from "./booted.ts";
 import { BootstrapError } from "./bootstrap-error.ts";
-import { resumeHealing } from "./damaged-start.ts";
+import { bootedToHeal, resumeHealing } from "./damaged-start.ts";
 import { finishFounding, runningCluster } from "./first-start.ts";
-import { rejectForceBesideQuorum } from "./force-guard.ts";
+import { membersToSpare } from "./force-guard.ts";
 import { soleMemberLog } from "./force-new-cluster.ts";
 import { othersOf } from "./heal.ts";
 import { type Identity, identityFromJson } from "./identity-file.ts";
-import { initialMembers, peersOf } from "./initial-cluster.ts";
+import { peersOf } from "./initial-cluster.ts";
 import { appendToWal, openExisting, writeIdentity } from "./open-data.ts";
+import { acceptOutdatedLog } from "./outdated-log.ts";
 import { restoreLog } from "./restore-log.ts";
 import { hasStarted } from "./running-members.ts";
-import {
-  alreadyBootstrapped,
-  otherHistoryText,
-  RESTORED_BESIDE_RUNNING,
-  rejectForeignData,
-  rejectGrownInitialCluster,
-} from "./start-checks.ts";
+import { alreadyBootstrapped, otherHistoryText, RESTORED_BESIDE_RUNNING, rejectForeignData } from "./start-checks.ts";
 
-export async function restart(options: BootstrapOptions, known: Identity | undefined): Promise<MemberData> {
+export async function restart(
+  options: BootstrapOptions,
+  known: Identity | undefined,
+  afterForce?: () => Promise<void>,
+): Promise<MemberData> {
   const { config, deps } = options;
   const opened = await openExisting(options);
   const { wal, contents, backend, state } = opened;
@@ -50,20 +49,15 @@ export async function restart(options: BootstrapOptions, known: Identity | undef
     // A member that joined but has applied nothing yet takes the membership from its identity file.
     const members = applied.length > 0 ? applied : (known?.members ?? []);
     rejectForeignData(config, members, memberId);
-    // After a crash the store can lag behind the log, and list only some of the members.
-    if (!contents.entries.some(({ index, type }) => type === "conf-change" && index > state.appliedIndex)) {
-      rejectGrownInitialCluster(config, initialMembers(config), {
-        members,
-        hasRemovedMembers: state.membership.removedIds().length > 0,
-        initialClusterSize: known?.initialClusterSize,
-      });
-    }
-    // Before anything is written: the flag also lets the log skip entries that it has lost.
-    if (config.forceNewCluster) await rejectForceBesideQuorum(options, { memberId, clusterId, members });
-    const { storage, marker } = restoreLog(contents, state, config);
+    const own = { memberId, clusterId, members };
+    const running = config.forceNewCluster ? await membersToSpare(options, own) : undefined;
+    const spared = running === undefined ? known?.spared : [...(known?.spared ?? []), ...running];
+    const outdated = await acceptOutdatedLog(options, opened, { ...own, history: known?.history });
+    const { storage, marker } = restoreLog(contents, state, config, outdated !== undefined);
     if (marker !== undefined) await appendToWal(wal, { entries: [], snapshot: marker, mustSync: true });
+    if (outdated?.healing !== undefined) return await bootedToHeal(options, { wal, storage, backend, state }, outdated.healing);
     const isFounder = storage.term(storage.lastIndex()) === FOUNDING_TERM && state.membership.get(memberId) !== undefined;
-    if (isFounder && !config.forceNewCluster) await rejectIfRunning(options, { memberId, clusterId, members }, state);
+    if (isFounder && !config.forceNewCluster) await rejectIfRunning(options, own, state);
     const soleMemberFrom = config.forceNewCluster ? await forceNewCluster(options, { wal, storage, state, memberId }) : 0;
     deps.logger.info(
       {
@@ -87,7 +81,8 @@ export async function restart(options: BootstrapOptions, known: Identity | undef
         return resumeHealing(options, admitted, undefined);
       }
     }
-    const identity = await writeIdentity(options, { memberId, clusterId, members, history }, known);
+    const identity = await writeIdentity(options, { ...own, history, spared }, known);
+    await afterForce?.();
     const peers = config.forceNewCluster ? [] : peersOf(members, memberId);
     return {
       memberId,
@@ -100,6 +95,7 @@ export async function restart(options: BootstrapOptions, known: Identity | undef
       fresh: false,
       identity,
       history,
+      spared,
       healing: undefined,
       soleMemberFrom,
     };

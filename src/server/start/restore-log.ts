@@ -18,6 +18,7 @@ export function restoreLog(
   contents: WalContents,
   state: State,
   config: ServerConfig,
+  mayBeOutdated = false,
 ): { storage: ServerStorage; marker: SnapshotMetadata | undefined } {
   const storage = new ServerStorage();
   const { appliedIndex, appliedTerm, confState } = state;
@@ -32,13 +33,12 @@ export function restoreLog(
   if (appliedIndex > 0 && storage.term(appliedIndex) !== appliedTerm) {
     // Entries are applied only after they are durable (BW2). The WAL has therefore lost
     // acknowledged entries, possibly more than the store shows.
-    if (!config.unsafeNoFsync && !config.forceNewCluster) {
+    if (!mayBeOutdated && !config.unsafeNoFsync && !config.forceNewCluster) {
       throw new DataDamagedError(
         `the log ends at index ${storage.lastIndex()}, but the store has entry ${appliedIndex} of term ${appliedTerm}, which the log lacks: the log has lost entries that were on disk`,
       );
     }
-    // The operator's flags allow this. Applied entries were committed, so the log continues after
-    // them.
+    // Applied entries were committed, so the log continues after them.
     marker = { index: appliedIndex, term: appliedTerm, confState };
     storage.applySnapshot(marker);
   }

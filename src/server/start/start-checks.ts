@@ -22,36 +22,6 @@ function sameUrls(urls: readonly string[], { initialAdvertisePeerUrls: own }: Se
   return urls.length === own.length && urls.every((url) => known.has(inOneSpelling(url)));
 }
 
-/**
- * A restart ignores `initial-cluster`, so members added to that list found a second cluster if
- * they are a majority of it. Both clusters would then serve the same clients.
- *
- * Only the plain case is rejected: the list has grown since the last start, it names every current
- * member, and the cluster never shrank. Stale flags after removals, `--force-new-cluster` or a
- * restore stay harmless.
- */
-export function rejectGrownInitialCluster(
-  config: ServerConfig,
-  configured: readonly Pick<MemberRecord, "id" | "name">[],
-  stored: {
-    readonly members: readonly MemberRecord[];
-    readonly hasRemovedMembers: boolean;
-    readonly initialClusterSize: number | undefined;
-  },
-): void {
-  const { members, hasRemovedMembers, initialClusterSize } = stored;
-  if (initialClusterSize === undefined || configured.length <= initialClusterSize) return;
-  if (config.initialClusterState !== "new" || config.forceNewCluster || hasRemovedMembers || members.length === 0) return;
-  const added = configured.filter((one) => !members.some(({ id, name }) => id === one.id || name === one.name));
-  if (configured.length - added.length < members.length || added.length <= configured.length / 2) return;
-  throw new BootstrapError(
-    `--initial-cluster names ${configured.length} members, but the data directory belongs to a cluster of ${members.length}. ` +
-      `Editing --initial-cluster does not add members: ${added.map(({ name }) => name).join(", ")} would found a second, empty cluster. ` +
-      "Start this member with its previous --initial-cluster, or with --initial-cluster-state existing. Then add each new member with " +
-      '"member add" and start it with an empty data directory and --initial-cluster-state existing',
-  );
-}
-
 /** What to do with a member that has lost acknowledged state and is not healed automatically. */
 export function replacementAdvice(memberId: MemberId): string {
   return (
