@@ -10,6 +10,7 @@ import { prepareModules, ROOT } from "./lib/setup.mjs";
 const GENERATORS = {
   api: { about: "src/api/gen, from proto/", args: typescript("scripts/gen-api.ts") },
   docs: { about: "the generated pages in docs/reference", args: typescript("scripts/gen-docs.ts") },
+  manifests: { about: "deploy/kubernetes/three, from the Helm chart; needs helm", args: typescript("scripts/gen-manifests.ts") },
   screenshots: { about: "the console's screenshots; needs Chromium", args: [join(ROOT, "scripts/console-pictures.mjs")] },
   kubernetes: { about: "the console's table of Kubernetes fields; needs Go", args: [join(ROOT, "scripts/kubernetes-fields.mjs")] },
 };

@@ -71,6 +71,11 @@ const { args, options, isolated } = chooseProgram("suite", {
     args: typescript("test/archive/kubernetes-run.ts"),
     isolated: true,
   },
+  helm: {
+    about: "installs, upgrades, scales and destroys the Helm chart's cluster under load; needs root",
+    args: typescript("test/helm/main.ts"),
+    isolated: true,
+  },
   kubeadm: {
     about: "follows docs/guides/replacing-etcd.md on a kubeadm cluster; needs root",
     args: typescript("test/backup/takeover/kubeadm/main.ts"),

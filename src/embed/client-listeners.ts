@@ -35,6 +35,8 @@ export class ClientListeners {
   #http: HttpApp | undefined;
   #grpc: GrpcServer | undefined;
   #tracer: Tracer | undefined;
+  /** While true, {@link accept} has no effect. */
+  isHeld = false;
 
   constructor(context: EmbedContext) {
     this.#context = context;
@@ -183,7 +185,7 @@ export class ClientListeners {
 
   /** Starts handling connections, if the servers are built. Idempotent. */
   accept(): void {
-    if (isClosing(this.#context) || this.#grpc === undefined) return;
+    if (this.isHeld || isClosing(this.#context) || this.#grpc === undefined) return;
     for (const port of this.#ports) port.serve();
     this.#threads?.serve();
   }

@@ -3,6 +3,7 @@
 import type { EtcdClient } from "../client/index.ts";
 import type { ServerMetrics } from "../metrics/index.ts";
 import type { Intent, ReplicaConfig, Server, ServerFailedError, Services } from "../server/index.ts";
+import type { EmbedContext } from "./context.ts";
 import type { MemberApiAccess } from "./joining/unmanaged-cluster.ts";
 import type { WorkerAccess } from "./worker-port.ts";
 
@@ -128,6 +129,8 @@ export interface InternalStartOptions extends StartOptions {
   readonly waitsForSpace?: boolean;
   /** Opens the port for the other processes of `joinCluster`: see `worker-port.ts`. */
   readonly servesWorkers?: boolean | undefined;
+  /** Runs once the member is ready. Clients' connections wait until it resolves. It must not reject. */
+  readonly beforeServing?: ((context: EmbedContext) => Promise<void>) | undefined;
   /** Makes the member a replica. */
   readonly join?: { readonly replica: ReplicaConfig; readonly access: MemberApiAccess } | undefined;
   /** Receives the reason why a replica cannot serve, and undefined when it can. */

@@ -441,12 +441,16 @@ class EmbeddedMember implements EtcdServer {
     const { logger } = this.#context;
     await this.#metricsListeners.serve();
     if (!this.#clientListeners.isBound) return;
+    const { beforeServing } = this.#options;
+    this.#clientListeners.isHeld = beforeServing !== undefined;
     await this.#clientListeners.createServers(this.#console.httpOptions());
     // During a lasting outage, respond with errors, also to probes. Otherwise clients wait briefly
     // until the member is ready.
     if (this.services.health.outage() !== undefined) this.#clientListeners.accept();
     this.#supervisor.ready.then(
-      () => {
+      async () => {
+        if (beforeServing !== undefined) await beforeServing(this.#context);
+        this.#clientListeners.isHeld = false;
         this.#clientListeners.accept();
         if (this.#closing !== undefined) return;
         logger.info({ name: this.name }, "ready to serve client requests");

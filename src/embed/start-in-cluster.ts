@@ -11,6 +11,7 @@ import type { InternalStartOptions } from "./etcd-server.ts";
 import { podNamespace } from "./joining/stateful-set.ts";
 import { type EtcdServer, startEtcd } from "./start-etcd.ts";
 
+export { enableAuthentication, rootPasswordProblem } from "./joining/root-password.ts";
 export { isScaledAway, SERVICE_ACCOUNT } from "./joining/stateful-set.ts";
 
 export interface ClusterToJoin extends Pick<ReplicaConfig, "dns" | "knownCluster"> {

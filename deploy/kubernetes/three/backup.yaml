@@ -1,9 +1,12 @@
-# A nightly backup, which replaces the same cluster's previous one. Keep copies elsewhere.
-# With a continuous backup (the secret holdfast-backup), this file can be left out.
+# Generated from deploy/helm/holdfast by `npm run gen -- manifests`.
+# Each snapshot replaces the same cluster's previous one. Keep copies elsewhere.
+# With a continuous backup, this volume and its job can be left out.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  name: holdfast-backup
+  name: "holdfast-backup"
+  labels:
+    app: "holdfast"
 spec:
   accessModes: [ReadWriteOnce]
   resources:
@@ -12,7 +15,9 @@ spec:
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: holdfast-backup
+  name: "holdfast-backup"
+  labels:
+    app: "holdfast"
 spec:
   schedule: "17 2 * * *"
   concurrencyPolicy: Forbid
@@ -23,15 +28,23 @@ spec:
         spec:
           restartPolicy: Never
           automountServiceAccountToken: false
+          # A service whose name begins with "etcd" would add ETCD_* variables.
+          enableServiceLinks: false
           securityContext:
+            fsGroup: 65532
+            fsGroupChangePolicy: OnRootMismatch
+            runAsGroup: 65532
             runAsNonRoot: true
             runAsUser: 65532
-            runAsGroup: 65532
-            fsGroup: 65532
-            seccompProfile: { type: RuntimeDefault }
+            seccompProfile:
+              type: RuntimeDefault
           containers:
             - name: backup
               image: holdfast
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: { drop: [ALL] }
               command: [/usr/local/bin/etcdctl]
               args:
                 - --endpoints=https://holdfast-client.$(NAMESPACE).svc:2379
@@ -46,10 +59,6 @@ spec:
               env:
                 - name: NAMESPACE
                   valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
-              securityContext:
-                allowPrivilegeEscalation: false
-                readOnlyRootFilesystem: true
-                capabilities: { drop: [ALL] }
               volumeMounts:
                 - { name: backup, mountPath: /backup }
                 - { name: tls, mountPath: /etc/holdfast/tls, readOnly: true }
@@ -57,4 +66,4 @@ spec:
             - name: backup
               persistentVolumeClaim: { claimName: holdfast-backup }
             - name: tls
-              secret: { secretName: holdfast-tls, defaultMode: 0440 }
+              secret: { secretName: "holdfast-tls", defaultMode: 0440 }

@@ -1,28 +1,34 @@
+# Generated from deploy/helm/holdfast by `npm run gen -- manifests`.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: holdfast
-  labels: { app: holdfast }
+  name: "holdfast"
+  labels:
+    app: "holdfast"
 spec:
   replicas: 3
-  serviceName: holdfast
+  serviceName: "holdfast"
   # The founders have to see each other before one of them begins.
   podManagementPolicy: Parallel
   selector:
-    matchLabels: { app: holdfast }
+    matchLabels: { app: "holdfast" }
   template:
     metadata:
-      labels: { app: holdfast }
+      labels:
+        app: "holdfast"
     spec:
-      serviceAccountName: holdfast
+      serviceAccountName: "holdfast"
       terminationGracePeriodSeconds: 60
+      # A service whose name begins with "etcd" would add ETCD_* variables.
+      enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -30,13 +36,22 @@ spec:
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
-                  matchLabels: { app: holdfast }
+                  matchLabels: { app: "holdfast" }
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels: { app: "holdfast" }
       containers:
         - name: holdfast
           image: holdfast
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
           command: [/usr/local/bin/etcd, join]
           args:
-            # The founders, also when there are more members. Do not change them with the number of replicas.
+            # The founders. Do not add further members to them.
             - https://holdfast-0.holdfast.$(NAMESPACE).svc:2380,https://holdfast-1.holdfast.$(NAMESPACE).svc:2380,https://holdfast-2.holdfast.$(NAMESPACE).svc:2380
             - --kubernetes
             - --autopilot
@@ -52,14 +67,15 @@ spec:
             - --cert-file=/etc/holdfast/tls/tls.crt
             - --key-file=/etc/holdfast/tls/tls.key
             - --peer-client-cert-auth
-            # The CA also signs clients. Only the members' certificate may have this common name.
-            - --peer-cert-allowed-cn=root
+            # The CA also signs clients. Only the members' certificate may be valid for this name.
+            - --peer-cert-allowed-hostname=holdfast-0.holdfast.$(NAMESPACE).svc
             - --peer-trusted-ca-file=/etc/holdfast/tls/ca.crt
             - --peer-cert-file=/etc/holdfast/tls/tls.crt
             - --peer-key-file=/etc/holdfast/tls/tls.key
-          # ETCD_BACKUP_URL, ETCD_BACKUP_RESTORE=auto and credentials: docs/operations/kubernetes.md.
           envFrom:
-            - secretRef: { name: holdfast-backup, optional: true }
+            - secretRef:
+                name: holdfast-backup
+                optional: true
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -72,8 +88,9 @@ spec:
           # As long as it waits for the others, or reads a large store: an hour.
           startupProbe:
             httpGet: { path: /livez, port: metrics }
-            periodSeconds: 5
-            failureThreshold: 720
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 1800
           livenessProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 10
@@ -85,17 +102,15 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 3
           resources:
-            requests: { cpu: 250m, memory: 512Mi }
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+            requests:
+              cpu: 250m
+              memory: 512Mi
           volumeMounts:
             - { name: data, mountPath: /var/lib/etcd }
             - { name: tls, mountPath: /etc/holdfast/tls, readOnly: true }
       volumes:
         - name: tls
-          secret: { secretName: holdfast-tls, defaultMode: 0440 }
+          secret: { secretName: "holdfast-tls", defaultMode: 0440 }
   volumeClaimTemplates:
     - metadata:
         name: data

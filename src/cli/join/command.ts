@@ -3,7 +3,7 @@
  * a cluster by itself.
  */
 import { parseUrls, ValueError } from "../../config/index.ts";
-import { isScaledAway, maxVotersProblem, SERVICE_ACCOUNT, startInCluster } from "../../embed/start-in-cluster.ts";
+import { enableAuthentication, rootPasswordProblem, isScaledAway, maxVotersProblem, SERVICE_ACCOUNT, startInCluster } from "../../embed/start-in-cluster.ts";
 import { createLogger } from "../log.ts";
 import { type Ending, type ProcessIo, type RunningServer, runCli } from "../run.ts";
 
@@ -24,6 +24,9 @@ data. The leader decides which members vote.
     The most members that vote: 3, 5, 7 or 9. The others serve clients too. Default: 7
   --no-bootstrap
     Never take part in bootstrapping an empty cluster.
+
+HOLDFAST_ROOT_PASSWORD enables authentication with this password for root, before the member serves
+its first client.
 
 ETCDCTL_USER (name:password) is the user that adds this member, if authentication is enabled, the
 cluster runs without --autopilot, and the certificate does not identify a user.
@@ -46,9 +49,12 @@ export async function runJoin(words: readonly string[], io: ProcessIo, started: 
     io.stdout(HELP);
     return { status: 0 };
   }
+  const { HOLDFAST_ROOT_PASSWORD: rootPassword, ETCDCTL_USER: user } = io.environment;
   let wanted: Wanted;
   try {
     wanted = readWords(words);
+    const problem = rootPassword === undefined ? undefined : rootPasswordProblem(rootPassword);
+    if (problem !== undefined) throw new ValueError(`HOLDFAST_ROOT_PASSWORD ${problem}`);
   } catch (error) {
     if (!(error instanceof ValueError)) throw error;
     io.stderr(`${error.message}\n`);
@@ -59,12 +65,14 @@ export async function runJoin(words: readonly string[], io: ProcessIo, started: 
   io.onSignal((signal) => {
     if (waiting) io.end({ signal });
   });
-  const [username = "", ...password] = (io.environment.ETCDCTL_USER ?? "").split(":");
+  const [username = "", ...password] = (user ?? (rootPassword === undefined ? "" : `root:${rootPassword}`)).split(":");
+  const beforeServing = rootPassword === undefined ? undefined : enableAuthentication(rootPassword);
   return runCli(wanted.flags, io, {
     async startEtcd(config, options) {
       const { founders, bootstrap, maxVoters, serviceAccount } = wanted;
       const credentials = username === "" ? undefined : { username, password: password.join(":") };
-      const member = await startInCluster(config, options, { founders, bootstrap, maxVoters, credentials, isStandalone: true });
+      const cluster = { founders, bootstrap, maxVoters, credentials, isStandalone: true };
+      const member = await startInCluster(config, { ...options, beforeServing }, cluster);
       const close = async (): Promise<void> => {
         await member.handOver?.((await endsForGood(serviceAccount, member.name, io)) ? "leave" : "close", HAND_OVER_MS);
         await member.close();

@@ -1,0 +1,7 @@
+apiVersion: v2
+name: holdfast
+description: An etcd-compatible cluster that forms, scales and restores itself
+type: application
+version: 0.4.0
+appVersion: "0.4.0"
+keywords: [etcd, key-value, raft]

@@ -1,0 +1,110 @@
+{{/* At most 45 characters, because a CronJob's name may have 52. */}}
+{{- define "holdfast.name" -}}
+{{- $chart := .Chart.Name | lower | replace "_" "-" -}}
+{{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name $chart) (contains $chart .Release.Name) | replace "." "-" -}}
+{{- if gt (len $name) 45 -}}
+{{- $name = printf "%s-%s" (trunc 36 $name) (sha256sum $name | trunc 8) -}}
+{{- end -}}
+{{- .Values.fullnameOverride | default $name -}}
+{{- end -}}
+
+{{/* Takes the context and a suffix for the name. */}}
+{{- define "holdfast.metadata" -}}
+{{- $root := first . -}}
+name: {{ print (include "holdfast.name" $root) (last .) | quote }}
+namespace: {{ quote $root.Release.Namespace }}
+labels:
+  {{ include "holdfast.selector" $root }}
+{{- end -}}
+
+{{/* A StatefulSet's selector is immutable, and released manifests have this one. */}}
+{{- define "holdfast.selector" -}}
+app: {{ include "holdfast.name" . | quote }}
+{{- end -}}
+
+{{/* Kubernetes would expand $(NAME) and $$ in arguments and variables. */}}
+{{- define "holdfast.literal" -}}
+{{ replace "$" "$$" . | quote }}
+{{- end -}}
+
+{{/* The first three pods, so that scaling from three upward restarts no pod. */}}
+{{- define "holdfast.founders" -}}
+{{- $name := include "holdfast.name" . -}}
+{{- range $at := until (.Values.replicas | default 3 | min 3 | int) -}}
+{{ if $at }},{{ end }}https://{{ $name }}-{{ $at }}.{{ $name }}.$(NAMESPACE).svc:2380
+{{- end -}}
+{{- end -}}
+
+{{/* The name of the secret with certificates. Empty with a cluster secret. */}}
+{{- define "holdfast.tlsSecret" -}}
+{{- if .Values.tls.certManager.issuerRef -}}
+{{ include "holdfast.name" . }}-tls
+{{- else -}}
+{{ .Values.tls.existingSecret }}
+{{- end -}}
+{{- end -}}
+
+{{- define "holdfast.clusterSecret" -}}
+{{ .Values.clusterSecret.existingSecret | default (printf "%s-cluster" (include "holdfast.name" .)) }}
+{{- end -}}
+
+{{/* The name of the secret with root's password. Empty without one. */}}
+{{- define "holdfast.rootSecret" -}}
+{{- if .Values.auth.rootPassword -}}
+{{ include "holdfast.name" . }}-root
+{{- else -}}
+{{ .Values.auth.existingSecret }}
+{{- end -}}
+{{- end -}}
+
+{{/* The members and the snapshot job share the definitions below. */}}
+{{- define "holdfast.pod" -}}
+# A service whose name begins with "etcd" would add ETCD_* variables.
+enableServiceLinks: false
+securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- range $field, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
+{{- if $value }}
+{{ toYaml (dict $field $value) }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "holdfast.container" -}}
+{{- with .Values.image -}}
+image: {{ print .repository (empty .digest | ternary ":" "@") (coalesce .digest .tag $.Chart.AppVersion) | quote }}
+{{- with .pullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+{{- end }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end -}}
+
+{{- define "holdfast.env" -}}
+- name: NAMESPACE
+  valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+{{- if not (include "holdfast.tlsSecret" .) }}
+- name: ETCD_CLUSTER_SECRET
+  valueFrom:
+    secretKeyRef:
+      name: {{ include "holdfast.clusterSecret" . | quote }}
+      key: {{ quote .Values.clusterSecret.key }}
+{{- end }}
+{{- end -}}
+
+{{- define "holdfast.claim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .Values.storage.className }}
+storageClassName: {{ eq . "-" | ternary "" . | quote }}
+{{- end }}
+resources:
+  requests: { storage: {{ .Values.storage.size }} }
+{{- end -}}

@@ -1,0 +1,81 @@
+/** An operator's steps on the release `holdfast`, in a namespace of its own. */
+import assert from "node:assert/strict";
+import { eventually } from "../support/waiting.ts";
+import type { ControlPlane } from "./control-plane.ts";
+import type { PodRunner } from "./pod-runner.ts";
+
+export const CHART = "deploy/helm/holdfast";
+
+export class Installation {
+  readonly namespace: string;
+  /** The flags that etcdctl needs in a pod. */
+  ctlFlags: readonly string[] = [];
+  readonly #plane: ControlPlane;
+  readonly #pods: PodRunner;
+
+  private constructor(namespace: string, plane: ControlPlane, pods: PodRunner) {
+    this.namespace = namespace;
+    this.#plane = plane;
+    this.#pods = pods;
+  }
+
+  static async create(name: string, plane: ControlPlane, pods: PodRunner): Promise<Installation> {
+    await plane.request("POST", "namespaces", { metadata: { name, labels: { "pod-security.kubernetes.io/enforce": "restricted" } } });
+    return new Installation(name, plane, pods);
+  }
+
+  get addresses(): string[] {
+    return this.#pods.readyAddresses(this.namespace);
+  }
+
+  kubectl(words: string, input?: string): Promise<string> {
+    return this.#plane.kubectl(`-n ${this.namespace} ${words}`, input);
+  }
+
+  helm(words: string, input?: string): Promise<string> {
+    return this.#plane.helm(`-n ${this.namespace} ${words}`, input);
+  }
+
+  ctl(words: string): Promise<string> {
+    return this.#pods.exec(this.namespace, "holdfast-0", ["etcdctl", "--dial-timeout=30s", "--command-timeout=30s", ...this.ctlFlags, words].join(" "));
+  }
+
+  async createSecret(name: string, stringData: object): Promise<void> {
+    await this.#plane.request("POST", `namespaces/${this.namespace}/secrets`, { metadata: { name }, stringData });
+  }
+
+  /** Installs the chart, or changes some of its values. */
+  async deploy(values: object): Promise<void> {
+    await this.helm(`upgrade --install holdfast ${CHART} --reuse-values --values=-`, JSON.stringify(values));
+  }
+
+  /** Waits until the rollout is complete, and exactly these pods are members and vote. */
+  async settle(replicas: number): Promise<void> {
+    await this.kubectl("rollout status statefulset holdfast");
+    await eventually(`${replicas} pods are ready`, () => this.addresses.length === replicas);
+    const expected = Array.from({ length: replicas }, (_, at) => `holdfast-${at}`);
+    await eventually("the pods are the voters", async () => {
+      const { members } = JSON.parse(await this.ctl("member list -w json")) as { members: { name: string; isLearner?: boolean }[] };
+      assert.deepEqual(members.map(({ name, isLearner }) => (isLearner ? `learner ${name}` : name)).sort(), expected);
+      return true;
+    });
+    await this.kubectl(`wait statefulset/holdfast --for=jsonpath={.status.replicas}=${replicas}`);
+  }
+
+  /** The members get no chance to hand over or upload anything. */
+  async destroyVolumes(...ordinals: number[]): Promise<void> {
+    const names = ordinals.map((at) => `holdfast-${at}`);
+    this.#pods.crash(this.namespace, names);
+    await this.kubectl(`delete pvc --wait=false ${names.map((name) => `data-${name}`).join(" ")}`);
+    await this.kubectl(`delete pod ${names.join(" ")}`);
+  }
+
+  async runSnapshotJob(): Promise<void> {
+    await this.kubectl("create job snapshot --from=cronjob/holdfast-backup");
+    await this.kubectl("wait job/snapshot --for=condition=Complete --timeout=2m");
+  }
+
+  report(text: string): void {
+    console.log(`${process.uptime().toFixed(0).padStart(4)} s  ${this.namespace}: ${text}`);
+  }
+}
