@@ -98,6 +98,7 @@ export interface RunParts {
       readonly privateFiles: boolean;
       readonly ownsHeap: boolean;
       readonly waitsForSpace: boolean;
+      readonly countsCrashes: boolean;
       onStatus(status: string): void;
       onWarning(): void;
     },
@@ -290,7 +291,15 @@ async function serve(config: EtcdConfig, resolved: ResolvedConfig, log: ProcessL
     server = await parts.startEtcd(
       { ...config, logger: log },
       // Warnings are in the log already.
-      { lockTimeoutMs: LOCK_TIMEOUT_MS, privateFiles: true, ownsHeap: true, waitsForSpace: true, onStatus, onWarning: () => undefined },
+      {
+        lockTimeoutMs: LOCK_TIMEOUT_MS,
+        privateFiles: true,
+        ownsHeap: true,
+        waitsForSpace: true,
+        countsCrashes: true,
+        onStatus,
+        onWarning: () => undefined,
+      },
     );
   } catch (error) {
     const { discovery } = resolved;

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { diagnose } from "./diagnose.ts";
 import type { BackupState, ClusterReport, MemberReport, MemberStatus, Vitals } from "./doctor.contract.ts";
 import { restricted } from "./reports.ts";
+import { splitBrain } from "./split.ts";
 
 const DAY_MS = 24 * 3600_000;
 const NOW = 1000 * DAY_MS;
@@ -21,6 +22,7 @@ function member(id: number, { status, vitals, ...change }: Change = {}): MemberR
     vitals: {
       isComplete: true,
       release: "1.0.0",
+      instance: `process ${id}`,
       autoCompaction: { mode: "off" },
       growth: { bytesPerSecond: 0, overSeconds: 3600 },
       ...vitals,
@@ -49,6 +51,7 @@ describe("failure tolerance", () => {
     ["three and a learner that is down", [{}, {}, {}, { ...DOWN, isLearner: true }], 1, "warning"],
     ["three with one cut off from the leader", [{}, {}, { status: { leader: undefined } }], 0, "warning"],
     ["three with a hung disk", [{}, {}, { status: { errors: ["slow disk: an fsync is pending"] } }], 0, "warning"],
+    ["three with a crash loop", [{}, {}, { vitals: { crashes: 3 } }], 0, "warning"],
     ["three with two down", [{}, DOWN, DOWN], 0, "critical"],
     ["four with two down", [{}, {}, DOWN, DOWN], 0, "critical"],
   ])("of %s", (_, changes, failureTolerance, health) => {
@@ -89,6 +92,12 @@ describe("one member of three", () => {
     [{ vitals: { ...growing(6), autoCompaction: { mode: "periodic", seconds: 7200 } } }, "note quota-forecast"],
     [{ vitals: { fsync: { p99Seconds: 0.256, over: "minute", isSlow: true } } }, "warning fsync-latency", "256 ms in the last minute"],
     [{ vitals: { memory: { usedBytes: 9e8, limitBytes: 1e9, level: "high" } } }, "warning memory", "90 %"],
+    [{ vitals: { crashes: 2 } }, undefined],
+    [{ vitals: { crashes: 3 } }, "warning crash-loop", "3 times"],
+    [{ vitals: { freeBytes: { data: 128e6, wal: 128e6 } } }, undefined],
+    [{ vitals: { freeBytes: { data: 5e5, wal: 5e5 } } }, "warning disk-space", "for its data directory"],
+    [{ vitals: { freeBytes: { data: 1e9, wal: 5e5 } } }, "warning disk-space", "for its WAL"],
+    [{ vitals: { freeBytes: { data: 3e8 } }, status: { storeBytes: 4e8, storeBytesInUse: 4e8 } }, "warning disk-space", "300 MB"],
     [{ vitals: { eventLoopBusy: 0.95 } }, "warning event-loop"],
     [{ vitals: { openFiles: { used: 900, limit: 1024 } } }, "warning open-files"],
     [{ vitals: certificate(-330, 35) }, undefined],
@@ -121,6 +130,23 @@ it("treats a learner with autopilot as a standby", () => {
   expect(found(withStandby(AUTOPILOT))).toEqual([]);
   expect(diagnose(withStandby(DOWN)).findings[0]?.advice).toContain("replaces it with the standby n4");
   expect(found(cluster([{}, {}, {}, { isLearner: true }]))).toEqual(["note learner"]);
+});
+
+it("does not advise promoting a replica without a vote", () => {
+  const replica = { isLearner: true, vitals: { isReplica: true } };
+  expect(found(cluster([{}, {}, {}, replica]))).toEqual([]);
+  expect(diagnose(cluster([{}, {}, DOWN, replica])).findings[0]?.advice).toContain("gives its vote to a replica such as n4");
+});
+
+it.each<[string, Change[], Change[], boolean]>([
+  ["one member at two endpoints", [{}], [{}], false],
+  ["two members during an election", [{}, {}], [{ isThis: false }, { isThis: true, status: { leader: "2" } }], false],
+  ["a member that does not know a new one yet", [{}], [{ isThis: false }, { isThis: true }], false],
+  ["two copies of a member", [{}], [{ vitals: { instance: "another" } }], true],
+  ["two copies of an etcd member", [ETCD], [{ ...ETCD, clientUrls: ["http://another"] }], true],
+  ["a forced cluster beside the old one", [{}], [{ isThis: false }, { isThis: true, status: { leader: "2" } }, {}], true],
+])("decides whether the cluster is split: %s", (_, first, second, isSplit) => {
+  expect(splitBrain(new Map(Object.entries({ a: cluster(first), b: cluster(second) })))).toHaveLength(Number(isSplit));
 });
 
 it("reports the worst lag and the current error of the backup", () => {

@@ -6,7 +6,7 @@ import { SETUP_CHECKS } from "./checks/setup.ts";
 import { backupOf, quotaOf, STORAGE_CHECKS } from "./checks/storage.ts";
 import type { ClusterReport, DiagnosedMember, Diagnosis, Finding, Health, MemberReport, Severity, Traffic } from "./doctor.contract.ts";
 import { notChecked } from "./not-checked.ts";
-import { nameOf, ownErrors, type Subject } from "./subject.ts";
+import { isInCrashLoop, nameOf, ownErrors, type Subject } from "./subject.ts";
 
 const CHECKS = [...AVAILABILITY_CHECKS, ...STORAGE_CHECKS, ...RESOURCE_CHECKS, ...SETUP_CHECKS];
 const SEVERITIES: readonly Severity[] = ["critical", "warning", "note"];
@@ -23,7 +23,7 @@ export function diagnose(report: ClusterReport, more: readonly Finding[] = []): 
   const { members, failureTolerance } = cluster;
   return {
     health,
-    headline: headlineOf(cluster, health),
+    headline: more.some(({ check }) => check === "split-brain") ? "Cluster split" : headlineOf(cluster, health),
     failureTolerance,
     findings,
     notChecked: notChecked(cluster),
@@ -44,7 +44,7 @@ function subjectOf(report: ClusterReport): Subject {
       const { status } = member;
       const behind = applied === undefined ? undefined : Math.max(0, Number(applied) - Number(status?.appliedIndex));
       const isLeader = member.id === leaderId && member.isUp;
-      const isStandby = member.isLearner && member.vitals?.autopilot !== undefined;
+      const isStandby = member.isLearner && (member.vitals?.autopilot !== undefined || member.vitals?.isReplica === true);
       return {
         ...member,
         isLeader,
@@ -71,6 +71,7 @@ function productOf({ runs, version, vitals }: MemberReport): string | undefined 
 
 /** True if the cluster can rely on the member for its quorum. */
 function isSound(member: MemberReport): boolean {
+  if (isInCrashLoop(member)) return false;
   return member.isUp && (member.status === undefined || member.status.leader !== undefined) && ownErrors(member).length === 0;
 }
 

@@ -68,6 +68,14 @@ export interface Vitals {
   readonly isComplete?: true | undefined;
   /** The version of holdfast. */
   readonly release?: string | undefined;
+  /** Random for each start. It distinguishes processes that have the same member ID. */
+  readonly instance?: string | undefined;
+  /** It joined automatically, so the leader decides whether it votes. */
+  readonly isReplica?: boolean | undefined;
+  /** The starts of the last 15 minutes that followed a crash. */
+  readonly crashes?: number | undefined;
+  /** On the file systems of the data directory and the WAL. */
+  readonly freeBytes?: { readonly data?: number | undefined; readonly wal?: number | undefined } | undefined;
   /** The member's clock. */
   readonly now?: Time | undefined;
   /** How far its clock is at least ahead of the collecting member's. Negative if it is behind. */
@@ -207,7 +215,7 @@ export interface Diagnosis {
 
 export interface DiagnosedMember extends MemberReport {
   readonly isLeader: boolean;
-  /** A learner that autopilot promotes when a voter fails. */
+  /** A learner that the leader promotes when a voter fails. */
   readonly isStandby: boolean;
   /** Such as "holdfast 0.3.0" or "etcd 3.6.5". */
   readonly product?: string | undefined;

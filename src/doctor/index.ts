@@ -1,5 +1,7 @@
 /** The health checks that `holdfastctl doctor` and the console share. They do no I/O. */
 export { diagnose } from "./diagnose.ts";
 export { p99Of, SLOW_FSYNC_SECONDS } from "./fsync.ts";
+export { adviceForOutage } from "./outages.ts";
 export { memberStatusOf, restricted } from "./reports.ts";
+export { splitBrain } from "./split.ts";
 export { finding, hexOf, nameOf } from "./subject.ts";

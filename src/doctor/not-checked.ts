@@ -3,7 +3,7 @@ import type { DiagnosedMember } from "./doctor.contract.ts";
 import { namesOf, type Subject } from "./subject.ts";
 
 const ONLY_IN_VITALS =
-  "quota forecast, compaction settings, memory limit, recent elections, peer certificates, busiest prefixes and clients";
+  "disk space, crashes, quota forecast, compaction settings, memory limit, recent elections, peer certificates, busiest prefixes and clients";
 
 export function notChecked({ members, isRestricted }: Subject): string[] {
   const groups = new Map<string, DiagnosedMember[]>();
@@ -22,5 +22,6 @@ function gapOf({ status, vitals, runs, problem }: DiagnosedMember): string | und
   }
   if (vitals === undefined) return `fsync latency, open files, ${ONLY_IN_VITALS}. No measurements were received.`;
   if (vitals.isComplete !== true) return `${ONLY_IN_VITALS}. ${runs === "etcd" ? "etcd" : "This release"} does not report them.`;
+  if (vitals.release !== undefined && vitals.instance === undefined) return "disk space and crashes. This release does not report them.";
   return vitals.growth === undefined && status.quotaBytes !== undefined ? "the quota forecast. It needs a minute of samples." : undefined;
 }

@@ -2,6 +2,9 @@
 import { hexId } from "../base/ids.ts";
 import type { ClusterReport, DiagnosedMember, Finding, Id, MemberReport, Severity } from "./doctor.contract.ts";
 
+/** In 15 minutes. Kubernetes waits up to five minutes between restarts. */
+const CRASH_LOOP = 3;
+
 export interface Subject extends Omit<ClusterReport, "members"> {
   readonly members: readonly DiagnosedMember[];
   readonly voters: readonly DiagnosedMember[];
@@ -37,6 +40,10 @@ export function namesOf(members: readonly MemberReport[]): string {
 /** The member's own errors. A missing leader and alarms concern the whole cluster. */
 export function ownErrors({ status }: MemberReport): readonly string[] {
   return status?.errors.filter((error) => !/^etcdserver: no leader$|\balarm:/.test(error)) ?? [];
+}
+
+export function isInCrashLoop({ vitals }: MemberReport): boolean {
+  return (vitals?.crashes ?? 0) >= CRASH_LOOP;
 }
 
 /** True if every member that reports its settings runs with `--autopilot`. */

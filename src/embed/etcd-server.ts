@@ -127,6 +127,8 @@ export interface InternalStartOptions extends StartOptions {
   readonly ownsHeap?: boolean;
   /** A start on a full disk waits instead of rejecting. Nothing could handle the error. */
   readonly waitsForSpace?: boolean;
+  /** An exit without `close()` is a crash. That does not hold for many embedding programs. */
+  readonly countsCrashes?: boolean;
   /** Opens the port for the other processes of `joinCluster`: see `worker-port.ts`. */
   readonly servesWorkers?: boolean | undefined;
   /** Runs once the member is ready. Clients' connections wait until it resolves. It must not reject. */

@@ -258,6 +258,7 @@ class EmbeddedMember implements EtcdServer {
     // Only after binding, so that the umask does not affect the permissions of socket files.
     if (options.privateFiles === true) makeFilesPrivate();
     await this.#startFirstInstance(options);
+    if (options.countsCrashes === true) this.#console.recordStart();
     this.#metricsListeners.startStatus = undefined;
     this.#ready = readyWithin(this.#readyTimeoutMs, {
       ready: this.#supervisor.ready,
@@ -479,6 +480,7 @@ class EmbeddedMember implements EtcdServer {
   }
 
   async #close(): Promise<void> {
+    const isGraceful = this.#status !== "failed";
     this.#status = "closing";
     this.#abort.abort();
     this.#client?.close();
@@ -488,7 +490,7 @@ class EmbeddedMember implements EtcdServer {
     // All calls have ended; their last spans need not wait for the rest.
     const tracesSent = this.#clientListeners.closeTracer();
     // Close it while the directory lock is still held.
-    await this.#console.close();
+    await this.#console.close(isGraceful);
     await this.#supervisor.close();
     await this.#transports.release();
     await this.#context.config.injected.passwords?.close();

@@ -3,7 +3,14 @@
  * a cluster by itself.
  */
 import { parseUrls, ValueError } from "../../config/index.ts";
-import { enableAuthentication, rootPasswordProblem, isScaledAway, maxVotersProblem, SERVICE_ACCOUNT, startInCluster } from "../../embed/start-in-cluster.ts";
+import {
+  enableAuthentication,
+  isScaledAway,
+  maxVotersProblem,
+  rootPasswordProblem,
+  SERVICE_ACCOUNT,
+  startInCluster,
+} from "../../embed/start-in-cluster.ts";
 import { createLogger } from "../log.ts";
 import { type Ending, type ProcessIo, type RunningServer, runCli } from "../run.ts";
 

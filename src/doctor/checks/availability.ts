@@ -1,20 +1,24 @@
 /** Checks of the quorum, the leader, and each member's part in replication. */
 import { count, duration, plural } from "../../base/text/amounts.ts";
 import type { DiagnosedMember } from "../doctor.contract.ts";
-import { type Check, finding, hasAutopilot, hexOf, nameOf, namesOf, ownErrors, type Subject } from "../subject.ts";
+import { adviceForOutage } from "../outages.ts";
+import { type Check, finding, hasAutopilot, hexOf, isInCrashLoop, nameOf, namesOf, ownErrors, type Subject } from "../subject.ts";
 
 /** A member that lags by more entries is not keeping up. */
 const BEHIND_MAX = 5000;
 /** In 15 minutes. A rolling restart of three members can cause three. */
 const LEADER_CHANGES_MAX = 3;
+/** A member with a full disk closes its peer port, so its peers cannot know that it runs. */
+const START = "If it runs, check its log, its disk space and the network. Otherwise start it.";
 
 const quorum: Check = ({ voters, quorum: needed, hasQuorum, leaderId, read }) => {
   if (!hasQuorum) {
     const down = voters.filter(({ isUp }) => !isUp);
     const summary = `Quorum is lost: ${voters.length - down.length} of ${voters.length} voting members can be reached, and ${needed} are needed.`;
-    const advice =
-      "Writes and linearizable reads fail. Start the members that are down, or repair the network to them. " +
-      'If their data is gone, follow "Recovering from quorum loss" in the manual.';
+    const remedy = down.some(({ problem }) => adviceForOutage(problem) !== undefined)
+      ? "Follow the advice for each member that does not serve."
+      : "Start the members that are down, or repair the network to them.";
+    const advice = `Writes and linearizable reads fail. ${remedy} If their data is gone, follow "Recovering from quorum loss" in the manual.`;
     return [finding("quorum", "critical", down, summary, advice)];
   }
   if (leaderId === undefined) {
@@ -31,6 +35,8 @@ const membersDown: Check = (cluster) =>
     .filter(({ isUp }) => !isUp)
     .map((member) => {
       const { name, id, problem, lastSeen } = member;
+      const forOutage = adviceForOutage(problem);
+      if (forOutage !== undefined) return finding("member-error", "warning", [member], `${nameOf(member)} reports: ${problem}.`, forOutage);
       if (name === "") {
         const advice = `Start it with --initial-cluster-state existing, or remove it: holdfastctl member remove ${hexOf(id)}`;
         return finding("member-not-started", "warning", [member], `Member ${hexOf(id)} was added but has not started.`, advice);
@@ -42,16 +48,18 @@ const membersDown: Check = (cluster) =>
 
 function adviceForDown(member: DiagnosedMember, cluster: Subject): string {
   const { hasQuorum, failureTolerance, members } = cluster;
-  if (!hasQuorum) return "Start it, or repair the network to it.";
+  if (!hasQuorum) return START;
   const remove = `holdfastctl member remove ${hexOf(member.id)}`;
-  if (member.isLearner) return `It is a learner, so the quorum is not affected. Start it, or remove it: ${remove}`;
+  if (member.isLearner) return `It does not vote, so the quorum is not affected. ${START} If it is gone for good, remove it: ${remove}`;
   const risk =
     failureTolerance === 0
       ? "One more failure will lose the quorum."
       : `The cluster tolerates ${plural(failureTolerance, "more failure")}.`;
+  const replica = members.find(({ isStandby, vitals }) => isStandby && vitals?.isReplica === true);
+  if (replica !== undefined) return `${risk} Unless it returns, the leader gives its vote to a replica such as ${nameOf(replica)}.`;
   const standby = hasAutopilot(cluster) ? members.find(({ isStandby, isUp }) => isStandby && isUp) : undefined;
   if (standby !== undefined) return `${risk} Unless it returns, autopilot replaces it with the standby ${nameOf(standby)}.`;
-  return `${risk} Start it. If it is gone for good, remove it and add a new member: ${remove}`;
+  return `${risk} ${START} If it is gone for good, remove it and add a new member: ${remove}`;
 }
 
 const memberErrors: Check = ({ members }) =>
@@ -59,10 +67,17 @@ const memberErrors: Check = ({ members }) =>
     ownErrors(member).map((error) => {
       const advice = error.startsWith("slow disk")
         ? "Requests through it wait for its disk. Move other workloads off that disk, or replace the member."
-        : "It does not serve clients until this ends. Its log has the details.";
+        : (adviceForOutage(error) ?? "It does not serve clients until this ends. Its log has the details.");
       return finding("member-error", "warning", [member], `${nameOf(member)} reports: ${error}.`, advice);
     }),
   );
+
+const crashLoops: Check = ({ members }) =>
+  members.filter(isInCrashLoop).map((member) => {
+    const summary = `${nameOf(member)} restarted after a crash ${member.vitals?.crashes} times in the last 15 minutes.`;
+    const advice = "Read the end of its previous log. If that has no error, the process was killed, for example for lack of memory.";
+    return finding("crash-loop", "warning", [member], summary, advice);
+  });
 
 const partitions: Check = ({ members, leaderId, hasQuorum }) =>
   members.flatMap((member) => {
@@ -90,4 +105,4 @@ const elections: Check = ({ members }) => {
   return [finding("leader-changes", "warning", [], `The leader changed ${changes} times in the last 15 minutes.`, advice)];
 };
 
-export const AVAILABILITY_CHECKS: readonly Check[] = [quorum, membersDown, memberErrors, partitions, lag, elections];
+export const AVAILABILITY_CHECKS: readonly Check[] = [quorum, membersDown, memberErrors, crashLoops, partitions, lag, elections];

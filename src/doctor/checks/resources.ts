@@ -5,6 +5,8 @@ import { type Check, finding, nameOf } from "../subject.ts";
 import { HIGH_SHARE } from "./storage.ts";
 
 const EVENT_LOOP_BUSY_MAX = 0.9;
+/** Two WAL segments. */
+const FREE_BYTES_MIN = 128e6;
 
 /** `test` returns the summary and the advice if the member has the problem. */
 function eachMember(check: string, test: (vitals: Vitals, name: string) => readonly [string, string] | undefined): Check {
@@ -22,6 +24,18 @@ const slowDisk = eachMember("fsync-latency", ({ fsync }, name) => {
     "This delays writes and can cause leader elections. Use a faster or dedicated disk.",
   ];
 });
+
+/** A snapshot from the leader needs space for a second copy of the store. */
+const diskSpace: Check = ({ members }) =>
+  members.flatMap((member) => {
+    const { data = Number.POSITIVE_INFINITY, wal = Number.POSITIVE_INFINITY } = member.vitals?.freeBytes ?? {};
+    const forData = Math.max(FREE_BYTES_MIN, member.status?.storeBytes ?? 0);
+    const [place, free, needed] = data < forData ? ["data directory", data, forData] : ["WAL", wal, FREE_BYTES_MIN];
+    if (free >= needed) return [];
+    const summary = `${nameOf(member)} has only ${size(free)} of free disk space for its ${place}.`;
+    const advice = `It stops serving when the disk is full. Keep ${size(needed)} free: enlarge the volume, or delete other programs' files.`;
+    return finding("disk-space", "warning", [member], summary, advice);
+  });
 
 const memory = eachMember("memory", ({ memory: usage }, name) => {
   if (usage === undefined || usage.level === "ok") return undefined;
@@ -48,4 +62,4 @@ const openFiles = eachMember("open-files", ({ openFiles: files }, name) => {
   ];
 });
 
-export const RESOURCE_CHECKS: readonly Check[] = [slowDisk, memory, eventLoop, openFiles];
+export const RESOURCE_CHECKS: readonly Check[] = [slowDisk, diskSpace, memory, eventLoop, openFiles];

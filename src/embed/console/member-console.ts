@@ -4,6 +4,8 @@ import { join } from "node:path";
 import type { Vitals } from "../../doctor/doctor.contract.ts";
 import type { HttpAppOptions } from "../../serving/index.ts";
 import { type EmbedContext, isClosing } from "../context.ts";
+import { FreeSpace } from "../vitals/free-space.ts";
+import { StartRecord } from "../vitals/start-record.ts";
 import type { ConsoleRecorder } from "./recorder.ts";
 import { consoleMode, consoleUrl } from "./url.ts";
 
@@ -12,9 +14,13 @@ export class MemberConsole {
   #recorder: ConsoleRecorder | undefined;
   #opening: Promise<void> | undefined;
   readonly #startedMs: number;
+  readonly #freeSpace: FreeSpace;
+  #starts: StartRecord | undefined;
+  #instance: string | undefined;
 
   constructor(context: EmbedContext) {
     this.#context = context;
+    this.#freeSpace = new FreeSpace(context);
     this.#startedMs = context.clock.monotonicMs();
   }
 
@@ -44,7 +50,15 @@ export class MemberConsole {
   /** A member without client URLs begins to record at the first of these requests. */
   async vitals(): Promise<Vitals> {
     const [{ processVitals }] = await Promise.all([import("../vitals/process-vitals.ts"), this.openRecorder()]);
-    return processVitals(this.#context, this.#recorder);
+    const [vitals, freeBytes] = await Promise.all([processVitals(this.#context, this.#recorder), this.#freeSpace.read()]);
+    this.#instance ??= crypto.randomUUID();
+    return { ...vitals, freeBytes, instance: this.#instance, crashes: this.#starts?.recentCrashes };
+  }
+
+  /** Call it with the data directory locked. */
+  recordStart(): void {
+    const { inMemory, dataDirectory } = this.#context.config.server;
+    if (!inMemory) this.#starts = new StartRecord(this.#context, join(dataDirectory, "member"));
   }
 
   /** Loads the recorder once clients are being served. Idempotent. */
@@ -71,7 +85,8 @@ export class MemberConsole {
     else await recorder.close();
   }
 
-  close(): Promise<void> | undefined {
-    return this.#recorder?.close();
+  async close(isGraceful: boolean): Promise<void> {
+    await this.#starts?.close(isGraceful);
+    await this.#recorder?.close();
   }
 }

@@ -21,6 +21,7 @@ export async function vitalsHere(member: VitalsParts): Promise<Vitals> {
   return {
     ...ofProcess,
     isComplete: true,
+    isReplica: config.replica !== undefined && config.standby !== true,
     now: deps.clock.wallMs(),
     connected: peers.ids().flatMap((id) => (transport.activeSince(id) === undefined ? [] : String(id))),
     memory: member.background.space.pressure.memory,

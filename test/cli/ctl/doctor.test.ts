@@ -1,11 +1,14 @@
 /** `holdfastctl doctor` against real members: healthy, degraded, secured, and beside etcd. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, describe, expect, it } from "vitest";
 import type { Finding } from "../../../src/doctor/doctor.contract.ts";
+import { diagnose } from "../../../src/doctor/index.ts";
 import { type EtcdClient, type EtcdConfig, startEtcd } from "../../../src/index.ts";
+import { RejoiningError, RestartingError, shortageError, UnreadableDiskError } from "../../../src/server/index.ts";
+import { HealingError } from "../../../src/server/start/healer.ts";
 import { startTestCluster } from "../../../src/testing/index.ts";
 import { memberWithUsers } from "../../console/users.ts";
 import { IS_FULL, inFull } from "../../support/amounts.ts";
@@ -15,7 +18,7 @@ import { ETCD_VERSIONS, ETCD_VERSIONS_MISSING, etcdOf } from "../../support/etcd
 import { freePorts } from "../../support/free-ports.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { replace } from "../../support/replacing.ts";
-import { holdfastKind } from "../../support/server-process.ts";
+import { holdfastKind, memberFlags, ServerProcess, untilServing } from "../../support/server-process.ts";
 import { eventually } from "../../support/waiting.ts";
 import { runCtl } from "./support.ts";
 
@@ -32,7 +35,7 @@ interface Output {
 
 const PATIENT = ["--dial-timeout=20s", "--command-timeout=20s"];
 /** A loaded test machine can cause these at any time. */
-const OF_THE_MACHINE = /^(fsync-latency|event-loop|leader-changes|memory)$/;
+const OF_THE_MACHINE = /^(fsync-latency|event-loop|leader-changes|memory|disk-space)$/;
 const directory = mkdtempSync(join(tmpdir(), "holdfast-doctor-"));
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -109,6 +112,43 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
 
     await cluster.kill(second);
     expect(await until(["quorum", "member-down", "member-down"], endpoints)).toMatchObject({ status: 2, health: "critical" });
+  });
+
+  it("reports separate members that have the same IDs, but not one member at two endpoints", async () => {
+    const config = { advertiseClientUrls: "http://127.0.0.1:1" };
+    await using first = await single(config);
+    await using second = await single(config);
+    const [url = ""] = first.clientUrls;
+    expect(problemsIn(await doctor([url, url.replace("127.0.0.1", "localhost")]))).toEqual([]);
+    expect(problemsIn(await doctor([url, ...second.clientUrls]))).toEqual(["split-brain"]);
+  });
+
+  it.each([
+    shortageError("space"),
+    shortageError("descriptors"),
+    new HealingError(),
+    new RestartingError(),
+    new RejoiningError(),
+    new UnreadableDiskError(),
+  ])("does not advise starting or removing a member that reports $message", ({ message: problem }) => {
+    const member = { id: "1", name: "n1", peerUrls: [], clientUrls: [], isLearner: false, isThis: false, isUp: false, problem };
+    const { findings } = diagnose({ clusterId: "7", now: 0, alarms: [], members: [member] });
+    expect(findings.map(({ check }) => check)).toEqual(["quorum", "member-error"]);
+    expect(findings.map(({ advice }) => advice).join()).not.toMatch(/start|remove/i);
+  });
+
+  inFull("reports a crash loop until a graceful restart", async () => {
+    prepareBuild();
+    const port = await freePorts(2);
+    const [clientUrl, peerUrl, dataDir] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`, join(directory, "crashing")];
+    const flags = memberFlags({ name: "n1", clientUrl, peerUrl, dataDir }, { token: "t", initialCluster: `n1=${peerUrl}`, state: "new" });
+    for (const crashes of [0, 1, 2, 3, 0]) {
+      const server = new ServerProcess(holdfastKind(SERVER), flags, `${dataDir}.log`);
+      await untilServing(server, clientUrl);
+      await until(crashes === 3 ? ["crash-loop"] : [], [clientUrl]);
+      await eventually(() => existsSync(join(dataDir, "member/starts")) && !existsSync(join(dataDir, "member/starts.tmp")));
+      await (crashes === 3 ? server.stop() : server.kill());
+    }
   });
 
   it("reports a lost quorum although the password login needs one", async () => {

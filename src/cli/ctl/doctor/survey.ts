@@ -4,7 +4,7 @@
  */
 import * as api from "../../../api/index.ts";
 import type { ClusterReport, Diagnosis, Finding, MemberReport } from "../../../doctor/doctor.contract.ts";
-import { diagnose, finding, hexOf } from "../../../doctor/index.ts";
+import { adviceForOutage, diagnose, finding, hexOf, splitBrain } from "../../../doctor/index.ts";
 import { authorityOf } from "../../../grpc/index.ts";
 import type { Ctl } from "../context.ts";
 import { type Credentials, isAuthOff } from "../credentials.ts";
@@ -57,23 +57,19 @@ class Survey {
     if (await this.#logIn(credentials)) await this.#visit();
     const clusterId = given.map((probe) => this.#viewAt(probe)).find((view) => view !== undefined)?.clusterId;
     if (clusterId === undefined) return this.#explainFailure(given);
-    const merged = (): ClusterReport =>
-      merge([...this.#probes.values()].flatMap((probe) => this.#viewAt(probe) ?? []).filter((view) => view.clusterId === clusterId));
+    const merged = (): ClusterReport => merge([...this.#viewsOf(clusterId).values()]);
 
     const missing = merged().members.filter(({ vitals }) => vitals === undefined);
     const known = this.#probes.size;
     await this.#connect(missing.flatMap(({ clientUrls }) => clientUrls));
     // Visit all again, so that the lag compares indexes of the same moment.
     if ([...this.#probes.values()].slice(known).some(({ problem }) => problem === undefined)) await this.#visit();
-    const hasView = [...this.#probes.values()].some((probe) => this.#viewAt(probe)?.clusterId === clusterId);
-    if (!hasView) return this.#explainFailure(given);
+    if (this.#viewsOf(clusterId).size === 0) return this.#explainFailure(given);
 
     const { members, ...rest } = merged();
     const report = { ...rest, members: members.map((member) => this.#withClientProblem(member)), read: await this.#read(clusterId) };
-    const diagnosis = diagnose(
-      report,
-      given.flatMap((probe) => this.#checkEndpoint(probe, report)),
-    );
+    const ofEndpoints = given.flatMap((probe) => this.#checkEndpoint(probe, report));
+    const diagnosis = diagnose(report, [...splitBrain(this.#viewsOf(clusterId)), ...ofEndpoints]);
     return { ...diagnosis, clusterId, now: report.now };
   }
 
@@ -134,6 +130,16 @@ class Survey {
   #viewAt(probe: Probe): ClusterReport | undefined {
     const view = this.#views.get(probe);
     return view instanceof GrpcError ? undefined : view;
+  }
+
+  /** By endpoint. */
+  #viewsOf(clusterId: string): Map<string, ClusterReport> {
+    const views = new Map<string, ClusterReport>();
+    for (const probe of this.#probes.values()) {
+      const view = this.#viewAt(probe);
+      if (view?.clusterId === clusterId) views.set(probe.endpoint, view);
+    }
+    return views;
   }
 
   #problemAt(probe: Probe | undefined): string | undefined {
@@ -226,5 +232,5 @@ function adviceFor(problem: string, { address }: Probe): string {
     return "Check that the member runs, and that --endpoints names its client URL.";
   if (!address.secure && /preface|closed|reset/i.test(problem))
     return "If the member uses TLS, pass --cluster-secret-file, or use an https:// endpoint with --cacert.";
-  return "The member's log has the details.";
+  return adviceForOutage(problem) ?? "The member's log has the details.";
 }
