@@ -154,3 +154,26 @@ it("a StatefulSet founds, loses volumes, grows to five and shrinks again, and ke
   await untilServing(pods.get(3) as ServerProcess, clientUrl(3));
   expect(await holds(3, "with five")).toBe(true);
 });
+
+it("with HOLDFAST_ROOT_PASSWORD, serves no client before authentication is enabled", async (context) => {
+  context.skip(!IS_FULL, "three processes: with HOLDFAST_TESTS=full only");
+  prepareBuild();
+  const port = await freePorts(2);
+  const [client, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`];
+  const flags = [
+    ...["join", peer, "--data-dir", join(root, "password"), "--bcrypt-cost=12"],
+    ...["--listen-client-urls", client, "--advertise-client-urls", client],
+    ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
+  ];
+  const run = (password: string): ServerProcess =>
+    new ServerProcess(holdfastKind(SERVER), flags, join(root, "log-password"), { HOLDFAST_ROOT_PASSWORD: password });
+  for (const wrong of ["", "ü".repeat(37)]) expect((await run(wrong).ended).code).toBe(2);
+
+  const password = "pass:word";
+  const server = run(password);
+  context.onTestFinished(() => server.kill());
+  const first = await eventually("the member responds", () => postJson(client, "/v3/kv/put", { key: btoa("key") }));
+  expect(first.text).toContain("user name is empty");
+  expect((await postJson(client, "/v3/auth/authenticate", { name: "root", password })).status).toBe(200);
+  expect(server.output()).not.toContain(password);
+});

@@ -37,7 +37,11 @@ export class Installation {
   }
 
   ctl(words: string): Promise<string> {
-    return this.#pods.exec(this.namespace, "holdfast-0", ["etcdctl", "--dial-timeout=30s", "--command-timeout=30s", ...this.ctlFlags, words].join(" "));
+    return this.#pods.exec(
+      this.namespace,
+      "holdfast-0",
+      ["etcdctl", "--dial-timeout=30s", "--command-timeout=30s", ...this.ctlFlags, words].join(" "),
+    );
   }
 
   async createSecret(name: string, stringData: object): Promise<void> {

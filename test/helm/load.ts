@@ -32,7 +32,9 @@ export class Load {
     const stored: Set<string>[] = [];
     const range = { key: btoa("load/"), range_end: btoa("load0"), keys_only: true };
     for (const address of this.#addresses()) {
-      const { kvs } = await eventually(`${address} serves a read`, () => this.#call<{ kvs: { key: string }[] }>(address, "kv/range", range));
+      const { kvs } = await eventually(`${address} serves a read`, () =>
+        this.#call<{ kvs: { key: string }[] }>(address, "kv/range", range),
+      );
       stored.push(new Set(kvs.map(({ key }) => atob(key))));
       assert.match((await postJson(`http://${address}:2379`, "/v3/kv/range", range)).text, /user name is empty/);
     }

@@ -65,7 +65,7 @@ async function small(site: Installation): Promise<void> {
   await site.settle(1);
   await site.ctl("put key kept");
   await site.ctl("doctor");
-  await assert.rejects(fetch(`http://${site.addresses[0]}:2379/version`).then((response) => response.json()));
+  assert(!(await fetch(`http://${site.addresses[0]}:2379/version`)).ok, "the client port serves plaintext");
   await site.runSnapshotJob();
   const secret = await site.kubectl(GET_SECRET);
   const rendered = await site.helm(`template holdfast ${CHART} --show-only=templates/secrets.yaml`);
@@ -107,13 +107,20 @@ async function manifests(site: Installation): Promise<void> {
   assert.equal(await site.ctl("get key"), "key\nkept\n");
   await site.runSnapshotJob();
 
-  const atPeerPort = (identity: { cert: string; key: string }): Promise<unknown> =>
-    once(get({ ...identity, ca: authority.ca, host: site.addresses[0], port: 2380, path: "/version", servername: service }), "response");
-  await atPeerPort(authority.issue({ hosts: [members, GATEWAY] }));
-  // It names the caller's address, so only the allowed host name can reject it.
-  await assert.rejects(atPeerPort(authority.issue({ commonName: "app", hosts: [GATEWAY] })));
+  // Both certificates name the caller's address, so only the allowed host name can reject one.
+  const atPeerPort = async (...hosts: string[]): Promise<number> => {
+    const identity = { ...authority.issue({ hosts: [GATEWAY, ...hosts] }), ca: authority.ca, servername: service };
+    const [response] = await once(get(`https://${site.addresses[0]}:2380/version`, identity), "response");
+    return response.statusCode;
+  };
+  assert.equal(await atPeerPort(members), 200);
+  assert.notEqual(await atPeerPort(), 200);
   await site.kubectl("delete statefulset holdfast");
   site.report("upgraded from 0.3.0 with kubectl apply");
 }
 
-export const SCENARIOS: Readonly<Record<string, (site: Installation, directory: string) => Promise<void>>> = { lifecycle, small, manifests };
+export const SCENARIOS: Readonly<Record<string, (site: Installation, directory: string) => Promise<void>>> = {
+  lifecycle,
+  small,
+  manifests,
+};

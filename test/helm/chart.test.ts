@@ -1,0 +1,120 @@
+/** What real helm renders from the chart. `npm run suite -- helm` runs the result. */
+import { execFileSync } from "node:child_process";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { beforeEach, expect, it, onTestFinished } from "vitest";
+import { parseAllDocuments } from "yaml";
+import { ROOT } from "../support/built.ts";
+import type { Metadata, Pod } from "./container.ts";
+
+const TOOLS = process.env.HOLDFAST_KUBERNETES;
+const CHART = join(ROOT, "deploy/helm/holdfast");
+
+interface Rendered {
+  readonly kind: string;
+  readonly metadata: Metadata;
+  readonly spec: { readonly template: Pod };
+}
+
+beforeEach((context) => context.skip(TOOLS === undefined, "HOLDFAST_KUBERNETES does not name a directory with helm"));
+
+function render(values: object, release = "shop", chart = CHART): Rendered[] {
+  const options = { input: JSON.stringify(values), encoding: "utf8", stdio: "pipe" } as const;
+  const text = execFileSync(join(TOOLS ?? "", "helm"), ["template", release, chart, "--namespace=ns", "--values=-"], options);
+  return parseAllDocuments(text, { version: "1.1" }).map((document) => {
+    expect(document.errors).toEqual([]);
+    return document.toJS();
+  });
+}
+
+const ofKind = (objects: readonly Rendered[], wanted: string): Rendered[] => objects.filter(({ kind }) => kind === wanted);
+const podOf = (objects: readonly Rendered[]): Pod | undefined => ofKind(objects, "StatefulSet")[0]?.spec.template;
+
+it("generates the committed plain manifests", () => {
+  execFileSync(process.execPath, ["--import=tsx", "scripts/gen-manifests.ts", "--check"], { cwd: ROOT, stdio: "pipe" });
+});
+
+it("renders the same objects each time with existing secrets", () => {
+  const values = { clusterSecret: { existingSecret: "mine" }, auth: { existingSecret: "mine" }, clients: { plaintext: true } };
+  const objects = render(values);
+  expect(render(values)).toEqual(objects);
+  expect(ofKind(objects, "Secret")).toEqual([]);
+});
+
+it.each(['{{ fail "x" }}: #\n---\n"ü\\', "$(POD_NAME)$$", "0123", "no"])("keeps %j as text", (text) => {
+  const objects = render({
+    auth: { rootPassword: text },
+    backup: { url: `s3://${text.replaceAll("\n", "")}` },
+    podAnnotations: { text },
+    extraArgs: [text],
+  });
+  const escaped = text.split("$").join("$$");
+  const pod = podOf(objects);
+  expect(pod?.metadata).toMatchObject({ annotations: { text } });
+  expect(pod?.spec.containers[0].args.at(-1)).toBe(escaped);
+  expect(pod?.spec.containers[0].env).toContainEqual({ name: "ETCD_BACKUP_URL", value: `s3://${escaped.replaceAll("\n", "")}` });
+  expect(ofKind(objects, "Secret")[1]).toMatchObject({ data: { "root-password": Buffer.from(text).toString("base64") } });
+});
+
+it.each<[object, string]>([
+  [{ replicaCount: 3 }, "replicaCount"],
+  [{ replicas: -1 }, "replicas"],
+  [{ auth: { rootPassword: 123 } }, "rootPassword"],
+  [{ auth: { rootPassword: "ü".repeat(37) } }, "at most 72 bytes"],
+  [{ auth: { rootPassword: "a", existingSecret: "b" } }, "not both"],
+  [{ clients: { plaintext: true } }, "clients.allowAnonymous"],
+  [{ tls: { existingSecret: "a" }, clusterSecret: { existingSecret: "b" } }, "only one of"],
+  [{ backup: { url: "file:///backup" } }, "needs a volume"],
+  [{ podLabels: { app: "a" } }, "selects the members"],
+])("rejects %j", (values, words) => {
+  expect(() => render(values)).toThrow(words);
+});
+
+it("passes the optional values to their objects", () => {
+  const placement = { nodeSelector: { disk: "ssd" }, tolerations: [{ operator: "Exists" }], priorityClassName: "high" };
+  const digest = `sha256:${"0".repeat(64)}`;
+  const objects = render({
+    ...placement,
+    image: { repository: "registry/holdfast", digest, pullPolicy: "Never", pullSecrets: ["pull"] },
+    storage: { size: "1Gi", className: "-" },
+    spreading: "required",
+    tls: { certManager: { issuerRef: { name: "ca" } } },
+    clients: { plaintext: true, allowAnonymous: true },
+    monitoring: { podMonitor: true, labels: { release: "prometheus" } },
+    serviceAccountAnnotations: { role: "backup" },
+    backup: { url: "file:///shared/backup" },
+    extraVolumes: [{ name: "shared" }],
+    extraVolumeMounts: [{ name: "shared", mountPath: "/shared" }],
+  });
+  const secret = { secretName: "shop-holdfast-tls" };
+  expect(podOf(objects)?.spec).toMatchObject({
+    ...placement,
+    imagePullSecrets: [{ name: "pull" }],
+    affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [{ topologyKey: "kubernetes.io/hostname" }] } },
+    containers: [{ image: `registry/holdfast@${digest}`, imagePullPolicy: "Never", volumeMounts: [{}, {}, { name: "shared" }] }],
+    volumes: [{ secret }, { name: "shared" }],
+  });
+  expect(Object.fromEntries(objects.map((object) => [object.kind, object]))).toMatchObject({
+    StatefulSet: { spec: { volumeClaimTemplates: [{ spec: { storageClassName: "", resources: { requests: { storage: "1Gi" } } } }] } },
+    Certificate: { spec: { ...secret, issuerRef: { name: "ca" }, dnsNames: expect.arrayContaining(["*.shop-holdfast.ns.svc"]) } },
+    PodMonitor: { metadata: { labels: { release: "prometheus" } }, spec: { selector: { matchLabels: { app: "shop-holdfast" } } } },
+    ServiceAccount: { metadata: { annotations: { role: "backup" } } },
+  });
+});
+
+it("works twice as a subchart, with aliases, conditions, globals and the longest release name", () => {
+  const parent = mkdtempSync(join(tmpdir(), "holdfast-parent-"));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  cpSync(CHART, join(parent, "charts/holdfast"), { recursive: true });
+  const dependencies = ["etcd", "eventStore"].map((alias) => ({ name: "holdfast", version: "*", alias, condition: `${alias}.enabled` }));
+  writeFileSync(join(parent, "Chart.yaml"), JSON.stringify({ apiVersion: "v2", name: "parent", version: "1.0.0", dependencies }));
+  const objects = render(
+    { global: { any: 1 }, etcd: { enabled: true, replicas: 5, snapshots: { enabled: true } } },
+    "a".repeat(53),
+    parent,
+  );
+  expect(ofKind(objects, "StatefulSet")).toMatchObject([{ spec: { replicas: 5 } }, { spec: { replicas: 3 } }]);
+  expect(new Set(objects.map(({ kind, metadata }) => kind + metadata.name)).size).toBe(objects.length);
+  expect(ofKind(objects, "CronJob")[0]?.metadata.name).toMatch(/^[a-z0-9-]{1,52}$/);
+});
