@@ -14,6 +14,8 @@ import type { State } from "../state/state.ts";
 
 /** Callers whose token was given by a login that is not applied here yet. */
 const PENDING_TOKENS_MAX = 1000;
+/** Ordinary replication delivers a login within this time, without the cost of a ReadIndex. */
+const LOGIN_LAG_MS = 100;
 const CAUGHT_UP_MS = 1000;
 
 export interface ReadsOptions {
@@ -76,13 +78,28 @@ export class Reads {
     }
   }
 
-  /** Waits until a token's login is applied here, because the token may be valid. */
+  /**
+   * Waits until a token's login is applied here, or certainly does not exist.
+   *
+   * Invariant: a token is issued after its login is applied, so a linearizable read sees the login.
+   * A token from before a restore names an index that the new log may never reach. Its client logs
+   * in again only if the rejection arrives before its own timeout.
+   */
   async waitForToken(index: LogIndex, signal: Ending | undefined): Promise<void> {
     if (signal?.aborted === true) throw abortError(signal);
     if (this.#pendingTokens >= PENDING_TOKENS_MAX) throw rpcError("too-many-requests");
     this.#pendingTokens += 1;
+    const { clock, applyLoop, requestTimeoutMs } = this.#options;
+    const end = clock.monotonicMs() + requestTimeoutMs;
     try {
-      await this.#options.applyLoop.waitFor(index, this.#options.requestTimeoutMs, signal);
+      await applyLoop.waitFor(index, LOGIN_LAG_MS, signal).catch((error: unknown) => {
+        if (!isRpcError(error, "timeout-waiting-applied")) throw error;
+        return this.linearizable(signal)?.catch((failure: unknown) => {
+          if (signal?.aborted === true || this.#options.stopped() !== undefined) throw failure;
+          // A failed read proves nothing, so the login may still arrive.
+          return applyLoop.waitFor(index, Math.max(0, end - clock.monotonicMs()), signal);
+        });
+      });
     } catch (error) {
       throw isRpcError(error, "timeout-waiting-applied") ? rpcError("invalid-auth-token") : error;
     } finally {
