@@ -3,8 +3,8 @@
  * member dialled it: so every directed link can be cut, delayed or left half-open by itself. Where
  * members speak TLS it does so with both sides, because requests could not be read otherwise.
  *
- * A link is that on which one member talks to another. Who talks dials; only etcd's streams are
- * dialled by who listens.
+ * A link is that on which one member talks to another. Who talks dials; only etcd's streams and
+ * dial-backs are dialled by who listens.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import * as tls from "node:tls";
@@ -188,5 +188,5 @@ function destroy({ near, far }: Connection): void {
 function diallerOf(bytes: Buffer): Connection["dialler"] {
   const text = bytes.toString("latin1");
   const id = /^x-server-from: *([0-9a-f]+)/im.exec(text)?.[1];
-  return id === undefined ? undefined : { id, listens: text.startsWith("GET /raft/stream/") };
+  return id === undefined ? undefined : { id, listens: text.startsWith("GET /raft/stream/") || /^x-holdfast-dial-back:/im.test(text) };
 }
