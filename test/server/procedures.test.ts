@@ -35,7 +35,9 @@ const write = (cluster: ProcessCluster, member: Member, key: string): Promise<st
   eventually(`${member.name} writes`, () => cluster.call(member, "/v3/kv/put", { key: btoa(key), value: btoa("kept") }, 2000));
 
 async function restartAt({ cluster, member }: Scene, url: string, flags: readonly string[] = []): Promise<void> {
-  await cluster.kill(member);
+  // It must have stored the URLs of the members that moved before it.
+  await write(cluster, member, "applied");
+  await cluster.stop(member);
   cluster.launch(member, ["--listen-peer-urls", url, "--initial-advertise-peer-urls", url, ...flags]);
   await cluster.untilServing();
   await eventually("member update", () => cluster.call(member, "/v3/cluster/member/update", { ID: idOf(member), peerURLs: [url] }, 2000));
