@@ -32,8 +32,8 @@ const COMMON = {
   hookTimeout: 90_000,
   // Caches the transformed sources, except in CI.
   experimental: { fsModuleCache: !IS_FULL, fsModuleCachePath: ".build/modules" },
-  // test/support/faulty-code.ts bundles these for plain Node.
-  server: { deps: { external: [/\/\.build\/mutants\//] } },
+  // The build and test/support/faulty-code.ts make these for plain Node.
+  server: { deps: { external: [/\/\.build\/mutants\//, /^(?!.*node_modules).*\/dist\//] } },
 };
 
 export default defineConfig({

@@ -4,7 +4,7 @@ x-secret: &secret
   ETCD_CLUSTER_SECRET: ${ETCD_CLUSTER_SECRET:?set it to the output of holdfastutl secret generate}
 
 x-member: &member
-  image: ${HOLDFAST_IMAGE:-holdfast:0.3.0}
+  image: ${HOLDFAST_IMAGE:-holdfast:0.4.0}
   entrypoint: [/usr/local/bin/etcd, join, "https://n1:2380,https://n2:2380,https://n3:2380"]
   # For a continuous backup: ETCD_BACKUP_URL, ETCD_BACKUP_RESTORE=auto and the bucket's credentials.
   env_file: [{ path: backup.env, required: false }]

@@ -14,7 +14,7 @@ const { makeArchive } = await import("./release/archive.mjs");
 const { makeDebianPackage } = await import("./release/debian.mjs");
 const { makeExecutable } = await import("./release/executable.mjs");
 const { CERTIFICATES, librariesOf, makeImage } = await import("./release/image.mjs");
-const { licenseTexts, spdxOf } = await import("./release/parts.mjs");
+const { licenseTexts, spdxOf } = await import("./lib/parts.mjs");
 
 const FOLDER = join(ROOT, "release");
 const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));

@@ -225,11 +225,11 @@ const ENTRY_POINT =
 const PACKAGES: Readonly<Record<string, RegExp>> = {
   "@peculiar/asn1-schema": /^src\/tls\/files\/certificate\.ts$/,
   "@peculiar/asn1-x509": /^src\/tls\/files\/certificate\.ts$/,
-  "@aws-sdk/client-s3": /^src\/archive\/bucket\/s3-(bucket|client)\.ts$/,
-  "@aws-sdk/credential-provider-node": /^src\/archive\/bucket\/s3-client\.ts$/,
+  "@aws-sdk/client-s3": /^src\/archive\/bucket\/aws-sdk\.ts$/,
+  "@aws-sdk/credential-provider-node": /^src\/archive\/bucket\/aws-sdk\.ts$/,
   "https-proxy-agent": /^src\/archive\/bucket\/s3-client\.ts$/,
   "proxy-from-env": /^src\/archive\/bucket\/s3-client\.ts$/,
-  "@aws-sdk/lib-storage": /^src\/archive\/bucket\/s3-bucket\.ts$/,
+  "@aws-sdk/lib-storage": /^src\/archive\/bucket\/aws-sdk\.ts$/,
   "age-encryption": /^src\/archive\/format\/encryption\.ts$/,
   bcryptjs: /^src\/auth\//,
   jose: /^src\/auth\//,
@@ -487,6 +487,11 @@ describe("the package", () => {
     const oldest = (range: string): number =>
       Math.min(...range.split("||").map((part) => Number(/(\d+)/.exec(part)?.[1]) + Number(/\d+\.(\d+)/.exec(part)?.[1] ?? 0) / 1000));
     expect(installed.filter(([, { engines }]) => oldest(engines?.node ?? ">=0") > oldest(manifest.engines.node))).toEqual([]);
+  });
+
+  it("declares the peer dependencies of its dependencies, which Yarn does not install", () => {
+    const { packages } = JSON.parse(textOf("package-lock.json")) as { packages: Record<string, { dev?: boolean; peer?: boolean }> };
+    expect(Object.entries(packages).filter(([, { dev, peer }]) => dev !== true && peer === true)).toEqual([]);
   });
 
   it("points to what the build makes", () => {

@@ -5,13 +5,16 @@
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
+/** The last one gets its own file, so that a page without schedules does not include croner. */
+const ENTRIES = ["client/index.js", "client/concurrency/index.js", "client/msgpack.js", "client/concurrency/schedule/timetable.js"];
+
 const JSON_ONLY =
   'const jsonOnly = () => { throw new Error("the client for browsers has no binary messages: use holdfast/client for Node"); };\n';
 const NO_SECRET =
   'import { InvalidUseError } from "./errors.js";\nexport function withSecret() { throw new InvalidUseError("secret needs Node"); }\n';
 
 /** `built` is the compiler's output directory. */
-export function buildBrowserClient(buildSync, settings, built) {
+export function buildBrowserClient(bundle, built) {
   const parts = `${built}-browser`;
   try {
     for (const folder of ["api", "base", "client", "tls"]) cpSync(join(built, folder), join(parts, folder), { recursive: true });
@@ -36,13 +39,13 @@ export function buildBrowserClient(buildSync, settings, built) {
         browser: { "./tls/connect.js": false, "./tls/secret/client.js": false },
       }),
     );
-    buildSync({
-      ...settings,
+    bundle({
+      packages: "external",
       platform: "browser",
       target: "es2022",
-      entryPoints: ["client/index.js", "client/concurrency/index.js", "client/msgpack.js"].map((entry) => join(parts, entry)),
+      entryPoints: ENTRIES.map((entry) => join(parts, entry)),
       outbase: join(parts, "client"),
-      outdir: join(settings.outdir, "browser"),
+      outdir: join(built, "browser"),
       chunkNames: "[name]-[hash]",
       splitting: true,
       format: "esm",

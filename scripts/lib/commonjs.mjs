@@ -9,18 +9,15 @@ import { writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 
 /** These dependencies are published only as ES modules, so this build needs a converted copy. */
-const CONVERTED = ["@peculiar/asn1-schema", "@peculiar/asn1-x509", "age-encryption", "jose"];
+const CONVERTED = ["@peculiar/asn1-schema", "@peculiar/asn1-x509", "age-encryption", "asn1js", "jose"];
 
 /**
  * `built` is the compiler's output directory, and `entries` are paths in it without an extension.
- * Returns the bundled files.
  */
-export function buildCommonJs(buildSync, settings, built, entries, dependencies) {
+export function buildCommonJs(bundle, built, entries, dependencies) {
   const loaders = entries.map((entry) => `exports["${entry}"] = () => require("./${entry}.js");`);
-  const { metafile } = buildSync({
-    ...settings,
+  bundle({
     stdin: { contents: loaders.join("\n"), resolveDir: built },
-    outdir: undefined,
     outfile: join(built, "library.cjs"),
     format: "cjs",
     external: dependencies.filter((name) => !CONVERTED.includes(name)),
@@ -28,13 +25,12 @@ export function buildCommonJs(buildSync, settings, built, entries, dependencies)
     define: { "import.meta.url": "undefined" },
     inject: ["scripts/lib/any-realm-error.mjs"],
     sourcemap: true,
-    sourcesContent: false,
-    metafile: true,
+    minifyWhitespace: true,
+    lineLimit: 200,
   });
   for (const entry of entries) {
     const library = posix.relative(posix.dirname(entry), "library.cjs");
     // Plain properties instead of the bundler's getters, so that `jest.spyOn` can replace them.
     writeFileSync(join(built, `${entry}.cjs`), `module.exports = { __esModule: true, ...require("./${library}")["${entry}"]() };\n`);
   }
-  return Object.keys(metafile.inputs);
 }

@@ -8,6 +8,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, join } from "node:path";
 import { brotliCompressSync, constants, gzipSync } from "node:zlib";
+import { foldersOf, licenseTexts } from "./parts.mjs";
 
 /** Size limits in gzipped bytes, for the first view and for the whole console. */
 const FIRST_VIEW_MAX = 60_000;
@@ -17,10 +18,10 @@ const BROWSERS = ["chrome123", "firefox128", "safari17.5"];
 const ASSETS = "assets";
 
 /**
- * Builds into `target`, and throws if the console exceeds its size limits. `licensesOf` returns the
- * licenses of the bundled packages.
+ * Builds into `target`, and throws if the console exceeds its size limits. Returns the bundled
+ * files.
  */
-export function buildConsole(root, target, licensesOf) {
+export function buildConsole(root, target) {
   const source = join(root, "src/console");
   // Not a static import: this file is loaded before dependencies are installed.
   const { buildSync } = createRequire(import.meta.url)("esbuild");
@@ -86,13 +87,13 @@ export function buildConsole(root, target, licensesOf) {
     everything += size;
     if (name === iconName || imported.includes(name)) firstView += size;
   }
-  writeFileSync(join(target, "licenses.txt"), licensesOf(Object.keys(metafile.inputs)));
+  writeFileSync(join(target, "licenses.txt"), licenseTexts(foldersOf(Object.keys(metafile.inputs))));
   if (firstView > FIRST_VIEW_MAX || everything > EVERYTHING_MAX) {
     throw new Error(
       `the console has outgrown its budget: ${firstView} of ${FIRST_VIEW_MAX} bytes for the first view, ${everything} of ${EVERYTHING_MAX} for everything`,
     );
   }
-  return { firstView, everything };
+  return Object.keys(metafile.inputs);
 }
 
 /** Writes a file and its compressed copies. Returns its gzipped size. */

@@ -1,7 +1,7 @@
 /** The programs as one file of JavaScript each, with all packages in it, for the executable. */
 import { join } from "node:path";
 import { build } from "esbuild";
-import { FASTIFY_ALIASES, ROOT } from "../lib/setup.mjs";
+import { ROOT } from "../lib/setup.mjs";
 
 const EXECUTABLE = join(ROOT, "src/cli/executable");
 
@@ -10,6 +10,13 @@ const REPLACED = {
   [join(ROOT, "src/base/system/require.ts")]: join(EXECUTABLE, "require.ts"),
   [join(ROOT, "src/base/system/installed.ts")]: join(EXECUTABLE, "installed.ts"),
   [join(ROOT, "src/embed/thread/thread-program.ts")]: join(EXECUTABLE, "thread.ts"),
+};
+
+/** fastify needs these only for schemas, `inject` and third-party plugins. They are half its size. */
+const UNUSED = ["@fastify/ajv-compiler", "@fastify/fast-json-stringify-compiler", "light-my-request", "semver"];
+const FASTIFY_ALIASES = {
+  ...Object.fromEntries(UNUSED.map((name) => [name, "./scripts/release/unused.cjs"])),
+  "find-my-way": "./scripts/release/router.cjs",
 };
 
 const inExecutable = {

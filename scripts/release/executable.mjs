@@ -4,12 +4,12 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSyn
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
+import { foldersOf } from "../lib/parts.mjs";
 import { ROOT } from "../lib/setup.mjs";
 import { bundle, bundlePackage, bundleProgram } from "./bundle.mjs";
 import { prependEntry, withoutSymbols } from "./elf.mjs";
 import { ENTRIES } from "./entry.mjs";
 import { packageFolder } from "./packages.mjs";
-import { foldersOf } from "./parts.mjs";
 
 export const NODE = "24.24.0";
 const KOFFI = "3.3.4";

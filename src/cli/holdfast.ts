@@ -13,12 +13,20 @@ process.env.UV_THREADPOOL_SIZE ??= "16";
 
 enableCompileCache();
 
-const { serving } = createRequire(import.meta.url)("./server.cjs") as typeof import("./etcd.ts");
-
-void serving.then(() => {
+void loadServer().then(async ({ serving }) => {
+  await serving;
   flushCompileCache();
   compileSooner();
 });
+
+/**
+ * The CommonJS file starts faster, but it requires dependencies that are ES modules. That fails
+ * under Yarn Plug'n'Play, and on Node 22 before 22.12.
+ */
+async function loadServer(): Promise<typeof import("./etcd.ts")> {
+  const canRequireModules = Reflect.get(process.features, "require_module") === true && process.versions.pnp === undefined;
+  return canRequireModules ? createRequire(__filename)("./server.cjs") : import("./etcd.ts");
+}
 
 /**
  * Makes Node 20 optimize sooner. A put touches thousands of functions, and V8 considers each only

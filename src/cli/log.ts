@@ -2,8 +2,10 @@
  * Logs as etcd writes them: one JSON object per line (level, ts, msg, then the fields), or
  * tab-separated for people.
  */
+
 import { type DestinationStream, multistream, pino } from "pino";
 import type { LogFields, Logger } from "../base/logger.ts";
+import { sourceStack } from "../base/system/source-stack.ts";
 import type { ResolvedConfig } from "../config/index.ts";
 
 /** A logger with the `fatal` level, which only a standalone process uses. */
@@ -61,6 +63,7 @@ function timestamp(wallMs: number): string {
 function readable(fields: LogFields): LogFields {
   const entries = Object.entries(fields).flatMap(([name, value]): [string, unknown][] => {
     if (typeof value === "bigint") return [[name, value.toString()]];
+    if (name === "stack" && typeof value === "string") return [[name, sourceStack(value)]];
     if (!(value instanceof Error)) return [[name, value]];
     // A stack is worth its length only where the error was not expected.
     const expected = "reason" in value || "code" in value;
@@ -68,7 +71,7 @@ function readable(fields: LogFields): LogFields {
       ? [[name, value.message]]
       : [
           [name, value.message],
-          ["stacktrace", value.stack],
+          ["stacktrace", sourceStack(value.stack)],
         ];
   });
   return Object.fromEntries(entries);

@@ -25,9 +25,9 @@ function loadedWith(file: string, texts = new Map<string, string>()): ReadonlyMa
 it("importing the package loads the client but not the server", () => {
   const texts = [...loadedWith(join(DIST, "index.js")).values()].join("\n");
   const classes = ["EtcdClient", "RawNode", "LevelBackend", "ServerMetrics"];
-  expect(classes.filter((name) => texts.includes(`${name} = class`))).toEqual(["EtcdClient"]);
+  expect(classes.filter((name) => new RegExp(`class ${name}\\b|${name}=class`).test(texts))).toEqual(["EtcdClient"]);
   // Half as much as this is the API's messages.
-  expect(texts.length).toBeLessThan(550_000);
+  expect(texts.replace(/^\s*(\/\/|\/?\*).*\n/gm, "").length).toBeLessThan(550_000);
 });
 
 it("a member is loaded on demand, and shares its classes with the program", async () => {

@@ -104,7 +104,8 @@ it("no built file has a line so long that it would hide an uncaught error", asyn
     files.filter((name) =>
       readFileSync(join(ROOT, "dist", name), "utf8")
         .split("\n")
-        .some((line) => line.length > 2000),
+        // A list of imports or exports throws nothing.
+        .some((line) => line.length > 2000 && !/^(import|export) \{[\w, ]+\} from "[^"]+";$/.test(line)),
     ),
   ).toEqual([]);
 });

@@ -124,7 +124,7 @@ const BUNDLED = `
     await again.ready;
     const kept = (await again.client.get("a")).value;
     await again.close();
-    console.log(JSON.stringify([answers, [refused.reason, refused.message.includes("bcryptjs")], threaded, kept]));
+    console.log(JSON.stringify([answers, [refused.reason, refused.message.includes("bcryptjs")], threaded, kept, "require" in globalThis]));
   }
   void main();
 `;
@@ -134,13 +134,33 @@ describe("the packed package", () => {
     for (const path of ["package.json", "README.md", "LICENSE", "dist/index.js", "dist/index.d.ts", "dist/client/grpc/index.d.ts"]) {
       expect(packed).toContain(path);
     }
-    expect(packed.filter((path) => /\.test\.|\.map$|^(src|test|scripts|node_modules)\/|\.stamp$/.test(path))).toEqual([]);
+    expect(packed.filter((path) => /\.test\.|^(src|test|scripts|node_modules)\/|\.stamp$/.test(path))).toEqual([]);
     expect(readdirSync(scratch).some((name) => name.endsWith(".tgz"))).toBe(true);
   });
 
-  it("holds one copy of fastify for Node and one for Jest", () => {
-    const textOf = (path: string): string => readFileSync(join(scratch, "node_modules/holdfast", path), "latin1");
-    expect(packed.filter((path) => textOf(path).includes("FST_ERR_NOT_FOUND"))).toEqual(["dist/library.cjs", "dist/packages/fastify.cjs"]);
+  it("bundles no dependency into the commands or the member, and lists the code that it does bundle", () => {
+    const jsonOf = (path: string) => JSON.parse(readFileSync(join(scratch, "node_modules/holdfast", path), "utf8"));
+    const sources = packed.filter((path) => /^dist\/(cli|member)\/.*\.map$/.test(path)).flatMap((path): string[] => jsonOf(path).sources);
+    expect(sources).toContain("../../src/raft/raft.ts");
+    expect(sources.filter((path) => !path.startsWith("../../src/"))).toEqual([]);
+    const bill = JSON.stringify(jsonOf("dist/bundled.spdx.json"));
+    expect(bill).toContain("pkg:npm/%40aws-sdk/client-s3@3.");
+    expect(bill).not.toMatch(/pkg:npm\/(fastify|ws|msgpackr|pino)@/);
+  });
+
+  inFull("names source files in stack traces, at the lines that Node's source maps give", async () => {
+    const program = `import { startEtcd } from "holdfast";
+      const config = { dataDir: "stacks", listenClientUrls: [], listenPeerUrls: [] };
+      const server = await startEtcd(config);
+      await server.ready;
+      for (const call of [() => startEtcd(config, { reuse: false, lockTimeoutMs: 0 }), () => server.client.put("a", "1", { lease: 1n })]) {
+        await call().catch((error) => console.log(error.stack.match(/holdfast.(src|dist).*:\\d+/g).join("\\n")));
+      }
+      await server.close();`;
+    const { stdout } = await node(["--input-type=module", "-e", program], scratch);
+    expect(stdout).toContain("src/backend/directory-lock.ts:");
+    expect(stdout).not.toContain("dist/member");
+    expect((await node(["--enable-source-maps", "--input-type=module", "-e", program], scratch)).stdout).toBe(stdout);
   });
 
   it("works in an ESM project", async () => {
@@ -183,12 +203,12 @@ describe("the packed package", () => {
     60_000,
   );
 
-  it("needs no install script but that of LevelDB, for which the manual has a pnpm flag", () => {
+  it("has only the install scripts for which the manual has pnpm flags", () => {
     const { packages } = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8")) as {
       packages: Record<string, { dev?: boolean; hasInstallScript?: boolean }>;
     };
     const withScripts = Object.entries(packages).filter(([, { dev, hasInstallScript }]) => dev !== true && hasInstallScript === true);
-    expect(withScripts.map(([path]) => path)).toEqual(["node_modules/classic-level"]);
+    expect(withScripts.map(([path]) => path)).toEqual(["node_modules/classic-level", "node_modules/msgpackr-extract"]);
   });
 
   inFull(
@@ -252,7 +272,7 @@ describe("the packed package", () => {
       const { code, stdout, stderr } = await node([name, "data"], alone);
       rmSync(alone, { recursive: true, force: true });
       expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
-      expect(JSON.parse(stdout)).toEqual([["1", "1", "1", 200], ["package-not-found", true], "package-not-found", "1"]);
+      expect(JSON.parse(stdout)).toEqual([["1", "1", "1", 200], ["package-not-found", true], "package-not-found", "1", false]);
     },
     60_000,
   );

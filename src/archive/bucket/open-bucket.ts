@@ -1,3 +1,4 @@
+import { withGlobalRequire } from "../../base/system/global-require.ts";
 import type { BucketAddress } from "../../config/backup-settings.ts";
 import type { Bucket, BucketUser } from "./bucket.ts";
 import { FileBucket } from "./file-bucket.ts";
@@ -5,5 +6,5 @@ import { FileBucket } from "./file-bucket.ts";
 /** Sends no request to the bucket. The AWS SDK is loaded only for an S3 address. */
 export async function openBucket(address: BucketAddress, user: BucketUser): Promise<Bucket> {
   if (address.kind === "file") return new FileBucket(address.directory, user);
-  return (await import("./s3-bucket.ts")).openS3Bucket(address);
+  return (await withGlobalRequire(() => import("./s3-bucket.ts"))).openS3Bucket(address);
 }

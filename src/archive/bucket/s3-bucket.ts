@@ -1,10 +1,9 @@
 /** A bucket of S3 or a compatible server. The AWS SDK finds credentials and retries. */
 import { Readable } from "node:stream";
-import { DeleteObjectCommand, GetObjectCommand, ListObjectsV2Command, PutObjectCommand, type S3Client } from "@aws-sdk/client-s3";
-import { Upload } from "@aws-sdk/lib-storage";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { concatBytes } from "../../base/bytes/bytes.ts";
 import { DamagedObjectError, httpStatusOf } from "../errors.ts";
+import { DeleteObjectCommand, GetObjectCommand, ListObjectsV2Command, PutObjectCommand, type S3Client, Upload } from "./aws-sdk.ts";
 import type { Bucket } from "./bucket.ts";
 import { type S3Address, type S3Clients, s3Clients } from "./s3-client.ts";
 

@@ -2,12 +2,11 @@
 import { createHash, getFips } from "node:crypto";
 import { Agent as HttpAgent } from "node:http";
 import { Agent as HttpsAgent } from "node:https";
-import { S3Client } from "@aws-sdk/client-s3";
-import { defaultProvider } from "@aws-sdk/credential-provider-node";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { getProxyForUrl } from "proxy-from-env";
 import type { BucketAddress } from "../../config/backup-settings.ts";
 import { ArchiveError } from "../errors.ts";
+import { defaultProvider, S3Client } from "./aws-sdk.ts";
 
 export type S3Address = Extract<BucketAddress, { kind: "s3" }>;
 

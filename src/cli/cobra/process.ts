@@ -1,4 +1,5 @@
 /** Runs a tool as the current process. */
+import { sourceStack } from "../../base/system/source-stack.ts";
 import { runTool, type Tool } from "./command.ts";
 import { processIo, type ToolIo } from "./tool-io.ts";
 
@@ -9,7 +10,7 @@ export async function runProcess(tool: Tool<ToolIo>): Promise<never> {
   try {
     status = await runTool(tool, process.argv.slice(2), io, io);
   } catch (error) {
-    io.stderr(`Error: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}\n`);
+    io.stderr(`Error: ${error instanceof Error ? sourceStack(error.stack ?? error.message) : String(error)}\n`);
     status = 1;
   }
   process.exit(status);

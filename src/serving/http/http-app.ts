@@ -3,10 +3,13 @@
  * requests. The router is loaded on its first request, so a member that serves only gRPC never
  * loads fastify.
  */
+
 import type { RequestListener } from "node:http";
 import type { FastifyPluginAsync } from "fastify";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
+import { withGlobalRequire } from "../../base/system/global-require.ts";
+import { replaceDependency } from "../../base/system/require.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
 import type { Method } from "../calls/methods.ts";
 import { AccessControl, type AccessOptions } from "./access.ts";
@@ -15,6 +18,7 @@ import { ConsoleGate, type ConsoleOptions } from "./console/gate.ts";
 import { createGateway, type GatewayOptions } from "./gateway.ts";
 import type { HealthOptions } from "./health.ts";
 import { type HttpApp, HttpServer } from "./http-server.ts";
+import { createPlainRouter, mayGenerateCode } from "./plain-router.ts";
 
 export interface GatewayAppOptions extends AccessOptions, GatewayOptions {
   readonly enableGateway: boolean;
@@ -79,6 +83,11 @@ export function buildPlainApp(options: PlainAppOptions): HttpApp {
   return new HttpServer({ clock, logger, serve: lazyRouter(logger, (routes) => routes.plainRouter(options)) });
 }
 
+async function loadRoutes(): Promise<typeof import("./routes.ts")> {
+  if (!mayGenerateCode()) replaceDependency("fastify", "find-my-way", createPlainRouter);
+  return withGlobalRequire(() => import("./routes.ts"));
+}
+
 /** Requests wait while the router loads. There is at most one per connection. */
 function lazyRouter(logger: Logger, create: (routes: typeof import("./routes.ts")) => Promise<RequestListener>): Serve {
   let loading: Promise<RequestListener> | undefined;
@@ -88,7 +97,7 @@ function lazyRouter(logger: Logger, create: (routes: typeof import("./routes.ts"
       router(req, res);
       return;
     }
-    loading ??= import("./routes.ts").then(create);
+    loading ??= loadRoutes().then(create);
     loading.then(
       (loaded) => {
         router = loaded;

@@ -28,7 +28,7 @@ const NO_ROUTE = "//";
 
 /**
  * `addRoutes` registers the plugins. Returns the handler for Node's requests. A route's path may end
- * in `*`, but has no parameters: see `scripts/lib/router.cjs`.
+ * in `*`, but has no parameters: see `plain-router.ts`.
  */
 export async function createRouter({ logger, access }: RouterOptions, addRoutes: (app: FastifyInstance) => void): Promise<RequestListener> {
   const app = fastify({
@@ -36,7 +36,7 @@ export async function createRouter({ logger, access }: RouterOptions, addRoutes:
     // No plugin waits for I/O, so only a paused process could time out.
     pluginTimeout: 0,
     rewriteUrl: routedPath,
-    // Without these, fastify loads Ajv and its serializer compiler, which the bundles leave out.
+    // Without these, fastify loads Ajv and its serializer compiler, which are slow to load.
     schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
   });
   // `addHttpMethod` rejects a method that Node does not know, such as QUERY on Node 20.19.0.
@@ -72,7 +72,7 @@ export async function createRouter({ logger, access }: RouterOptions, addRoutes:
 }
 
 function noSchemas(): never {
-  throw new Error("an HTTP route has a schema, but the schema compilers are not bundled");
+  throw new Error("an HTTP route has a schema, but the schema compilers are disabled");
 }
 
 /**

@@ -1,12 +1,14 @@
 /**
- * Writes the release's SPDX bill of materials, with licenses: the packages in the executable and
- * the libraries in the image.
+ * Writes SPDX bills of materials and license texts, for the third-party code in the Node package,
+ * the executable and the image.
  */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "../lib/setup.mjs";
-import { TIME } from "./tar.mjs";
+import { fileURLToPath } from "node:url";
+import { TIME } from "../release/tar.mjs";
+
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 /** Debian tells licences in prose only. */
 const LIBRARY_LICENSES = {
@@ -39,7 +41,7 @@ export function spdxOf({ release: { version, commit }, folders, libraries }) {
     name: `holdfast-${version}`,
     documentNamespace: `urn:holdfast:${version}:${commit}`,
     creationInfo: { created: new Date(TIME * 1000).toISOString().replace(".000", ""), creators: ["Tool: holdfast-release"] },
-    packages: unique.map(([key, { name, version: versionInfo, license }]) => ({
+    packages: unique.map(([key, { name, version: versionInfo, license, from }]) => ({
       SPDXID: idOf(key),
       name,
       versionInfo,
@@ -48,6 +50,8 @@ export function spdxOf({ release: { version, commit }, folders, libraries }) {
       licenseConcluded: "NOASSERTION",
       licenseDeclared: license,
       copyrightText: "NOASSERTION",
+      // The name holdfast on npm is another project.
+      externalRefs: from === "system" || name === own.name ? [] : [packageUrl(from, name, versionInfo)],
     })),
     relationships: [
       { spdxElementId: "SPDXRef-DOCUMENT", relationshipType: "DESCRIBES", relatedSpdxElement: root },
@@ -60,12 +64,19 @@ export function spdxOf({ release: { version, commit }, folders, libraries }) {
   return `${JSON.stringify(document, undefined, 2)}\n`;
 }
 
+/** Vulnerability scanners identify a package by this reference. */
+function packageUrl(from, name, version) {
+  const path = name.split("/").map(encodeURIComponent).join("/");
+  const referenceLocator = `pkg:${from === "npm" ? "npm" : "deb/debian"}/${path}@${encodeURIComponent(version)}`;
+  return { referenceCategory: "PACKAGE-MANAGER", referenceType: "purl", referenceLocator };
+}
+
 /** What their licences ask for: the texts. */
 export function licenseTexts(folders) {
   const texts = folders.map((folder) => {
-    const { name, version } = npmPart(folder);
+    const { name, version, license } = npmPart(folder);
     const file = readdirSync(folder).find((entry) => /^licen[cs]e/i.test(entry));
-    return `${name} ${version}\n\n${file === undefined ? "" : readFileSync(join(folder, file), "utf8").trim()}\n`;
+    return `${name} ${version} (${license})\n\n${file === undefined ? "" : readFileSync(join(folder, file), "utf8").trim()}\n`;
   });
   return [readFileSync(join(ROOT, "LICENSE"), "utf8"), ...texts.sort()].join(`\n${"-".repeat(80)}\n\n`);
 }

@@ -1,1 +1,0 @@
-/** The bundles put this empty module in the place of those that fastify imports but never uses. */
