@@ -28,6 +28,8 @@ export class LeaseChecks {
   readonly #keys = new Map<string, Bounds>();
   /** The time with a leader, less the allowance for its restarts. */
   #ledMs = 0;
+  /** How long each running process has led. */
+  readonly #tenures = new Map<Container, number>();
   #leader: Container | undefined;
   #leaderSinceMs = 0;
 
@@ -41,9 +43,16 @@ export class LeaseChecks {
   }
 
   onLeaderSample(leader: Container | undefined, passedMs: number): void {
-    if (this.#leader?.dead === true) this.#ledMs -= LEADER_RESTART_MS;
-    if (leader === undefined || leader !== this.#leader) this.#leaderSinceMs = this.#world.now;
-    else this.#ledMs += passedMs;
+    for (const [container, ledMs] of this.#tenures) {
+      if (!container.dead) continue;
+      // A leader that shuts down gracefully hands over first, but it restarts all the same.
+      this.#ledMs -= container === this.#leader ? LEADER_RESTART_MS : Math.min(LEADER_RESTART_MS, ledMs);
+      this.#tenures.delete(container);
+    }
+    const continues = leader !== undefined && leader === this.#leader;
+    if (continues) this.#ledMs += passedMs;
+    else this.#leaderSinceMs = this.#world.now;
+    if (leader !== undefined) this.#tenures.set(leader, (this.#tenures.get(leader) ?? 0) + (continues ? passedMs : 0));
     this.#leader = leader;
   }
 
