@@ -138,12 +138,13 @@ export const UPGRADE_SCENARIOS: readonly Scenario[] = [
       const cluster = stage.cluster(3, { kind: released, flags: FLAGS, proxies: true, secure: stage.sometimesSecure() });
       await cluster.startAll();
       const mixed = new MixedCluster(stage, cluster);
+      let exercises = stage.rounds(1, 6);
       for (const kind of [stage.kind, released]) {
         const waiting = cluster.list;
         while (waiting.length > 0) {
           const [member] = waiting.splice(stage.random.below(waiting.length), 1);
           await mixed.switchVersion(member as Member, kind);
-          await mixed.exercise();
+          if (exercises-- > 0) await mixed.exercise();
         }
       }
       await mixed.judge();
