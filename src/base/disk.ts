@@ -34,6 +34,8 @@ export interface Disk {
   /** Makes creations, renames and removals in that directory durable. */
   syncDirectory(path: string): Promise<void>;
   exists(path: string): Promise<boolean>;
+  /** Differs between a directory and its copy. Absent if the implementation cannot tell. */
+  fileId?(path: string): Promise<string>;
   /** The free space on the file system of `path`. Absent if the implementation cannot tell. */
   freeBytes?(path: string): Promise<number>;
 }

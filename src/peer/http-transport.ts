@@ -211,7 +211,7 @@ class HttpTransport implements HttpPeerTransport {
     this.#context = context;
     const routes: Routes = new Routes(context, {
       // Only a listener checks the revocation list.
-      dialsBack: handlers.dialsBack === true && tls?.current().revoked === undefined,
+      dialsBack: () => handlers.dialsBack?.() === true && tls?.current().revoked === undefined,
       urlsOf: (peer) => this.#urlsOf(peer),
       streamFrom: (peer) => this.#streams.get(peer),
       serve: (socket) => this.#serveDialledBack(socket),

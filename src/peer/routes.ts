@@ -34,7 +34,7 @@ const DIAL_BACKS_MAX = 128;
 
 export interface RoutesOptions {
   /** Whether this member offers to dial back. */
-  readonly dialsBack: boolean;
+  dialsBack(): boolean;
   urlsOf(peer: MemberId): readonly string[];
   streamFrom(peer: MemberId): InboundStream | undefined;
   /** Serves a connection as if the peer port had accepted it. */
@@ -58,7 +58,7 @@ export class Routes {
 
   /** Rejects as `dial` does. */
   async dial(target: DialTarget): Promise<DialledConnection> {
-    const options = this.#dialOptions(target, this.#options.dialsBack ? { [DIALS_BACK_HEADER]: "1" } : {});
+    const options = this.#dialOptions(target, this.#options.dialsBack() ? { [DIALS_BACK_HEADER]: "1" } : {});
     // Only a peer that was already running shows by a failed dial that its URL is wrong.
     const stream = this.#options.streamFrom(target.peer);
     try {
@@ -76,7 +76,7 @@ export class Routes {
 
   /** Opens the connection that the peer at `url` has requested. */
   dialBack(peer: MemberId, url: string, token: string): void {
-    if (!this.#options.dialsBack || this.#dialledBack.size >= DIAL_BACKS_MAX) return;
+    if (!this.#options.dialsBack() || this.#dialledBack.size >= DIAL_BACKS_MAX) return;
     const attempt = new AbortController();
     this.#dialledBack.add(attempt);
     const target = { peer, url, path: RAFT_PATH, protocol: RAFT_PROTOCOL, stamp: undefined, signal: attempt.signal };

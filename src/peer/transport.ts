@@ -133,7 +133,7 @@ export interface PeerHandlers extends JoinHandlers {
   /** A member of another cluster, with that stamp, responds at the peer's URL. */
   onOtherCluster?(peer: MemberId, stamp: string): void;
   /** Whether this member opens connections for peers that cannot reach it. Absent means false. */
-  readonly dialsBack?: boolean;
+  dialsBack?(): boolean;
   /** A peer has found that another process responds at this member's address. */
   onDuplicate?(finding: string): void;
   onMessage(message: Message, stamp?: string): void;

@@ -10,8 +10,10 @@
  *
  * A streamed request body would save the second request, but proxies buffer and limit those.
  */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Duplex } from "node:stream";
+import { TLSSocket } from "node:tls";
 import type { DialledConnection, DialOptions } from "./dial.ts";
 import { headerText, offers, RAFT_PATH, senderOf } from "./handshake.ts";
 import { refusedBy, requestPeer } from "./http-request.ts";
@@ -24,6 +26,8 @@ export const TUNNEL_RETURN_HEADER = "x-holdfast-tunnel-return";
 export const PROTOCOL_HEADER = "x-holdfast-protocol";
 
 const STREAM_HEADERS = {
+  // Distinguishes a peer from any other server that responds with 200.
+  [TUNNEL_HEADER]: "open",
   "Content-Type": "application/octet-stream",
   "Cache-Control": "no-store, no-transform",
   // Turns off nginx's response buffering.
@@ -112,8 +116,10 @@ export function acceptTunnel(
   tunnel.once("close", () => closed.abort(new Error("the tunnel is closed")));
   const headers = { [TUNNEL_RETURN_HEADER]: accepted.token };
   const request = { path: RAFT_PATH, headers, clock, timeoutMs: limits.dialTimeoutMs, signal: closed.signal, tls, localAddress };
+  // A leftover plaintext URL must not carry the frames of a peer that has authenticated by TLS.
+  const urls = accepted.urls.filter((url) => !(response.req.socket instanceof TLSSocket) || /^(https|unixs):/i.test(url));
   // Only the dialler knows the token, and it accepts it once.
-  Promise.any([...new Set(accepted.urls)].map((url) => requestPeer({ ...request, url, method: "GET" }).then(streamOf))).then(
+  Promise.any([...new Set(urls)].map((url) => requestPeer({ ...request, url, method: "GET" }).then(streamOf))).then(
     (incoming) => tunnel.readFrom(incoming),
     () => tunnel.destroy(),
   );
@@ -122,5 +128,9 @@ export function acceptTunnel(
 
 async function streamOf(response: IncomingMessage): Promise<IncomingMessage> {
   if (response.statusCode !== 200) throw await refusedBy(response);
+  if (response.headers[TUNNEL_HEADER] === undefined) {
+    response.destroy();
+    throw new Error("the response is not a peer tunnel");
+  }
   return response;
 }

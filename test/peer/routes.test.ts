@@ -35,7 +35,7 @@ async function peer(n: number, proxy: Proxy, handlers: Partial<PeerHandlers> = {
   const proxyUrl = `http://127.0.0.1:${await listening(server)}`;
   const logger = recordingLogger();
   const member = await startMember(n, { start: false, logger, advertisedPeerUrls: proxy === "none" ? [] : [proxyUrl] });
-  await member.transport.start({ ...handlersOf(member, CLUSTER), dialsBack: true, ...handlers });
+  await member.transport.start({ ...handlersOf(member, CLUSTER), dialsBack: () => true, ...handlers });
   onTestFinished(async () => {
     await member.transport.close();
     server.close().closeAllConnections();
@@ -76,7 +76,7 @@ test.each([
 });
 
 test("a peer that does not offer to dial back stays unreachable at a stale URL", async () => {
-  const [a, b] = [await peer(1, "none"), await peer(2, "none", { dialsBack: false })];
+  const [a, b] = [await peer(1, "none"), await peer(2, "none", { dialsBack: () => false })];
   b.transport.setPeers([{ id: a.id, urls: [a.front] }]);
   await eventually("connected", () => b.transport.activeSince(a.id));
   a.transport.setPeers([{ id: b.id, urls: [await staleUrl()] }]);

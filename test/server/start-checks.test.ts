@@ -1,8 +1,10 @@
 /** Mistakes that are detected at the start, with members that have no client URLs. */
-import { rmSync } from "node:fs";
+
+import { cpSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import type { EtcdConfig } from "../../src/config/config.ts";
+import { hasMoved } from "../../src/server/start/start-checks.ts";
 import { recordingLogger } from "../peer/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
@@ -90,4 +92,25 @@ test("a restarted member in memory heals if the others are a quorum, and is reje
   await get(cluster.member("a"), "key");
   await cluster.stop("b");
   await expect(cluster.start("b")).rejects.toThrow(/has already been bootstrapped: .*--force-new-cluster/);
+});
+
+inFull("a single node with an outdated WAL starts on a copy, but not in the original directory", async () => {
+  cluster = await startCluster(["a"], NO_CLIENT_URLS);
+  const [wal, copy] = [join(cluster.directory("a"), "member/wal"), join(cluster.directory("a"), "copy")];
+  cpSync(wal, copy, { recursive: true });
+  await put(cluster.member("a"), "key", "later");
+  await cluster.stop("a");
+  cpSync(copy, wal, { recursive: true });
+  await expect(cluster.start("a")).rejects.toThrow(/has lost entries.*salvage/s);
+  rmSync(wal, { recursive: true });
+  renameSync(copy, wal);
+  await (await cluster.start("a")).ready;
+  expect(await get(cluster.member("a"), "key")).toBe("later");
+});
+
+test("only a member that advertises other URLs than its recorded ones offers to dial back", async () => {
+  cluster = await startCluster(["a"], NO_CLIENT_URLS);
+  const { config } = cluster.member("a").server;
+  const recorded = [config.initialAdvertisePeerUrls, ["http://old.test:2380"], undefined];
+  expect(recorded.map((urls) => hasMoved(config, urls))).toEqual([false, true, false]);
 });

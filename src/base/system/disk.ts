@@ -64,6 +64,11 @@ export function systemDisk(): Disk {
         await handle.close();
       }
     },
+    async fileId(path) {
+      // The birth time distinguishes an inode number that was reused.
+      const { ino, birthtimeNs } = await stat(path, { bigint: true });
+      return `${ino}-${birthtimeNs}`;
+    },
     async exists(path) {
       try {
         await stat(path);

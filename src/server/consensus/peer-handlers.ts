@@ -1,4 +1,5 @@
 /** Handles the messages and requests that other members send to the peer port. */
+
 import * as api from "../../api/index.ts";
 import { memberJson } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
@@ -17,6 +18,7 @@ import { keepAliveForPeer, LEASE_TIME_TO_LIVE } from "../services/lease.ts";
 import { hashKvHere, statusHere } from "../services/maintenance.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import { encodeAdmission, type Healer, HealingError, HealRejectedError } from "../start/healer.ts";
+import { hasMoved } from "../start/start-checks.ts";
 import type { Membership } from "../state/membership.ts";
 import { reportedVersions } from "../state/reported-versions.ts";
 import type { RaftDriver } from "./raft-driver.ts";
@@ -124,8 +126,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
       const finding = secondClusterText(options.core().state, options.clusterId, peer, stamp);
       if (finding !== undefined) guard.onSecondCluster(finding);
     },
-    // A replica announces its address, and must not get a vote while that is unreachable.
-    dialsBack: options.core().config.replica === undefined,
+    dialsBack: () => hasMoved(options.core().config, options.membership().get(options.memberId)?.peerUrls),
     onMessage: (received, stamp) => {
       const message = options.takesPart() ? guard.admit(received, stamp) : undefined;
       if (message === undefined) return;

@@ -23,6 +23,8 @@ export interface Identity {
   readonly fork?: string | undefined;
   /** The members that `--force-new-cluster` removed while they had a quorum (force-guard.ts). */
   readonly spared?: readonly MemberId[] | undefined;
+  /** The file ID of the WAL directory at the last start (outdated-log.ts). */
+  readonly walId?: string | undefined;
 }
 
 export const IDENTITY_FILE = "identity";
@@ -39,9 +41,10 @@ export interface IdentityJson {
   readonly history?: History | undefined;
   readonly fork?: string | undefined;
   readonly spared?: readonly string[] | undefined;
+  readonly walId?: string | undefined;
 }
 
-export function identityToJson({ memberId, clusterId, members, history, fork, spared }: Identity): IdentityJson {
+export function identityToJson({ memberId, clusterId, members, history, fork, spared, walId }: Identity): IdentityJson {
   return {
     memberId: hexId(memberId),
     clusterId: hexId(clusterId),
@@ -49,10 +52,11 @@ export function identityToJson({ memberId, clusterId, members, history, fork, sp
     history,
     fork,
     spared: spared?.map(hexId),
+    walId,
   };
 }
 
-export function identityFromJson({ memberId, clusterId, members, history, fork, spared }: IdentityJson): Identity {
+export function identityFromJson({ memberId, clusterId, members, history, fork, spared, walId }: IdentityJson): Identity {
   return {
     memberId: idFromHex(memberId),
     clusterId: idFromHex(clusterId) as bigint as ClusterId,
@@ -60,6 +64,7 @@ export function identityFromJson({ memberId, clusterId, members, history, fork, 
     history,
     fork,
     spared: spared?.map(idFromHex),
+    walId,
   };
 }
 

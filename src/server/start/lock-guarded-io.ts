@@ -52,8 +52,9 @@ function heldDisk(disk: Disk, lock: Hold): Disk {
       lock.confirm();
       return act(...words);
     };
-  const { freeBytes } = disk;
+  const { freeBytes, fileId } = disk;
   return {
+    ...(fileId === undefined ? {} : { fileId: (path: string) => fileId.call(disk, path) }),
     ...(freeBytes === undefined ? {} : { freeBytes: (path: string) => freeBytes.call(disk, path) }),
     list: (path) => disk.list(path),
     exists: (path) => disk.exists(path),

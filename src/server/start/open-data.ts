@@ -111,7 +111,8 @@ export async function writeIdentity(
 ): Promise<IdentityFile | undefined> {
   const { config, deps } = options;
   if (config.inMemory) return undefined;
-  const file = new IdentityFile(deps.disk, memberDirectory(config), deps.logger, identity, written);
+  const walId = await deps.disk.fileId?.(config.walDirectory);
+  const file = new IdentityFile(deps.disk, memberDirectory(config), deps.logger, { ...identity, walId }, written);
   if (identity.members.length > 0) file.update(identity.members);
   await file.settled();
   return file;

@@ -3,7 +3,8 @@
  * is a committed state. The member may have acknowledged later entries, and voted in later terms.
  *
  * Invariant: such a member neither votes nor serves among other members before it is healed. Its
- * store stays in place until then, so that `--force-new-cluster` can use it if all are copies.
+ * store stays in place until then, so that `--force-new-cluster` can use it if all are copies. A
+ * single node continues only on a copy. If its own WAL is outdated, its disk has lost writes.
  */
 import type { WalContents } from "../../wal/index.ts";
 import { FOUNDING_TERM } from "../history/history.ts";
@@ -27,6 +28,8 @@ export async function acceptOutdatedLog(
   if (!isOutdated || last.index === 0 || config.unsafeNoFsync || config.forceNewCluster) return undefined;
   const reason = `the write-ahead log (index ${last.index}) is older than the store (index ${state.appliedIndex}), as in a copy of a running member`;
   if (identity.members.every(({ id }) => id === identity.memberId)) {
+    const isCopy = identity.walId !== undefined && identity.walId !== (await deps.disk.fileId?.(config.walDirectory));
+    if (!isCopy) return undefined;
     deps.logger.error({ reason, revision: state.store.revision }, "continuing from the store; any writes after its revision are lost");
     return {};
   }

@@ -64,3 +64,11 @@ export function duplicateText(finding: string, memberId: MemberId): string {
     'To add a member, run "member add" and start it with an empty data directory. To move a member, stop the original first'
   );
 }
+
+/**
+ * Whether the member may connect in place of a stale peer URL. A clone with the original's flags must
+ * not, or it would take the original's vote. A replica announces its address instead.
+ */
+export function hasMoved(config: ServerConfig, recordedUrls: readonly string[] | undefined): boolean {
+  return config.replica === undefined && recordedUrls !== undefined && !sameUrls(recordedUrls, config);
+}
