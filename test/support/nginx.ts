@@ -9,6 +9,8 @@ export const HAS_NGINX: boolean = existsSync(NGINX);
 /** With the settings that etcd's streams need. nginx does not forward upgrades by default. */
 export function startNginx(directory: string, routes: readonly { readonly from: string; readonly to: string }[]): ServerProcess {
   const lines = [
+    // Some builds default to a group that does not exist. Without workers, the user has no effect.
+    "user root;",
     "daemon off; master_process off; pid nginx.pid; error_log stderr; events {}",
     "http { access_log off; proxy_http_version 1.1; proxy_buffering off;",
     ...["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path nginx-${kind};`),
