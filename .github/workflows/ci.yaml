@@ -46,6 +46,7 @@ jobs:
           - suite -- deploy --fresh --seeds 8 --deploys 1000
           - suite -- soak
           - mutants
+          - test
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
