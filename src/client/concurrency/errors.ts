@@ -69,7 +69,7 @@ export class QueueFullError extends RpcError {
   }
 }
 
-/** A schedule has reached a time that lies in this process's future, so some clock is or was wrong. */
+/** A schedule has reached a time in this process's future, so some clock is or was wrong. */
 export class ScheduleClockError extends ClientError {
   constructor({ key, reachedMs, nowMs, continues }: { key: string; reachedMs: number; nowMs: number; continues: boolean }) {
     const finding = `the schedule has reached ${new Date(reachedMs).toJSON()}, but this process's clock shows ${new Date(nowMs).toJSON()}`;
