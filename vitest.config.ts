@@ -11,7 +11,7 @@ const IS_FULL = process.env.HOLDFAST_TESTS === "full";
 const ALONE = ["src/backend/level/slice.test.ts", "test/serving/http/profiling.test.ts", "test/server/turn-work.test.ts"];
 
 /** In a full run, these files take minutes each. */
-const SLOWEST = /\/test\/(backup\/takeover\/|peer\/etcd-|console\/page\.)/;
+const SLOWEST = /\/test\/(offline\/takeover\/|peer\/etcd-|console\/page\.)/;
 
 /**
  * A fresh clone has no recorded durations, so vitest starts the largest files first. A small, slow

@@ -56,7 +56,7 @@ const { args, options, isolated } = chooseProgram("suite", {
   },
   histories: {
     about: "takes over etcd data directories with generated histories",
-    args: typescript("test/backup/takeover/aged/main.ts", ...server),
+    args: typescript("test/offline/takeover/aged/main.ts", ...server),
   },
   windows: {
     about: "runs members, tools and npm scripts with Node for Windows, under Wine",
@@ -64,11 +64,11 @@ const { args, options, isolated } = chooseProgram("suite", {
   },
   backup: {
     about: "destroys a cluster after faults, and compares 200 points of its continuous backup",
-    args: typescript("test/archive/disaster-run.ts", ...server),
+    args: typescript("test/continuous-backup/disaster-run.ts", ...server),
   },
   "restore-prefix": {
     about: "brings a deleted namespace back under kube-apiserver; needs root",
-    args: typescript("test/archive/kubernetes-run.ts"),
+    args: typescript("test/continuous-backup/kubernetes-run.ts"),
     isolated: true,
   },
   helm: {
@@ -78,7 +78,7 @@ const { args, options, isolated } = chooseProgram("suite", {
   },
   kubeadm: {
     about: "follows docs/guides/replacing-etcd.md on a kubeadm cluster; needs root",
-    args: typescript("test/backup/takeover/kubeadm/main.ts"),
+    args: typescript("test/offline/takeover/kubeadm/main.ts"),
     isolated: true,
   },
 });

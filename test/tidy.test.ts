@@ -139,7 +139,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     console: CONSOLE,
   },
   config: { base: "all", tls: "all", peer: "types", server: "types" },
-  backup: {
+  offline: {
     config: "all",
     base: "all",
     raft: "all",
@@ -152,7 +152,16 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     "etcd-compat": "all",
     server: "all",
   },
-  archive: { base: "all", api: "all", backend: "all", mvcc: "all", lease: "all", server: "all", config: "all", backup: "entry" },
+  "continuous-backup": {
+    base: "all",
+    api: "all",
+    backend: "all",
+    mvcc: "all",
+    lease: "all",
+    server: "all",
+    config: "all",
+    offline: "entry",
+  },
   metrics: { base: "all", api: "all", peer: "types", server: "all" },
   serving: { base: "all", api: "all", grpc: "entry", tls: "entry", metrics: "all", server: "entry", console: CONSOLE },
   client: { base: "all", api: "all", grpc: "entry", tls: "entry" },
@@ -177,8 +186,8 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     tls: "entry",
     peer: "entry",
     server: "entry",
-    backup: "entry",
-    archive: "entry",
+    offline: "entry",
+    "continuous-backup": "entry",
     metrics: "entry",
     serving: "entry",
     client: "entry",
@@ -191,8 +200,8 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     api: "entry",
     grpc: "entry",
     server: "entry",
-    backup: "entry",
-    archive: "entry",
+    offline: "entry",
+    "continuous-backup": "entry",
     client: "all",
     proxy: "entry",
     doctor: "entry",
@@ -219,18 +228,18 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
  * needs for TLS; and the version strings, which `--version` prints without anything else.
  */
 const ENTRY_POINT =
-  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|console\/url)\.ts$|^src\/((?:archive|backup)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
+  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|console\/url)\.ts$|^src\/((?:continuous-backup|offline)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
 
 /** Which part may use which package. */
 const PACKAGES: Readonly<Record<string, RegExp>> = {
   "@peculiar/asn1-schema": /^src\/tls\/files\/certificate\.ts$/,
   "@peculiar/asn1-x509": /^src\/tls\/files\/certificate\.ts$/,
-  "@aws-sdk/client-s3": /^src\/archive\/bucket\/aws-sdk\.ts$/,
-  "@aws-sdk/credential-provider-node": /^src\/archive\/bucket\/aws-sdk\.ts$/,
-  "https-proxy-agent": /^src\/archive\/bucket\/s3-client\.ts$/,
-  "proxy-from-env": /^src\/archive\/bucket\/s3-client\.ts$/,
-  "@aws-sdk/lib-storage": /^src\/archive\/bucket\/aws-sdk\.ts$/,
-  "age-encryption": /^src\/archive\/format\/encryption\.ts$/,
+  "@aws-sdk/client-s3": /^src\/continuous-backup\/bucket\/aws-sdk\.ts$/,
+  "@aws-sdk/credential-provider-node": /^src\/continuous-backup\/bucket\/aws-sdk\.ts$/,
+  "https-proxy-agent": /^src\/continuous-backup\/bucket\/s3-client\.ts$/,
+  "proxy-from-env": /^src\/continuous-backup\/bucket\/s3-client\.ts$/,
+  "@aws-sdk/lib-storage": /^src\/continuous-backup\/bucket\/aws-sdk\.ts$/,
+  "age-encryption": /^src\/continuous-backup\/format\/encryption\.ts$/,
   bcryptjs: /^src\/auth\//,
   jose: /^src\/auth\//,
   level: /^src\/backend\/level\/(level|slice)\.ts$/,
@@ -340,8 +349,8 @@ describe("sources", () => {
           "server",
           "serving",
           "peer",
-          "backup",
-          "archive",
+          "offline",
+          "continuous-backup",
           "etcd-compat",
           "metrics",
           "tls",

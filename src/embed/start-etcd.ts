@@ -337,7 +337,7 @@ class EmbeddedMember implements EtcdServer {
       throw new DirectoryLostError(config.dataDirectory, "the member's data was removed while it was running");
     }
     const { join: joining, onWarning = warn, onWaiting } = this.#options;
-    const backupOptions = backup && (await (await import("../archive/index.ts")).prepareBackup(backup, this.#context.signal));
+    const backupOptions = backup && (await (await import("../continuous-backup/index.ts")).prepareBackup(backup, this.#context.signal));
     const hasOpenPeerPort = !this.#context.config.insecure && peerExposure(this.#context) !== undefined;
     const transport = await this.#transports.take();
     try {

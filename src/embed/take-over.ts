@@ -28,7 +28,7 @@ export interface TakeoverControl {
  */
 export async function takeOverEtcd(config: ServerConfig, deps: ServerDependencies, control: TakeoverControl): Promise<void> {
   // Loaded on demand, because only one start ever needs it.
-  const { adviceFor, takeOver, TakeoverRefusedError } = await import("../backup/index.ts");
+  const { adviceFor, takeOver, TakeoverRefusedError } = await import("../offline/index.ts");
   try {
     await takeOver({ ...config, ...deps, ...control, lockLogFile });
   } catch (error) {

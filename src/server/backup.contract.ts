@@ -1,4 +1,4 @@
-/** The interface between a member and its continuous backup, which `src/archive` implements. */
+/** The interface between a member and its continuous backup, which `src/continuous-backup` implements. */
 import type { BackendBatch } from "../backend/index.ts";
 import type { ClusterId, Revision } from "../base/ids.ts";
 import type { ServerConfig, ServerDependencies } from "./config.ts";

@@ -17,7 +17,7 @@ import type { Proposals } from "./consensus/proposals.ts";
 import type { RaftDriver } from "./consensus/raft-driver.ts";
 import type { ReadBarrier } from "./consensus/read-barrier.ts";
 import type { RequestIdGenerator } from "./consensus/request-id.ts";
-import type { HistoryGuard } from "./history/history-guard.ts";
+import type { HistoryGuard } from "./history-identity/history-guard.ts";
 import type { ServerObserver } from "./observer.ts";
 import type { ServerFailedError } from "./server-failed.ts";
 import type { Snapshots } from "./snapshots/snapshots.ts";

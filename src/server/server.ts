@@ -21,7 +21,7 @@ import { Peers } from "./consensus/peers.ts";
 import { RequestIdGenerator } from "./consensus/request-id.ts";
 import type { ConsoleMemory, ConsoleService } from "./console/console.contract.ts";
 import { JobCensus } from "./diagnostics/job-census.ts";
-import type { History } from "./history/history.ts";
+import type { HistoryIdentity } from "./history-identity/history-identity.ts";
 import { JoinClient } from "./joining/join-client.ts";
 import { JoinLoop } from "./joining/join-loop.ts";
 import type { Intent, JoinNetwork } from "./joining/protocol.ts";
@@ -227,7 +227,7 @@ export class Server {
   }
 
   /** Undefined while it is unknown (docs/internals/adr/0006-history-identity.md). */
-  get history(): History | undefined {
+  get history(): HistoryIdentity | undefined {
     return this.#member.consensus.guard.history;
   }
 

@@ -79,12 +79,12 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-founds-without-backup",
     breaks: "a service that has lost all its disks restores its backup",
-    edits: [{ file: "src/archive/restore/founding.ts", from: "newest.revision <= 1 && snapshots.length === 0", to: "true" }],
+    edits: [{ file: "src/continuous-backup/restore/founding.ts", from: "newest.revision <= 1 && snapshots.length === 0", to: "true" }],
   },
   {
     name: "deploy-backup-keeps-hole",
     breaks: "a backup with a missing object gets a new snapshot",
-    edits: [{ file: "src/archive/upload/audit.ts", from: "this.#writer.abandonSnapshot();", to: "" }],
+    edits: [{ file: "src/continuous-backup/upload/audit.ts", from: "this.#writer.abandonSnapshot();", to: "" }],
   },
   {
     name: "deploy-majority-discards-data",

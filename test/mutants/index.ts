@@ -1,9 +1,10 @@
 /** All mutants. */
-import { ARCHIVE_MUTANTS } from "./archive.ts";
+
 import { AUTOPILOT_MUTANTS } from "./autopilot.ts";
+import { CONTINUOUS_BACKUP_MUTANTS } from "./continuous-backup.ts";
 import { DEPLOY_MUTANTS } from "./deploy.ts";
 import { EXPLORER_MUTANTS } from "./explorer.ts";
-import { HISTORY_MUTANTS } from "./history.ts";
+import { HISTORY_IDENTITY_MUTANTS } from "./history-identity.ts";
 import { LEASE_MUTANTS } from "./lease.ts";
 import { LOCK_MUTANTS } from "./locks.ts";
 import type { Mutant } from "./mutant.ts";
@@ -28,8 +29,8 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: MVCC_MUTANTS, file: "test/mutants/mvcc.ts", tests: "test/mvcc test/chaos/sweep" },
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
   { mutants: WATCH_MUTANTS, file: "test/mutants/watch.ts", tests: "test/watch" },
-  { mutants: HISTORY_MUTANTS, file: "test/mutants/history.ts" },
-  { mutants: ARCHIVE_MUTANTS, file: "test/mutants/archive.ts" },
+  { mutants: HISTORY_IDENTITY_MUTANTS, file: "test/mutants/history-identity.ts" },
+  { mutants: CONTINUOUS_BACKUP_MUTANTS, file: "test/mutants/continuous-backup.ts" },
   { mutants: AUTOPILOT_MUTANTS, file: "test/mutants/autopilot.ts" },
   { mutants: DEPLOY_MUTANTS, file: "test/mutants/deploy.ts" },
   { mutants: LOCK_MUTANTS, file: "test/mutants/locks.ts" },

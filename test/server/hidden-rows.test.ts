@@ -16,11 +16,11 @@ import {
   openStoreDirectory,
   slicesOf,
 } from "../../src/backend/index.ts";
-import { ALL_ROWS } from "../../src/backup/salvage/rows.ts";
-import { salvageMember } from "../../src/backup/tools/salvage.ts";
 import { latin1Text } from "../../src/base/bytes/bytes.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
+import { ALL_ROWS } from "../../src/offline/salvage/rows.ts";
+import { salvageMember } from "../../src/offline/tools/salvage.ts";
 import { inThreadHasher } from "../../src/server/index.ts";
 import { StateCopy } from "../../src/server/snapshots/state-copy.ts";
 import { isDamage } from "../../src/server/start/bootstrap-error.ts";

@@ -6,9 +6,9 @@
  */
 
 import * as api from "../../api/index.ts";
-import type { ArchivedPrefix } from "../../archive/tools/read-prefix.ts";
 import { bytesOfKey, concatBytes, copyBytes, equalBytes, type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
 import { jobKeyOf, type LeftOut, ownedAs, restoredKey, scopeOf } from "../../base/undo-rule.ts";
+import type { ArchivedPrefix } from "../../continuous-backup/tools/read-prefix.ts";
 import { ExitError } from "../cobra/command.ts";
 import type { Client } from "./client.ts";
 import { Status } from "./context.ts";

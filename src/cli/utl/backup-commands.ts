@@ -1,8 +1,8 @@
 /** backup list, verify, restore and keygen: the commands for a continuous backup. */
 import { writeFile } from "node:fs/promises";
-import { generateKeys, type ListedTimeline, listArchive, verifyArchive } from "../../archive/tools/inspect.ts";
-import { type RestoredPoint, restoreToDirectory, restoreToFile } from "../../archive/tools/restore.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
+import { generateKeys, type ListedTimeline, listArchive, verifyArchive } from "../../continuous-backup/tools/inspect.ts";
+import { type RestoredPoint, restoreToDirectory, restoreToFile } from "../../continuous-backup/tools/restore.ts";
 import { archiveOptions, IDENTITY_FLAG, POINT_FLAGS, pointOptions, TIMELINE_FLAG, timeText } from "../backup-flags.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";

@@ -1,9 +1,9 @@
 /** hashkv, defrag, migrate. */
 import { stat } from "node:fs/promises";
 import { SERVER_VERSION, STORAGE_VERSION } from "../../api/versions.ts";
-import { migrateMember } from "../../backup/tools/migrate.ts";
-import { defragmentOffline, downgradeStore, offlineHashKv, storeOf } from "../../backup/tools/store-tools.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
+import { migrateMember } from "../../offline/tools/migrate.ts";
+import { defragmentOffline, downgradeStore, offlineHashKv, storeOf } from "../../offline/tools/store-tools.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { siBytes } from "../cobra/go-format.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";

@@ -1,8 +1,8 @@
 /** wal inspect: what a member's log holds. */
 
-import { describeEntry, type WalInspection } from "../../backup/index.ts";
-import { inspectLog } from "../../backup/tools/store-tools.ts";
 import { hexId } from "../../base/ids.ts";
+import { describeEntry, type WalInspection } from "../../offline/index.ts";
+import { inspectLog } from "../../offline/tools/store-tools.ts";
 import type { Command } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import { type Call, exactly, formatOf, logTo, orFail, patienceOf, show } from "./context.ts";

@@ -10,8 +10,8 @@ import type { MemberChange } from "../../api/member-change.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
 import type { Peers } from "../consensus/peers.ts";
-import { compareHistories, hasCommitted } from "../history/compare.ts";
-import { parseStamp } from "../history/history.ts";
+import { compareHistories, hasCommitted } from "../history-identity/compare.ts";
+import { parseStamp } from "../history-identity/history-identity.ts";
 import {
   type Decision,
   type JoinRequest,
@@ -22,7 +22,7 @@ import {
 } from "../joining/protocol.ts";
 import { serviceMismatch, tokenDigest } from "../joining/service.ts";
 import type { Parts } from "../parts.ts";
-import { settledHistory } from "../start/heal.ts";
+import { settledHistoryIdentity } from "../start/heal.ts";
 import { memberIdOf } from "../start/identity.ts";
 import { identityToJson, idFromHex } from "../start/identity-file.ts";
 import { type Applicant, describe, sharesUrl } from "./observation.ts";
@@ -106,7 +106,7 @@ export class Admissions {
     const fromLeader = consensus.driver.isLeader && state.appliedTerm === consensus.driver.term;
     const cluster = {
       id: hexId(clusterId),
-      origin: settledHistory(consensus.guard)?.origin,
+      origin: settledHistoryIdentity(consensus.guard)?.origin,
       peerUrls: [...config.initialAdvertisePeerUrls, ...state.confState.voters.flatMap((id) => (id === memberId ? [] : peers.urlsOf(id)))],
       fromLeader,
       responder: { id: hexId(memberId), peerUrls: config.replica === undefined ? [] : config.initialAdvertisePeerUrls },
@@ -142,7 +142,7 @@ export class Admissions {
     const members = state.membership.list();
     const admission = (memberId: MemberId): Decision => ({
       outcome: "join",
-      identity: identityToJson({ memberId, clusterId, members, history: settledHistory(consensus.guard) }),
+      identity: identityToJson({ memberId, clusterId, members, history: settledHistoryIdentity(consensus.guard) }),
     });
     // A removed member has shown by its history that it had the data.
     if (state.auth.enabled && config.hasOpenPeerPort === true && previous === undefined) {

@@ -9,8 +9,8 @@ import { type ClusterId, hexId, type MemberId, NO_MEMBER } from "../../base/ids.
 import { withEtcdRules } from "../../etcd-compat/raft/index.ts";
 import type { PeerHandlers, PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { Message } from "../../raft/index.ts";
-import { type HistoryGuard, OtherHistoryError } from "../history/history-guard.ts";
-import { secondClusterText } from "../history/second-cluster.ts";
+import { type HistoryGuard, OtherHistoryError } from "../history-identity/history-guard.ts";
+import { secondClusterText } from "../history-identity/second-cluster.ts";
 import { MEMBER_PROMOTE } from "../services/cluster.ts";
 import type { ServiceCore } from "../services/core.ts";
 import { handleAsLeader } from "../services/forward-to-leader.ts";

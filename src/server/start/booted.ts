@@ -7,7 +7,7 @@ import type { WalOptions, WriteAheadLog } from "../../wal/index.ts";
 import type { BackupRestorer } from "../backup.contract.ts";
 import type { ServerConfig, ServerDependencies } from "../config.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";
-import type { History } from "../history/history.ts";
+import type { HistoryIdentity } from "../history-identity/history-identity.ts";
 import type { JoinClient } from "../joining/join-client.ts";
 import type { ReplicaRecord } from "../joining/replica-record.ts";
 import type { State, StateOptions } from "../state/state.ts";
@@ -44,7 +44,7 @@ export interface MemberData {
   /** Must be updated on membership changes. Undefined for an in-memory member. */
   readonly identity: IdentityFile | undefined;
   /** Undefined when it is unknown (docs/internals/adr/0006-history-identity.md). */
-  readonly history: History | undefined;
+  readonly history: HistoryIdentity | undefined;
   /** See `Identity.spared`. */
   readonly spared?: readonly MemberId[] | undefined;
   /** Why this member must be healed by the others before it votes; undefined when it need not. */

@@ -16,7 +16,7 @@ import {
   removeEarlierReplaced,
   salvageCommand,
   setAside,
-  settledHistory,
+  settledHistoryIdentity,
   whyNotHealable,
 } from "./heal.ts";
 import { type HealMarker, writeHealMarker } from "./heal-marker.ts";
@@ -122,7 +122,7 @@ export async function bootedToHeal(
   const { memberId, clusterId } = marker.identity;
   const members = parts.state.membership.list();
   const listed = members.some((member) => member.id === memberId);
-  const history = settledHistory(marker.identity);
+  const history = settledHistoryIdentity(marker.identity);
   return {
     ...parts,
     memberId,

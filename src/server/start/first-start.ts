@@ -7,7 +7,7 @@ import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { type Entry, encodeConfChange, type HardState } from "../../raft/index.ts";
 import type { WalContents, WriteAheadLog } from "../../wal/index.ts";
 import { ServerStorage } from "../consensus/raft-storage.ts";
-import { FOUNDED_EMPTY } from "../history/new-history.ts";
+import { FOUNDED_EMPTY } from "../history-identity/new-identity.ts";
 import { markAdmitted } from "../joining/admitted-start.ts";
 import { untilPlaced } from "../joining/applicant.ts";
 import type { State } from "../state/state.ts";

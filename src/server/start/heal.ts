@@ -49,11 +49,11 @@ export function identityOfDamaged(
     );
   }
   const members = known?.members ?? configured;
-  return { memberId: ids.memberId, clusterId: ids.clusterId, members, history: settledHistory(known) };
+  return { memberId: ids.memberId, clusterId: ids.clusterId, members, history: settledHistoryIdentity(known) };
 }
 
 /** An identity that is not settled depends on the log, which a healing member does not keep. */
-export function settledHistory(identity: Pick<Identity, "history"> | undefined): Identity["history"] {
+export function settledHistoryIdentity(identity: Pick<Identity, "history"> | undefined): Identity["history"] {
   return identity?.history?.settled === true ? identity.history : undefined;
 }
 

@@ -10,7 +10,7 @@ import type { Disk } from "../../base/disk.ts";
 import { type ClusterId, hexId, type MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../wal/index.ts";
-import type { History } from "../history/history.ts";
+import type { HistoryIdentity } from "../history-identity/history-identity.ts";
 
 export interface Identity {
   readonly memberId: MemberId;
@@ -18,8 +18,8 @@ export interface Identity {
   /** All members, this one included, as far as known. */
   readonly members: readonly MemberRecord[];
   /** Absent when it is unknown. */
-  readonly history?: History | undefined;
-  /** Why this member must not serve from its data again (history/history-guard.ts). */
+  readonly history?: HistoryIdentity | undefined;
+  /** Why this member must not serve from its data again (history-identity/history-guard.ts). */
   readonly fork?: string | undefined;
   /** The members that `--force-new-cluster` removed while they had a quorum (force-guard.ts). */
   readonly spared?: readonly MemberId[] | undefined;
@@ -38,7 +38,7 @@ export interface IdentityJson {
     readonly peerUrls: readonly string[];
     readonly isLearner: boolean;
   }[];
-  readonly history?: History | undefined;
+  readonly history?: HistoryIdentity | undefined;
   readonly fork?: string | undefined;
   readonly spared?: readonly string[] | undefined;
   readonly walId?: string | undefined;
@@ -117,7 +117,7 @@ export class IdentityFile {
     this.#writing ??= this.#write();
   }
 
-  setHistory(history: History | undefined): void {
+  setHistoryIdentity(history: HistoryIdentity | undefined): void {
     this.#identity = { ...this.#identity, history };
     this.#writing ??= this.#write();
   }

@@ -13,7 +13,7 @@ import type { ServerConfig } from "../config.ts";
 import type { Proposals } from "../consensus/proposals.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
-import { FOUNDING_TERM } from "../history/history.ts";
+import { FOUNDING_TERM } from "../history-identity/history-identity.ts";
 import type { ApplyLoop } from "../state/apply-loop.ts";
 import type { State } from "../state/state.ts";
 import type { Booted } from "./booted.ts";
@@ -96,7 +96,7 @@ export class Joining {
     // Others are given the time to be heard: a live leader may be among them.
     else if (config.initialElectionTickAdvance) this.#pollForPeers(clock.monotonicMs());
     // Invariant: a published member has an entry from a leader on its disk. So a member that is
-    // published and has none has lost its data (history/history-guard.ts).
+    // published and has none has lost its data (history-identity/history-guard.ts).
     await new Promise<void>((resolve) => {
       this.#onCaughtUp = resolve;
       this.onApplied();

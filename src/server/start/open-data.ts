@@ -4,7 +4,7 @@ import type { Backend } from "../../backend/index.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import { Wal, type WalAppend, type WalContents, type WalOptions, type WriteAheadLog } from "../../wal/index.ts";
 import type { ServerConfig } from "../config.ts";
-import { partialStoreText } from "../history/mixed-data.ts";
+import { partialStoreText } from "../history-identity/mixed-data.ts";
 import { finishSwap } from "../snapshots/index.ts";
 import { State } from "../state/state.ts";
 import type { BootstrapOptions } from "./booted.ts";

@@ -7,12 +7,12 @@
  * single node continues only on a copy. If its own WAL is outdated, its disk has lost writes.
  */
 import type { WalContents } from "../../wal/index.ts";
-import { FOUNDING_TERM } from "../history/history.ts";
+import { FOUNDING_TERM } from "../history-identity/history-identity.ts";
 import type { State } from "../state/state.ts";
 import type { BootstrapOptions } from "./booted.ts";
 import { isDamage } from "./bootstrap-error.ts";
 import { memberDirectory } from "./directories.ts";
-import { isHealable, settledHistory } from "./heal.ts";
+import { isHealable, settledHistoryIdentity } from "./heal.ts";
 import { type HealMarker, writeHealMarker } from "./heal-marker.ts";
 import type { Identity } from "./identity-file.ts";
 import { openExisting } from "./open-data.ts";
@@ -34,7 +34,12 @@ export async function acceptOutdatedLog(
     return {};
   }
   if (!isHealable(identity)) return undefined;
-  const healing: HealMarker = { identity: { ...identity, history: settledHistory(identity) }, reason, attempt: 0, phase: "healing" };
+  const healing: HealMarker = {
+    identity: { ...identity, history: settledHistoryIdentity(identity) },
+    reason,
+    attempt: 0,
+    phase: "healing",
+  };
   deps.logger.error({ reason }, "this member has lost data or was rolled back; it neither votes nor serves until it is healed");
   await writeHealMarker(deps.disk, memberDirectory(config), healing);
   return { healing };

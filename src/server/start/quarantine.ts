@@ -6,7 +6,7 @@
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { ServerConfig, ServerDependencies } from "../config.ts";
 import type { Peers } from "../consensus/peers.ts";
-import { isOnlyVoter, knownMembers, whyLossIsFinal } from "../history/lost-state.ts";
+import { isOnlyVoter, knownMembers, whyLossIsFinal } from "../history-identity/lost-state.ts";
 import type { Parts } from "../parts.ts";
 import { ServerFailedError } from "../server-failed.ts";
 import { memberDirectory } from "./directories.ts";

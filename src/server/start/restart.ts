@@ -5,9 +5,9 @@ import { hexId, type LogIndex, type MemberId } from "../../base/ids.ts";
 import type { HardState } from "../../raft/index.ts";
 import type { WalContents, WriteAheadLog } from "../../wal/index.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";
-import { FOUNDING_TERM } from "../history/history.ts";
-import { mixedDataText } from "../history/mixed-data.ts";
-import { foundedOn, randomHistory } from "../history/new-history.ts";
+import { FOUNDING_TERM } from "../history-identity/history-identity.ts";
+import { mixedDataText } from "../history-identity/mixed-data.ts";
+import { foundedOn, randomHistoryIdentity } from "../history-identity/new-identity.ts";
 import { markAdmitted } from "../joining/admitted-start.ts";
 import { untilPlaced } from "../joining/applicant.ts";
 import type { State } from "../state/state.ts";
@@ -69,7 +69,7 @@ export async function restart(
       soleMemberFrom > 0 ? "forcing restart member" : "restarting local member",
     );
     let history = known?.history;
-    if (config.forceNewCluster) history = randomHistory(deps.random);
+    if (config.forceNewCluster) history = randomHistoryIdentity(deps.random);
     else if (isFounder) history = await foundedOn(state);
     // Each replica may have been restored as the only member, and only one of them may found.
     if (config.replica !== undefined && isFounder && members.length === 1 && history?.settled === false) {

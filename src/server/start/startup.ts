@@ -4,7 +4,7 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import { settlesWithin } from "../../base/async/waiting.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
-import { isPristine } from "../history/history.ts";
+import { isPristine } from "../history-identity/history-identity.ts";
 import { NEW_MEMBER } from "../joining/admitted-start.ts";
 import { LISTEN_MS } from "../joining/applicant.ts";
 import type { Assembled } from "../member.ts";

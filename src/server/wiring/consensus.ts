@@ -10,7 +10,7 @@ import { OwnRemoval } from "../consensus/own-removal.ts";
 import { Proposals } from "../consensus/proposals.ts";
 import { RaftDriver } from "../consensus/raft-driver.ts";
 import { ReadBarrier } from "../consensus/read-barrier.ts";
-import { HistoryGuard } from "../history/history-guard.ts";
+import { HistoryGuard } from "../history-identity/history-guard.ts";
 import type { Assembled, Built, Member } from "../member.ts";
 import type { Consensus } from "../parts.ts";
 import { ServerFailedError } from "../server-failed.ts";
@@ -38,7 +38,7 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     memberId: booted.memberId,
     raft,
     history: booted.history,
-    save: (history) => booted.identity?.setHistory(history),
+    save: (history) => booted.identity?.setHistoryIdentity(history),
     saveFork: (finding) => booted.identity?.setFork(finding),
     isLeader: () => driver.isLeader,
     state: () => member.state,

@@ -12,7 +12,7 @@ const SEAMS: Readonly<Record<string, readonly Substitute[]>> = {
   "node:http": ["createServer", "request"],
   "node:os": ["hostname"],
   "node:zlib": ["brotliCompress", "brotliDecompress"],
-  "src/archive/bucket/open-bucket.ts": ["openBucket"],
+  "src/continuous-backup/bucket/open-bucket.ts": ["openBucket"],
   "src/backend/segments/codec.ts": ["threadedCodec"],
   "src/base/system/clock.ts": ["systemClock"],
   "src/base/system/descriptors.ts": ["descriptorLimit"],

@@ -4,19 +4,19 @@
  * cluster had (A3). An idle cluster must upload nothing (A4). Only a plan that asks has a backup.
  */
 
-import { TimedBucket } from "../../../src/archive/bucket/timed-bucket.ts";
-import { listTimelines } from "../../../src/archive/format/listing.ts";
-import type { ArchiveObject } from "../../../src/archive/format/names.ts";
-import type { Archive } from "../../../src/archive/restore/archive.ts";
-import { planRestore } from "../../../src/archive/restore/plan.ts";
-import { replay } from "../../../src/archive/restore/replay.ts";
-import { revisionsIn } from "../../../src/archive/restore/spool.ts";
-import { readTimeline, type Timeline } from "../../../src/archive/restore/timeline.ts";
-import { verifyTimeline } from "../../../src/archive/restore/verify.ts";
-import { Uploader } from "../../../src/archive/upload/uploader.ts";
 import { type BackendRow, isLinkKey, RowSpace } from "../../../src/backend/index.ts";
 import { inThreadCodec } from "../../../src/backend/segments/codec.ts";
 import { bytesOfKey, equalBytes, hexText, keyStringOf } from "../../../src/base/bytes/bytes.ts";
+import { TimedBucket } from "../../../src/continuous-backup/bucket/timed-bucket.ts";
+import { listTimelines } from "../../../src/continuous-backup/format/listing.ts";
+import type { ArchiveObject } from "../../../src/continuous-backup/format/names.ts";
+import type { Archive } from "../../../src/continuous-backup/restore/archive.ts";
+import { planRestore } from "../../../src/continuous-backup/restore/plan.ts";
+import { replay } from "../../../src/continuous-backup/restore/replay.ts";
+import { revisionsIn } from "../../../src/continuous-backup/restore/spool.ts";
+import { readTimeline, type Timeline } from "../../../src/continuous-backup/restore/timeline.ts";
+import { verifyTimeline } from "../../../src/continuous-backup/restore/verify.ts";
+import { Uploader } from "../../../src/continuous-backup/upload/uploader.ts";
 import { decodeLeaseRow } from "../../../src/lease/index.ts";
 import { compactionMarks } from "../../../src/mvcc/index.ts";
 import { isTombstoneKey, mainOf } from "../../../src/mvcc/revision.ts";

@@ -1,7 +1,8 @@
 /** An object store in memory that fails, hangs, loses responses and applies requests late. */
-import type { Bucket } from "../../../src/archive/bucket/bucket.ts";
-import { DamagedObjectError } from "../../../src/archive/errors.ts";
+
 import { concatBytes } from "../../../src/base/bytes/bytes.ts";
+import type { Bucket } from "../../../src/continuous-backup/bucket/bucket.ts";
+import { DamagedObjectError } from "../../../src/continuous-backup/errors.ts";
 import type { Dice } from "./dice.ts";
 import type { Machine } from "./machine.ts";
 import { Phase, type Process, type Scheduler } from "./scheduler.ts";

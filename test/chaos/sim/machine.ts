@@ -1,12 +1,12 @@
 /** A simulated machine: disk, clocks, and at most one process, which is a whole member. */
 
 import type { MemoryStorage } from "../../../src/backend/memory.ts";
-import { restoreBackup } from "../../../src/backup/restore.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import type { ClusterId, MemberId } from "../../../src/base/ids.ts";
 import type { Logger } from "../../../src/base/logger.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
+import { restoreBackup } from "../../../src/offline/restore.ts";
 import type { PeerTransport } from "../../../src/peer/index.ts";
 import type { ServerConfig, ServerDependencies } from "../../../src/server/config.ts";
 import type { ServerObserver } from "../../../src/server/observer.ts";

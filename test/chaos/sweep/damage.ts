@@ -6,11 +6,11 @@
  */
 
 import * as api from "../../../src/api/index.ts";
-import { restoreBackup } from "../../../src/backup/restore.ts";
 import { crc32 } from "../../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
+import { restoreBackup } from "../../../src/offline/restore.ts";
 import { MemoryNetwork } from "../../../src/peer/index.ts";
 import type { SnapshotMetadata } from "../../../src/raft/index.ts";
 import { damageIn } from "../../../src/server/index.ts";

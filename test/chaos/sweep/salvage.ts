@@ -5,13 +5,13 @@
 import * as api from "../../../src/api/index.ts";
 import { type Backend, MemoryBackend } from "../../../src/backend/index.ts";
 import { recoverSegments } from "../../../src/backend/segments/recover.ts";
-import type { SalvageReport } from "../../../src/backup/index.ts";
-import { salvage } from "../../../src/backup/index.ts";
 import { keyStringOf, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { BoltFile } from "../../../src/etcd-compat/bolt/index.ts";
 import { parseRevisionKey } from "../../../src/mvcc/index.ts";
+import type { SalvageReport } from "../../../src/offline/index.ts";
+import { salvage } from "../../../src/offline/index.ts";
 import { Loop } from "./loop.ts";
 import { DATA, Image, LOG } from "./machine.ts";
 import { pairsText, stateText } from "./workload.ts";

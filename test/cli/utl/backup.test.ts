@@ -7,10 +7,10 @@ import { gunzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { authImageRows } from "../../../src/auth/index.ts";
-import { backupHashKv, backupStatus } from "../../../src/backup/backup-file.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
+import { backupHashKv, backupStatus } from "../../../src/offline/backup-file.ts";
 import { inFull } from "../../support/amounts.ts";
 import { Bench, backupOf, bytesOf, contentOf, fill, sourceOf } from "./support.ts";
 

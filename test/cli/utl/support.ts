@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as api from "../../../src/api/index.ts";
 import { lockDirectories, openStoreDirectory, systemFileLocks } from "../../../src/backend/index.ts";
-import { type Restored, type RestoreOptions, restoreBackup } from "../../../src/backup/restore.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { systemDisk } from "../../../src/base/system/disk.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
 import type { BoltSource } from "../../../src/etcd-compat/bolt/reader.ts";
+import { type Restored, type RestoreOptions, restoreBackup } from "../../../src/offline/restore.ts";
 import { MemoryNetwork } from "../../../src/peer/index.ts";
 import type { CallContext } from "../../../src/server/services/services.contract.ts";
 

@@ -2,8 +2,9 @@
  * Sequences that invite a replica to join the wrong cluster, found a second one or discard its data.
  * Those that need a young cluster run in a second service on the same network.
  */
-import { restoreBackup } from "../../../../src/backup/restore.ts";
+
 import { startEtcd } from "../../../../src/embed/start-etcd.ts";
+import { restoreBackup } from "../../../../src/offline/restore.ts";
 import { DATA, LOG } from "../../sim/machine.ts";
 import type { Pod } from "../pod.ts";
 import { Service, type Shape } from "../service.ts";

@@ -1,10 +1,10 @@
 /** What the product calls in place of the operating system. build.ts lists where each is used. */
 
 import { type BrotliOptions, brotliCompressSync, brotliDecompressSync } from "node:zlib";
-import type { Bucket } from "../../../../src/archive/bucket/bucket.ts";
 import type { Clock } from "../../../../src/base/clock.ts";
 import type { Disk } from "../../../../src/base/disk.ts";
 import type { Random } from "../../../../src/base/random.ts";
+import type { Bucket } from "../../../../src/continuous-backup/bucket/bucket.ts";
 import type { EmbedContext } from "../../../../src/embed/context.ts";
 import type { Machine } from "../../../../src/embed/replica/own-address.ts";
 import type { ServerDependencies } from "../../../../src/server/config.ts";

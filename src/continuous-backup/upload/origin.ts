@@ -1,0 +1,48 @@
+/** Finds out which timeline a new one continues (see `format/lineage.ts`). */
+
+import { utf8Text } from "../../base/bytes/bytes.ts";
+import { EMPTY_ORIGIN, entryAt, fingerprintOf, sameFingerprint } from "../../server/history-identity/history-identity.ts";
+import { openRow } from "../../server/state/checked-row.ts";
+import { RESTORED_FROM_KEY } from "../../server/state/meta-rows.ts";
+import { BUMP_MARGIN, replaces, type Summary } from "../format/lineage.ts";
+import { historyIdentityOfTimeline } from "../format/names.ts";
+import type { Origin } from "../format/object.ts";
+import type { UploaderParts } from "./context.ts";
+import { historyIdentityDigest } from "./evidence.ts";
+
+export async function originOf(member: UploaderParts, timelines: readonly Summary[]): Promise<Origin> {
+  const row = await member.state.backend.get(RESTORED_FROM_KEY);
+  const [restoredFrom, endedAt] = row === undefined ? [] : utf8Text(openRow(RESTORED_FROM_KEY, row, "restored timeline")).split(" ");
+  const { history } = member.consensus.guard;
+  const fork = timelines.findLast(({ name }) => history !== undefined && historyIdentityOfTimeline(name) === historyIdentityDigest(member));
+  const continued = timelines.findLast((timeline) => hasLastEntry(member, timeline));
+  // The row outlives the restore. A forced history begins at index 0.
+  const isFirst = fork === undefined && continued === undefined && history?.first?.index !== 0;
+  const parent = isFirst ? timelines.find(({ name }) => name === restoredFrom) : continued;
+  // A restore has chosen among all timelines. Any other successor takes the place of one.
+  const isRestored = isFirst && (parent !== undefined || isBumpedPast(member, timelines));
+  // A data directory that was rolled back lacks changes of its fork, which is thus never deleted.
+  const former = parent ?? (fork !== undefined && member.state.store.revision >= fork.newest.revision ? fork : undefined);
+  const replaced = timelines.filter((one) => isRestored || one === former || (former !== undefined && replaces(former, one)));
+  // A parent that has grown since the restore belongs to a cluster that kept running.
+  const isDrill = isFirst && parent !== undefined && endedAt !== undefined && parent.newest.revision > Number(endedAt);
+  const earlier = parent?.origin?.ancestors.filter((ancestor) => timelines.some(({ name }) => name === ancestor)) ?? [];
+  return {
+    ancestors: parent === undefined ? [] : [parent.name, ...earlier],
+    replaces: isDrill ? {} : Object.fromEntries(replaced.map(({ name, newest }) => [name, newest.sequence])),
+  };
+}
+
+/** True after `--force-new-cluster` on a current member, and after a first history identity. */
+function hasLastEntry({ consensus: { log } }: UploaderParts, { header }: Summary): boolean {
+  const entry = header?.entry && entryAt(log, header.entry.index);
+  return entry !== undefined && header?.entry?.nonce !== "0" && sameFingerprint(fingerprintOf(entry), header?.entry);
+}
+
+/** A snapshot file does not name its timeline, but `backup restore --output` advises this bump. */
+function isBumpedPast({ consensus, state }: UploaderParts, timelines: readonly Summary[]): boolean {
+  return (
+    consensus.guard.history?.origin !== EMPTY_ORIGIN &&
+    timelines.every(({ newest }) => state.store.revision >= newest.revision + BUMP_MARGIN)
+  );
+}

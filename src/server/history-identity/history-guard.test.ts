@@ -1,0 +1,175 @@
+/** The guard over a real raft core, in the states that whole clusters reach only by rare timing. */
+import { describe, expect, test } from "vitest";
+import * as api from "../../api/index.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
+import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import { silentLogger } from "../../base/logger.ts";
+import { seededRandom } from "../../base/random.ts";
+import { systemClock } from "../../base/system/clock.ts";
+import { EMPTY_CONF, type Entry, MemoryStorage, type Message, RawNode } from "../../raft/index.ts";
+import { encodeRaftRequest, raftRequest } from "../consensus/raft-request.ts";
+import { Membership } from "../state/membership.ts";
+import { HistoryGuard } from "./history-guard.ts";
+import { EMPTY_ORIGIN, type Fingerprint, type HistoryIdentity, parseStamp, type Stamp } from "./history-identity.ts";
+import { FOUNDED_EMPTY } from "./new-identity.ts";
+
+const [SELF, PEER] = [1n as MemberId, 2n as MemberId];
+const HEAD = { from: PEER, to: SELF } as const;
+const LIMIT = 1 << 20;
+
+/** With `id` 0 it is a leader's empty entry. */
+function entry(index: number, term: number, id = 0, leaderTerm = 0): Entry {
+  const request = { ...raftRequest("put", api.PutRequest.create(), { leaderTerm }), id: BigInt(id) };
+  return { index, term, type: "normal", data: id === 0 ? EMPTY_BYTES : encodeRaftRequest(request) };
+}
+
+const mark = (index: number, term: number, id: number): Fingerprint => ({ index, term, nonce: id.toString(16) });
+const history = (first: Fingerprint, settled: boolean): HistoryIdentity => ({ origin: EMPTY_ORIGIN, first, settled });
+const heartbeat = (term: number, commit: number): Message => ({ type: "heartbeat", ...HEAD, term, commit, round: 1 });
+
+function append(term: number, prevIndex: number, prevTerm: number, entries: readonly Entry[] = []): Message {
+  return { type: "append-request", ...HEAD, term, prevIndex, prevTerm, commit: 0, entries };
+}
+
+/** A follower whose log has one founding entry, then `entries`. */
+function follower(entries: readonly Entry[], options: { commit: number; term: number; compacted?: number; own?: HistoryIdentity }) {
+  const { commit, term, compacted, own = FOUNDED_EMPTY } = options;
+  const storage = new MemoryStorage();
+  storage.append([entry(1, 1), ...entries]);
+  storage.setHardState({ term, vote: NO_MEMBER, commit });
+  storage.setConfState({ ...EMPTY_CONF, voters: [SELF, PEER] });
+  if (compacted !== undefined) storage.compact(compacted);
+  const random = seededRandom(1);
+  const raft = new RawNode(
+    {
+      ...{ id: SELF, electionTimeoutTicks: 10, heartbeatTicks: 1, preVote: true, checkQuorum: true, applied: commit },
+      ...{ appendBytesMax: LIMIT, inflightMessagesMax: 8, inflightBytesMax: LIMIT, uncommittedBytesMax: LIMIT, committedBytesMax: LIMIT },
+    },
+    storage,
+    random,
+  );
+  const state = { membership: new Membership({ learnersMax: 1 }), appliedIndex: commit, appliedTerm: storage.term(commit) ?? 0 };
+  const events: string[] = [];
+  const guard = new HistoryGuard({
+    ...{ clock: systemClock(), logger: silentLogger, random, memberId: SELF, raft, history: own },
+    save: () => undefined,
+    saveFork: () => undefined,
+    isLeader: () => false,
+    state: () => state,
+    onStateLost: () => events.push("heals"),
+    onFatal: ({ failure }) => events.push(failure),
+    onError: (error) => events.push(String(error)),
+  });
+  const admit = (message: Message, stamp?: Stamp): Message | undefined => guard.admit(message, stamp && JSON.stringify(stamp));
+  return { guard, admit, events, storage };
+}
+
+describe("before the first request is committed", () => {
+  const undecided = () => follower([entry(2, 2), entry(3, 2, 7)], { commit: 1, term: 2 });
+
+  test("a later leader may overwrite it", () => {
+    const { admit, events } = undecided();
+    const message = append(3, 2, 2, [entry(3, 3), entry(4, 3, 8)]);
+    expect(admit(message, { history: history(mark(4, 3, 8), true) })).toBe(message);
+    expect(events).toEqual([]);
+  });
+
+  test("another first request of the same term is another history", () => {
+    expect(undecided().admit(heartbeat(2, 0), { history: history(mark(3, 2, 8), false) })).toBeUndefined();
+  });
+
+  test.each([append(4, 3, 2), append(4, 2, 2, [entry(3, 2)]), heartbeat(2, 3)])(
+    "a $type that assumes a shared first request is rejected",
+    (message) => {
+      const { admit, events } = undecided();
+      expect(admit(message, { history: history(mark(5, 4, 8), true) })).toBeUndefined();
+      expect(events).toEqual(["other-history"]);
+    },
+  );
+});
+
+describe("after the first request is committed", () => {
+  const FIRST = history(mark(3, 2, 7), true);
+  const ENTRIES = [entry(2, 2), entry(3, 2, 7), entry(4, 3), entry(5, 3, 9)];
+
+  test("a member without it may follow, but not lead", () => {
+    const { guard, admit } = follower(ENTRIES, { commit: 5, term: 3 });
+    expect(guard.history).toEqual(FIRST);
+    const stamp = { history: history(mark(3, 4, 8), false) };
+    expect(admit({ type: "heartbeat-response", ...HEAD, term: 4, round: 0 }, stamp)).toBeDefined();
+    expect(admit(heartbeat(4, 0), stamp)).toBeUndefined();
+  });
+
+  test("a term that was used twice is noticed by its requests, also without a stamp", () => {
+    const { admit, events } = follower(ENTRIES, { commit: 5, term: 3 });
+    expect(admit(heartbeat(3, 0), { history: FIRST, recent: mark(5, 3, 9) })).toBeDefined();
+    expect(admit(heartbeat(3, 0), { history: FIRST, recent: mark(5, 3, 10) })).toBeUndefined();
+    expect(admit(append(3, 4, 3, [entry(5, 3, 10)]))).toBeUndefined();
+    expect(events).toEqual(["other-history"]);
+  });
+
+  test("a fork is noticed by the order of terms where the entries are compacted or missing", () => {
+    const { admit, events } = follower(ENTRIES, { commit: 5, term: 3, compacted: 5 });
+    expect(admit(append(4, 2, 2, [entry(3, 2, 7)]))).toBeDefined();
+    expect(admit(heartbeat(4, 0), { recent: mark(4, 4, 10) })).toBeUndefined();
+    expect(admit(heartbeat(4, 0), { recent: mark(9, 2, 10) })).toBeUndefined();
+    expect(admit(append(4, 3, 2, [entry(4, 4)]))).toBeUndefined();
+    expect(events).toEqual(["other-history"]);
+  });
+
+  test("a void request equals the empty entry that etcd gets in its place", () => {
+    const { guard, admit } = follower([...ENTRIES.slice(0, 3), entry(5, 3, 9, 2), entry(6, 3, 10)], { commit: 6, term: 3 });
+    expect(parseStamp(guard.stampFor(PEER))?.recent).toEqual(mark(6, 3, 10));
+    expect(admit(append(3, 4, 3, [entry(5, 3)]))).toBeDefined();
+  });
+});
+
+describe("a rolled-back log with entries of a former leader at its end", () => {
+  const ENTRIES = [entry(2, 2), entry(3, 2, 7), entry(4, 2, 8)];
+
+  test("is noticed by a term that the member does not remember", () => {
+    const { admit, events } = follower(ENTRIES, { commit: 3, term: 2 });
+    expect(admit(heartbeat(3, 4))).toBeUndefined();
+    expect(events).toEqual(["heals"]);
+  });
+
+  test("is not committed by a heartbeat, and is noticed by the next append", () => {
+    const { admit, events } = follower(ENTRIES, { commit: 3, term: 3 });
+    expect(admit(heartbeat(3, 4))).toMatchObject({ commit: 3 });
+    expect(admit(append(3, 4, 3))).toBeUndefined();
+    expect(events).toEqual(["heals"]);
+  });
+
+  test("is told apart from entries that the leader has too", () => {
+    const { admit, events } = follower(ENTRIES, { commit: 3, term: 3 });
+    admit(append(3, 4, 2));
+    expect(admit(heartbeat(3, 4))).toMatchObject({ commit: 4 });
+    expect(events).toEqual([]);
+  });
+});
+
+test("a log that cannot be read stops the member and admits nothing", () => {
+  const { guard, admit, events, storage } = follower([entry(2, 2, 7)], { commit: 2, term: 2 });
+  storage.entries = () => {
+    throw new Error("EIO");
+  };
+  const stamp = { recent: mark(2, 2, 7) };
+  expect(admit(heartbeat(2, 0), stamp)).toBeUndefined();
+  expect(guard.admitsPeer(PEER, JSON.stringify(stamp))).toBe(false);
+  expect(events).toEqual(["Error: EIO", "Error: EIO"]);
+});
+
+test("a restored member ignores a cluster that has no identity, and follows one restored from the same backup", () => {
+  const own: HistoryIdentity = { origin: "backup", settled: false };
+  const { admit } = follower([], { commit: 1, term: 1, own });
+  const message = append(5, 1, 1, [entry(2, 2)]);
+  expect(admit(message, {})).toBeUndefined();
+  expect(admit(message, { history: own })).toBe(message);
+});
+
+test.each(["", "null", '{"history":{"origin":"empty","settled":true}}', '{"recent":{"index":"1"}}', '{"published":1}'])(
+  "%j is no stamp",
+  (text) => {
+    expect(parseStamp(text)).toBeUndefined();
+  },
+);
