@@ -46,6 +46,11 @@ export interface Backend {
    */
   checkFiles?(): AsyncIterable<number>;
   /**
+   * Bounds the bookkeeping files that grow with each checkpoint. Call it after a checkpoint, with no
+   * write, checkpoint, defragmentation or synchronous read beside it.
+   */
+  rotateLogs?(): Promise<void>;
+  /**
    * `listener` is called once when the backend finds its files damaged, or fails to read or change
    * them. All later calls fail.
    */

@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, watch, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, watch, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Level } from "level";
@@ -139,4 +139,30 @@ it("a copy takes writes and a recovery survives a lost catalog, and neither chan
   rmSync(join(store, "format-2/catalog"), { recursive: true });
   await expect(openCopy(store, join(root, "second"))).rejects.toThrow(BackendCorruptError);
   expect(await digestOf(await recoverCopy(store, join(root, "recovered")))).toBe(digest);
+});
+
+inFull("the catalog's own logs stay small, and readers do not notice their rotation", async () => {
+  const backend = await openStoreDirectory(store, { segmentBytes: 1000 });
+  let isWriting = true;
+  const read = async (): Promise<void> => {
+    while (isWriting) {
+      await backend.sizeBytes();
+      for await (const _ of backend.checkFiles?.() ?? []) if (!isWriting) break;
+    }
+  };
+  const write = async (): Promise<void> => {
+    for (let n = 1; n <= 400; n += 1) {
+      const batch = createBatch();
+      batch.put(linkKey(n, 0), randomBytes(2000));
+      await backend.write(batch);
+    }
+    isWriting = false;
+  };
+  await Promise.all([read(), write()]);
+  const catalog = join(store, "format-2/catalog");
+  const logs = readdirSync(catalog).filter((name) => /^(LOG|MANIFEST)/.test(name));
+  const bytes = logs.reduce((sum, name) => sum + statSync(join(catalog, name)).size, 0);
+  const digest = await digestOf(backend);
+  expect(bytes).toBeLessThan(150_000);
+  expect(await digestOf(await openStoreDirectory(store))).toBe(digest);
 });

@@ -3,9 +3,10 @@
  * when its live data does. Each mean of the last third may exceed that of the middle third by 10 %.
  *
  * A restart would hide a leak, so the member runs throughout. Restarts are timed on copies of its
- * data directory. Needs Linux.
+ * data directory. Each copy of the middle third waits for one of the last third, so that both are
+ * timed under the same load of the machine. Needs Linux and 8 GB of disk space.
  */
-import { cpSync, readdirSync, statSync } from "node:fs";
+import { cpSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Connection } from "../bench/large/connection.ts";
@@ -34,11 +35,13 @@ const kind = holdfastKind(options.server);
 /** For each figure, its samples in each third of the run. */
 const samples = new Map<string, number[][]>();
 
+const thirdOf = (round: number): number => Math.floor((3 * (round - 1)) / COMPACTIONS);
+
 function record(round: number, figures: Readonly<Record<string, number>>): void {
   for (const [name, value] of Object.entries(figures)) {
     const thirds = samples.get(name) ?? [[], [], []];
     samples.set(name, thirds);
-    thirds[Math.floor((3 * (round - 1)) / COMPACTIONS)]?.push(value);
+    thirds[thirdOf(round)]?.push(value);
   }
 }
 
@@ -47,14 +50,30 @@ function megabytesIn(directory: string): number {
   return names.reduce((sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0), 0) / 1e6;
 }
 
-/** Starts a member on the files that a kill would leave now. */
-async function timeRestart(cluster: ProcessCluster): Promise<Record<string, number>> {
-  await using copy = new ProcessCluster({ kind, portBase: await freePorts(2) });
+/** The files that a kill would have left after a round. */
+interface Copy {
+  readonly round: number;
+  readonly directory: string;
+}
+
+const waitingCopies: Copy[] = [];
+
+async function timeRestart({ round, directory }: Copy): Promise<void> {
+  await using restarted = new ProcessCluster({ kind, portBase: await freePorts(2) });
+  cpSync(directory, restarted.first.spec.dataDir, { recursive: true });
+  rmSync(directory, { recursive: true });
+  const seconds = await secondsOf(() => restarted.start(restarted.first));
+  record(round, { "restart, s": seconds, "restart, CPU s": processorMs(restarted.first.process?.pid ?? 0) / 1000 });
+}
+
+async function sampleRestart(cluster: ProcessCluster, round: number): Promise<void> {
+  const { dataDir } = cluster.first.spec;
+  const copy = { round, directory: `${dataDir}-${round}` };
   cluster.pause(cluster.first);
-  cpSync(cluster.first.spec.dataDir, copy.first.spec.dataDir, { recursive: true });
+  cpSync(dataDir, copy.directory, { recursive: true });
   cluster.resume(cluster.first);
-  const seconds = await secondsOf(() => copy.start(copy.first));
-  return { "restart, s": seconds, "restart, CPU s": processorMs(copy.first.process?.pid ?? 0) / 1000 };
+  if (thirdOf(round) === 1) waitingCopies.push(copy);
+  else for (const one of [...waitingCopies.splice(0, 1), copy]) await timeRestart(one);
 }
 
 async function soak(cluster: ProcessCluster): Promise<void> {
@@ -72,7 +91,7 @@ async function soak(cluster: ProcessCluster): Promise<void> {
       "data directory, MB": megabytesIn(dataDir),
       descriptors: readdirSync(`/proc/${pid}/fd`).length,
     });
-    if (round % Math.floor(COMPACTIONS / RESTARTS) === 0) record(round, await timeRestart(cluster));
+    if (round % Math.floor(COMPACTIONS / RESTARTS) === 0) await sampleRestart(cluster, round);
     if (round % (COMPACTIONS / 10) === 0) console.log(`${load.requests} requests, ${round} compactions`);
   }
   await load.verify();

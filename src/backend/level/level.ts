@@ -44,6 +44,8 @@ const GET_SLICE = 1000;
 const WRITE_SLICE_ROWS = 2000;
 /** A reused batch keeps its peak memory, so it is replaced beyond this size. */
 const KEPT_BATCH_BYTES_MAX = 4 << 20;
+/** A checkpoint adds about 1 KB to the files LOG and MANIFEST. */
+const CHECKPOINTS_PER_ROTATION = 64;
 /** An option missing from the cross-platform types of `level`. */
 const SYNC: object = { sync: true };
 /** After all row keys: no row space begins with 0xff. */
@@ -63,7 +65,8 @@ interface NativeBatch {
 }
 
 /** The parts of `level` that are used, including Node-only methods that its types lack. */
-export interface LevelStore extends Pick<Level<Uint8Array, Uint8Array>, "get" | "getSync" | "getMany" | "iterator" | "del" | "close"> {
+export interface LevelStore
+  extends Pick<Level<Uint8Array, Uint8Array>, "get" | "getSync" | "getMany" | "iterator" | "del" | "open" | "close"> {
   batch(): NativeBatch;
   compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
   approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
@@ -82,6 +85,7 @@ export class LevelBackend implements Backend {
   #failure: BackendFailedError | BackendCorruptError | undefined;
   #onFailure: ((error: Error) => void) | undefined;
   #writing = false;
+  #checkpoints = 0;
   /** Empty, between two writes. */
   #spareBatch: NativeBatch | undefined;
   #closing: Promise<void> | undefined;
@@ -220,9 +224,31 @@ export class LevelBackend implements Backend {
       // An empty range: nothing is compacted, the memtable is written out all the same. See above.
       await this.#db.compactRange(EMPTY_BYTES, EMPTY_BYTES);
       await this.#proveWritable();
+      this.#checkpoints += 1;
     } catch (error) {
       throw this.#poison(error);
     }
+  }
+
+  /**
+   * LevelDB starts a new LOG and MANIFEST only when it is opened. All rows are durable beforehand, so
+   * a crash in here is like a crash during a start.
+   */
+  async rotateLogs(): Promise<void> {
+    if (this.#checkpoints < CHECKPOINTS_PER_ROTATION) return;
+    assert(!this.#writing, "LevelDB is reopened during a write");
+    this.#checkpoints = 0;
+    this.#spareBatch = undefined;
+    await this.#jobs.run(async () => {
+      this.#assertUsable();
+      try {
+        await this.#db.close();
+        if (this.#closing === undefined) await this.#db.open({ createIfMissing: false });
+        await systemDisk().syncDirectory(this.#directory);
+      } catch (error) {
+        throw this.#poison(error);
+      }
+    });
   }
 
   async defragment(): Promise<void> {
@@ -239,13 +265,13 @@ export class LevelBackend implements Backend {
 
   async *checkFiles(): AsyncGenerator<number, void, undefined> {
     const checker = new TableChecker();
-    const live = (): LiveTables => parseLiveTables(this.#closing === undefined ? this.#db.getProperty("leveldb.sstables") : "");
-    for (const [number, sizeBytes] of live()) {
+    const live = (): Promise<LiveTables> => this.#read(async () => parseLiveTables(this.#db.getProperty("leveldb.sstables")));
+    for (const [number, sizeBytes] of await live()) {
       try {
         yield* checker.check(tableIn(this.#directory, number, sizeBytes));
       } catch (error) {
         // Otherwise LevelDB has merged it into other tables meanwhile.
-        if (live().has(number)) throw error instanceof BackendCorruptError ? this.#damaged(error) : error;
+        if ((await live()).has(number)) throw error instanceof BackendCorruptError ? this.#damaged(error) : error;
       }
     }
     this.#assertUsable();
@@ -258,7 +284,7 @@ export class LevelBackend implements Backend {
   async sizeBytes(): Promise<number> {
     this.#assertUsable();
     try {
-      let bytes = await this.#db.approximateSize(EMPTY_BYTES, END_OF_KEYS);
+      let bytes = await this.#jobs.run(() => this.#db.approximateSize(EMPTY_BYTES, END_OF_KEYS));
       for (const name of await readdir(this.#directory)) {
         // Rows that are not in tables yet.
         if (name.endsWith(".log")) bytes += await sizeOf(join(this.#directory, name));

@@ -332,6 +332,7 @@ export class SegmentBackend implements Backend {
       for (const segment of dropped) await segment.close();
     }
     for (const segment of dropped) await disk.remove(segment.path);
+    await catalog.rotateLogs?.();
   }
 
   *#unsavedChanges(): Generator<BackendOperation, void, undefined> {
