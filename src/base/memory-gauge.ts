@@ -4,6 +4,8 @@ export interface MemoryAmount {
   readonly bufferBytes: number;
 }
 
+export const NO_MEMORY: MemoryAmount = { heapBytes: 0, bufferBytes: 0 };
+
 export interface MemoryReading {
   /** Memory that survived the last full garbage collection, plus the reserve. */
   readonly usedBytes: number;

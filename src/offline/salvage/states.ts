@@ -56,7 +56,7 @@ export async function findStates(disk: Disk, directories: readonly string[]): Pr
   return { stores, files };
 }
 
-/** True for corrupt data, as opposed to a full or unreadable disk. */
+/** True for data that is corrupt or unreadable, as opposed to a full disk. The report names it. */
 export function isUnusable(error: unknown): error is Error {
   if (isDamage(error) || isReadFault(error) || error instanceof SnapshotCorruptError) return true;
   // Rows whose checksums match but whose contents are invalid.

@@ -142,7 +142,13 @@ export class Admissions {
     const members = state.membership.list();
     const admission = (memberId: MemberId): Decision => ({
       outcome: "join",
-      identity: identityToJson({ memberId, clusterId, members, history: settledHistoryIdentity(consensus.guard) }),
+      identity: identityToJson({
+        memberId,
+        clusterId,
+        members,
+        exemptReserve: this.#member.booted.identity?.exemptReserve,
+        history: settledHistoryIdentity(consensus.guard),
+      }),
     });
     // A removed member has shown by its history that it had the data.
     if (state.auth.enabled && config.hasOpenPeerPort === true && previous === undefined) {

@@ -15,12 +15,12 @@ import type { EtcdError } from "../../base/errors.ts";
 import type { Parts } from "../parts.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
 import type { CallContext } from "../services/services.contract.ts";
-import { footprintOf } from "./footprint.ts";
 import { JobAdmission } from "./job-admission.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 import { NoSpaceAlarm } from "./nospace-alarm.ts";
 import { type Pressure, quotaBytes, shareOf, type Usage, usageOf } from "./pressure.ts";
 import { type CompactionTasks, PressureCompactor } from "./pressure-compactor.ts";
+import { ReserveExemption } from "./reserve-exemption.ts";
 import { PressureWarnings } from "./warnings.ts";
 
 type SpaceParts = Parts<"shutdown" | "installer" | "consensus" | "watches" | "joining">;
@@ -43,6 +43,7 @@ export class SpaceGuard {
   readonly #member: SpaceParts;
   readonly #quotaBytes: number;
   readonly #memory: MemoryMonitor | undefined;
+  readonly #exemption: ReserveExemption;
   readonly #warnings: PressureWarnings;
   /** Undefined without autopilot. */
   readonly #compactor: PressureCompactor | undefined;
@@ -57,12 +58,13 @@ export class SpaceGuard {
     this.#member = member;
     this.#quotaBytes = quotaBytes(config.quotaBackendBytes);
     this.alarm = new NoSpaceAlarm(member);
+    this.#exemption = new ReserveExemption(member);
     this.#memory =
       deps.memory &&
       new MemoryMonitor({
         clock: deps.clock,
         gauge: deps.memory,
-        footprint: () => footprintOf(member.state, config.inMemory),
+        footprint: () => this.#exemption.charged(),
         onCollected: () => this.check(),
       });
     this.#warnings = new PressureWarnings({ logger: deps.logger, autopilot, onWarning: (code, text) => observer.onWarning?.(code, text) });
@@ -105,9 +107,10 @@ export class SpaceGuard {
 
   /** Call this whenever the store has changed. It is cheap while there is no pressure. */
   check(): void {
-    const { joining, shutdown, state } = this.#member;
+    const { deps, joining, shutdown, state } = this.#member;
     // The sizes during the replay of the log at a start are those of the past.
     if (shutdown.stopped !== undefined || !joining.published) return;
+    if (deps.memory !== undefined) this.#exemption.update(deps.memory, this.alarm.isActive);
     this.#memory?.update();
     const memory = this.#memory?.reading;
     const hasMemory = (this.#memory?.verdict ?? "enough") === "enough";

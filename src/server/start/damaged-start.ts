@@ -131,7 +131,7 @@ export async function bootedToHeal(
     fresh: false,
     identity: await writeIdentity(
       options,
-      { memberId, clusterId, members: listed ? members : marker.identity.members, history },
+      { memberId, clusterId, members: listed ? members : marker.identity.members, history, exemptReserve: marker.identity.exemptReserve },
       undefined,
     ),
     history,

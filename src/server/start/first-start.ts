@@ -4,6 +4,7 @@ import { encodeMemberChange, type MemberRecord } from "../../api/member-change.t
 import type { Backend } from "../../backend/index.ts";
 import { assert } from "../../base/assert.ts";
 import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import { NO_MEMORY } from "../../base/memory-gauge.ts";
 import { type Entry, encodeConfChange, type HardState } from "../../raft/index.ts";
 import type { WalContents, WriteAheadLog } from "../../wal/index.ts";
 import { ServerStorage } from "../consensus/raft-storage.ts";
@@ -98,7 +99,7 @@ async function createNew(options: BootstrapOptions): Promise<FirstStart> {
     const storage = await beginLog(wal, members);
     deps.logger.info({ "cluster-id": hexId(clusterId), "local-member-id": hexId(own.id) }, "starting local member");
     const history = FOUNDED_EMPTY;
-    const identity = await writeIdentity(options, { ...metadata, members, history }, undefined);
+    const identity = await writeIdentity(options, { ...metadata, members, history, exemptReserve: NO_MEMORY }, undefined);
     const peers = peersOf(members, own.id);
     return { ...metadata, wal, storage, state, backend, peers, fresh: true, identity, history, healing: undefined, soleMemberFrom: 0 };
   } catch (error) {
@@ -143,7 +144,7 @@ export async function finishFounding(
     backend,
     peers: peersOf(members, own.id),
     fresh: true,
-    identity: await writeIdentity(options, { memberId, clusterId, members, history: FOUNDED_EMPTY }, undefined),
+    identity: await writeIdentity(options, { memberId, clusterId, members, history: FOUNDED_EMPTY, exemptReserve: NO_MEMORY }, undefined),
     history: FOUNDED_EMPTY,
     healing: undefined,
     soleMemberFrom: 0,

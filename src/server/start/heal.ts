@@ -49,7 +49,13 @@ export function identityOfDamaged(
     );
   }
   const members = known?.members ?? configured;
-  return { memberId: ids.memberId, clusterId: ids.clusterId, members, history: settledHistoryIdentity(known) };
+  return {
+    memberId: ids.memberId,
+    clusterId: ids.clusterId,
+    members,
+    history: settledHistoryIdentity(known),
+    exemptReserve: known?.exemptReserve,
+  };
 }
 
 /** An identity that is not settled depends on the log, which a healing member does not keep. */

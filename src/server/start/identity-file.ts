@@ -9,6 +9,7 @@ import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
 import { type ClusterId, hexId, type MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { MemoryAmount } from "../../base/memory-gauge.ts";
 import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../wal/index.ts";
 import type { HistoryIdentity } from "../history-identity/history-identity.ts";
 
@@ -25,6 +26,8 @@ export interface Identity {
   readonly spared?: readonly MemberId[] | undefined;
   /** The file ID of the WAL directory at the last start (outdated-log.ts). */
   readonly walId?: string | undefined;
+  /** Absent until it is decided (space/reserve-exemption.ts). */
+  readonly exemptReserve?: MemoryAmount | undefined;
 }
 
 export const IDENTITY_FILE = "identity";
@@ -42,9 +45,10 @@ export interface IdentityJson {
   readonly fork?: string | undefined;
   readonly spared?: readonly string[] | undefined;
   readonly walId?: string | undefined;
+  readonly exemptReserve?: MemoryAmount | undefined;
 }
 
-export function identityToJson({ memberId, clusterId, members, history, fork, spared, walId }: Identity): IdentityJson {
+export function identityToJson({ memberId, clusterId, members, history, fork, spared, walId, exemptReserve }: Identity): IdentityJson {
   return {
     memberId: hexId(memberId),
     clusterId: hexId(clusterId),
@@ -53,10 +57,11 @@ export function identityToJson({ memberId, clusterId, members, history, fork, sp
     fork,
     spared: spared?.map(hexId),
     walId,
+    exemptReserve,
   };
 }
 
-export function identityFromJson({ memberId, clusterId, members, history, fork, spared, walId }: IdentityJson): Identity {
+export function identityFromJson({ memberId, clusterId, members, history, fork, spared, walId, exemptReserve }: IdentityJson): Identity {
   return {
     memberId: idFromHex(memberId),
     clusterId: idFromHex(clusterId) as bigint as ClusterId,
@@ -65,6 +70,7 @@ export function identityFromJson({ memberId, clusterId, members, history, fork, 
     fork,
     spared: spared?.map(idFromHex),
     walId,
+    exemptReserve,
   };
 }
 
@@ -119,6 +125,15 @@ export class IdentityFile {
 
   setHistoryIdentity(history: HistoryIdentity | undefined): void {
     this.#identity = { ...this.#identity, history };
+    this.#writing ??= this.#write();
+  }
+
+  get exemptReserve(): MemoryAmount | undefined {
+    return this.#identity.exemptReserve;
+  }
+
+  setExemptReserve(exemptReserve: MemoryAmount): void {
+    this.#identity = { ...this.#identity, exemptReserve };
     this.#writing ??= this.#write();
   }
 

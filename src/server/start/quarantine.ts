@@ -60,7 +60,13 @@ export class Quarantine {
     member.consensus.driver.enterQuarantine();
     const healer = this.#createHealer(reason);
     this.#healer = healer;
-    const identity = { memberId, clusterId, members, history: member.consensus.guard.history };
+    const identity = {
+      memberId,
+      clusterId,
+      members,
+      exemptReserve: member.booted.identity?.exemptReserve,
+      history: member.consensus.guard.history,
+    };
     const marking = beginHealingInPlace(member.config, member.deps, identity, reason).then(
       () => healer.start(),
       (error: unknown) => member.shutdown.onError(error),

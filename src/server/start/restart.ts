@@ -49,7 +49,7 @@ export async function restart(
     // A member that joined but has applied nothing yet takes the membership from its identity file.
     const members = applied.length > 0 ? applied : (known?.members ?? []);
     rejectForeignData(config, members, memberId);
-    const own = { memberId, clusterId, members };
+    const own = { memberId, clusterId, members, exemptReserve: known?.exemptReserve };
     const running = config.forceNewCluster ? await membersToSpare(options, own) : undefined;
     const spared = running === undefined ? known?.spared : [...(known?.spared ?? []), ...running];
     const outdated = await acceptOutdatedLog(options, opened, { ...own, history: known?.history, walId: known?.walId });

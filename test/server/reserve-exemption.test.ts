@@ -1,0 +1,95 @@
+/** Data that was accepted without a memory reserve. The gauge reports only the reserve. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { silentLogger } from "../../src/base/logger.ts";
+import { NO_MEMORY } from "../../src/base/memory-gauge.ts";
+import { systemDisk } from "../../src/base/system/disk.ts";
+import { SystemMemoryGauge } from "../../src/base/system/memory-gauge.ts";
+import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
+import { type Identity, IdentityFile, readIdentity } from "../../src/server/start/identity-file.ts";
+import { eventually } from "../support/waiting.ts";
+
+/** A key reserves about its own size. */
+const KEY_BYTES = 100_000;
+let dataDir: string;
+let server: EtcdServer | undefined;
+let limitKeys: number;
+let written: number;
+
+const storedIdentity = async (): Promise<Identity> => (await readIdentity(systemDisk(), join(dataDir, "member"), silentLogger)) as Identity;
+
+async function restart(limit: number): Promise<void> {
+  await server?.close();
+  limitKeys = limit;
+  server = await startEtcd({ dataDir, listenClientUrls: [], listenPeerUrls: [], unsafeNoFsync: true });
+  await server.ready;
+}
+
+/** Earlier releases write the identity file without the exemption. */
+async function upgrade(limit: number): Promise<void> {
+  await server?.close();
+  const identity = { ...(await storedIdentity()), exemptReserve: undefined };
+  const file = new IdentityFile(systemDisk(), join(dataDir, "member"), silentLogger, identity, undefined);
+  file.update(identity.members);
+  await file.settled();
+  await restart(limit);
+}
+
+async function add(keys: number): Promise<void> {
+  for (let i = 0; i < keys; i++) await server?.client.put(`${written++}`.padEnd(KEY_BYTES, "k"), "");
+}
+
+async function expectFull(): Promise<void> {
+  await eventually(() =>
+    expect(server?.client.put("0".padEnd(KEY_BYTES, "k"), ""))
+      .rejects.toMatchObject({ reason: "no-space" })
+      .then(() => true),
+  );
+}
+
+beforeEach(async () => {
+  dataDir = mkdtempSync(join(tmpdir(), "holdfast-exemption-"));
+  written = 0;
+  vi.spyOn(SystemMemoryGauge.prototype, "collect").mockResolvedValue();
+  vi.spyOn(SystemMemoryGauge.prototype, "read").mockImplementation(({ bufferBytes }) => ({
+    kind: "process",
+    usedBytes: bufferBytes,
+    limitBytes: limitKeys * KEY_BYTES,
+    collections: 0,
+  }));
+  await restart(1000);
+  await add(30);
+});
+
+afterEach(async () => {
+  await server?.close();
+  vi.restoreAllMocks();
+  rmSync(dataDir, { recursive: true, force: true });
+});
+
+test("an upgraded member keeps accepting writes, and restarts neither end nor renew its exemption", async () => {
+  await upgrade(25);
+  await add(5);
+  await restart(25);
+  await add(5);
+  expect(server?.server.pressure.memory?.level).toBe("ok");
+  await restart(5);
+  await expectFull();
+});
+
+test("data that this version accepted is not exempt", async () => {
+  await restart(25);
+  await expectFull();
+});
+
+test("the exemption ends for good once the data fits with its reserve", async () => {
+  await upgrade(25);
+  await add(1);
+  await restart(1000);
+  await add(1);
+  await restart(25);
+  expect((await storedIdentity()).exemptReserve).toEqual(NO_MEMORY);
+  await expectFull();
+});
