@@ -35,6 +35,11 @@ if (
   }
   files = files.map((file) => secondTry.get(file.name) ?? file);
 }
+for (const { name, status, tests } of files.filter(isBroken)) {
+  console.log(`${status}: ${relative(ROOT, name)}`);
+  for (const test of tests.filter((one) => one.status === "failed"))
+    console.log(`  ${test.fullName}: ${test.failureMessages[0]?.split("\n")[0]}`);
+}
 const passed = files.reduce((sum, file) => sum + countOf(file, "passed"), 0);
 // A file that fails to load, or whose setup fails, has no failed test. It counts as one.
 const failed = files.reduce((sum, file) => sum + (isBroken(file) ? Math.max(countOf(file, "failed"), 1) : 0), 0);

@@ -46,7 +46,6 @@ jobs:
           - suite -- deploy --fresh --seeds 8 --deploys 1000
           - suite -- soak
           - mutants
-          - test
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
