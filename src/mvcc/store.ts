@@ -61,7 +61,7 @@ import type { TreeIndex } from "./tree-index.ts";
 import type { LeaseView, MvccOptions, Prepared, PrepareOptions, ReadOptions, WriteOutcome } from "./types.ts";
 import { checkRows, readUnread } from "./unread-rows.ts";
 import { ValueCache } from "./value-cache.ts";
-import { weightOf } from "./weight.ts";
+import { keysDeletedBy, weightOf } from "./weight.ts";
 import { isWireRange, WireRange } from "./wire-range.ts";
 import { WriteTxn, type WriteTxnParts } from "./write-txn.ts";
 
@@ -434,6 +434,10 @@ export class MvccStore {
   /** Estimates the request's work, in changed keys. Counting may stop above `max`. */
   weightOf(request: DeleteRangeRequest | TxnRequest, max: number): number {
     return weightOf(this.#history, request, max);
+  }
+
+  keysDeletedBy(request: DeleteRangeRequest | TxnRequest): number {
+    return keysDeletedBy(this.#index, request);
   }
 
   // -- long writes, in slices: the applier starts nothing else until the result is committed --

@@ -1,4 +1,5 @@
 /** Data that was accepted without a memory reserve. The gauge reports only the reserve. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,6 +8,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { NO_MEMORY } from "../../src/base/memory-gauge.ts";
 import { systemDisk } from "../../src/base/system/disk.ts";
 import { SystemMemoryGauge } from "../../src/base/system/memory-gauge.ts";
+import { op } from "../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { type Identity, IdentityFile, readIdentity } from "../../src/server/start/identity-file.ts";
 import { eventually } from "../support/waiting.ts";
@@ -92,4 +94,19 @@ test("the exemption ends for good once the data fits with its reserve", async ()
   await restart(25);
   expect((await storedIdentity()).exemptReserve).toEqual(NO_MEMORY);
   await expectFull();
+});
+
+test("an exempt member rejects a deletion that does not fit, and accepts it in parts", async () => {
+  await upgrade(25);
+  await add(1);
+  const { client } = server as EtcdServer;
+  await expect(client.delete("", { prefix: true })).rejects.toThrow("delete smaller ranges");
+  await expect(
+    client
+      .txn()
+      .do(op.delete("", { prefix: true }))
+      .commit(),
+  ).rejects.toThrow("delete smaller ranges");
+  expect((await client.delete("1", { prefix: true })).deleted).toBe(11);
+  expect((await client.delete("", { prefix: true })).deleted).toBe(20);
 });

@@ -37,7 +37,11 @@ export function footprintOf({ store, lessor, writer }: State, inMemory: boolean)
     },
     reserve: {
       heapBytes: records * RECORD_COPY.heapBytes + lessor.attachedCount * ATTACHMENT_BYTES,
-      bufferBytes: records * RECORD_COPY.bufferBytes + live * (DELETION_BYTES + meanKeyBytes),
+      bufferBytes: records * RECORD_COPY.bufferBytes + deletionBytes(store, live),
     },
   };
+}
+
+export function deletionBytes({ indexSize }: State["store"], keys: number): number {
+  return keys * (DELETION_BYTES + Math.ceil(indexSize.keyBytes / Math.max(1, indexSize.size)));
 }

@@ -4,15 +4,20 @@
  *
  * Invariant: the exemption is decided once, when a member first serves its data, and never grows.
  * It is stored in the identity file and sent to admitted members, so neither restarts nor deploys
- * renew it. Memory that is really in use is never exempt.
+ * renew it. Memory that is really in use is never exempt, and a deletion that needs the missing
+ * reserve is rejected before it is proposed.
  */
+import type { DeleteRangeRequest, TxnRequest } from "../../api/index.ts";
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { type MemoryAmount, type MemoryGauge, NO_MEMORY } from "../../base/memory-gauge.ts";
 import type { MemberBase } from "../parts.ts";
-import { type Footprint, footprintOf } from "./footprint.ts";
+import { deletionBytes, type Footprint, footprintOf } from "./footprint.ts";
 import { shareOf, usageText, WARNING_SHARE } from "./pressure.ts";
 
 /** The exemption ends below this share of the limit, which leaves space for caches and history. */
 const END_SHARE = 0.5;
+/** A deletion may use this share of the limit beyond it: half of the gauge's headroom. */
+const DELETION_SHARE = 0.125;
 const NEGLIGIBLE_BYTES = 1024 ** 2;
 const SAMPLE_MS = 1000;
 
@@ -54,6 +59,24 @@ export class ReserveExemption {
         "the existing data leaves little memory for deleting it",
       );
     }
+  }
+
+  /** @throws if applying the request's range deletions could exhaust the memory */
+  admitDeletion(request: DeleteRangeRequest | TxnRequest): void {
+    const { booted, deps, state } = this.#member;
+    if (deps.memory === undefined || isNegligible(booted.identity?.exemptReserve ?? NO_MEMORY)) return;
+    const keys = state.store.keysDeletedBy(request);
+    if (keys === 0) return;
+    const bufferBytes = deletionBytes(state.store, keys);
+    const reading = deps.memory.read({ heapBytes: 0, bufferBytes });
+    // Small deletions always pass, because they are the way out.
+    if (shareOf(reading) <= 1 + DELETION_SHARE || bufferBytes <= reading.limitBytes * DELETION_SHARE) return;
+    const advice = "delete smaller ranges and compact after each, or give the members more memory";
+    throw new EtcdError(
+      "deletion-too-large",
+      GrpcCode.ResourceExhausted,
+      `holdfast: deleting this range would exhaust the memory; ${advice}`,
+    );
   }
 
   #footprint(): Footprint {

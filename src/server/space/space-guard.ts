@@ -40,10 +40,10 @@ interface WaitingWrite {
 export class SpaceGuard {
   readonly alarm: NoSpaceAlarm;
   readonly jobs: JobAdmission;
+  readonly exemption: ReserveExemption;
   readonly #member: SpaceParts;
   readonly #quotaBytes: number;
   readonly #memory: MemoryMonitor | undefined;
-  readonly #exemption: ReserveExemption;
   readonly #warnings: PressureWarnings;
   /** Undefined without autopilot. */
   readonly #compactor: PressureCompactor | undefined;
@@ -58,13 +58,13 @@ export class SpaceGuard {
     this.#member = member;
     this.#quotaBytes = quotaBytes(config.quotaBackendBytes);
     this.alarm = new NoSpaceAlarm(member);
-    this.#exemption = new ReserveExemption(member);
+    this.exemption = new ReserveExemption(member);
     this.#memory =
       deps.memory &&
       new MemoryMonitor({
         clock: deps.clock,
         gauge: deps.memory,
-        footprint: () => this.#exemption.charged(),
+        footprint: () => this.exemption.charged(),
         onCollected: () => this.check(),
       });
     this.#warnings = new PressureWarnings({ logger: deps.logger, autopilot, onWarning: (code, text) => observer.onWarning?.(code, text) });
@@ -110,7 +110,7 @@ export class SpaceGuard {
     const { deps, joining, shutdown, state } = this.#member;
     // The sizes during the replay of the log at a start are those of the past.
     if (shutdown.stopped !== undefined || !joining.published) return;
-    if (deps.memory !== undefined) this.#exemption.update(deps.memory, this.alarm.isActive);
+    if (deps.memory !== undefined) this.exemption.update(deps.memory, this.alarm.isActive);
     this.#memory?.update();
     const memory = this.#memory?.reading;
     const hasMemory = (this.#memory?.verdict ?? "enough") === "enough";
