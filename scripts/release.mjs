@@ -11,6 +11,7 @@ import { prepare, ROOT } from "./lib/setup.mjs";
 
 prepare();
 const { makeArchive } = await import("./release/archive.mjs");
+const { makeChart } = await import("./release/chart.mjs");
 const { makeDebianPackage } = await import("./release/debian.mjs");
 const { makeExecutable } = await import("./release/executable.mjs");
 const { CERTIFICATES, librariesOf, makeImage } = await import("./release/image.mjs");
@@ -37,6 +38,7 @@ const licenses = licenseTexts(folders);
 writeFileSync(place("licenses.txt"), licenses);
 makeImage({ executable, version, licenses, output: place(`holdfast-${version}-oci.tar`) });
 writeFileSync(place(`holdfast-${version}.spdx.json`), spdxOf({ release, folders, libraries: [...librariesOf(executable), CERTIFICATES] }));
+makeChart(place(`holdfast-chart-${version}.tgz`));
 copyFileSync(join(ROOT, "deploy/kubeadm/etcd+strategic.yaml"), place("etcd+strategic.yaml"));
 
 const sums = readdirSync(FOLDER)

@@ -1,6 +1,6 @@
 /** What real helm renders from the chart. `npm run suite -- helm` runs the result. */
 import { execFileSync } from "node:child_process";
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, expect, it, onTestFinished } from "vitest";
@@ -9,6 +9,7 @@ import { ROOT } from "../support/built.ts";
 import type { Metadata, Pod } from "./container.ts";
 
 const TOOLS = process.env.HOLDFAST_KUBERNETES;
+const PACKAGE_CHART = '(await import("./scripts/release/chart.mjs")).makeChart(process.argv[1])';
 const CHART = join(ROOT, "deploy/helm/holdfast");
 
 interface Rendered {
@@ -66,6 +67,7 @@ it.each<[object, string]>([
   [{ clients: { plaintext: true } }, "clients.allowAnonymous"],
   [{ tls: { existingSecret: "a" }, clusterSecret: { existingSecret: "b" } }, "only one of"],
   [{ backup: { url: "file:///backup" } }, "needs a volume"],
+  [{ backup: { existingSecret: "bucket" } }, "without backup.url"],
   [{ podLabels: { app: "a" } }, "selects the members"],
 ])("rejects %j", (values, words) => {
   expect(() => render(values)).toThrow(words);
@@ -103,10 +105,11 @@ it("passes the optional values to their objects", () => {
   });
 });
 
-it("works twice as a subchart, with aliases, conditions, globals and the longest release name", () => {
+it("works twice as a packaged subchart, with aliases, conditions, globals and the longest release name", () => {
   const parent = mkdtempSync(join(tmpdir(), "holdfast-parent-"));
   onTestFinished(() => rmSync(parent, { recursive: true }));
-  cpSync(CHART, join(parent, "charts/holdfast"), { recursive: true });
+  mkdirSync(join(parent, "charts"));
+  execFileSync(process.execPath, ["--input-type=module", "-e", PACKAGE_CHART, join(parent, "charts/holdfast.tgz")], { cwd: ROOT });
   const dependencies = ["etcd", "eventStore"].map((alias) => ({ name: "holdfast", version: "*", alias, condition: `${alias}.enabled` }));
   writeFileSync(join(parent, "Chart.yaml"), JSON.stringify({ apiVersion: "v2", name: "parent", version: "1.0.0", dependencies }));
   const objects = render(
@@ -118,3 +121,27 @@ it("works twice as a subchart, with aliases, conditions, globals and the longest
   expect(new Set(objects.map(({ kind, metadata }) => kind + metadata.name)).size).toBe(objects.length);
   expect(ofKind(objects, "CronJob")[0]?.metadata.name).toMatch(/^[a-z0-9-]{1,52}$/);
 });
+
+it("accepts null for optional lists and maps", () => {
+  const names = ["podLabels", "podAnnotations", "nodeSelector", "tolerations", "extraArgs", "extraEnv", "extraEnvFrom", "extraVolumes"];
+  const nulls = { ...Object.fromEntries(names.map((name) => [name, null])), image: { pullSecrets: null } };
+  expect(podOf(render(nulls))).toEqual(podOf(render({})));
+});
+
+it("gives Services valid names when the release name begins with a digit", () => {
+  expect(ofKind(render({}, "1shop"), "Service").map(({ metadata }) => metadata.name)).toEqual([
+    "r1shop-holdfast",
+    "r1shop-holdfast-client",
+  ]);
+});
+
+it.each(["team/holdfast", "registry.test:5000/team/holdfast"])(
+  "pulls %s from the global registry, with the global secrets",
+  (repository) => {
+    const global = { imageRegistry: "mirror.test", imagePullSecrets: ["b", { name: "c" }] };
+    expect(podOf(render({ global, image: { repository, tag: "1", pullSecrets: ["a"] } }))?.spec).toMatchObject({
+      imagePullSecrets: [{ name: "a" }, { name: "b" }, { name: "c" }],
+      containers: [{ image: "mirror.test/team/holdfast:1" }],
+    });
+  },
+);

@@ -10,7 +10,8 @@ const TIMEOUT_MS = 3000;
 export class Load {
   /** When each key was acknowledged. */
   readonly acknowledged = new Map<string, number>();
-  failures = 0;
+  /** The reason of each failed request. The load does not retry. */
+  readonly failures: string[] = [];
   readonly #addresses: () => readonly string[];
   readonly #password: string;
   readonly #writers: Promise<void>[];
@@ -55,7 +56,7 @@ export class Load {
       const key = `load/${writer}/${count++}`;
       await this.#call(address, "kv/put", { key: btoa(key), value: btoa(key.repeat(20)) }).then(
         () => this.acknowledged.set(key, performance.now()),
-        () => this.failures++,
+        (error: Error) => this.failures.push(String(error.cause ?? error)),
       );
     }
   }

@@ -31,7 +31,7 @@ async function lifecycle(site: Installation, directory: string): Promise<void> {
     await action;
     await site.settle(replicas);
     assert.deepEqual(await load.lost(), [], `${name} lost writes`);
-    site.report(`${name}; so far ${load.acknowledged.size} writes, ${load.failures} failed requests, none lost`);
+    site.report(`${name}; so far ${load.acknowledged.size} writes, none lost; failed requests: ${JSON.stringify(load.failures.splice(0))}`);
   };
 
   await step("install", 3, site.deploy({ auth: { rootPassword: PASSWORD }, clients: { plaintext: true }, backup }));

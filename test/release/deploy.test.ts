@@ -73,6 +73,10 @@ describe("deploy", () => {
     expect(names.filter((name) => !known.includes(`# TYPE ${name} `))).toEqual([]);
   });
 
+  it("gives the Helm chart the version of the package", () => {
+    expect(parse(read("helm/holdfast/Chart.yaml"))).toMatchObject({ version: VERSION, appVersion: VERSION });
+  });
+
   it("reports the version of the package in holdfast_build_info", async () => {
     expect(await new ServerMetrics().text()).toContain(`\nholdfast_build_info{commit="unknown",version="${VERSION}"} 1\n`);
   });

@@ -2,6 +2,8 @@
 {{- define "holdfast.name" -}}
 {{- $chart := .Chart.Name | lower | replace "_" "-" -}}
 {{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name $chart) (contains $chart .Release.Name) | replace "." "-" -}}
+{{- /* A Service's name must begin with a letter. */ -}}
+{{- $name = regexReplaceAll "^([0-9])" $name "r${1}" -}}
 {{- if gt (len $name) 45 -}}
 {{- $name = printf "%s-%s" (trunc 36 $name) (sha256sum $name | trunc 8) -}}
 {{- end -}}
@@ -62,10 +64,10 @@ app: {{ include "holdfast.name" . | quote }}
 # A service whose name begins with "etcd" would add ETCD_* variables.
 enableServiceLinks: false
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- with .Values.image.pullSecrets }}
+{{- with concat (.Values.image.pullSecrets | default list) ((.Values.global).imagePullSecrets | default list) }}
 imagePullSecrets:
   {{- range . }}
-  - name: {{ quote . }}
+  - name: {{ if kindIs "map" . }}{{ quote .name }}{{ else }}{{ quote . }}{{ end }}
   {{- end }}
 {{- end }}
 {{- range $field, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
@@ -77,7 +79,11 @@ imagePullSecrets:
 
 {{- define "holdfast.container" -}}
 {{- with .Values.image -}}
-image: {{ print .repository (empty .digest | ternary ":" "@") (coalesce .digest .tag $.Chart.AppVersion) | quote }}
+{{- $repository := .repository -}}
+{{- with ($.Values.global).imageRegistry -}}
+{{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "") -}}
+{{- end -}}
+image: {{ print $repository (empty .digest | ternary ":" "@") (coalesce .digest .tag $.Chart.AppVersion) | quote }}
 {{- with .pullPolicy }}
 imagePullPolicy: {{ . }}
 {{- end }}

@@ -12,10 +12,13 @@
 {{- if and .clients.plaintext (not (or .clients.allowAnonymous (include "holdfast.rootSecret" $))) }}
 {{- fail "clients.plaintext would open all data to every pod; set auth.rootPassword, auth.existingSecret or clients.allowAnonymous" }}
 {{- end }}
+{{- if and .backup.existingSecret (not .backup.url) }}
+{{- fail "backup.existingSecret has no effect without backup.url; set the URL, or pass the secret in extraEnvFrom" }}
+{{- end }}
 {{- if and (hasPrefix "file:" (.backup.url | default "")) (not .extraVolumeMounts) }}
 {{- fail "a file:// backup.url needs a volume that all members share; add it to extraVolumes and extraVolumeMounts" }}
 {{- end }}
-{{- if hasKey .podLabels "app" }}
+{{- if hasKey (.podLabels | default dict) "app" }}
 {{- fail "podLabels cannot set \"app\", which selects the members" }}
 {{- end }}
 
