@@ -82,7 +82,7 @@ describe("the supervisor", () => {
     instances[0]?.fail(BROKEN);
     expect(await supervisor.failed).toBe(BROKEN);
     await expect(supervisor.ready).rejects.toBe(BROKEN);
-    expect(clock.timers).toEqual([]);
+    expect(clock.pending).toBe(0);
     expect(instances).toHaveLength(1);
     // It is still there to be closed.
     expect(instances[0]?.closed).toEqual([]);
@@ -120,7 +120,7 @@ describe("the supervisor", () => {
     instances[0]?.fail(SPACE);
     await settle();
     await supervisor.close();
-    expect(clock.timers).toEqual([]);
+    expect(clock.pending).toBe(0);
     expect(instances).toHaveLength(1);
     await expect(supervisor.ready).rejects.toMatchObject({ reason: "server-stopped" });
   });
@@ -168,6 +168,6 @@ describe("the supervisor", () => {
     await supervisor.start();
     instance.fail(SPACE);
     expect(await supervisor.failed).toBe(BROKEN);
-    expect(clock.timers).toEqual([]);
+    expect(clock.pending).toBe(0);
   });
 });

@@ -42,7 +42,7 @@ test("infrequent changes are sent immediately", async () => {
 
 test("rapid changes are batched briefly, and all are sent", async () => {
   const { clock, put, take } = await watching(each("a"));
-  for (let n = 0; n < 20 && clock.timers.length === 0; n += 1) expect(await put("a")).toEqual(each(1));
+  for (let n = 0; n < 20 && clock.pending === 0; n += 1) expect(await put("a")).toEqual(each(1));
   for (let n = 0; n < 7; n += 1) expect(await put("a")).toEqual([]);
   expect(await clock.fire()).toBeLessThanOrEqual(25);
   expect(take()).toEqual(each(7));
@@ -62,8 +62,8 @@ test("watchers of different keys never wait: they have nothing to join", async (
 test("a throttled stream closes immediately, and leaves no timer", async () => {
   const { clock, reader, ended, put } = await watching(each("a"));
   for (let n = 0; n < 20; n += 1) await put("a");
-  expect(clock.timers).toHaveLength(1);
+  expect(clock.pending).toBe(1);
   reader.end("closed");
   await ended;
-  expect(clock.timers).toEqual([]);
+  expect(clock.pending).toBe(0);
 });

@@ -25,7 +25,7 @@ test("a rejected snapshot is retried immediately, then with a backoff of up to a
   expect(pauses.refused(OTHER, report)).toBe(0);
   pauses.arrived(MEMBER);
   expect(pauses.refused(MEMBER, report)).toBe(0);
-  expect(clock.timers).toEqual([]);
+  expect(clock.pending).toBe(0);
 });
 
 test("a new attempt or close cancels the pending backoff timer", () => {
@@ -35,12 +35,12 @@ test("a new attempt or close cancels the pending backoff timer", () => {
   pauses.refused(MEMBER, ignore);
   pauses.refused(MEMBER, ignore);
   pauses.refused(OTHER, ignore);
-  expect(clock.timers).toHaveLength(1);
+  expect(clock.pending).toBe(1);
   pauses.sending(MEMBER);
-  expect(clock.timers).toEqual([]);
+  expect(clock.pending).toBe(0);
   pauses.refused(MEMBER, ignore);
   pauses.refused(OTHER, ignore);
-  expect(clock.timers).toHaveLength(2);
+  expect(clock.pending).toBe(2);
   pauses.close();
-  expect(clock.timers).toEqual([]);
+  expect(clock.pending).toBe(0);
 });

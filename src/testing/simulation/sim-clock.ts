@@ -1,16 +1,17 @@
 /** Time that moves only when the simulation moves it: to the next timer, however far that is. */
 import type { Clock, Timer } from "../../base/clock.ts";
+import { EventQueue } from "./event-queue.ts";
 
 /** Some day in 2025. */
-const WALL_START_MS = 1_750_000_000_000;
+export const WALL_START_MS = 1_750_000_000_000;
 
 class SimTimer implements Timer {
-  readonly dueMs: number;
+  readonly at: number;
   readonly sequence: number;
   fn: (() => void) | undefined;
 
-  constructor(dueMs: number, sequence: number, fn: () => void) {
-    this.dueMs = dueMs;
+  constructor(at: number, sequence: number, fn: () => void) {
+    this.at = at;
     this.sequence = sequence;
     this.fn = fn;
   }
@@ -22,25 +23,36 @@ class SimTimer implements Timer {
 
 /** Timers of one instant fire in the order in which they were set. */
 export class SimClock implements Clock {
-  #nowMs = 0;
+  /** Changing it fires no timer, as if the process had been busy. */
+  nowMs: number;
+  readonly #wallOffsetMs: number;
   #sequence = 0;
   #fingerprint = 0x811c9dc5;
-  /** A heap, the next one first. */
-  readonly #heap: SimTimer[] = [];
+  readonly #timers = new EventQueue<SimTimer>();
+
+  constructor(nowMs = 0, wallOffsetMs = WALL_START_MS) {
+    this.nowMs = nowMs;
+    this.#wallOffsetMs = wallOffsetMs;
+  }
 
   monotonicMs(): number {
-    return this.#nowMs;
+    return this.nowMs;
   }
 
   wallMs(): number {
-    return WALL_START_MS + this.#nowMs;
+    return this.#wallOffsetMs + this.nowMs;
   }
 
   timer(ms: number, fn: () => void): Timer {
-    const timer = new SimTimer(this.#nowMs + Math.max(0, ms), this.#sequence, fn);
+    const timer = new SimTimer(this.nowMs + Math.max(0, ms), this.#sequence, fn);
     this.#sequence += 1;
-    this.#push(timer);
+    this.#timers.push(timer);
     return timer;
+  }
+
+  /** The number of timers that have neither fired nor been cancelled. */
+  get pending(): number {
+    return this.#timers.all.filter(({ fn }) => fn !== undefined).length;
   }
 
   /** A hash of all timer activity so far, to detect runs that diverge. */
@@ -48,16 +60,17 @@ export class SimClock implements Clock {
     return (this.#fingerprint >>> 0).toString(16).padStart(8, "0");
   }
 
-  /** Moves to the next timer and fires it. False: there is none. */
-  fireNext(): boolean {
+  /** Moves to the next timer and fires it. Returns false if none is due by `untilMs`. */
+  fireNext(untilMs = Number.POSITIVE_INFINITY): boolean {
     for (;;) {
-      const timer = this.#pop();
-      if (timer === undefined) return false;
+      const timer = this.#timers.first;
+      if (timer === undefined || timer.at > untilMs) return false;
+      this.#timers.removeFirst();
       const { fn } = timer;
       if (fn === undefined) continue;
-      this.#nowMs = Math.max(this.#nowMs, timer.dueMs);
+      this.nowMs = Math.max(this.nowMs, timer.at);
       this.#mix(timer.sequence);
-      this.#mix(Math.floor(timer.dueMs * 1000));
+      this.#mix(Math.floor(timer.at * 1000));
       timer.fn = undefined;
       fn();
       return true;
@@ -68,41 +81,4 @@ export class SimClock implements Clock {
   #mix(word: number): void {
     this.#fingerprint = Math.imul(this.#fingerprint ^ word, 0x01000193);
   }
-
-  #push(timer: SimTimer): void {
-    const heap = this.#heap;
-    let at = heap.length;
-    heap.push(timer);
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
-      const above = heap[parent] as SimTimer;
-      if (!isBefore(timer, above)) break;
-      heap[at] = above;
-      at = parent;
-    }
-    heap[at] = timer;
-  }
-
-  #pop(): SimTimer | undefined {
-    const heap = this.#heap;
-    const first = heap[0];
-    const last = heap.pop();
-    if (first === undefined || last === undefined || heap.length === 0) return first;
-    let at = 0;
-    for (;;) {
-      let child = 2 * at + 1;
-      if (child >= heap.length) break;
-      if (child + 1 < heap.length && isBefore(heap[child + 1] as SimTimer, heap[child] as SimTimer)) child += 1;
-      const below = heap[child] as SimTimer;
-      if (!isBefore(below, last)) break;
-      heap[at] = below;
-      at = child;
-    }
-    heap[at] = last;
-    return first;
-  }
-}
-
-function isBefore(a: SimTimer, b: SimTimer): boolean {
-  return a.dueMs < b.dueMs || (a.dueMs === b.dueMs && a.sequence < b.sequence);
 }

@@ -4,10 +4,8 @@
  */
 import type { Clock, Timer } from "../../../src/base/clock.ts";
 import type { Random } from "../../../src/base/random.ts";
+import { WALL_START_MS } from "../../../src/testing/simulation/sim-clock.ts";
 import { Phase, type Process, type Scheduler } from "./scheduler.ts";
-
-/** Some day in 2025. */
-const WALL_START_MS = 1_750_000_000_000;
 
 export class MachineClock {
   readonly #scheduler: Scheduler;

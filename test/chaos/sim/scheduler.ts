@@ -6,6 +6,8 @@
  * they come in the order of a real event loop, timers and input before what was deferred. Events of
  * a dead process are dropped.
  */
+
+import { EventQueue, isBefore } from "../../../src/testing/simulation/event-queue.ts";
 import { drainMicrotasks } from "./microtasks.ts";
 import type { TraceHash } from "./trace.ts";
 
@@ -57,8 +59,8 @@ export class Scheduler {
   executed = 0;
   /** Whose event runs. */
   current: Process | undefined;
-  /** All up to `#horizon`, the first on top. */
-  readonly #heap: SimEvent[] = [];
+  /** All up to `#horizon`. */
+  readonly #near = new EventQueue<SimEvent>();
   #horizon = FAR_MS;
   /** All behind it, in no order. */
   #far: SimEvent[] = [];
@@ -73,7 +75,7 @@ export class Scheduler {
   }
 
   get pending(): number {
-    return this.#heap.length + this.#far.length + this.#soon.length - this.#soonAt;
+    return this.#near.all.length + this.#far.length + this.#soon.length - this.#soonAt;
   }
 
   /** Calls `run` after `delayMs` of simulated time, for the world or for a process. */
@@ -81,7 +83,7 @@ export class Scheduler {
     const event = new SimEvent(this.now + delayMs, this.#sequence++, owner, phase, run);
     if (delayMs === 0) this.#soon.push(event);
     else if (event.at > this.#horizon) this.#far.push(event);
-    else this.#push(event);
+    else this.#near.push(event);
     return event;
   }
 
@@ -145,7 +147,7 @@ export class Scheduler {
     for (;;) {
       const event = this.#soon[this.#soonAt];
       if (event === undefined || event.phase !== Phase.deferred || event.owner !== owner) return;
-      const first = this.#heap[0];
+      const { first } = this.#near;
       if (owner.dead || owner.blockedUntil > event.at || (first !== undefined && isBefore(first, event))) return;
       this.#takeSoon();
       if (event.run !== undefined) this.#execute(event, event.run);
@@ -174,15 +176,15 @@ export class Scheduler {
 
   /** Takes the first event out, unless it is later than `until`. */
   #next(until: number): SimEvent | undefined {
-    if (this.#heap.length === 0 && this.#soon.length === 0) this.#lookAhead();
-    const first = this.#heap[0];
+    if (this.#near.all.length === 0 && this.#soon.length === 0) this.#lookAhead();
+    const { first } = this.#near;
     const soon = this.#soon[this.#soonAt];
     if (soon !== undefined && (first === undefined || isBefore(soon, first))) {
       this.#takeSoon();
       return soon;
     }
     if (first === undefined || first.at > until) return undefined;
-    this.#pop();
+    this.#near.removeFirst();
     return first;
   }
 
@@ -195,43 +197,7 @@ export class Scheduler {
     this.#horizon = waiting.reduce((first, event) => Math.min(first, event.at), Number.POSITIVE_INFINITY) + FAR_MS;
     for (const event of waiting) {
       if (event.at > this.#horizon) this.#far.push(event);
-      else this.#push(event);
+      else this.#near.push(event);
     }
   }
-
-  #push(event: SimEvent): void {
-    const heap = this.#heap;
-    let at = heap.length;
-    heap.push(event);
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
-      const above = heap[parent] as SimEvent;
-      if (!isBefore(event, above)) break;
-      heap[at] = above;
-      at = parent;
-    }
-    heap[at] = event;
-  }
-
-  #pop(): void {
-    const heap = this.#heap;
-    const last = heap.pop() as SimEvent;
-    const { length } = heap;
-    if (length === 0) return;
-    let at = 0;
-    for (;;) {
-      let child = 2 * at + 1;
-      if (child >= length) break;
-      if (child + 1 < length && isBefore(heap[child + 1] as SimEvent, heap[child] as SimEvent)) child += 1;
-      const below = heap[child] as SimEvent;
-      if (!isBefore(below, last)) break;
-      heap[at] = below;
-      at = child;
-    }
-    heap[at] = last;
-  }
-}
-
-function isBefore(a: SimEvent, b: SimEvent): boolean {
-  return a.at < b.at || (a.at === b.at && a.sequence < b.sequence);
 }

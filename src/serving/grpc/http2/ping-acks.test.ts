@@ -51,5 +51,5 @@ test("other pings are not held, and all are answered in their order", () => {
   expect(sent()).toBe(["", OTHER, PROBE, OTHER, PROBE, PROBE].join(ACK));
   ping(PROBE);
   pings.close();
-  expect(clock.timers).toEqual([]);
+  expect(clock.pending).toBe(0);
 });
