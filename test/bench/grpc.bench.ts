@@ -8,9 +8,8 @@
  *   run bench -- http2 [seconds] [server,...] ; with SERVER_ARGS="--cpu-prof --cpu-prof-dir=..." to
  *   profile the server.
  */
-import { type ChildProcess, fork, spawn } from "node:child_process";
+import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -22,6 +21,8 @@ import { ServerMetrics } from "../../src/metrics/metrics.ts";
 import { createGrpcServer } from "../../src/serving/grpc/grpc-server.ts";
 import { frameBytes, grpcFrame, hpackInteger, plainBlock } from "../serving/grpc/h2-client.ts";
 import { createNodeHttp2Transport } from "../support/node-http2-transport.ts";
+import { ProcessCluster } from "../support/process-cluster.ts";
+import { etcdKind, processorMs } from "../support/server-process.ts";
 import { STUB_HEADER, stubServices } from "../support/stub-services.ts";
 import { sleep } from "../support/waiting.ts";
 
@@ -94,41 +95,12 @@ async function startOracle(): Promise<Served | undefined> {
     console.log("etcd: HOLDFAST_ORACLE_ETCD does not name it");
     return undefined;
   }
-  const directory = await mkdtemp(join(tmpdir(), "holdfast-grpc-oracle-"));
-  const url = `http://127.0.0.1:${PORT}`;
-  const peer = `http://127.0.0.1:${PORT + 1}`;
-  const child = spawn(
-    binary,
-    [
-      ...["--data-dir", directory, "--log-level", "fatal", "--listen-client-urls", url, "--advertise-client-urls", url],
-      ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", `default=${peer}`],
-    ],
-    { stdio: "ignore" },
-  );
-  for (let left = 200; left > 0; left--) {
-    const healthy = await fetch(`${url}/health`).then(
-      (response) => response.ok,
-      () => false,
-    );
-    if (healthy) break;
-    await sleep(50);
-  }
-  return {
-    pid: child.pid ?? 0,
-    async stop() {
-      const exited = once(child, "exit");
-      child.kill("SIGTERM");
-      await exited;
-      await rm(directory, { recursive: true, force: true });
-    },
-  };
+  const cluster = new ProcessCluster({ kind: etcdKind(binary), portBase: PORT, flags: ["--log-level", "fatal"] });
+  await cluster.startAll();
+  return { pid: cluster.first.process?.pid ?? 0, stop: () => cluster.close() };
 }
 
-/** Processor seconds of a process so far, from /proc. */
-function cpuSeconds(pid: number): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
-  return (Number(fields[11]) + Number(fields[12])) / 100;
-}
+const cpuSeconds = (pid: number): number => processorMs(pid) / 1000;
 
 // -- client --------------------------------------------------------------------------------------------------------------------------------
 

@@ -1,10 +1,10 @@
-import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
+import { Program } from "../support/program.ts";
 
 let directory: string;
 beforeAll(() => {
@@ -13,17 +13,12 @@ beforeAll(() => {
 }, 120_000);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** Runs the command until `text` is in what it says, then asks it to stop. */
-async function run(words: readonly string[], text: string): Promise<{ said: string; status: number | null }> {
-  const child = spawn(process.execPath, [SERVER, "cluster", ...words], { cwd: directory, stdio: ["ignore", "ignore", "pipe"] });
-  let said = "";
-  child.stderr.setEncoding("utf8").on("data", (part: string) => {
-    const before = said.includes(text);
-    said += part;
-    if (!before && said.includes(text)) child.kill("SIGTERM");
-  });
-  const status = await new Promise<number | null>((resolve) => child.on("close", resolve));
-  return { said, status };
+/** Runs the command to its end. With `text`, sends SIGTERM once the command has printed it. */
+async function run(words: readonly string[], text?: string): Promise<{ said: string; status: number | null }> {
+  const command = new Program([process.execPath, SERVER, "cluster", ...words], { cwd: directory });
+  if (text !== undefined) await command.prints(text).finally(() => command.signal("SIGTERM"));
+  const { code } = await command.ended;
+  return { said: command.stderr, status: code };
 }
 
 it("holdfast cluster runs three members in the working directory, and stops them", async () => {
@@ -44,10 +39,10 @@ it("--help deletes nothing, even with --fresh", async () => {
   const member = { name: "kept", dataDir: "kept", clientUrl: "http://127.0.0.1:1", peerUrl: "http://127.0.0.1:2" };
   writeFileSync(join(directory, "cluster.config.json"), JSON.stringify({ token: "t", members: [member] }));
   mkdirSync(join(directory, "kept/member/wal"), { recursive: true });
-  expect(await run(["--fresh", "--help"], "never")).toEqual({ said: "", status: 0 });
+  expect(await run(["--fresh", "--help"])).toEqual({ said: "", status: 0 });
   expect(existsSync(join(directory, "kept/member/wal"))).toBe(true);
 });
 
 it("refuses an odd size in one line", async () => {
-  expect(await run(["--size", "4"], "never")).toEqual({ said: "cluster: --size must be one of 1, 3, 5, 7\n", status: 2 });
+  expect(await run(["--size", "4"])).toEqual({ said: "cluster: --size must be one of 1, 3, 5, 7\n", status: 2 });
 });

@@ -44,7 +44,7 @@ describe("the command", { timeout: 120_000 }, () => {
   it("prints four lines of version information, with a parsable first line", async () => {
     const member = run(["--version"]);
     expect(await member.ended).toEqual({ code: 0, signal: null });
-    expect(member.stdout()).toMatch(/^etcd Version: 3\.7\.1\nGit SHA: .+\nNode Version: v\d+\..+\nNode OS\/Arch: \w+\/\w+\n$/);
+    expect(member.stdout).toMatch(/^etcd Version: 3\.7\.1\nGit SHA: .+\nNode Version: v\d+\..+\nNode OS\/Arch: \w+\/\w+\n$/);
     expect(member.lines()).toEqual([]);
   });
 
@@ -56,7 +56,7 @@ describe("the command", { timeout: 120_000 }, () => {
       expect(await call(24_340, "/v3/kv/range", { key: "aGVsbG8=" })).toMatchObject({
         kvs: [{ key: "aGVsbG8=", value: "d29ybGQ=", version: "1" }],
       });
-      member.child.kill(signal);
+      member.signal(signal);
       expect(await member.ended).toEqual({ code: null, signal });
       expect(problems(member).filter((line) => (line as { level?: string }).level !== "warn")).toEqual([]);
     }
@@ -72,7 +72,7 @@ describe("the command", { timeout: 120_000 }, () => {
     const reader = watch.body?.getReader();
     await reader?.read();
     await call(24_350, "/v3/kv/range", { key: "YQ==" });
-    member.child.kill("SIGTERM");
+    member.signal("SIGTERM");
     expect(await member.ended).toEqual({ code: null, signal: "SIGTERM" });
     expect(member.lines().map((line) => line.msg)).not.toContain("closing took too long; leaving");
     await reader?.cancel().catch(() => "the connection is gone");
@@ -81,7 +81,7 @@ describe("the command", { timeout: 120_000 }, () => {
   it("enlarges Node's thread pool for disk I/O", async () => {
     const member = run(flags("threads", 24_342));
     await ready(member);
-    if (process.platform === "linux") expect(readdirSync(`/proc/${member.child.pid}/task`).length).toBeGreaterThanOrEqual(16);
+    if (process.platform === "linux") expect(readdirSync(`/proc/${member.pid}/task`).length).toBeGreaterThanOrEqual(16);
   });
 
   it.each(["0", "1"])("says in one line when a port is taken, with %s threads", async (threads) => {
@@ -112,7 +112,7 @@ describe("the command", { timeout: 120_000 }, () => {
     await expect
       .poll(() => problems(second), { timeout: READY_MS })
       .toMatchObject([{ level: "warn", msg: "another process uses the data directory; waiting for its end", "timeout-ms": 30_000 }]);
-    first.child.kill("SIGTERM");
+    first.signal("SIGTERM");
     await ready(second);
     expect(await call(24_354, "/v3/kv/range", { key: "aGVsbG8=" })).toMatchObject({ kvs: [{ value: "d29ybGQ=" }] });
   });
@@ -120,7 +120,7 @@ describe("the command", { timeout: 120_000 }, () => {
   it("leaves the data alone when the configuration is wrong", async () => {
     const first = run(flags("untouched", 24_346));
     await ready(first);
-    first.child.kill("SIGTERM");
+    first.signal("SIGTERM");
     await first.ended;
     const before = contentsOf(join(directory, "untouched"));
     const wrong: [string[], Record<string, string>, number][] = [

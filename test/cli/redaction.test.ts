@@ -1,6 +1,5 @@
 /** Passes marker values wherever a secret can be given, and looks for them in all output. */
-import { execFile, spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
+import { execFile, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,6 +10,7 @@ import { type JoinConfig, joinCluster } from "../../src/index.ts";
 import { inFull } from "../support/amounts.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
+import { Program } from "../support/program.ts";
 import { eventually } from "../support/waiting.ts";
 
 const MARK = "marker-7391";
@@ -54,27 +54,19 @@ inFull("a server's log, metrics and debug pages have no secret", { timeout: 120_
     AWS_EC2_METADATA_DISABLED: "true",
   };
   const flags = [SERVER, `--listen-client-urls=${client}`, `--advertise-client-urls=${client}`, `--listen-peer-urls=${peer}`];
-  const server = spawn(process.execPath, [...flags, "--log-level=debug", "--allow-plaintext=clients", "--discovery-password", MARK], {
-    cwd,
-    env,
-  });
-  const ended = once(server, "exit");
+  const more = ["--log-level=debug", "--allow-plaintext=clients", "--discovery-password", MARK];
+  const server = new Program([process.execPath, ...flags, ...more], { cwd, env });
   onTestFinished(async () => {
-    server.kill("SIGKILL");
-    await ended;
+    await server.kill();
     rmSync(cwd, { recursive: true });
-  });
-  let log = "";
-  server.stderr.on("data", (text) => {
-    log += text;
   });
   const page = async (path: string): Promise<string> => (await fetch(`${client}${path}`)).text();
   await eventually("the backup fails", async () => (await page("/metrics")).includes("holdfast_backup_error{"));
   const pages = (await Promise.all(["/metrics", "/debug/vars", "/debug/pprof/cmdline", "/readyz?verbose"].map(page))).join();
   expect(pages).toContain("--discovery-password");
   expect(pages).not.toContain("private-bucket");
-  expect(log).toContain("ETCD_ROOT_PASSWORD");
-  expect(log + pages).not.toContain(MARK);
+  expect(server.stderr).toContain("ETCD_ROOT_PASSWORD");
+  expect(server.output() + pages).not.toContain(MARK);
 
   for (const flag of [`--cluster-secret=${MARK}`, `--backup-url='s3://id:${MARK}@b'`, `--cors=http://u:${MARK}@h:1`]) {
     const { stderr } = await promisify(execFile)(process.execPath, [...flags, flag], { cwd }).catch((error: { stderr: string }) => error);

@@ -74,7 +74,7 @@ inFull("starts again at the socket file that its killed predecessor left", { tim
     const member = commands.run(flags("killed", "--listen-client-urls", `unix://${path}`));
     await commands.ready(member);
     expect(statSync(path).isSocket()).toBe(true);
-    member.child.kill("SIGKILL");
+    member.signal("SIGKILL");
     await member.ended;
   }
 });
@@ -93,10 +93,10 @@ describe("a unit of Type=notify", { timeout: 60_000 }, () => {
       const member = commands.run(flags(kind), { NOTIFY_SOCKET: socket, WATCHDOG_USEC: "200000" });
       await expect.poll(states, { timeout: READY_MS }).toContain("WATCHDOG=1");
       expect(told[0]?.text).toBe("READY=1");
-      member.child.kill("SIGTERM");
+      member.signal("SIGTERM");
       await member.ended;
       expect(states()).toContain("STOPPING=1");
-      expect(new Set(told.map(({ pid }) => pid))).toEqual(new Set([member.child.pid]));
+      expect(new Set(told.map(({ pid }) => pid))).toEqual(new Set([member.pid]));
     } finally {
       manager.close();
     }

@@ -7,12 +7,12 @@
  */
 
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
 import cluster from "node:cluster";
 import { randomBytes, randomInt } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, openSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { Program } from "../support/program.ts";
 import { eventually, sleep } from "../support/waiting.ts";
 import { loopbackMachines, namedMachines } from "./machines.ts";
 
@@ -20,7 +20,7 @@ const [scenario = "", service = "", directory = "", firstPort] = process.argv.sl
 const PATIENCE_MS = 180_000;
 const SETTINGS = { CRON: "* * * * * *", CONSOLE_PASSWORD: "secret", LOG_LEVEL: "info" };
 const machines = firstPort === undefined ? await namedMachines(directory) : loopbackMachines(Number(firstPort));
-const replicas = new Map<number, { readonly child: ChildProcess; readonly url: string }>();
+const replicas = new Map<number, { readonly child: Program; readonly url: string }>();
 const accepted: string[] = [];
 
 interface Stored {
@@ -47,11 +47,9 @@ const dataOf = (at: number): string => join(directory, `data-${at}`);
 
 async function start(at: number, settings: Readonly<Record<string, string>>): Promise<void> {
   const { command, environment, url } = await machines.boot(at);
-  const [program = "", ...words] = [...command, process.execPath, service];
-  const log = openSync(join(directory, `${at}.log`), "a");
   const env = { ...process.env, ...SETTINGS, ...environment, ...settings, DATA: dataOf(at) };
-  const child = spawn(program, words, { env, stdio: ["ignore", log, log] });
-  child.once("exit", () => assert(replicas.get(at)?.child !== child, `replica ${at} has ended by itself`));
+  const child = new Program([...command, process.execPath, service], { env, logFile: join(directory, `${at}.log`) });
+  void child.ended.then(() => assert(replicas.get(at)?.child !== child, `replica ${at} has ended by itself`));
   replicas.set(at, { child, url });
 }
 
@@ -59,8 +57,8 @@ async function stop(at: number, signal: "SIGTERM" | "SIGKILL"): Promise<void> {
   const child = replicas.get(at)?.child;
   assert(child !== undefined);
   replicas.delete(at);
-  child.kill(signal);
-  assert.deepEqual(await once(child, "exit"), signal === "SIGTERM" ? [0, null] : [null, signal]);
+  child.signal(signal);
+  assert.deepEqual(await child.ended, signal === "SIGTERM" ? { code: 0, signal: null } : { code: null, signal });
   await machines.halt(at);
 }
 
@@ -215,7 +213,6 @@ async function withWorkers(): Promise<void> {
 // The test ends this process when its time is up.
 process.once("SIGTERM", () => process.exit(1));
 process.once("exit", () => {
-  for (const { child } of replicas.values()) child.kill("SIGKILL");
   for (const worker of Object.values(cluster.workers ?? {})) worker?.process.kill("SIGKILL");
 });
 const run = { peers: withPeers, dns: withDns, workers: withWorkers, disasters: withDisasters }[scenario];

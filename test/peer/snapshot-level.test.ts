@@ -1,4 +1,3 @@
-import { spawn } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { cp, mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -14,6 +13,7 @@ import { finishSwap, IncomingStore, type ReceivedState, removeSpools, StateRecei
 import { amount, IS_FULL } from "../support/amounts.ts";
 import { programOf } from "../support/built.ts";
 import { estimatedSourceOf, sourceOf } from "../support/copied-rows.ts";
+import { Program } from "../support/program.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { CLUSTER, memberId, snapshotMessage, startMember, type TestMember } from "./support.ts";
 import { fill, wordOf } from "./swap-fixture.ts";
@@ -141,20 +141,11 @@ describe("a snapshot transfer between stores", () => {
 });
 
 describe("BS5: a process that is killed while it replaces its store", () => {
-  function run(program: string, data: string, step: number): Promise<"finished" | "killed"> {
-    return new Promise((resolve, reject) => {
-      const started = spawn(process.execPath, [program, data, String(step)], { stdio: ["ignore", "ignore", "pipe"] });
-      let errors = "";
-      started.stderr.on("data", (bytes: Buffer) => {
-        errors += bytes.toString();
-      });
-      started.on("error", reject);
-      started.on("exit", (code, signal) => {
-        if (signal === "SIGKILL") resolve("killed");
-        else if (code === 0) resolve("finished");
-        else reject(new Error(`child ended with ${code ?? signal}: ${errors}`));
-      });
-    });
+  async function run(program: string, data: string, step: number): Promise<"finished" | "killed"> {
+    const child = new Program([process.execPath, program, data, String(step)]);
+    if ((await child.ended).signal === "SIGKILL") return "killed";
+    await child.succeeds();
+    return "finished";
   }
 
   test("has the old store or the new one, as its log says, after a kill at every step", async () => {

@@ -2,13 +2,13 @@
  * The package as users get it: packed by npm, unpacked beside the dependencies, its commands run as
  * processes.
  */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { prepareBuild, ROOT } from "./built.ts";
-import { eventually } from "./waiting.ts";
+import { Program } from "./program.ts";
 
 function run(program: string, args: readonly string[], cwd: string): string {
   const { status, stdout, stderr, error } = spawnSync(program, args, { cwd, encoding: "utf8" });
@@ -54,72 +54,11 @@ function packedPlace(): string {
   return place;
 }
 
-export interface Ended {
-  readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
-}
-
-/** A command under way. */
-export class Running {
-  readonly ended: Promise<Ended>;
-  readonly #child: ChildProcess;
-  #stdout = "";
-  #stderr = "";
-  #ending: Ended | undefined;
-
-  constructor(child: ChildProcess) {
-    this.#child = child;
-    child.stdout?.setEncoding("utf8").on("data", (text: string) => {
-      this.#stdout += text;
-    });
-    child.stderr?.setEncoding("utf8").on("data", (text: string) => {
-      this.#stderr += text;
-    });
-    this.ended = new Promise((resolve, reject) => {
-      child.once("error", reject);
-      child.once("close", (code, signal) => {
-        this.#ending = { code, signal };
-        resolve(this.#ending);
-      });
-    });
-    // It may end without having read anything.
-    child.stdin?.on("error", () => undefined);
-  }
-
-  get stdout(): string {
-    return this.#stdout;
-  }
-
-  get stderr(): string {
-    return this.#stderr;
-  }
-
-  type(text: string): void {
-    this.#child.stdin?.write(text);
-  }
-
-  endInput(): void {
-    this.#child.stdin?.end();
-  }
-
-  signal(signal: NodeJS.Signals): void {
-    if (this.#ending === undefined) this.#child.kill(signal);
-  }
-
-  /** Waits until what it has printed matches. */
-  async says(pattern: RegExp, withinMs = 20_000): Promise<void> {
-    await eventually(`${pattern} in what a command prints`, () => pattern.test(this.#stdout) || this.#ending !== undefined, withinMs);
-    if (!pattern.test(this.#stdout)) {
-      throw new Error(`it ended (${JSON.stringify(this.#ending)}) after ${JSON.stringify(this.#stdout + this.#stderr)}`);
-    }
-  }
-}
-
 export class PackedPackage {
   /** Scripts by the names of their commands. */
   readonly commands: Readonly<Record<string, string>>;
   readonly #directory: string;
-  readonly #running = new Set<Running>();
+  readonly #started: Program[] = [];
 
   private constructor(directory: string, commands: Readonly<Record<string, string>>) {
     this.#directory = directory;
@@ -138,27 +77,18 @@ export class PackedPackage {
     return new PackedPackage(mkdtempSync(join(tmpdir(), "holdfast-packed-")), Object.fromEntries(scripts));
   }
 
-  start(command: string, words: readonly string[], environment: Readonly<Record<string, string>> = {}): Running {
+  start(command: string, words: readonly string[], environment: Readonly<Record<string, string>> = {}): Program {
     const script = this.commands[command];
     if (script === undefined) throw new Error(`there is no command ${command}`);
-    const child = spawn(process.execPath, [script, ...words], {
-      cwd: this.#directory,
-      env: { PATH: process.env.PATH, ...environment },
-      stdio: "pipe",
-    });
-    const running = new Running(child);
-    this.#running.add(running);
-    const over = (): void => void this.#running.delete(running);
-    running.ended.then(over, over);
-    return running;
+    const env = { PATH: process.env.PATH, ...environment };
+    const program = new Program([process.execPath, script, ...words], { cwd: this.#directory, env, interactive: true });
+    this.#started.push(program);
+    return program;
   }
 
   /** Ends what still runs, and removes everything. */
   async close(): Promise<void> {
-    for (const running of [...this.#running]) {
-      running.signal("SIGKILL");
-      await running.ended;
-    }
+    for (const program of this.#started) await program.kill();
     rmSync(this.#directory, { recursive: true, force: true });
   }
 }

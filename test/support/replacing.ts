@@ -2,11 +2,11 @@
  * holdfast in the place of a member of etcd, and etcd in its place again, by the commands that the
  * guide tells.
  */
-import { spawn } from "node:child_process";
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./built.ts";
 import type { Member, ProcessCluster } from "./process-cluster.ts";
+import { Program } from "./program.ts";
 import type { ServerKind } from "./server-process.ts";
 
 const TOOL = join(ROOT, "dist/cli/etcdutl.js");
@@ -23,21 +23,9 @@ export async function bringBack(cluster: ProcessCluster, member: Member, version
   await cluster.stop(member);
   const { dataDir } = member.spec;
   const output = `${dataDir}.etcd-${version}`;
-  await run([TOOL, "migrate", "--to", `etcd-${version}`, "--data-dir", dataDir]);
+  await new Program([process.execPath, TOOL, "migrate", "--to", `etcd-${version}`, "--data-dir", dataDir]).succeeds();
   rmSync(dataDir, { recursive: true });
   renameSync(output, dataDir);
   member.kind = etcd;
   await cluster.start(member);
-}
-
-/** Beside this process, whose clients go on. @throws with what it printed, if it fails */
-async function run(command: readonly string[]): Promise<void> {
-  const child = spawn(process.execPath, command, { stdio: ["ignore", "pipe", "pipe"] });
-  const printed: Buffer[] = [];
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", (part: Buffer) => printed.push(part));
-  const code = await new Promise((resolve, reject) => {
-    child.on("close", resolve);
-    child.on("error", reject);
-  });
-  if (code !== 0) throw new Error(`${command.join(" ")}: ${Buffer.concat(printed)}`);
 }

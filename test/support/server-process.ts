@@ -3,8 +3,8 @@
  * benchmarks and by the chaos scenarios. What a member prints goes into a file; nothing is read
  * from pipes, so that a stopped reader never stops a member.
  */
-import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
+import { Program } from "./program.ts";
 import { post } from "./requests.ts";
 import { eventually } from "./waiting.ts";
 
@@ -51,76 +51,9 @@ export function memberFlags(member: MemberSpec, cluster: ClusterSpec): string[] 
   ];
 }
 
-export interface Ending {
-  readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
-}
-
-/** Whatever happens to this process, its members end with it. */
-const running = new Set<ChildProcess>();
-process.on("exit", () => {
-  for (const child of running) child.kill("SIGKILL");
-});
-
-export class ServerProcess {
-  readonly #child: ChildProcess;
-  readonly #logFile: string;
-  readonly #logFrom: number;
-  readonly ended: Promise<Ending>;
-  #ending: Ending | undefined;
-
-  /** Starts it; what it prints is appended to `logFile`. */
-  constructor(kind: ServerKind, flags: readonly string[], logFile: string, environment: NodeJS.ProcessEnv = process.env) {
-    this.#logFile = logFile;
-    this.#logFrom = existsSync(logFile) ? readFileSync(logFile).length : 0;
-    const out = openSync(logFile, "a");
-    const [program, ...first] = kind.command;
-    this.#child = spawn(program, [...first, ...flags], { stdio: ["ignore", out, out], env: environment });
-    closeSync(out);
-    running.add(this.#child);
-    this.ended = new Promise((resolve) => {
-      const settle = (ending: Ending): void => {
-        running.delete(this.#child);
-        this.#ending ??= ending;
-        resolve(this.#ending);
-      };
-      this.#child.on("exit", (code, signal) => settle({ code, signal }));
-      this.#child.on("error", () => settle({ code: -1, signal: null }));
-    });
-  }
-
-  /** 0 when it could not be started. */
-  get pid(): number {
-    return this.#child.pid ?? 0;
-  }
-
-  /** How it ended; undefined while it runs. */
-  get ending(): Ending | undefined {
-    return this.#ending;
-  }
-
-  /** What this run of the member has printed so far. */
-  output(): string {
-    return readFileSync(this.#logFile).subarray(this.#logFrom).toString("utf8");
-  }
-
-  signal(signal: NodeJS.Signals): void {
-    if (this.#ending === undefined) this.#child.kill(signal);
-  }
-
-  /** SIGKILL, and waits for its end. */
-  async kill(): Promise<void> {
-    this.signal("SIGKILL");
-    await this.ended;
-  }
-
-  /** SIGTERM; SIGKILL if that takes too long. True if it ended by itself. */
-  async stop(deadlineMs = 20_000): Promise<boolean> {
-    this.signal("SIGTERM");
-    const timer = setTimeout(() => this.signal("SIGKILL"), deadlineMs);
-    const { signal } = await this.ended;
-    clearTimeout(timer);
-    return signal !== "SIGKILL";
+export class ServerProcess extends Program {
+  constructor(kind: ServerKind, flags: readonly string[], logFile: string, env: NodeJS.ProcessEnv = process.env) {
+    super([...kind.command, ...flags], { logFile, env });
   }
 }
 

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { EtcdClient, EtcdConfig } from "../../src/index.ts";
 import { freePorts } from "../support/free-ports.ts";
+import type { Program } from "../support/program.ts";
 import { eventually } from "../support/waiting.ts";
 import {
   CTL,
@@ -14,12 +15,12 @@ import {
   grpc,
   joinCluster,
   kit,
-  Program,
   readyMember,
   run,
   SERVER,
   serverFlags,
   startMember,
+  startNode,
   toClose,
   UTL,
 } from "./support.ts";
@@ -33,7 +34,7 @@ function clientOf(port: number): EtcdClient {
 }
 
 async function startServer(dataDir: string, port: number): Promise<Program> {
-  const server = new Program([SERVER, ...serverFlags(dataDir, port)]);
+  const server = startNode([SERVER, ...serverFlags(dataDir, port)]);
   await server.prints(READY);
   return server;
 }
@@ -87,7 +88,7 @@ export const CHECKS: Readonly<Record<string, (directory: string) => Promise<void
   async "a data directory is locked against this process and others"(directory) {
     const first = await readyMember({ dataDir: directory });
     await assert.rejects(startMember({ dataDir: directory.toUpperCase() }), { reason: "data-directory-locked" });
-    const second = new Program([SERVER, ...serverFlags(directory, await freePorts(2))]);
+    const second = startNode([SERVER, ...serverFlags(directory, await freePorts(2))]);
     await second.prints("another process uses the data directory");
     await first.client.put("a", "1");
     await first.close();
@@ -145,7 +146,7 @@ export const CHECKS: Readonly<Record<string, (directory: string) => Promise<void
     const cwd = directory;
     await run([CTL, `--endpoints=127.0.0.1:${port}`, "snapshot", "save", "backup.db"], { cwd });
     const store = "data\\member\\snap\\db";
-    const early = new Program([UTL, "--timeout=100ms", "hashkv", store], { cwd });
+    const early = startNode([UTL, "--timeout=100ms", "hashkv", store], { cwd });
     await early.prints("in use by another process");
     await server.kill();
     await run([UTL, "snapshot", "status", "backup.db"], { cwd });
@@ -238,8 +239,8 @@ export const CHECKS: Readonly<Record<string, (directory: string) => Promise<void
     const env = { ...process.env, PATH: `${join(process.execPath, "..")};${process.env.PATH}` };
     assert.match(await run([npm, "start", "--", "--version"], { env }), /etcd Version/);
     assert.match(await run([npm, "run", "cluster", "--", "--help"], { env }), /Usage: holdfast cluster/);
-    const failing = new Program([npm, "start", "--", "--election-timeout", "two words"], { env });
-    assert.equal(await failing.exited, 2, failing.output);
-    assert.match(failing.output, /"two words"/);
+    const failing = startNode([npm, "start", "--", "--election-timeout", "two words"], { env });
+    assert.equal((await failing.ended).code, 2, failing.output());
+    assert.match(failing.output(), /"two words"/);
   },
 };

@@ -1,11 +1,8 @@
 /** Runs the built package and its commands, with only what Node for Windows has. */
-import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { EtcdConfig, EtcdServer } from "../../src/index.ts";
-import { eventually } from "../support/waiting.ts";
+import { Program, type ProgramOptions } from "../support/program.ts";
 
 export const SERVER = resolve("dist/cli/holdfast.cjs");
 export const CTL = resolve("dist/cli/etcdctl.js");
@@ -33,42 +30,16 @@ export async function readyMember(config: EtcdConfig): Promise<EtcdServer> {
   return server;
 }
 
-/** A Node process. Its stdout and stderr are collected together. */
-export class Program {
-  output = "";
-  readonly exited: Promise<number | null>;
-  readonly #child: ChildProcess;
-
-  constructor(args: readonly string[], options: { cwd?: string; env?: NodeJS.ProcessEnv } = {}) {
-    this.#child = spawn(process.execPath, args, { ...options, stdio: ["ignore", "pipe", "pipe"] });
-    for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream?.on("data", (text: Buffer) => {
-        this.output += text.toString();
-      });
-    }
-    this.exited = once(this.#child, "close").then(([status]) => status as number | null);
-    toClose.push(() => this.kill());
-  }
-
-  async prints(text: string): Promise<void> {
-    await eventually(
-      () => this.output.includes(text),
-      () => `"${text}" in:\n${this.output}`,
-    );
-  }
-
-  /** On Windows this is TerminateProcess, which the process cannot handle. */
-  async kill(): Promise<void> {
-    this.#child.kill("SIGKILL");
-    await this.exited;
-  }
+/** The runner kills the process after the check. */
+export function startNode(args: readonly string[], options?: ProgramOptions): Program {
+  const program = new Program([process.execPath, ...args], options);
+  toClose.push(() => program.kill());
+  return program;
 }
 
 /** Runs a program that must succeed, and returns its output. */
-export async function run(...parts: ConstructorParameters<typeof Program>): Promise<string> {
-  const program = new Program(...parts);
-  assert.equal(await program.exited, 0, program.output);
-  return program.output;
+export function run(args: readonly string[], options?: ProgramOptions): Promise<string> {
+  return startNode(args, options).succeeds();
 }
 
 /** The flags of a single-node cluster on `port` and the next port. */

@@ -2,14 +2,14 @@
  * Runs every long-running command through every fault. If HOLDFAST_ORACLE_ETCDCTL is set, etcdctl
  * runs beside holdfastctl, through the same fault and against the same expectations.
  */
-import { spawn } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient } from "../../../src/client/index.ts";
 import { inFull } from "../../support/amounts.ts";
 import { freePorts } from "../../support/free-ports.ts";
-import { PackedPackage, Running } from "../../support/packed.ts";
+import { PackedPackage } from "../../support/packed.ts";
 import { type Member, ProcessCluster } from "../../support/process-cluster.ts";
+import { Program } from "../../support/program.ts";
 import { holdfastKind } from "../../support/server-process.ts";
 import { TcpProxy } from "../../support/tcp-proxy.ts";
 import { eventually } from "../../support/waiting.ts";
@@ -55,9 +55,9 @@ describe("long-running commands", () => {
   }, 180_000);
   afterAll(() => packed?.close());
 
-  function launch(etcdctl: string | undefined, words: readonly string[]): Running {
-    const env = { PATH: process.env.PATH };
-    const running = etcdctl === undefined ? packed.start("holdfastctl", words) : new Running(spawn(etcdctl, words, { env }));
+  function launch(etcdctl: string | undefined, words: readonly string[]): Program {
+    const options = { env: { PATH: process.env.PATH }, interactive: true };
+    const running = etcdctl === undefined ? packed.start("holdfastctl", words) : new Program([etcdctl, ...words], options);
     onTestFinished(() => running.signal("SIGKILL"));
     return running;
   }
@@ -75,7 +75,7 @@ describe("long-running commands", () => {
 
     const started = new Map<string, Checks>();
     for (const etcdctl of new Set([undefined, ORACLE_CTL])) {
-      const start = (...words: string[]): Running => launch(etcdctl, [endpoints, ...words]);
+      const start = (...words: string[]): Program => launch(etcdctl, [endpoints, ...words]);
       for (const [title, command] of Object.entries(LONG_COMMANDS)) {
         const checks = await command({ outage, client, start, name: `k${started.size}`, isEtcdctl: etcdctl !== undefined });
         started.set(`${etcdctl ?? "holdfastctl"} ${title}`, checks);

@@ -1,7 +1,7 @@
 /** The long-running commands, and what each must do after a fault. See faults.test.ts. */
 import { expect } from "vitest";
 import type { EtcdClient } from "../../../src/client/index.ts";
-import type { Running } from "../../support/packed.ts";
+import type { Program } from "../../support/program.ts";
 import { eventually } from "../../support/waiting.ts";
 
 export const TTL_SECONDS = 12;
@@ -16,7 +16,7 @@ export interface Setting {
   readonly name: string;
   /** A client of a member that the fault does not affect. */
   readonly client: EtcdClient;
-  readonly start: (...words: string[]) => Running;
+  readonly start: (...words: string[]) => Program;
 }
 
 export interface Checks {
@@ -32,7 +32,7 @@ const TTL = `--ttl=${TTL_SECONDS}`;
 /** Longer than the session of `elect`, which is always 60 s. */
 const WAIT_MS = 100_000;
 
-async function exits(command: Running, code: number, stderr = ""): Promise<void> {
+async function exits(command: Program, code: number, stderr = ""): Promise<void> {
   let actual: number | null | undefined;
   void command.ended.then((ended) => {
     actual = ended.code;
@@ -52,19 +52,19 @@ async function rival({ client, name }: Setting, value: string): Promise<() => Pr
   return () => client.leases.revoke(id);
 }
 
-async function releasesOnSignal(setting: Setting, command: Running): Promise<void> {
+async function releasesOnSignal(setting: Setting, command: Program): Promise<void> {
   await queued(setting, 1);
   command.signal("SIGINT");
   await exits(command, 0);
   expect(await setting.client.count(`${setting.name}/`, { prefix: true })).toBe(0);
 }
 
-async function holder(setting: Setting, command: Running, expired: string): Promise<Checks> {
+async function holder(setting: Setting, command: Program, expired: string): Promise<Checks> {
   await command.says(/\/[0-9a-f]+\n/);
   return setting.outage === "brief" ? { after: () => releasesOnSignal(setting, command) } : { during: () => exits(command, 1, expired) };
 }
 
-async function watcher({ client, name, outage }: Setting, command: Running, isInteractive: boolean): Promise<Checks> {
+async function watcher({ client, name, outage }: Setting, command: Program, isInteractive: boolean): Promise<Checks> {
   await client.put(name, "before");
   await command.says(/before\n/);
   const canceled = "watch was canceled (etcdserver: no leader)\n";

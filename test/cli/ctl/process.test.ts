@@ -12,7 +12,8 @@ import { utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
 import { freePorts } from "../../support/free-ports.ts";
-import { PackedPackage, type Running } from "../../support/packed.ts";
+import { PackedPackage } from "../../support/packed.ts";
+import type { Program } from "../../support/program.ts";
 import { eventually } from "../../support/waiting.ts";
 
 const TEST_MS = 120_000;
@@ -54,7 +55,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-const ctl = (...words: string[]): Running => packed.start("holdfastctl", ["--endpoints", endpoint, ...words]);
+const ctl = (...words: string[]): Program => packed.start("holdfastctl", ["--endpoints", endpoint, ...words]);
 
 async function put(key: string, value: string): Promise<void> {
   await server.services.kv.put(api.PutRequest.create({ key: utf8Bytes(key), value: utf8Bytes(value) }), {});

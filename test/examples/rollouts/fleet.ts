@@ -1,9 +1,8 @@
 /** An orchestrator for real processes. Like Kubernetes, it acts only on readiness and on exits. */
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, openSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { Program as Process } from "../../support/program.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
 import type { Machines } from "../machines.ts";
 import { Endpoint, ROOT_USER } from "./endpoint.ts";
@@ -15,7 +14,7 @@ const PATIENCE_MS = 120_000;
 const GRACE_MS = 30_000;
 
 interface Pod {
-  readonly child: ChildProcess;
+  readonly child: Process;
   readonly endpoint: Endpoint;
   drain(): Promise<void>;
 }
@@ -35,6 +34,7 @@ export class Fleet {
   readonly #program: Program;
   readonly #directory: string;
   readonly #pods = new Map<number, Pod>();
+  readonly #stopping = new Set<Process>();
   #unused = 0;
   #hasAuthentication = false;
 
@@ -59,12 +59,9 @@ export class Fleet {
   async start(checkout: string, at: number): Promise<void> {
     const machine = await this.#machines.boot(at);
     const own = this.#program.words(checkout, this.#machines.peer(at), this.#dataOf(at));
-    const [command = "", ...words] = [...machine.command, process.execPath, ...own];
     const env = { ...process.env, ...machine.environment, ...this.#program.environment(this.#dataOf(at)), ...this.environment };
-    const log = openSync(join(this.#directory, `app-${at}.log`), "a");
-    const child = spawn(command, words, { env, stdio: ["ignore", log, log] });
-    closeSync(log);
-    child.once("exit", () => assert(child.killed, `app-${at} has ended by itself`));
+    const child = new Process([...machine.command, process.execPath, ...own], { env, logFile: join(this.#directory, `app-${at}.log`) });
+    void child.ended.then(() => assert(this.#stopping.delete(child), `app-${at} has ended by itself`));
     const endpoint = new Endpoint(new URL(machine.url).hostname, this.environment.CLUSTER_SECRET?.split(","));
     await until(`app-${at} is ready`, () => this.#program.isReady(endpoint));
     await this.#serve(at, child, endpoint);
@@ -75,8 +72,9 @@ export class Fleet {
     const { child, drain } = this.#pods.get(at) ?? assert.fail(`app-${at} is not ready`);
     this.#pods.delete(at);
     await Promise.all([drain(), sleep(drainMs)]);
-    child.kill("SIGTERM");
-    const end = await eventually(`app-${at} exits`, () => child.exitCode ?? child.signalCode ?? undefined, GRACE_MS);
+    this.#stopping.add(child);
+    await child.stop(GRACE_MS);
+    const end = child.ending?.code ?? child.ending?.signal;
     assert(end === 0 || end === "SIGTERM", `app-${at} has ended with ${end}`);
     await this.#machines.halt(at);
     if (disk === "delete") await rm(this.#dataOf(at), { recursive: true });
@@ -121,9 +119,9 @@ export class Fleet {
     await Promise.all(pods.map(({ drain }) => drain()));
     for (const [at, { endpoint }] of pods.entries()) {
       const frozen = [...pods, ...pods].slice(at + 1, at + 1 + count);
-      for (const { child } of frozen) child.kill("SIGSTOP");
+      for (const { child } of frozen) child.signal("SIGSTOP");
       await until(`a write commits without ${count} replicas`, () => endpoint.member("kv/put", { key: btoa("survivor") }));
-      for (const { child } of frozen) child.kill("SIGCONT");
+      for (const { child } of frozen) child.signal("SIGCONT");
     }
   }
 
@@ -150,7 +148,7 @@ export class Fleet {
     for (const [at, { child, endpoint }] of this.#pods) await this.#serve(at, child, endpoint);
   }
 
-  async #serve(at: number, child: ChildProcess, endpoint: Endpoint): Promise<void> {
+  async #serve(at: number, child: Process, endpoint: Endpoint): Promise<void> {
     if (this.#hasAuthentication) await endpoint.authenticate();
     this.#pods.set(at, { child, endpoint, drain: this.load.add(`app-${at}`, endpoint) });
   }

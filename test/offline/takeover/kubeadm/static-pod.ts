@@ -2,11 +2,10 @@
  * Stands in for the kubelet and the container runtime: runs the container of a static pod, and
  * replaces it when the manifest changes. It does not run probes.
  */
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
+import { Program } from "../../../support/program.ts";
 import { sleep } from "../../../support/waiting.ts";
 import type { Host } from "./host.ts";
 
@@ -52,24 +51,21 @@ export class StaticPod {
 
   async #follow(): Promise<never> {
     let running = "";
-    let child: ChildProcess | undefined;
+    let child: Program | undefined;
     for (; ; await sleep(250)) {
-      if (child !== undefined && (child.exitCode ?? child.signalCode) !== null) throw new Error(`a container exited: see ${this.#log}`);
+      if (child?.ending !== undefined) throw new Error(`a container exited: see ${this.#log}`);
       const wanted = existsSync(this.#host.file(this.#manifest)) ? this.#host.read(this.#manifest) : "";
       if (wanted === running) continue;
-      if (child !== undefined) await stop(child);
+      await child?.stop(GRACE_MS);
       running = wanted;
       child = wanted === "" ? undefined : this.#start(parse(wanted).spec.containers[0]);
     }
   }
 
-  #start(container: Container): ChildProcess {
+  #start(container: Container): Program {
     const command = container.image.startsWith("registry.k8s.io/") ? [this.#program, ...container.command.slice(1)] : inImage(container);
-    const log = openSync(this.#log, "a");
-    const child = spawn("nsenter", this.#host.enter(command), { stdio: ["ignore", log, log] });
-    closeSync(log);
     this.starts += 1;
-    return child;
+    return new Program(["nsenter", ...this.#host.enter(command)], { logFile: this.#log });
   }
 }
 
@@ -82,11 +78,4 @@ function inImage({ image, command, securityContext, volumeMounts }: Container): 
     for path in ${paths.join(" ")}; do mkdir -p ".$path"; mount --rbind "$path" ".$path"; done
     exec chroot --userspec=${user}:${user} . "$@"`;
   return ["unshare", "--mount", "sh", "-ec", script, "sh", ...command];
-}
-
-async function stop(child: ChildProcess): Promise<void> {
-  const timer = setTimeout(() => child.kill("SIGKILL"), GRACE_MS);
-  child.kill("SIGTERM");
-  await once(child, "exit");
-  clearTimeout(timer);
 }
