@@ -100,8 +100,6 @@ function rootOf(path: string): string {
 
 /** Constants only: which part of the store belongs to whom. */
 const ROWS = ["src/backend/row-spaces.ts"];
-/** What the console's page and the member say to each other. */
-const CONSOLE = ["src/console/contract.ts"];
 
 /**
  * Imports in one direction. "types": only types. A path: only that file. "entry": only what the
@@ -136,7 +134,6 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     peer: "all",
     "etcd-compat": "all",
     doctor: "entry",
-    console: CONSOLE,
   },
   config: { base: "all", tls: "all", peer: "types", server: "types" },
   offline: {
@@ -163,7 +160,21 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     offline: "entry",
   },
   metrics: { base: "all", api: "all", peer: "types", server: "all" },
-  serving: { base: "all", api: "all", grpc: "entry", tls: "entry", metrics: "all", server: "entry", console: CONSOLE },
+  serving: { base: "all", api: "all", grpc: "entry", tls: "entry", metrics: "all", server: "entry" },
+  "console-server": {
+    base: "all",
+    api: "all",
+    wal: "entry",
+    mvcc: "entry",
+    lease: "entry",
+    auth: "entry",
+    watch: "entry",
+    doctor: "entry",
+    metrics: "entry",
+    server: "all",
+    serving: "all",
+    console: ["src/console/contract.ts"],
+  },
   client: { base: "all", api: "all", grpc: "entry", tls: "entry" },
   proxy: {
     base: "all",
@@ -192,7 +203,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     serving: "entry",
     client: "entry",
     doctor: "entry",
-    console: CONSOLE,
+    "console-server": "entry",
   },
   cli: {
     tls: "entry",
@@ -228,7 +239,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
  * needs for TLS; and the version strings, which `--version` prints without anything else.
  */
 const ENTRY_POINT =
-  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|console\/url)\.ts$|^src\/((?:continuous-backup|offline)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
+  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|console-url)\.ts$|^src\/((?:continuous-backup|offline)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
 
 /** Which part may use which package. */
 const PACKAGES: Readonly<Record<string, RegExp>> = {
@@ -243,12 +254,12 @@ const PACKAGES: Readonly<Record<string, RegExp>> = {
   bcryptjs: /^src\/auth\//,
   jose: /^src\/auth\//,
   level: /^src\/backend\/level\/(level|slice)\.ts$/,
-  ws: /^src\/(serving\/http|client)\//,
+  ws: /^src\/((serving|console-server)\/http|client)\//,
   "prom-client": /^src\/metrics\//,
   pino: /^src\/cli\//,
   "msgpackr/pack": /^src\/client\/msgpack\.ts$/,
   croner: /^src\/client\/concurrency\/schedule\/timetable\.ts$/,
-  fastify: /^src\/(fastify\/|serving\/(http|profiling)\/|proxy\/http\.ts$)/,
+  fastify: /^src\/(fastify\/|serving\/(http|profiling)\/|console-server\/http\/|proxy\/http\.ts$)/,
   koffi: /^src\/base\/system\/koffi\.ts$/,
   preact: /^src\/console\//,
   "preact/hooks": /^src\/console\//,
@@ -348,6 +359,7 @@ describe("sources", () => {
         [
           "server",
           "serving",
+          "console-server",
           "peer",
           "offline",
           "continuous-backup",

@@ -135,7 +135,7 @@ export class ClientListeners {
   }
 
   /** Builds the HTTP and gRPC servers. */
-  async createServers(webConsole: HttpAppOptions["console"]): Promise<void> {
+  async createServers(plugin: HttpAppOptions["plugin"]): Promise<void> {
     const { clock, logger, random, metrics, config, services } = this.#context;
     const onBug = (error: unknown): void => this.#context.server().fail(error);
     const { tracing } = config;
@@ -167,7 +167,7 @@ export class ClientListeners {
       maxTxnOps: config.server.maxTxnOps,
       raftStatus: () => this.#context.server().raftStatus(),
       onBug,
-      console: webConsole,
+      plugin,
     });
     this.#grpc = await createGrpcServer({
       services,

@@ -36,7 +36,6 @@ import {
 } from "../server/index.ts";
 import { openTokens } from "./auth-tokens.ts";
 import { ClientListeners } from "./client-listeners.ts";
-import { MemberConsole } from "./console/member-console.ts";
 import type { EmbedContext } from "./context.ts";
 import { diskOf, serverDependencies } from "./dependencies.ts";
 import { discoverCluster, type InitialCluster } from "./discovery/index.ts";
@@ -44,6 +43,7 @@ import { embeddingOf } from "./embedding.ts";
 import type { EtcdServer, EtcdStatus, InternalStartOptions, StartOptions } from "./etcd-server.ts";
 import { exposureWarning, peerExposure } from "./exposure.ts";
 import { LeaderChanges } from "./leader-changes.ts";
+import { MemberConsole } from "./member-console.ts";
 import { MetricsListeners } from "./metrics-listeners.ts";
 import { PeerTransports } from "./peer-transports.ts";
 import { makeFilesPrivate, warnOfOpenDirectories } from "./private-files.ts";
@@ -444,7 +444,7 @@ class EmbeddedMember implements EtcdServer {
     if (!this.#clientListeners.isBound) return;
     const { beforeServing } = this.#options;
     this.#clientListeners.isHeld = beforeServing !== undefined;
-    await this.#clientListeners.createServers(this.#console.httpOptions());
+    await this.#clientListeners.createServers(this.#console.httpPlugin());
     // During a lasting outage, respond with errors, also to probes. Otherwise clients wait briefly
     // until the member is ready.
     if (this.services.health.outage() !== undefined) this.#clientListeners.accept();

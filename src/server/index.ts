@@ -10,7 +10,6 @@ export {
 export { DataDirectoryLockedError } from "../backend/index.ts";
 export { LEASE_TTL_SECONDS_MAX } from "../lease/lease-row.ts";
 export type { ServerConfig, ServerDependencies } from "./config.ts";
-export type { ConsoleMemory } from "./console/console.contract.ts";
 export type { JobFolder } from "./diagnostics/job-census.ts";
 export { RejoiningError } from "./joining/admitted-start.ts";
 export {

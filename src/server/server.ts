@@ -19,7 +19,6 @@ import type { BackupRestorer, BackupStatus, ContinuousBackup } from "./backup.co
 import type { ServerConfig, ServerDependencies } from "./config.ts";
 import { Peers } from "./consensus/peers.ts";
 import { RequestIdGenerator } from "./consensus/request-id.ts";
-import type { ConsoleMemory, ConsoleService } from "./console/console.contract.ts";
 import { JobCensus } from "./diagnostics/job-census.ts";
 import type { HistoryIdentity } from "./history-identity/history-identity.ts";
 import { JoinClient } from "./joining/join-client.ts";
@@ -29,6 +28,7 @@ import type { Assembled, Built, Member } from "./member.ts";
 import type { ServerObserver } from "./observer.ts";
 import { isLearner, type MemberBase } from "./parts.ts";
 import type { ServerFailedError } from "./server-failed.ts";
+import type { ServiceCore } from "./services/core.ts";
 import type { ServerServices } from "./services/index.ts";
 import { Shutdown } from "./shutdown.ts";
 import { SnapshotInstaller } from "./snapshots/installer.ts";
@@ -136,7 +136,6 @@ export class Server {
 
   readonly #member: WholeMember;
   #jobs: JobCensus | undefined;
-  #console: Promise<ConsoleService> | undefined;
 
   /** Boots from disk and starts. Resolves before the member is ready: see {@link ready}. */
   static async start(options: ServerOptions): Promise<Server> {
@@ -273,12 +272,9 @@ export class Server {
     return this.#jobs;
   }
 
-  /** The console's service, loaded on first use. The arguments of the first call are kept. */
-  console(memory?: () => ConsoleMemory | undefined): Promise<ConsoleService> {
-    this.#console ??= import("./console/index.ts").then(({ createConsole }) =>
-      createConsole({ member: this.#member.requests.core, services: this.services, jobs: this.jobs, memory }),
-    );
-    return this.#console;
+  /** @internal For services outside the server, such as the console's. */
+  get serviceCore(): ServiceCore {
+    return this.#member.requests.core;
   }
 
   /**

@@ -5,6 +5,7 @@ import * as api from "../../src/api/index.ts";
 import { EMPTY_BYTES, keyStringOf, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { runWhileLeader } from "../../src/client/concurrency/index.ts";
 import { op } from "../../src/client/index.ts";
+import { consoleServiceOf } from "../../src/console-server/index.ts";
 import { startTestCluster, type TestCluster } from "../../src/testing/index.ts";
 import { eventually } from "../support/waiting.ts";
 import { allPages, b64, consoleOf, refusal, text } from "./support.ts";
@@ -122,7 +123,7 @@ test("a live view ends when its member stops", async () => {
     hasBegun = true;
   };
   const subscriber = { prefix: keyStringOf(EMPTY_BYTES), after: undefined, began, onChange: () => undefined, missed: () => undefined };
-  const ended = refusal((await cluster.member(name).server.console()).follow(subscriber, { caller: "" }));
+  const ended = refusal((await consoleServiceOf(cluster.member(name).server)).follow(subscriber, { caller: "" }));
   await eventually(() => hasBegun);
   await cluster.stop(name);
   expect(await ended).toBe("server-stopped");

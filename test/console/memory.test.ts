@@ -1,7 +1,8 @@
 /** What a member with a console remembers although nobody has looked. */
 import { expect, test } from "vitest";
 import { silentLogger } from "../../src/base/logger.ts";
-import { ConsoleRecorder } from "../../src/embed/console/recorder.ts";
+import { consoleServiceOf } from "../../src/console-server/index.ts";
+import { ConsoleRecorder } from "../../src/console-server/recorder/recorder.ts";
 import { ServerMetrics } from "../../src/metrics/index.ts";
 import type { Server } from "../../src/server/index.ts";
 import { startTestEtcd } from "../../src/testing/index.ts";
@@ -56,7 +57,7 @@ test("revision times survive a restart, and metric series are available", async 
     expect(Object.keys(series.series).length).toBe(25);
     expect(Object.keys((await ask("series", { names: ["keys"] })).series)).toEqual(["keys"]);
     // A write changes no reading.
-    const service = await etcd.server.server.console();
+    const service = await consoleServiceOf(etcd.server.server);
     const shared = (seen: number): Promise<object> => service.call("series", {}, { caller: "", seen });
     await eventually(async () => (await shared(0)) === (await shared((await etcd.client.put("b", "")).revision)));
 

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { keyStringOf, utf8Bytes } from "../../src/base/bytes/bytes.ts";
+import { consoleServiceOf } from "../../src/console-server/index.ts";
 import type { CallContext } from "../../src/server/services/services.contract.ts";
 import { startTestEtcd, type TestEtcd } from "../../src/testing/index.ts";
 import { b64, type CallConsole, consoleOf, refusal } from "./support.ts";
@@ -44,7 +45,7 @@ test("`about` returns the caller's identity", async () => {
 });
 
 test("a live view is for those who may read all of its keys", async () => {
-  const service = await etcd.server.server.console();
+  const service = await consoleServiceOf(etcd.server.server);
   const follow = (prefix: string, who: CallContext): Promise<string> => {
     const ending = new AbortController();
     const subscriber = { prefix: keyStringOf(utf8Bytes(prefix)), after: undefined, onChange: () => undefined, missed: () => undefined };

@@ -1,5 +1,6 @@
 /** The calls of the console's page, as the member answers them, in the words of the contract. */
 import type { ConsoleCall, ConsoleCalls } from "../../src/console/contract.ts";
+import { consoleServiceOf } from "../../src/console-server/index.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import type { CallContext } from "../../src/server/services/services.contract.ts";
 
@@ -11,7 +12,7 @@ export type CallConsole = <Name extends ConsoleCall>(
 
 export function consoleOf(server: EtcdServer): CallConsole {
   return async (name, request, context = {}) => {
-    const service = await server.server.console();
+    const service = await consoleServiceOf(server.server);
     // As it comes over HTTP.
     const answer = await service.call(name, JSON.parse(JSON.stringify(request)), { caller: "test", ...context });
     return JSON.parse(JSON.stringify(answer));

@@ -2,10 +2,10 @@
 
 import { HOLDFAST_VERSION } from "../../base/system/build-info.ts";
 import { descriptorLimit, openDescriptors } from "../../base/system/descriptors.ts";
+import type { ConsoleRecorder } from "../../console-server/index.ts";
 import type { FsyncLatency, Vitals } from "../../doctor/doctor.contract.ts";
 import { p99Of } from "../../doctor/index.ts";
 import type { ServerMetrics } from "../../metrics/index.ts";
-import type { ConsoleRecorder } from "../console/recorder.ts";
 import type { EmbedContext } from "../context.ts";
 import { exposureOf, openClientUrls } from "../exposure.ts";
 import { certificateTimes } from "./certificate-times.ts";

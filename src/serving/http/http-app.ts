@@ -14,11 +14,11 @@ import type { ServerMetrics } from "../../metrics/metrics.ts";
 import type { Method } from "../calls/methods.ts";
 import { AccessControl, type AccessOptions } from "./access.ts";
 import type { ConnectionLimits, Serve } from "./connections.ts";
-import { ConsoleGate, type ConsoleOptions } from "./console/gate.ts";
 import { createGateway, type GatewayOptions } from "./gateway.ts";
 import type { HealthOptions } from "./health.ts";
 import { type HttpApp, HttpServer } from "./http-server.ts";
 import { createPlainRouter, mayGenerateCode } from "./plain-router.ts";
+import type { HttpPluginFactory } from "./plugin.ts";
 
 export interface GatewayAppOptions extends AccessOptions, GatewayOptions {
   readonly enableGateway: boolean;
@@ -35,8 +35,7 @@ export interface HttpAppOptions extends GatewayAppOptions {
   readonly requestTimeoutMs: number;
   /** What `/debug/vars` shows as `raft.status`; ids may be bigints. */
   readonly raftStatus?: () => unknown;
-  /** Undefined disables the console. */
-  readonly console?: ConsoleOptions | undefined;
+  readonly plugin?: HttpPluginFactory | undefined;
 }
 
 export interface PlainAppOptions {
@@ -52,13 +51,11 @@ export interface PlainAppOptions {
 /** The app of the client port. */
 export function buildHttpApp(options: HttpAppOptions): HttpApp {
   const access = new AccessControl(options);
-  const calls = options.enableGateway || options.console !== undefined ? createGateway(options) : undefined;
+  const calls = options.enableGateway || options.plugin !== undefined ? createGateway(options) : undefined;
   const gateway = options.enableGateway ? calls : undefined;
-  const console =
-    options.console === undefined || calls === undefined
-      ? undefined
-      : new ConsoleGate({ ...options, ...options.console, anyOrigin: options.enableGateway && access.anyOrigin, gateway: calls });
-  const parts = { access, gateway, console };
+  const anyOrigin = options.enableGateway && access.anyOrigin;
+  const plugin = calls === undefined ? undefined : options.plugin?.({ ...options, anyOrigin, gateway: calls });
+  const parts = { access, gateway, plugin };
   const serve = lazyRouter(options.logger, (routes) => routes.clientPortRouter(options, parts));
   return new HttpServer({ ...options, ...parts, directCalls: gateway?.targets(isHot), serve });
 }

@@ -13,9 +13,9 @@ import type { Method } from "../calls/methods.ts";
 import type { OpenCall } from "../grpc/index.ts";
 import type { AccessControl } from "./access.ts";
 import { Connection, type ConnectionLimits, ConnectionTable, DEFAULT_LIMITS, type Serve } from "./connections.ts";
-import type { ConsoleGate } from "./console/gate.ts";
 import type { Gateway } from "./gateway.ts";
 import { HttpOverHttp2 } from "./over-http2.ts";
+import type { HttpPlugin } from "./plugin.ts";
 import type { Relay } from "./relay.ts";
 import { GATEWAY_PREFIX, isClean, parseTarget } from "./request-path.ts";
 import { type FlatHeaders, GoStyleResponse } from "./responses.ts";
@@ -53,7 +53,7 @@ export interface HttpServerOptions {
   readonly directCalls?: ReadonlyMap<string, Method> | undefined;
   readonly access?: AccessControl;
   readonly gateway?: Gateway | undefined;
-  readonly console?: ConsoleGate | undefined;
+  readonly plugin?: HttpPlugin | undefined;
   /** Takes the WebSockets that are not for the gateway. */
   readonly relay?: Relay;
 }
@@ -64,7 +64,7 @@ export class HttpServer implements HttpApp {
   readonly #directCalls: ReadonlyMap<string, Method> | undefined;
   readonly #access: AccessControl | undefined;
   readonly #gateway: Gateway | undefined;
-  readonly #console: ConsoleGate | undefined;
+  readonly #plugin: HttpPlugin | undefined;
   readonly #relay: Relay | undefined;
   readonly #table: ConnectionTable;
   readonly #http2: HttpOverHttp2;
@@ -75,7 +75,7 @@ export class HttpServer implements HttpApp {
     this.#directCalls = options.directCalls;
     this.#access = options.access;
     this.#gateway = options.gateway;
-    this.#console = options.console;
+    this.#plugin = options.plugin;
     this.#relay = options.relay;
     this.#table = new ConnectionTable(options.clock, { ...DEFAULT_LIMITS, ...options.limits }, (connection, req, res) =>
       this.#serve(connection, req, res),
@@ -103,10 +103,10 @@ export class HttpServer implements HttpApp {
   }
 
   close({ graceMs }: { readonly graceMs: number }): Promise<void> {
-    this.#console?.closeSockets();
+    this.#plugin?.closeSockets();
     this.#closed ??= Promise.all([this.#table.close(graceMs), this.#http2.close(graceMs)]).then(() => {
       this.#gateway?.close();
-      this.#console?.close();
+      this.#plugin?.close();
     });
     return this.#closed;
   }
@@ -158,9 +158,9 @@ export class HttpServer implements HttpApp {
       return;
     }
     const { path, escapedPath } = target;
-    if (this.#console !== undefined && isWebSocket(req) && this.#access?.rejection(req, false, target.host) === undefined) {
+    if (this.#plugin !== undefined && isWebSocket(req) && this.#access?.rejection(req, false, target.host) === undefined) {
       const request = { path: escapedPath, query: target.query, req, socket, head };
-      if (this.#console.upgrade(request, (call) => connection.detach(call))) return;
+      if (this.#plugin.upgrade(request, (call) => connection.detach(call))) return;
     }
     const forGateway = path.startsWith(GATEWAY_PREFIX) && isClean(target);
     if (!isWebSocket(req)) this.#withoutUpgrade(req, socket, head);

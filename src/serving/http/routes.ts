@@ -2,27 +2,26 @@
 import type { RequestListener } from "node:http";
 import { profilingRoutes } from "../profiling/routes.ts";
 import type { AccessControl } from "./access.ts";
-import type { ConsoleGate } from "./console/gate.ts";
-import { consoleRoutes } from "./console/routes.ts";
 import { debugVarsRoute, metricsRoute, versionRoute } from "./endpoints.ts";
 import type { Gateway } from "./gateway.ts";
 import { gatewayRoutes } from "./gateway-routes.ts";
 import { type HealthOptions, healthRoutes } from "./health.ts";
 import type { HttpAppOptions, PlainAppOptions } from "./http-app.ts";
+import type { HttpPlugin } from "./plugin.ts";
 import { createRouter } from "./router.ts";
 
 interface ClientPortParts {
   readonly access: AccessControl;
   readonly gateway: Gateway | undefined;
-  readonly console: ConsoleGate | undefined;
+  readonly plugin: HttpPlugin | undefined;
 }
 
-export function clientPortRouter(options: HttpAppOptions, { access, gateway, console }: ClientPortParts): Promise<RequestListener> {
+export function clientPortRouter(options: HttpAppOptions, { access, gateway, plugin }: ClientPortParts): Promise<RequestListener> {
   const { metrics, clock, logger, requestTimeoutMs, raftStatus = () => null } = options;
   const { health } = options.services;
   return createRouter({ logger, access }, (app) => {
     // First, because adding its route constraints rebuilds all routes that exist by then.
-    if (console !== undefined) app.register(consoleRoutes, { gate: console });
+    if (plugin !== undefined) app.register(plugin.routes);
     app.register(healthRoutes, { health, metrics, clock, logger, requestTimeoutMs });
     app.register(versionRoute, { health });
     app.register(metricsRoute, { path: "/metrics", metrics, logger });

@@ -5,7 +5,8 @@ import { describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { rpcError } from "../../../src/api/index.ts";
 import { LIVE_PATH, SOCKET_CALLS_MAX, type SocketResponse } from "../../../src/console/contract.ts";
-import type { ConsoleContext, ConsoleService } from "../../../src/server/console/console.contract.ts";
+import type { ConsoleContext, ConsoleService } from "../../../src/console-server/console.contract.ts";
+import { consolePlugin } from "../../../src/console-server/index.ts";
 import { listening } from "../../support/free-ports.ts";
 import { ask, eventually, ManualClock, type TestApp, type TestAppOptions, testApp } from "./support.ts";
 
@@ -29,7 +30,7 @@ class Service implements ConsoleService {
 
 async function served(options: TestAppOptions = {}, mode: "on" | "auto" = "on"): Promise<TestApp & { readonly service: Service }> {
   const service = new Service();
-  return Object.assign(await testApp({ ...options, console: { mode, service: async () => service } }), { service });
+  return Object.assign(await testApp({ ...options, plugin: consolePlugin({ mode, service: async () => service }) }), { service });
 }
 
 async function ticket(port: number, headers = {}): Promise<string> {

@@ -4,8 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
-import type { ConsoleService } from "../../../src/server/console/console.contract.ts";
-import type { ConsoleOptions } from "../../../src/serving/http/console/gate.ts";
+import type { ConsoleService } from "../../../src/console-server/console.contract.ts";
+import type { ConsoleOptions } from "../../../src/console-server/http/gate.ts";
+import { consolePlugin } from "../../../src/console-server/index.ts";
 import { listening } from "../../support/free-ports.ts";
 import { type Answer, type Ask, ask, RawClient, type TestApp, testApp } from "./support.ts";
 
@@ -28,7 +29,7 @@ async function served(
       return { request, token };
     },
   });
-  const app = await testApp({ ...more, console: { service, files, ...console } });
+  const app = await testApp({ ...more, plugin: consolePlugin({ service, files, ...console }) });
   open.push(app);
   return app;
 }

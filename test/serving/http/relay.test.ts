@@ -4,7 +4,8 @@ import { describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { rpcError } from "../../../src/api/index.ts";
 import { LIVE_PATH } from "../../../src/console/contract.ts";
-import type { ConsoleService } from "../../../src/server/console/console.contract.ts";
+import type { ConsoleService } from "../../../src/console-server/console.contract.ts";
+import { consolePlugin } from "../../../src/console-server/index.ts";
 import { ask, eventually, RawClient, type TestApp, type TestAppOptions, testApp } from "./support.ts";
 
 const PAGE = { "X-Holdfast-Console": "1", "Content-Type": "application/json" };
@@ -16,7 +17,7 @@ const ECHO: ConsoleService = {
 };
 
 function served(options: TestAppOptions = {}, service: ConsoleService = ECHO): Promise<TestApp> {
-  return testApp({ relayed: true, console: { mode: "on", service: async () => service }, ...options });
+  return testApp({ relayed: true, plugin: consolePlugin({ mode: "on", service: async () => service }), ...options });
 }
 
 function post(path: string, body: string, more = ""): string {
