@@ -226,8 +226,8 @@ export class Server {
   }
 
   /** Undefined while it is unknown (docs/internals/adr/0006-history-identity.md). */
-  get history(): HistoryIdentity | undefined {
-    return this.#member.consensus.guard.history;
+  get historyIdentity(): HistoryIdentity | undefined {
+    return this.#member.consensus.guard.historyIdentity;
   }
 
   /** Undefined without a continuous backup. */

@@ -30,7 +30,7 @@ test("a cloned member stops, its address is logged, and the original keeps its c
   await original.ready;
   const isConnected = (name: string): boolean => lines.filter((line) => line.url === urlOf(name)).length >= 4;
   await eventually("both peers have reconnected to it", () => isConnected("c"));
-  expect(new Set(names.map((name) => JSON.stringify(cluster.member(name).server.history))).size).toBe(1);
+  expect(new Set(names.map((name) => JSON.stringify(cluster.member(name).server.historyIdentity))).size).toBe(1);
 
   lines.length = 0;
   await using copy = await startEtcd({

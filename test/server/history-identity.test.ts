@@ -120,7 +120,7 @@ const followerOf = async (): Promise<string> => {
   const leader = await cluster.leader();
   return cluster.names.find((name) => name !== leader.name) as string;
 };
-const histories = (): string[] => [...cluster.members.values()].map(({ server }) => JSON.stringify(server.history));
+const histories = (): string[] => [...cluster.members.values()].map(({ server }) => JSON.stringify(server.historyIdentity));
 
 describe("two histories", () => {
   test("a restored store is rejected with the log from before the restore", async () => {
@@ -310,7 +310,7 @@ describe("the founder of a cluster that has grown", () => {
     const start = transport.start.bind(transport);
     transport.start = async (handlers) => {
       await start(handlers);
-      const { memberId, history } = cluster.member("b").server;
+      const { memberId, historyIdentity: history } = cluster.member("b").server;
       handlers.onStamp?.(memberId, JSON.stringify({ history, published: "urls" }));
     };
     const { failure, message } = await (await cluster.start("a", { transport })).failed;

@@ -20,7 +20,7 @@ export type Evidence = Pick<Header, "entry" | "row">;
 export type Verdict = "own" | "foreign" | "unknown";
 
 function identityOf({ clusterId, consensus }: UploaderParts): string {
-  return `${hexId(clusterId)}/${historyIdentityText(consensus.guard.history)}`;
+  return `${hexId(clusterId)}/${historyIdentityText(consensus.guard.historyIdentity)}`;
 }
 
 /** The part of a timeline's name that stands for the cluster id and the history identity. */

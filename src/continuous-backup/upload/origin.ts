@@ -13,11 +13,13 @@ import { historyIdentityDigest } from "./evidence.ts";
 export async function originOf(member: UploaderParts, timelines: readonly Summary[]): Promise<Origin> {
   const row = await member.state.backend.get(RESTORED_FROM_KEY);
   const [restoredFrom, endedAt] = row === undefined ? [] : utf8Text(openRow(RESTORED_FROM_KEY, row, "restored timeline")).split(" ");
-  const { history } = member.consensus.guard;
-  const fork = timelines.findLast(({ name }) => history !== undefined && historyIdentityOfTimeline(name) === historyIdentityDigest(member));
+  const { historyIdentity } = member.consensus.guard;
+  const fork = timelines.findLast(
+    ({ name }) => historyIdentity !== undefined && historyIdentityOfTimeline(name) === historyIdentityDigest(member),
+  );
   const continued = timelines.findLast((timeline) => hasLastEntry(member, timeline));
   // The row outlives the restore. A forced history begins at index 0.
-  const isFirst = fork === undefined && continued === undefined && history?.first?.index !== 0;
+  const isFirst = fork === undefined && continued === undefined && historyIdentity?.first?.index !== 0;
   const parent = isFirst ? timelines.find(({ name }) => name === restoredFrom) : continued;
   // A restore has chosen among all timelines. Any other successor takes the place of one.
   const isRestored = isFirst && (parent !== undefined || isBumpedPast(member, timelines));
@@ -42,7 +44,7 @@ function hasLastEntry({ consensus: { log } }: UploaderParts, { header }: Summary
 /** A snapshot file does not name its timeline, but `backup restore --output` advises this bump. */
 function isBumpedPast({ consensus, state }: UploaderParts, timelines: readonly Summary[]): boolean {
   return (
-    consensus.guard.history?.origin !== EMPTY_ORIGIN &&
+    consensus.guard.historyIdentity?.origin !== EMPTY_ORIGIN &&
     timelines.every(({ newest }) => state.store.revision >= newest.revision + BUMP_MARGIN)
   );
 }

@@ -106,7 +106,7 @@ export class Admissions {
     const fromLeader = consensus.driver.isLeader && state.appliedTerm === consensus.driver.term;
     const cluster = {
       id: hexId(clusterId),
-      origin: settledHistoryIdentity(consensus.guard)?.origin,
+      origin: settledHistoryIdentity(consensus.guard.historyIdentity)?.origin,
       peerUrls: [...config.initialAdvertisePeerUrls, ...state.confState.voters.flatMap((id) => (id === memberId ? [] : peers.urlsOf(id)))],
       fromLeader,
       responder: { id: hexId(memberId), peerUrls: config.replica === undefined ? [] : config.initialAdvertisePeerUrls },
@@ -130,7 +130,7 @@ export class Admissions {
     if (member !== undefined && member.commitIndex > consensus.driver.commit) {
       return fork(`this member has committed index ${member.commitIndex}, but the cluster only ${consensus.driver.commit}`);
     }
-    if (restored !== undefined && restored !== consensus.guard.history?.origin) {
+    if (restored !== undefined && restored !== consensus.guard.historyIdentity?.origin) {
       return fork("this member was restored from a backup, but a cluster of its service runs with other data");
     }
     return this.#admit(request);
@@ -147,7 +147,7 @@ export class Admissions {
         clusterId,
         members,
         exemptReserve: this.#member.booted.identity?.exemptReserve,
-        history: settledHistoryIdentity(consensus.guard),
+        history: settledHistoryIdentity(consensus.guard.historyIdentity),
       }),
     });
     // A removed member has shown by its history that it had the data.
@@ -194,7 +194,7 @@ export class Admissions {
   #isForked({ stamp }: RequestingMember): boolean {
     const { guard, log } = this.#member.consensus;
     const { history, recent } = parseStamp(stamp) ?? {};
-    return compareHistories(guard.history, history) === "other" || hasCommitted(log, recent) === false;
+    return compareHistories(guard.historyIdentity, history) === "other" || hasCommitted(log, recent) === false;
   }
 }
 

@@ -51,7 +51,7 @@ function follower(entries: readonly Entry[], options: { commit: number; term: nu
   const state = { membership: new Membership({ learnersMax: 1 }), appliedIndex: commit, appliedTerm: storage.term(commit) ?? 0 };
   const events: string[] = [];
   const guard = new HistoryGuard({
-    ...{ clock: systemClock(), logger: silentLogger, random, memberId: SELF, raft, history: own },
+    ...{ clock: systemClock(), logger: silentLogger, random, memberId: SELF, raft, historyIdentity: own },
     save: () => undefined,
     saveFork: () => undefined,
     isLeader: () => false,
@@ -94,7 +94,7 @@ describe("after the first request is committed", () => {
 
   test("a member without it may follow, but not lead", () => {
     const { guard, admit } = follower(ENTRIES, { commit: 5, term: 3 });
-    expect(guard.history).toEqual(FIRST);
+    expect(guard.historyIdentity).toEqual(FIRST);
     const stamp = { history: history(mark(3, 4, 8), false) };
     expect(admit({ type: "heartbeat-response", ...HEAD, term: 4, round: 0 }, stamp)).toBeDefined();
     expect(admit(heartbeat(4, 0), stamp)).toBeUndefined();

@@ -86,7 +86,7 @@ export class HistoryGuard {
     this.#own.onApplied(options.state().appliedIndex);
   }
 
-  get history(): HistoryIdentity | undefined {
+  get historyIdentity(): HistoryIdentity | undefined {
     return this.#own.current;
   }
 

@@ -26,14 +26,14 @@ export interface OwnIdentityOptions {
   readonly log: LogView;
   readonly random: Random;
   /** As the start found it. */
-  readonly history: HistoryIdentity | undefined;
+  readonly historyIdentity: HistoryIdentity | undefined;
   /** Stores it in the background. A member that loses it adopts it again. */
   save(history: HistoryIdentity | undefined): void;
 }
 
 export class OwnIdentity {
   readonly #options: OwnIdentityOptions;
-  #history: HistoryIdentity | undefined;
+  #identity: HistoryIdentity | undefined;
   #recent: Fingerprint | undefined;
   /** Committed entries up to here were searched for `#recent`. */
   #searched: LogIndex = 0;
@@ -42,20 +42,20 @@ export class OwnIdentity {
 
   constructor(options: OwnIdentityOptions) {
     this.#options = options;
-    this.#history = options.history;
+    this.#identity = options.historyIdentity;
   }
 
   /** Undefined when it is unknown. The same object for as long as nothing changes. */
   get current(): HistoryIdentity | undefined {
-    const history = this.#history;
+    const history = this.#identity;
     if (history === undefined || history.settled) return history;
     const { log } = this.#options;
     // A snapshot has replaced the beginning of the log.
     if ((log.term(log.firstIndex() - 1) ?? 0) > FOUNDING_TERM) return undefined;
     if (history.first !== undefined && log.term(history.first.index) === history.first.term) return history;
     const first = firstRequest(log, log.firstIndex(), log.last, FOUNDING_TERM + 1);
-    if (first !== history.first) this.#history = { ...history, first };
-    return this.#history;
+    if (first !== history.first) this.#identity = { ...history, first };
+    return this.#identity;
   }
 
   get recent(): Fingerprint | undefined {
@@ -93,11 +93,11 @@ export class OwnIdentity {
 
   /** The log is about to be replaced by the leader's state. */
   forgetUnlessSettled(): void {
-    if (this.#history?.settled === false) this.#set(undefined);
+    if (this.#identity?.settled === false) this.#set(undefined);
   }
 
   #set(history: HistoryIdentity | undefined): void {
-    this.#history = history;
+    this.#identity = history;
     this.#withoutIn.clear();
     this.#options.save(history);
   }

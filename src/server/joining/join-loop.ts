@@ -325,7 +325,7 @@ export class JoinLoop {
   #restartAs(identity: Identity): void {
     const { shutdown, deps, memberId, consensus } = this.#member;
     const reason = `member ${hexId(memberId)} was removed; it rejoins as ${hexId(identity.memberId)}`;
-    const isCompared = consensus.driver.commit === 0 || (consensus.guard.history !== undefined && identity.history !== undefined);
+    const isCompared = consensus.driver.commit === 0 || (consensus.guard.historyIdentity !== undefined && identity.history !== undefined);
     const marking = markAdmitted(this.#member, identity, isCompared ? "replaced" : "kept")
       // The next instance requests its admission again.
       .catch((error: unknown) => deps.logger.warn({ error: String(error) }, "failed to record the new member id"));

@@ -44,7 +44,7 @@ export interface MemberData {
   /** Must be updated on membership changes. Undefined for an in-memory member. */
   readonly identity: IdentityFile | undefined;
   /** Undefined when it is unknown (docs/internals/adr/0006-history-identity.md). */
-  readonly history: HistoryIdentity | undefined;
+  readonly historyIdentity: HistoryIdentity | undefined;
   /** See `Identity.spared`. */
   readonly spared?: readonly MemberId[] | undefined;
   /** Why this member must be healed by the others before it votes; undefined when it need not. */

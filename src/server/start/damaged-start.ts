@@ -122,7 +122,7 @@ export async function bootedToHeal(
   const { memberId, clusterId } = marker.identity;
   const members = parts.state.membership.list();
   const listed = members.some((member) => member.id === memberId);
-  const history = settledHistoryIdentity(marker.identity);
+  const history = settledHistoryIdentity(marker.identity.history);
   return {
     ...parts,
     memberId,
@@ -134,7 +134,7 @@ export async function bootedToHeal(
       { memberId, clusterId, members: listed ? members : marker.identity.members, history, exemptReserve: marker.identity.exemptReserve },
       undefined,
     ),
-    history,
+    historyIdentity: history,
     healing: marker.reason,
     soleMemberFrom: 0,
   };

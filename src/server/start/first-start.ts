@@ -101,7 +101,19 @@ async function createNew(options: BootstrapOptions): Promise<FirstStart> {
     const history = FOUNDED_EMPTY;
     const identity = await writeIdentity(options, { ...metadata, members, history, exemptReserve: NO_MEMORY }, undefined);
     const peers = peersOf(members, own.id);
-    return { ...metadata, wal, storage, state, backend, peers, fresh: true, identity, history, healing: undefined, soleMemberFrom: 0 };
+    return {
+      ...metadata,
+      wal,
+      storage,
+      state,
+      backend,
+      peers,
+      fresh: true,
+      identity,
+      historyIdentity: history,
+      healing: undefined,
+      soleMemberFrom: 0,
+    };
   } catch (error) {
     await wal?.close();
     await backend.close();
@@ -145,7 +157,7 @@ export async function finishFounding(
     peers: peersOf(members, own.id),
     fresh: true,
     identity: await writeIdentity(options, { memberId, clusterId, members, history: FOUNDED_EMPTY, exemptReserve: NO_MEMORY }, undefined),
-    history: FOUNDED_EMPTY,
+    historyIdentity: FOUNDED_EMPTY,
     healing: undefined,
     soleMemberFrom: 0,
   };
@@ -224,7 +236,7 @@ async function startAdded(options: BootstrapOptions, { memberId, clusterId, memb
       peers,
       fresh: true,
       identity,
-      history: undefined,
+      historyIdentity: undefined,
       healing: undefined,
       soleMemberFrom: 0,
     };
@@ -269,7 +281,7 @@ async function rejoinEmpty(options: BootstrapOptions, memberId: MemberId, { clus
     peers: peersOf(members, memberId),
     fresh: false,
     identity: undefined,
-    history: undefined,
+    historyIdentity: undefined,
     healing: "the member keeps its data in memory and was restarted",
     soleMemberFrom: 0,
   };

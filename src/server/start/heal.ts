@@ -10,6 +10,7 @@ import type { Disk } from "../../base/disk.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
 import type { WalMetadata } from "../../wal/index.ts";
+import type { HistoryIdentity } from "../history-identity/history-identity.ts";
 import { DataDamagedError } from "./bootstrap-error.ts";
 import type { AsideKind } from "./heal-marker.ts";
 import type { Identity } from "./identity-file.ts";
@@ -53,14 +54,14 @@ export function identityOfDamaged(
     memberId: ids.memberId,
     clusterId: ids.clusterId,
     members,
-    history: settledHistoryIdentity(known),
+    history: settledHistoryIdentity(known?.history),
     exemptReserve: known?.exemptReserve,
   };
 }
 
 /** An identity that is not settled depends on the log, which a healing member does not keep. */
-export function settledHistoryIdentity(identity: Pick<Identity, "history"> | undefined): Identity["history"] {
-  return identity?.history?.settled === true ? identity.history : undefined;
+export function settledHistoryIdentity(identity: HistoryIdentity | undefined): HistoryIdentity | undefined {
+  return identity?.settled === true ? identity : undefined;
 }
 
 /** The command that makes a backup of what can be read, to be pasted into a shell. */

@@ -35,7 +35,7 @@ export async function acceptOutdatedLog(
   }
   if (!isHealable(identity)) return undefined;
   const healing: HealMarker = {
-    identity: { ...identity, history: settledHistoryIdentity(identity) },
+    identity: { ...identity, history: settledHistoryIdentity(identity.history) },
     reason,
     attempt: 0,
     phase: "healing",

@@ -65,7 +65,7 @@ export class Quarantine {
       clusterId,
       members,
       exemptReserve: member.booted.identity?.exemptReserve,
-      history: member.consensus.guard.history,
+      history: member.consensus.guard.historyIdentity,
     };
     const marking = beginHealingInPlace(member.config, member.deps, identity, reason).then(
       () => healer.start(),

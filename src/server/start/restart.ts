@@ -94,7 +94,7 @@ export async function restart(
       peers,
       fresh: false,
       identity,
-      history,
+      historyIdentity: history,
       spared,
       healing: undefined,
       soleMemberFrom,

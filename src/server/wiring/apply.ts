@@ -52,7 +52,7 @@ function onApplied(member: Earlier, index: LogIndex): void {
   member.joining.onApplied();
   member.consensus.barrier.onApplied();
   // A founder takes its identity from the beginning of the log, so that must not be compacted yet.
-  if (member.consensus.guard.history?.settled !== false) member.snapshots.onApplied(index);
+  if (member.consensus.guard.historyIdentity?.settled !== false) member.snapshots.onApplied(index);
   member.background.index.consider();
   member.background.compaction.considerReclaim();
   member.background.space.check();

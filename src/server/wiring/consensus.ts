@@ -37,7 +37,7 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     logger,
     memberId: booted.memberId,
     raft,
-    history: booted.history,
+    historyIdentity: booted.historyIdentity,
     save: (history) => booted.identity?.setHistoryIdentity(history),
     saveFork: (finding) => booted.identity?.setFork(finding),
     isLeader: () => driver.isLeader,
