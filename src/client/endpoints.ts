@@ -2,14 +2,16 @@
  * Load balancing and failover. Healthy endpoints are used round-robin. A failed endpoint is retried
  * after an exponential backoff with jitter.
  */
+
+import { backoffMs } from "../base/async/backoff.ts";
 import type { Clock } from "../base/clock.ts";
 import { ClosedError, InvalidUseError } from "./errors.ts";
 import type { Channel } from "./transport.ts";
 
 const BACKOFF_FIRST_MS = 50;
 const BACKOFF_MAX_MS = 2000;
-/** Multiplies the backoff after a slow failure, such as a timeout. */
-const SLOW_FACTOR = 20;
+/** The backoff after a slow failure, such as a timeout. */
+const SLOW_FIRST_MS = 1000;
 const SLOW_MAX_MS = 10_000;
 /** How long to wait for a new connection before also trying the other endpoints. */
 const CONNECT_HEDGE_MS = 250;
@@ -179,9 +181,12 @@ export class Endpoints<Kind extends Channel = Channel> {
     if (state === undefined) return;
     state.failures += 1;
     state.distrusted = false;
-    const doubled = BACKOFF_FIRST_MS * 2 ** Math.min(state.failures - 1, 10);
+    const retries = state.failures - 1;
     // With a single endpoint, a long backoff would only prolong the outage.
-    const backoff = slow && this.#states.length > 1 ? Math.min(SLOW_MAX_MS, doubled * SLOW_FACTOR) : Math.min(BACKOFF_MAX_MS, doubled);
+    const backoff =
+      slow && this.#states.length > 1
+        ? backoffMs(retries, SLOW_FIRST_MS, SLOW_MAX_MS)
+        : backoffMs(retries, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
     // Jitter keeps many clients from retrying at the same moment.
     state.downUntilMs = this.#clock.monotonicMs() + backoff * (0.5 + Math.random() / 2);
   }

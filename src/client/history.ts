@@ -6,6 +6,7 @@
  * caught up, so the client sends progress requests. That requires a full-duplex transport.
  */
 import * as api from "../api/index.ts";
+import { backoffMs } from "../base/async/backoff.ts";
 import { keyStringOf } from "../base/bytes/bytes.ts";
 import type { Coding, KeyInput, KeyRange, KeyValue } from "./coding.ts";
 import { type CallOptions, Deadline, pause } from "./deadline.ts";
@@ -172,8 +173,8 @@ async function follow(
     },
   );
   try {
-    for (let waitMs = ASK_FIRST_MS; !arrived; waitMs = Math.min(2 * waitMs, ASK_MAX_MS)) {
-      await Promise.race([over, pause(caller.clock, waitMs, deadline.signal)]);
+    for (let retries = 0; !arrived; retries++) {
+      await Promise.race([over, pause(caller.clock, backoffMs(retries, ASK_FIRST_MS, ASK_MAX_MS), deadline.signal)]);
       if (!arrived && !handle.requestProgress() && !caller.endpoints.fullDuplex)
         throw new InvalidUseError(
           "history can only be read over gRPC or from an in-process member, because HTTP/JSON does not support watch progress requests",

@@ -5,6 +5,7 @@
 
 import * as api from "../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
+import { backoffMs } from "../base/async/backoff.ts";
 import { compareBytes, copyBytes, type KeyString, keyStringOf, utf8Text } from "../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Coding, KeyInput, KeyRange, KeySelection, KeyValue } from "./coding.ts";
@@ -344,7 +345,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   }
 
   async #resynchronize(): Promise<void> {
-    for (let waitMs = RETRY_FIRST_MS; ; waitMs = Math.min(waitMs * 2, RETRY_MAX_MS)) {
+    for (let retries = 0; ; retries++) {
       try {
         const { entries, revision } = await this.#read();
         this.#install(entries, revision, true);
@@ -353,7 +354,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
         if (this.#end !== undefined) return;
         if (!isTransient(error)) throw error;
       }
-      await pause(this.#caller.clock, waitMs, this.#reading.signal);
+      await pause(this.#caller.clock, backoffMs(retries, RETRY_FIRST_MS, RETRY_MAX_MS), this.#reading.signal);
     }
   }
 
@@ -424,14 +425,10 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   }
 
   async #nudgeWhileWaiting(): Promise<void> {
-    let waitMs = NUDGE_FIRST_MS;
-    let asked = 0;
-    while (this.#waiters.size > 0 && this.#end === undefined) {
+    for (let asked = 0; this.#waiters.size > 0 && this.#end === undefined; asked++) {
       if (this.#handle !== undefined && (asked >= NUDGES_BEFORE_READ || !this.#handle.requestProgress())) await this.#confirm();
-      asked += 1;
       if (this.#waiters.size === 0 || this.#end !== undefined) return;
-      await pause(this.#caller.clock, waitMs, this.#reading.signal);
-      waitMs = Math.min(waitMs * 2, NUDGE_MAX_MS);
+      await pause(this.#caller.clock, backoffMs(asked, NUDGE_FIRST_MS, NUDGE_MAX_MS), this.#reading.signal);
     }
   }
 

@@ -23,7 +23,7 @@ import type { MemberLink } from "./member-link.ts";
 import { decodeError, encodeMessages, encodeRequest, messageBytesMax } from "./message-codec.ts";
 import { MessageQueue } from "./message-queue.ts";
 import type { PeerRequestKind, PeerRequestOptions } from "./transport.ts";
-import { REQUESTS_MAX, SOCKET_BUFFER_BYTES_MAX, type TransportContext } from "./transport-context.ts";
+import { REQUESTS_MAX, reconnectDelayMs, SOCKET_BUFFER_BYTES_MAX, type TransportContext } from "./transport-context.ts";
 
 /** Encoded bytes per frame of messages. */
 const FRAME_TARGET_BYTES = 1024 * 1024;
@@ -72,7 +72,7 @@ export class PeerLink implements MemberLink {
   #attempt: AbortController | undefined;
   #dialledMs = 0;
   #retryTimer: Timer | undefined;
-  #backoffMs: number;
+  #retries = 0;
   #tickTimer: Timer | undefined;
   #lastTickMs = 0;
   #connectedSinceMs: number | undefined;
@@ -106,7 +106,6 @@ export class PeerLink implements MemberLink {
     this.#urls = urls;
     this.#logger = context.logger.child({ "remote-peer-id": hexId(id) });
     this.#queue = new MessageQueue(context.limits.queueMessagesMax, context.limits.queueBytesMax);
-    this.#backoffMs = context.limits.reconnectMinMs;
   }
 
   get urls(): readonly string[] {
@@ -134,7 +133,7 @@ export class PeerLink implements MemberLink {
     }
     if (this.#state !== "waiting") return;
     this.#retryTimer?.cancel();
-    this.#backoffMs = this.#context.limits.reconnectMinMs;
+    this.#retries = 0;
     this.#dial();
   }
 
@@ -297,7 +296,7 @@ export class PeerLink implements MemberLink {
     this.#connection = connection;
     this.#connectedUrl = url;
     this.#attempt = undefined;
-    this.#backoffMs = limits.reconnectMinMs;
+    this.#retries = 0;
     this.#connectedSinceMs = clock.monotonicMs();
     this.#reported = false;
     this.#refusals = 0;
@@ -404,17 +403,15 @@ export class PeerLink implements MemberLink {
   }
 
   #retryLater(error: unknown, afterMs?: number): void {
-    const { limits, random, clock } = this.#context;
+    const { clock } = this.#context;
     this.#attempt = undefined;
     this.#state = "waiting";
     this.#warn(error);
     this.#drop(this.#queue.clear(), undefined);
     this.#reportUnreachable();
     this.#failRequests(new PeerUnavailableError(this.id, "connection lost", { cause: error }));
-    // Between half and all of the current step, so that members do not dial each other in step.
-    const half = Math.ceil(this.#backoffMs / 2);
-    const delayMs = afterMs ?? half + random.below(half + 1);
-    this.#backoffMs = Math.min(this.#backoffMs * 2, limits.reconnectMaxMs);
+    const delayMs = afterMs ?? reconnectDelayMs(this.#context, this.#retries);
+    this.#retries += 1;
     this.#retryTimer = clock.timer(delayMs, () => this.#dial());
   }
 

@@ -28,7 +28,7 @@ import { SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, SNAPSHOT_PROTOCOL_1 } from "./handsha
 import { decodeError, encodeSnapshotOffer } from "./message-codec.ts";
 import { chunksOf } from "./snapshot-chunks.ts";
 import type { SnapshotSource } from "./transport.ts";
-import { SOCKET_BUFFER_BYTES_MAX, type TransportContext } from "./transport-context.ts";
+import { reconnectDelayMs, SOCKET_BUFFER_BYTES_MAX, type TransportContext } from "./transport-context.ts";
 
 const PROTOCOLS = `${SNAPSHOT_PROTOCOL}, ${SNAPSHOT_PROTOCOL_1}`;
 
@@ -59,11 +59,10 @@ export async function sendSnapshot(
   given: SnapshotSource,
   signal: AbortSignal,
 ): Promise<void> {
-  const { limits, random, logger } = context;
+  const { limits, logger } = context;
   let source = given;
   let failures = 0;
   let furthestBytes = 0;
-  let backoffMs = limits.reconnectMinMs;
   for (let attempt = 0; ; attempt++) {
     signal.throwIfAborted();
     const urls = target.urls();
@@ -86,14 +85,11 @@ export async function sendSnapshot(
     if (connection.heldBytes > furthestBytes) {
       furthestBytes = connection.heldBytes;
       failures = 0;
-      backoffMs = limits.reconnectMinMs;
     }
     if (++failures >= limits.snapshotAttemptsMax) {
       throw new PeerUnavailableError(target.peer, "the snapshot could not be sent", { cause: outcome.error });
     }
-    const half = Math.ceil(backoffMs / 2);
-    await pauseUnlessAborted(context.clock, half + random.below(half + 1), signal);
-    backoffMs = Math.min(backoffMs * 2, limits.reconnectMaxMs);
+    await pauseUnlessAborted(context.clock, reconnectDelayMs(context, failures - 1), signal);
   }
 }
 

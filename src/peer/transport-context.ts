@@ -1,4 +1,5 @@
 import type { Duplex } from "node:stream";
+import { backoffMs } from "../base/async/backoff.ts";
 import type { Clock } from "../base/clock.ts";
 import type { LogIndex, MemberId } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
@@ -143,4 +144,10 @@ export interface TransportContext {
   stampFor(peer: MemberId): string | undefined;
   /** Random, new with each start: distinguishes two processes with the same member id. */
   readonly instance: string;
+}
+
+/** Between half and all of the backoff, so that members do not dial each other in step. */
+export function reconnectDelayMs({ limits, random }: TransportContext, retries: number): number {
+  const half = Math.ceil(backoffMs(retries, limits.reconnectMinMs, limits.reconnectMaxMs) / 2);
+  return half + random.below(half + 1);
 }

@@ -1,4 +1,6 @@
 /** Lets long-running recipes wait out a failover or a loss of quorum. */
+
+import { backoffMs } from "../../base/async/backoff.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
@@ -43,25 +45,25 @@ export function abortWhenUnusable(client: Pick<EtcdClient, "failure" | "onClose"
 
 /**
  * Sends an idempotent request until the cluster responds or `signal` is aborted.
- * @param request receives 1 in the first attempt, and twice as much in each further one
+ * @param request receives the number of earlier attempts
  * @throws the signal's error, or any error that is not an outage
  */
 export async function despiteOutages<T>(
   clock: Clock,
   signal: AbortSignal | undefined,
-  request: (factor: number) => Promise<T>,
+  request: (retries: number) => Promise<T>,
 ): Promise<T> {
-  for (let factor = 1; ; factor *= 2) {
+  for (let retries = 0; ; retries++) {
     try {
-      return await request(factor);
+      return await request(retries);
     } catch (error) {
       if (!isOutage(error)) throw error;
     }
-    await pause(clock, Math.min(PAUSE_FIRST_MS * factor, PAUSE_MAX_MS), signal);
+    await pause(clock, backoffMs(retries, PAUSE_FIRST_MS, PAUSE_MAX_MS), signal);
   }
 }
 
 /** Like {@link despiteOutages}, with short timeouts at first, for a quick failover. */
 export function untilAnswered<T>(clock: Clock, signal: AbortSignal | undefined, request: (options: CallOptions) => Promise<T>): Promise<T> {
-  return despiteOutages(clock, signal, (factor) => request({ signal, timeoutMs: Math.min(ATTEMPT_FIRST_MS * factor, ATTEMPT_MAX_MS) }));
+  return despiteOutages(clock, signal, (retries) => request({ signal, timeoutMs: backoffMs(retries, ATTEMPT_FIRST_MS, ATTEMPT_MAX_MS) }));
 }
