@@ -18,7 +18,6 @@ import {
   undecodableRequest,
   unknownRpcMethod,
   unknownRpcService,
-  withUnknownCode,
   wrongHttpMethod,
 } from "./index.ts";
 
@@ -66,7 +65,6 @@ test("parameterized error texts include their values", () => {
     wrongHttpMethod("GET"),
     noDecompressor("br"),
     invalidGrpcTimeout("5x"),
-    withUnknownCode(rpcError("lease-not-found")),
   ].map((error) => `${error.grpcCode} ${error.message}`);
   expect(said).toEqual([
     "8 grpc: received message larger than max (700007 vs. 554288)",
@@ -78,7 +76,6 @@ test("parameterized error texts include their values", () => {
     '13 Received a HEADERS frame with :method "GET" which should be POST',
     '12 grpc: Decompressor is not installed for grpc-encoding "br"',
     "3 invalid grpc-timeout: 5x",
-    "2 etcdserver: requested lease not found",
   ]);
 });
 

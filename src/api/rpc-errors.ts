@@ -160,14 +160,6 @@ export function isRpcError(value: unknown, reason: RpcErrorReason): value is Rpc
   return EtcdError.is(value) && value.reason === reason;
 }
 
-/**
- * Returns the error with code Unknown, which is how the lock and election services report
- * underlying errors. An error that already has that code is returned unchanged.
- */
-export function withUnknownCode(error: EtcdError): EtcdError {
-  return error.grpcCode === Unknown ? error : new EtcdError(error.reason, Unknown, error.message, { cause: error });
-}
-
 /** A revision below what compaction has kept. */
 export class CompactedError extends RpcError {
   readonly requested: number;

@@ -257,40 +257,26 @@ export class TreeCursor {
     if (this.#path.length > 0) this.#path = [];
     this.#leaf = this.#down(this.#root, (node) => childAt(node.keys, key));
     this.#at = lowerBound(this.#leaf.keys, key);
-    if (this.#at === this.#leaf.keys.length) this.#step(1);
-  }
-
-  /** To the last key below `key`, or the last of all. */
-  seekBelow(key: KeyString | undefined): void {
-    if (this.#path.length > 0) this.#path = [];
-    this.#leaf = this.#down(this.#root, (node) => (key === undefined ? node.keys.length - 1 : childAt(node.keys, key)));
-    this.#at = (key === undefined ? this.#leaf.keys.length : lowerBound(this.#leaf.keys, key)) - 1;
-    if (this.#at < 0) this.#step(-1);
+    if (this.#at === this.#leaf.keys.length) this.#nextLeaf();
   }
 
   next(): void {
     this.#at += 1;
-    if (this.#at === this.#leaf.keys.length) this.#step(1);
+    if (this.#at === this.#leaf.keys.length) this.#nextLeaf();
   }
 
-  previous(): void {
-    this.#at -= 1;
-    if (this.#at < 0) this.#step(-1);
-  }
-
-  /** To the first (or last) key of the neighbouring leaf; to nowhere when there is none. */
-  #step(by: 1 | -1): void {
+  /** Moves to the first key of the next leaf, or stays past the last key if there is none. */
+  #nextLeaf(): void {
     for (let level = this.#path.length - 1; level >= 0; level--) {
       const place = this.#path[level] as { readonly node: Inner; at: number };
-      const child = place.node.children[place.at + by];
+      const child = place.node.children[place.at + 1];
       if (child === undefined) continue;
-      place.at += by;
+      place.at += 1;
       this.#path.length = level + 1;
-      this.#leaf = this.#down(child, (node) => (by === 1 ? 0 : node.keys.length - 1));
-      this.#at = by === 1 ? 0 : this.#leaf.keys.length - 1;
+      this.#leaf = this.#down(child, () => 0);
+      this.#at = 0;
       return;
     }
-    this.#at = by === 1 ? this.#leaf.keys.length : -1;
   }
 
   #down(from: TreeNode, choose: (node: Inner) => number): Leaf {

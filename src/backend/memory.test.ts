@@ -168,8 +168,6 @@ describe("memory tree", () => {
     for (let i = 0; i < 3000; i += 7) {
       cursor.seek(k(i));
       expect(cursor.key).toBe(sorted.find((key) => key >= k(i)));
-      cursor.seekBelow(k(i));
-      expect(cursor.key).toBe(sorted.findLast((key) => key < k(i)));
     }
   });
 });

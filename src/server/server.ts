@@ -4,8 +4,6 @@
  * `shutdown.ts` stops them.
  */
 
-import type * as api from "../api/index.ts";
-import { toMessage } from "../api/member-change.ts";
 import { Timers } from "../base/async/timers.ts";
 import type { ClusterId, LogIndex, MemberId, Term } from "../base/ids.ts";
 import type { MvccStore } from "../mvcc/index.ts";
@@ -255,11 +253,6 @@ export class Server {
   /** What the member is waiting for before it is ready. Undefined once it is ready. */
   get notReadyReason(): string | undefined {
     return this.#member.startup.notReadyReason;
-  }
-
-  /** For GET /members on the peer port. */
-  membersMessage(): api.Member[] {
-    return this.#member.state.membership.list().map(toMessage);
   }
 
   raftStatus(): RaftStatus {

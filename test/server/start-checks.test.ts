@@ -19,7 +19,7 @@ const THREE: EtcdConfig = { initialCluster: ["a", "b", "c"].map((name) => `${nam
 
 test("a member that returns with an empty data directory is rejected", async () => {
   cluster = await startCluster(["a", "b", "c"], NO_CLIENT_URLS);
-  expect(cluster.member("a").server.membersMessage()[0]?.clientUrls).toEqual([]);
+  expect(cluster.member("a").server.state.membership.list()[0]?.clientUrls).toEqual([]);
   await get(cluster.member("a"), "key");
   await cluster.stop("b");
   for (const initialClusterState of ["new", "existing"] as const) {
