@@ -6,7 +6,7 @@
  * - POST /members/join, /members/standby: the join protocol (join-requests.ts).
  * - etcd's other peer endpoints: etcd/endpoints.ts.
  * - Upgrade on /raft/stream: raft messages and requests from dialler to acceptor (peer-link.ts,
- *   inbound-stream.ts).
+ *   inbound-connections.ts, inbound-stream.ts).
  * - Upgrade on /raft/snapshot: a state snapshot (snapshot-send.ts, snapshot-accept.ts).
  * - The same two paths without an upgrade, behind a proxy: routes.ts.
  *
@@ -17,7 +17,6 @@
 
 import * as http from "node:http";
 import type * as net from "node:net";
-import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { assert } from "../base/assert.ts";
 import { settlesWithin } from "../base/async/waiting.ts";
@@ -26,35 +25,18 @@ import { removeStaleSocket } from "../base/system/socket-file.ts";
 import type { Message, SnapshotRequest } from "../raft/index.ts";
 import type { TlsRefusal } from "../tls/index.ts";
 import { announcementIn } from "./announcements.ts";
-import { PeerFrameError, PeerTransportClosedError, PeerUnavailableError, SnapshotInProgressError } from "./errors.ts";
+import { PeerTransportClosedError, PeerUnavailableError, SnapshotInProgressError } from "./errors.ts";
 import { EtcdEndpoints } from "./etcd/endpoints.ts";
 import { sendSnapshotToEtcd } from "./etcd/snapshot-out.ts";
 import { fetchVersion } from "./fetch-members.ts";
-import { FramedSocket } from "./framed-socket.ts";
-import {
-  ADDRESSEE_MISMATCH,
-  CLUSTER_MISMATCH,
-  checkHandshake,
-  DIAL_BACK_HEADER,
-  DIALS_BACK_HEADER,
-  DUPLICATE_STATUS,
-  headerText,
-  INSTANCE_HEADER,
-  LOG_MISADDRESSED,
-  parseMemberId,
-  parsePeerUrl,
-  protocolFor,
-  RAFT_PATH,
-  STAMP_HEADER,
-  senderOf,
-} from "./handshake.ts";
-import { InboundStream } from "./inbound-stream.ts";
+import { headerText, parsePeerUrl, protocolFor } from "./handshake.ts";
+import { InboundConnections } from "./inbound-connections.ts";
+import { type Handshake, type PlainResponse, TEXT, tunnelHandshake, upgradeHandshake } from "./inbound-handshake.ts";
 import { serveJoinRequest } from "./join-requests.ts";
 import { MemberLinks } from "./member-links.ts";
-import { PeerLink } from "./peer-link.ts";
+import { RejectionLog } from "./rejection-log.ts";
 import { Routes } from "./routes.ts";
 import { HEADERS_TIMEOUT_MS, secureListener } from "./secure-listener.ts";
-import { SnapshotAcceptor } from "./snapshot-accept.ts";
 import { sendSnapshot } from "./snapshot-send.ts";
 import type {
   JoinHandlers,
@@ -67,40 +49,10 @@ import type {
   SnapshotSource,
 } from "./transport.ts";
 import { type HttpPeerTransportOptions, resolveLimits, type TransportContext } from "./transport-context.ts";
-import { acceptTunnel, PROTOCOL_HEADER, TUNNEL_HEADER, TUNNEL_RETURN_HEADER } from "./tunnel.ts";
+import { TUNNEL_HEADER, TUNNEL_RETURN_HEADER } from "./tunnel.ts";
 
-/** Connections from peers of each kind. */
-const STREAMS_MAX = 64;
-const SNAPSHOT_STREAMS_MAX = 8;
 /** Longest wait for handlers to return when closing. */
 const CLOSE_WAIT_MS = 5000;
-const REFUSAL_LOG_INTERVAL_MS = 5000;
-/** The number of distinct rejections whose last log time is remembered. */
-const REFUSALS_MAX = 32;
-
-interface Sender {
-  readonly from: MemberId;
-  readonly stamp: string | undefined;
-  readonly dialsBack: boolean;
-}
-
-/** A request for a peer connection, by upgrade or by tunnel. */
-interface Handshake {
-  readonly request: http.IncomingMessage;
-  /** With the offered protocols in `upgrade`. */
-  readonly headers: http.IncomingHttpHeaders;
-  /** Bytes that came after the request. */
-  readonly head: Uint8Array;
-  reject(response: PlainResponse): void;
-  /** `urls` are those of the dialler. */
-  accept(protocol: string, headers: Readonly<Record<string, string>>, urls: readonly string[]): Duplex;
-}
-
-interface PlainResponse {
-  readonly status: number;
-  readonly headers: Record<string, string>;
-  readonly body: string;
-}
 
 export interface HttpPeerTransport extends PeerTransport {
   /**
@@ -137,13 +89,11 @@ class HttpTransport implements HttpPeerTransport {
   #links: MemberLinks | undefined;
   #routes: Routes | undefined;
   #etcd: EtcdEndpoints | undefined;
-  readonly #streams = new Map<MemberId, InboundStream>();
-  readonly #snapshotsIn = new Map<MemberId, SnapshotAcceptor>();
+  #inbound: InboundConnections | undefined;
   readonly #snapshotsOut = new Map<MemberId, AbortController>();
   /** Handlers and sends under way, for `close` to wait for. */
   readonly #running = new Set<Promise<void>>();
-  /** When each rejection was last logged. */
-  readonly #refusalsLogged = new Map<string, number>();
+  readonly #rejections: RejectionLog;
   /** The peers that reported this member as removed. */
   readonly #removedBy = new Set<MemberId>();
   #closing: Promise<void> | undefined;
@@ -151,6 +101,7 @@ class HttpTransport implements HttpPeerTransport {
   constructor(options: HttpPeerTransportOptions) {
     this.#options = options;
     this.#limits = resolveLimits(options.limits);
+    this.#rejections = new RejectionLog(options.clock, options.logger);
   }
 
   takesLateProposals(): boolean {
@@ -213,17 +164,27 @@ class HttpTransport implements HttpPeerTransport {
       // Only a listener checks the revocation list.
       dialsBack: () => handlers.dialsBack?.() === true && tls?.current().revoked === undefined,
       urlsOf: (peer) => this.#urlsOf(peer),
-      streamFrom: (peer) => this.#streams.get(peer),
+      streamFrom: (peer) => this.#inbound?.streamFrom(peer),
       serve: (socket) => this.#serveDialledBack(socket),
     });
     this.#routes = routes;
     const links = new MemberLinks(context, handlers);
     this.#links = links;
+    this.#inbound = new InboundConnections({
+      context,
+      handlers,
+      links,
+      routes,
+      rejections: this.#rejections,
+      running: this.#running,
+      remember: (task) => this.#remember(task),
+      isClosing: () => this.#closing !== undefined,
+    });
     this.#etcd = new EtcdEndpoints({
       context,
       handlers,
       links,
-      logRejection: (request, text) => this.#warnRefused(context, request, text),
+      logRejection: (request, text) => this.#rejections.warn(request, text),
     });
     await this.bind();
     if (this.#closing !== undefined) throw new PeerTransportClosedError();
@@ -335,8 +296,7 @@ class HttpTransport implements HttpPeerTransport {
     this.#links?.close();
     this.#routes?.close();
     for (const controller of this.#snapshotsOut.values()) controller.abort(new PeerTransportClosedError());
-    for (const stream of [...this.#streams.values()]) stream.destroy(new PeerTransportClosedError());
-    for (const acceptor of [...this.#snapshotsIn.values()]) acceptor.destroy(new PeerTransportClosedError());
+    this.#inbound?.close();
     const gone = [...this.#sockets].map((socket) => new Promise<void>((resolve) => socket.once("close", () => resolve())));
     for (const socket of this.#sockets) socket.destroy();
     await Promise.all(gone);
@@ -368,14 +328,11 @@ class HttpTransport implements HttpPeerTransport {
 
   /** Makes the links fit the members. Before `start` there is nothing to do. */
   #reconcile(): void {
-    const handlers = this.#handlers;
-    if (this.#links === undefined || handlers === undefined || this.#closing !== undefined) return;
+    if (this.#links === undefined || this.#closing !== undefined) return;
     for (const id of this.#links.setPeers(this.#peers)) {
       this.#snapshotsOut.get(id)?.abort(new PeerUnavailableError(id, "it is no longer a member"));
     }
-    for (const [id, stream] of this.#streams) {
-      if (handlers.isRemoved(id)) stream.destroy(new Error("the sender was removed"));
-    }
+    this.#inbound?.disconnectRemoved();
   }
 
   #found(peer: MemberId, kind: PeerKind): void {
@@ -447,7 +404,7 @@ class HttpTransport implements HttpPeerTransport {
   #refusedTls({ remoteAddress, serverName, reason }: TlsRefusal): void {
     if (this.#closing !== undefined) return;
     this.#context?.observer.receiveFailed?.(undefined);
-    if (!this.#isNews(`${remoteAddress.replace(/:\d+$/, "")} ${reason}`)) return;
+    if (!this.#rejections.shouldLog(`${remoteAddress.replace(/:\d+$/, "")} ${reason}`)) return;
     const fields = { "remote-addr": remoteAddress, "server-name": serverName, error: reason };
     this.#options.logger.warn(fields, "rejected connection on peer endpoint");
   }
@@ -528,14 +485,7 @@ class HttpTransport implements HttpPeerTransport {
     }
     const token = headerText(request.headers, TUNNEL_HEADER);
     if (token === undefined || context === undefined) return false;
-    this.#handshake({
-      request,
-      headers: { ...request.headers, upgrade: headerText(request.headers, PROTOCOL_HEADER) },
-      head: new Uint8Array(0),
-      reject: ({ status, headers, body }) => void response.writeHead(status, headers).end(body),
-      accept: (protocol, headers, urls) =>
-        acceptTunnel(context, response, { token, urls, headers: { ...headers, [PROTOCOL_HEADER]: protocol } }),
-    });
+    this.#handshake(tunnelHandshake(context, request, response, token));
     return true;
   }
 
@@ -543,16 +493,7 @@ class HttpTransport implements HttpPeerTransport {
     socket.on("error", () => socket.destroy());
     this.#track(socket);
     if (this.#closing !== undefined) return;
-    this.#handshake({
-      request,
-      headers: request.headers,
-      head,
-      reject: (response) => this.#writeResponse(socket, response),
-      accept: (protocol, headers) => {
-        socket.write(responseHead(101, { Connection: "Upgrade", Upgrade: protocol, ...headers }));
-        return socket;
-      },
-    });
+    this.#handshake(upgradeHandshake(this.#options.clock, request, socket, head));
   }
 
   #handshake(handshake: Handshake): void {
@@ -566,162 +507,16 @@ class HttpTransport implements HttpPeerTransport {
   }
 
   /** Accepts the connection, or returns its rejection. */
-  #admit({ request, headers, head, accept }: Handshake): PlainResponse | undefined {
-    const context = this.#context;
-    const handlers = this.#handlers;
-    if (context === undefined || handlers === undefined) return this.#takeAnnouncement(request) ?? this.#plain(request.method, request.url);
+  #admit(handshake: Handshake): PlainResponse | undefined {
+    const { request, headers } = handshake;
+    const inbound = this.#inbound;
+    if (inbound === undefined) return this.#takeAnnouncement(request) ?? this.#plain(request.method, request.url);
     const path = (request.url ?? "").split("?", 1)[0];
     const protocol = protocolFor(path, headers);
     // An Upgrade header alone (h2c of some clients) does not change what the plain endpoints return.
     if (protocol === undefined || request.method !== "GET") return this.#plain(request.method, request.url);
-    const { instance, stamp } = senderOf(headers);
-    const outcome = checkHandshake(headers, protocol, context.identity, handlers);
-    if (!outcome.ok) {
-      context.observer.receiveFailed?.(undefined);
-      this.#warnRefused(context, request, outcome.text);
-      const sender = parseMemberId(headerText(headers, "x-server-from"));
-      if (sender !== undefined && outcome.text === ADDRESSEE_MISMATCH) handlers.onMisaddressed?.(sender, stamp);
-      const own = sender !== undefined && outcome.text === CLUSTER_MISMATCH ? context.stampFor(sender) : undefined;
-      return rejection(context, outcome.status, outcome.text, own === undefined ? {} : { [STAMP_HEADER]: own });
-    }
-    const { from } = outcome;
-    const duplicate = this.#rejectDuplicate(context, from, instance, request.socket);
-    if (duplicate !== undefined) return duplicate;
-    const open = (): Duplex =>
-      accept(protocol, { ...identityHeaders(context), [INSTANCE_HEADER]: context.instance }, [...this.#urlsOf(from), ...outcome.peerUrls]);
-    const token = headerText(headers, DIAL_BACK_HEADER);
-    if (token !== undefined) {
-      const receiver = this.#routes?.dialBacks.receiverOf(token);
-      if (receiver === undefined) return rejection(context, 412, "no dial waits for this connection");
-      receiver(open());
-      return undefined;
-    }
-    if (path === RAFT_PATH || outcome.takesLateProposals) this.#links?.noteLateProposals(from, outcome.takesLateProposals);
-    const streams = path === RAFT_PATH ? this.#streams : this.#snapshotsIn;
-    const streamsMax = path === RAFT_PATH ? STREAMS_MAX : SNAPSHOT_STREAMS_MAX;
-    if (streams.size >= streamsMax && !streams.has(from)) return rejection(context, 503, "too many peer connections");
-    const socket = open();
-    this.#links?.found(from, "holdfast");
-    this.#links?.learn(from, outcome.peerUrls);
-    handlers.onStamp?.(from, stamp);
-    const sender = { from, stamp, dialsBack: headers[DIALS_BACK_HEADER] !== undefined };
-    if (path === RAFT_PATH) this.#acceptStream(context, handlers, sender, socket, head);
-    else this.#acceptSnapshot(context, handlers, sender, socket, head);
-    return undefined;
+    return inbound.admit(handshake, path, protocol);
   }
-
-  /** A copy of a member must not take over the connections of the original. */
-  #rejectDuplicate(context: TransportContext, from: MemberId, instance: string | undefined, socket: Socket): PlainResponse | undefined {
-    const link = this.#links?.get(from);
-    const verdict = link instanceof PeerLink ? link.judgeDialler(instance) : "member";
-    if (verdict === "member") return undefined;
-    if (verdict === "unsure") return rejection(context, 503, "checking another process with this member id");
-    const address = `${socket.remoteAddress}:${socket.remotePort}`;
-    const urls = this.#urlsOf(from).join(",");
-    if (this.#isNews(`${socket.remoteAddress} ${hexId(from)} duplicate`)) {
-      this.#options.logger.error(
-        { "remote-peer-id": hexId(from), "duplicate-address": address, "member-peer-urls": urls },
-        "rejected a second process that runs as this peer; stop the duplicate",
-      );
-    }
-    return rejection(context, DUPLICATE_STATUS, `the member runs at ${urls}, and this process connected from ${address}`);
-  }
-
-  #acceptStream(context: TransportContext, handlers: PeerHandlers, { from, ...sender }: Sender, socket: Duplex, head: Uint8Array): void {
-    // The sender has reconnected, so it has abandoned its older connection.
-    this.#streams.get(from)?.destroy(new Error("replaced by a newer connection"));
-    const connection: FramedSocket = new FramedSocket(socket, head, {
-      clock: context.clock,
-      frameBytesMax: this.#limits.frameBytesMax,
-      handlers: {
-        onFrame: (kind, content) => stream.receive(kind, content),
-        onClose: (reason) => {
-          stream.ended();
-          if (this.#streams.get(from) === stream) this.#streams.delete(from);
-          this.#endedInbound(context, from, reason);
-        },
-      },
-    });
-    const stream = new InboundStream(context, handlers, from, connection, this.#running, sender);
-    this.#streams.set(from, stream);
-    context.logger.info({ "remote-peer-id": hexId(from) }, "accepted connection of remote peer");
-  }
-
-  #acceptSnapshot(context: TransportContext, handlers: PeerHandlers, { from, stamp }: Sender, socket: Duplex, head: Uint8Array): void {
-    const older = this.#snapshotsIn.get(from);
-    older?.destroy(new Error("replaced by a newer connection"));
-    const ready = async (): Promise<void> => {
-      // The older stream's bytes must be stored before the newer one reads their count.
-      if (older !== undefined && !(await settlesWithin(this.#options.clock, this.#limits.snapshotSilenceMs, older.finished)))
-        throw new SnapshotInProgressError(from);
-    };
-    const connection: FramedSocket = new FramedSocket(socket, head, {
-      clock: context.clock,
-      frameBytesMax: this.#limits.frameBytesMax,
-      handlers: {
-        onFrame: (kind, content) => {
-          acceptor.receive(kind, content);
-        },
-        onClose: (reason) => {
-          acceptor.ended(reason);
-          void this.#remember(acceptor.finished).then(() => {
-            if (this.#snapshotsIn.get(from) === acceptor) this.#snapshotsIn.delete(from);
-          });
-          this.#endedInbound(context, from, reason);
-        },
-      },
-    });
-    const acceptor = new SnapshotAcceptor(context, handlers, from, connection, ready, stamp);
-    this.#snapshotsIn.set(from, acceptor);
-  }
-
-  #endedInbound(context: TransportContext, from: MemberId, reason: Error | undefined): void {
-    if (reason === undefined || this.#closing !== undefined) return;
-    context.observer.receiveFailed?.(from);
-    const fields = { "remote-peer-id": hexId(from), error: reason.message };
-    if (reason instanceof PeerFrameError) context.logger.warn(fields, "closed a peer connection after a malformed frame");
-    else context.logger.info(fields, "connection of remote peer ended");
-  }
-
-  /** A rejected member keeps retrying, so the warning is rate-limited per sender. */
-  #warnRefused(context: TransportContext, request: http.IncomingMessage, text: string): void {
-    const from = request.headers["x-server-from"];
-    if (!this.#isNews(`${request.socket.remoteAddress} ${from} ${text}`)) return;
-    const message = text === ADDRESSEE_MISMATCH ? LOG_MISADDRESSED : "rejected a peer connection";
-    context.logger.warn({ "remote-address": request.socket.remoteAddress, "remote-peer-id": from, text }, message);
-  }
-
-  #isNews(refusal: string): boolean {
-    const now = this.#options.clock.monotonicMs();
-    const last = this.#refusalsLogged.get(refusal);
-    if (last !== undefined && now - last < REFUSAL_LOG_INTERVAL_MS) return false;
-    if (this.#refusalsLogged.size >= REFUSALS_MAX) this.#refusalsLogged.clear();
-    this.#refusalsLogged.set(refusal, now);
-    return true;
-  }
-
-  #writeResponse(socket: Duplex, { status, headers, body }: PlainResponse): void {
-    const linger = this.#options.clock.timer(2000, () => socket.destroy());
-    socket.once("close", () => linger.cancel());
-    socket.on("end", () => socket.destroy());
-    socket.resume();
-    socket.end(responseHead(status, { ...headers, "Content-Length": String(Buffer.byteLength(body)), Connection: "close" }) + body);
-  }
-}
-
-const TEXT = "text/plain; charset=utf-8";
-
-function identityHeaders({ identity }: TransportContext): Record<string, string> {
-  return { "X-Etcd-Cluster-Id": hexId(identity.clusterId), "X-Server-Version": identity.serverVersion };
-}
-
-function rejection(context: TransportContext, status: number, text: string, more: Readonly<Record<string, string>> = {}): PlainResponse {
-  return { status, headers: { "Content-Type": TEXT, ...identityHeaders(context), ...more }, body: `${text}\n` };
-}
-
-function responseHead(status: number, headers: Readonly<Record<string, string>>): string {
-  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
-  return `HTTP/1.1 ${status} ${http.STATUS_CODES[status] ?? ""}\r\n${lines.join("")}\r\n`;
 }
 
 function closeServer(server: net.Server): Promise<void> {
