@@ -4,6 +4,7 @@
  * gives them back, and tells what became of the data; a URL: serves clients, and metrics there,
  * until it is ended.
  */
+import { randomBytes } from "node:crypto";
 import { closeSync, openSync } from "node:fs";
 import type { Clock } from "../../src/base/clock.ts";
 import { EtcdError } from "../../src/base/errors.ts";
@@ -29,12 +30,14 @@ if (task !== "greedy") {
   await server.ready;
   const acknowledged = new Map<string, number>();
   const refusals = new Set<string>();
+  // Hard to compress, so that the store soon needs its next file.
+  const filler = randomBytes(75_000).toString("base64");
   let writing = true;
   const writer = async (id: number): Promise<void> => {
     for (let i = 1; writing; i++) {
       const key = `${id}/${i % 50}`;
       try {
-        await server.client.put(key, `${i} ${"x".repeat(100_000)}`, { retry: "never" });
+        await server.client.put(key, `${i} ${filler}`, { retry: "never" });
         acknowledged.set(key, i);
       } catch (error) {
         if (!EtcdError.is(error)) throw error;

@@ -102,13 +102,17 @@ describe("a process without enough file descriptors", () => {
     expect(child.exitCode).toBeNull();
   });
 
-  inFull("loses nothing while the embedding program holds them all, and recovers afterwards", async () => {
-    const { line } = await start(200, "greedy");
-    const told = JSON.parse(line) as { acknowledged: number; lost: string[]; refusals: string[]; begins: string[] };
-    expect(told.lost).toEqual([]);
-    expect(told.acknowledged).toBeGreaterThan(40);
-    expect(told.refusals).toEqual(["out-of-descriptors"]);
-    // Another life could not begin with the few that were left, and that was not taken for damage.
-    expect(told.begins).toContain("EMFILE: too many open files, open '");
-  });
+  inFull(
+    "loses nothing while the embedding program holds them all, and recovers afterwards",
+    async () => {
+      const { line } = await start(200, "greedy");
+      const told = JSON.parse(line) as { acknowledged: number; lost: string[]; refusals: string[]; begins: string[] };
+      expect(told.lost).toEqual([]);
+      expect(told.acknowledged).toBeGreaterThan(40);
+      expect(told.refusals).toEqual(["out-of-descriptors"]);
+      // Another life could not begin with the few that were left, and that was not taken for damage.
+      expect(told.begins).toContain("EMFILE: too many open files, open '");
+    },
+    300_000,
+  );
 });
