@@ -1,7 +1,9 @@
 /** What S3 deployments require of the client, against a server that the test controls. */
+import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { promisify } from "node:util";
 import { afterEach, beforeEach, expect, vi } from "vitest";
 import { inFull } from "../support/amounts.ts";
 import { put } from "../support/cluster.ts";
@@ -65,4 +67,24 @@ inFull("connects through HTTPS_PROXY, except to the hosts in NO_PROXY", async ()
     await backup("list", `s3://bucket?endpoint=https://${address}`);
     expect([...new Set(targets.splice(0))]).toEqual(except === "" ? [address] : []);
   }
+});
+
+inFull("uploads for a user without HOME and a passwd entry, and leaves HOME alone for others", async () => {
+  using s3 = await startS3Stub();
+  const address = { kind: "s3", bucket: "bucket", prefix: "", endpoint: new URL(s3.url).searchParams.get("endpoint") };
+  // The SDK caches the home directory, so this needs a new process.
+  const script = `
+    import assert from "node:assert";
+    import { syncBuiltinESMExports } from "node:module";
+    import os from "node:os";
+    os.homedir = () => process.env.HOME ?? (process.argv[1] === "known" ? "/from-passwd" : assert.fail("no passwd entry"));
+    syncBuiltinESMExports();
+    const { openS3Bucket } = await import("${new URL("../../src/continuous-backup/bucket/s3-bucket.ts", import.meta.url)}");
+    const bucket = await openS3Bucket(${JSON.stringify(address)});
+    await bucket.put(process.argv[1], new Blob([process.env.HOME ?? "unset"]).stream(), new AbortController().signal);
+    bucket.close();`;
+  for (const user of ["unknown", "known"]) {
+    await promisify(execFile)(process.execPath, ["--import=tsx", "--input-type=module", "-e", script, user], { env: S3_ENVIRONMENT });
+  }
+  expect([...s3.objects.values()].map(String)).toEqual(["/", "unset"]);
 });

@@ -100,8 +100,8 @@ export async function prepareContainer(pod: Pod, runtime: Runtime): Promise<Ente
 
 async function environmentOf(pod: Pod, plane: ControlPlane): Promise<Record<string, string>> {
   const [{ env: variables, envFrom = [] }] = pod.spec.containers;
-  // The container runtime sets HOME, and the kubelet the others.
-  const env: Record<string, string> = { HOME: "/", KUBERNETES_SERVICE_HOST: GATEWAY, KUBERNETES_SERVICE_PORT: "6443" };
+  // The kubelet sets these.
+  const env: Record<string, string> = { KUBERNETES_SERVICE_HOST: GATEWAY, KUBERNETES_SERVICE_PORT: "6443" };
   const fields: Record<string, string> = { "metadata.name": pod.metadata.name, "metadata.namespace": pod.metadata.namespace };
   for (const { secretRef } of envFrom) Object.assign(env, await readSecret(pod, plane, secretRef.name, secretRef.optional));
   for (const { name, value = "", valueFrom: { fieldRef, secretKeyRef } = {} } of variables) {

@@ -2,6 +2,7 @@
 import { createHash, getFips } from "node:crypto";
 import { Agent as HttpAgent } from "node:http";
 import { Agent as HttpsAgent } from "node:https";
+import { homedir } from "node:os";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { getProxyForUrl } from "proxy-from-env";
 import type { BucketAddress } from "../../config/backup-settings.ts";
@@ -22,6 +23,7 @@ const DEFAULT_REGION = "us-east-1";
 const POOL = { keepAlive: true, maxSockets: 50 };
 
 export async function s3Clients(address: S3Address): Promise<S3Clients> {
+  ensureHomeDirectory();
   const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, AWS_REGION, AWS_REQUEST_CHECKSUM_CALCULATION } = process.env;
   const custom = address.endpoint ?? (AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL || undefined);
   // A custom server has no use for the region of an EC2 instance.
@@ -50,6 +52,18 @@ export async function s3Clients(address: S3Address): Promise<S3Clients> {
       httpsAgent.destroy();
     },
   };
+}
+
+/**
+ * The SDK looks up the home directory even if it needs no file there, and has no option for it. That
+ * throws without HOME and a passwd entry. Docker gives such a user the same value.
+ */
+function ensureHomeDirectory(): void {
+  try {
+    homedir();
+  } catch {
+    process.env.HOME = "/";
+  }
 }
 
 function configuredRegion(): Promise<string> {
