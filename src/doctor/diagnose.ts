@@ -6,9 +6,10 @@ import { SETUP_CHECKS } from "./checks/setup.ts";
 import { backupOf, quotaOf, STORAGE_CHECKS } from "./checks/storage.ts";
 import type { ClusterReport, DiagnosedMember, Diagnosis, Finding, Health, MemberReport, Severity, Traffic } from "./doctor.contract.ts";
 import { notChecked } from "./not-checked.ts";
+import { secondCluster } from "./split.ts";
 import { isInCrashLoop, nameOf, ownErrors, type Subject } from "./subject.ts";
 
-const CHECKS = [...AVAILABILITY_CHECKS, ...STORAGE_CHECKS, ...RESOURCE_CHECKS, ...SETUP_CHECKS];
+const CHECKS = [secondCluster, ...AVAILABILITY_CHECKS, ...STORAGE_CHECKS, ...RESOURCE_CHECKS, ...SETUP_CHECKS];
 const SEVERITIES: readonly Severity[] = ["critical", "warning", "note"];
 const BUSIEST = 10;
 
@@ -21,9 +22,10 @@ export function diagnose(report: ClusterReport, more: readonly Finding[] = []): 
   const worst = findings[0]?.severity ?? "note";
   const health = worst === "note" ? "healthy" : worst;
   const { members, failureTolerance } = cluster;
+  const isSplit = findings.some(({ check }) => check === "split-brain" || check === "second-cluster");
   return {
     health,
-    headline: more.some(({ check }) => check === "split-brain") ? "Cluster split" : headlineOf(cluster, health),
+    headline: isSplit ? "Cluster split" : headlineOf(cluster, health),
     failureTolerance,
     findings,
     notChecked: notChecked(cluster),

@@ -82,6 +82,8 @@ export interface Vitals {
   readonly clockOffsetMs?: number | undefined;
   /** The members to which it has a peer connection. */
   readonly connected?: readonly Id[] | undefined;
+  /** The founding members that never started, and at whose peer URLs it found another cluster. */
+  readonly foreignFounders?: readonly Id[] | undefined;
   readonly fsync?: FsyncLatency | undefined;
   /** In the last 15 minutes. */
   readonly leaderChanges?: number | undefined;

@@ -3,5 +3,5 @@ export { diagnose } from "./diagnose.ts";
 export { p99Of, SLOW_FSYNC_SECONDS } from "./fsync.ts";
 export { adviceForOutage } from "./outages.ts";
 export { memberStatusOf, restricted } from "./reports.ts";
-export { splitBrain } from "./split.ts";
+export { secondCluster, splitBrain } from "./split.ts";
 export { finding, hexOf, nameOf } from "./subject.ts";

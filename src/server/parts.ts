@@ -18,6 +18,7 @@ import type { RaftDriver } from "./consensus/raft-driver.ts";
 import type { ReadBarrier } from "./consensus/read-barrier.ts";
 import type { RequestIdGenerator } from "./consensus/request-id.ts";
 import type { HistoryGuard } from "./history-identity/history-guard.ts";
+import type { SecondClusterDetector } from "./history-identity/second-cluster.ts";
 import type { ServerObserver } from "./observer.ts";
 import type { ServerFailedError } from "./server-failed.ts";
 import type { Snapshots } from "./snapshots/snapshots.ts";
@@ -49,6 +50,7 @@ export interface Consensus {
   readonly driver: RaftDriver;
   readonly log: LogView;
   readonly guard: HistoryGuard;
+  readonly secondCluster: SecondClusterDetector;
   readonly leadership: Leadership;
   readonly watchdog: DiskWatchdog;
   readonly ownRemoval: OwnRemoval;

@@ -3,6 +3,7 @@
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
+import * as api from "../../src/api/index.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { hasMoved } from "../../src/server/start/start-checks.ts";
 import { recordingLogger } from "../peer/support.ts";
@@ -55,8 +56,12 @@ inFull("a second cluster stops when the first one returns, unless it holds data"
     logger.lines.length = 0;
     await (await cluster.start("a", { initialCluster })).ready;
     if (hasData) {
+      const reports = (): unknown[] => logger.lines.filter(({ message }) => message.includes("founded a second cluster"));
       await eventually("the mismatch is logged", () => logger.lines.some(({ fields }) => fields.error === "cluster ID mismatch"));
+      await eventually("both founders report it", () => reports().length >= 2);
+      expect(await eventually("a read", () => get(cluster.member("b"), "key"))).toBe("1");
       await eventually("a write", () => put(cluster.member("b"), "key", "2"));
+      expect(reports()).toMatchObject(founders.map(() => ({ level: "error", fields: { advice: expect.stringContaining("member add") } })));
     } else for (const founder of founders) expect((await founder.failed).message).toContain("founded a second, empty one");
   }
 });
@@ -68,6 +73,18 @@ inFull("a member with emptied snap and wal heals under its id while the cluster 
   for (const name of ["snap", "wal"]) rmSync(join(cluster.directory("b"), "member", name), { recursive: true });
   await (await cluster.start("b", { initialClusterState: "existing" })).ready;
   expect(cluster.member("b").id).toBe(id);
+});
+
+inFull("a member with emptied snap and wal joins a cluster with another ID that has added it", async () => {
+  cluster = await startCluster(["a", "b"]);
+  await Promise.all(["a", "b"].map(cluster.stop));
+  rmSync(cluster.directory("a"), { recursive: true });
+  for (const name of ["snap", "wal"]) rmSync(join(cluster.directory("b"), "member", name), { recursive: true });
+  const other = await cluster.start("a", { initialCluster: "a=http://a.test:2380" });
+  await other.ready;
+  const { member } = await other.services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: ["http://b.test:2380"] }), {});
+  await (await cluster.start("b", { initialClusterState: "existing" })).ready;
+  expect(cluster.member("b").id).toBe(member?.id.toString(16));
 });
 
 inFull("a wiped member that has gained client URLs starts only in quarantine", async () => {
@@ -105,6 +122,23 @@ inFull("a single node with an outdated WAL starts on a copy, but not in the orig
   rmSync(wal, { recursive: true });
   renameSync(copy, wal);
   await (await cluster.start("a")).ready;
+  expect(await get(cluster.member("a"), "key")).toBe("later");
+});
+
+inFull("a member with an outdated WAL keeps its store after a crash that follows the heal marker", async () => {
+  cluster = await startCluster(["a", "b", "c"], NO_CLIENT_URLS);
+  const [wal, copy] = [join(cluster.directory("a"), "member/wal"), join(cluster.directory("a"), "copy")];
+  cpSync(wal, copy, { recursive: true });
+  await eventually("a write", () => put(cluster.member("a"), "key", "later"));
+  await Promise.all(cluster.names.map(cluster.stop));
+  // The second start finds the heal marker of the first, but not its WAL marker.
+  for (let start = 0; start < 2; start++) {
+    rmSync(wal, { recursive: true });
+    cpSync(copy, wal, { recursive: true });
+    expect((await cluster.start("a")).server.outage).toContain("being healed");
+    await cluster.stop("a");
+  }
+  await (await cluster.start("a", { forceNewCluster: true })).ready;
   expect(await get(cluster.member("a"), "key")).toBe("later");
 });
 

@@ -2,6 +2,7 @@
 import { count, duration, plural } from "../../base/text/amounts.ts";
 import type { DiagnosedMember } from "../doctor.contract.ts";
 import { adviceForOutage } from "../outages.ts";
+import { isInOtherCluster } from "../split.ts";
 import { type Check, finding, hasAutopilot, hexOf, isInCrashLoop, nameOf, namesOf, ownErrors, type Subject } from "../subject.ts";
 
 /** A member that lags by more entries is not keeping up. */
@@ -32,7 +33,7 @@ const quorum: Check = ({ voters, quorum: needed, hasQuorum, leaderId, read }) =>
 
 const membersDown: Check = (cluster) =>
   cluster.members
-    .filter(({ isUp }) => !isUp)
+    .filter((member) => !member.isUp && !isInOtherCluster(member, cluster))
     .map((member) => {
       const { name, id, problem, lastSeen } = member;
       const forOutage = adviceForOutage(problem);

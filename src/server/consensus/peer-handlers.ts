@@ -10,7 +10,7 @@ import { withEtcdRules } from "../../etcd-compat/raft/index.ts";
 import type { PeerHandlers, PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { Message } from "../../raft/index.ts";
 import { type HistoryGuard, OtherHistoryError } from "../history-identity/history-guard.ts";
-import { secondClusterText } from "../history-identity/second-cluster.ts";
+import type { SecondClusterDetector } from "../history-identity/second-cluster.ts";
 import { MEMBER_PROMOTE } from "../services/cluster.ts";
 import type { ServiceCore } from "../services/core.ts";
 import { handleAsLeader } from "../services/forward-to-leader.ts";
@@ -31,6 +31,7 @@ export interface PeerHandlerOptions {
   readonly driver: RaftDriver;
   readonly snapshots: Snapshots;
   readonly guard: HistoryGuard;
+  readonly secondCluster: SecondClusterDetector;
   /** See `Identity.spared`. */
   readonly spared: readonly MemberId[] | undefined;
   membership(): Membership;
@@ -122,10 +123,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     stampFor: (peer) => guard.stampFor(peer),
     onStamp: (from, stamp) => void guard.admitsPeer(from, stamp),
     onMisaddressed: (from, stamp) => guard.onMisaddressed(from, stamp),
-    onOtherCluster: (peer, stamp) => {
-      const finding = secondClusterText(options.core().state, options.clusterId, peer, stamp);
-      if (finding !== undefined) guard.onSecondCluster(finding);
-    },
+    onOtherCluster: (peer, stamp) => options.secondCluster.onOtherCluster(peer, stamp),
     dialsBack: () => hasMoved(options.core().config, options.membership().get(options.memberId)?.peerUrls),
     onMessage: (received, stamp) => {
       const message = options.takesPart() ? guard.admit(received, stamp) : undefined;

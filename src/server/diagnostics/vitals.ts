@@ -6,7 +6,7 @@ import type { Peers } from "../consensus/peers.ts";
 import type { Parts } from "../parts.ts";
 import type { Pressure } from "../space/pressure.ts";
 
-export interface VitalsParts extends Parts<"backup"> {
+export interface VitalsParts extends Parts<"backup" | "consensus"> {
   readonly peers: Peers;
   readonly background: { readonly space: { readonly pressure: Pressure } };
 }
@@ -24,6 +24,7 @@ export async function vitalsHere(member: VitalsParts): Promise<Vitals> {
     isReplica: config.replica !== undefined && config.standby !== true,
     now: deps.clock.wallMs(),
     connected: peers.ids().flatMap((id) => (transport.activeSince(id) === undefined ? [] : String(id))),
+    foreignFounders: member.consensus.secondCluster.foreignFounders.map(String),
     memory: member.background.space.pressure.memory,
     autoCompaction: autoCompactionOf(config),
     autopilot: config.autopilot === true ? { actions: member.autopilotActions.recent() } : undefined,

@@ -132,11 +132,6 @@ export class HistoryGuard {
     if (stamp !== undefined) this.#note(from, JSON.stringify({ ...stamp, published: undefined } satisfies Stamp));
   }
 
-  /** See second-cluster.ts. */
-  onSecondCluster(finding: string): void {
-    this.#options.onFatal(new ServerFailedError("other-history", finding));
-  }
-
   /** The message as raft may have it, or undefined. */
   admit(message: Message, text: string | undefined): Message | undefined {
     // Old entries can be on disk, and the transport that calls this cannot handle a failed read.

@@ -3,6 +3,9 @@
  * state. That leaves the files that name the former member.
  *
  * Invariant: a member gives up its id only if it has no data, and the cluster no longer lists it.
+ *
+ * The cluster ID is not compared with the former one. An emptied etcd member joins whichever cluster
+ * `--initial-cluster` names, and scripts rely on that after a restore, which can change the ID.
  */
 import type { BootstrapOptions } from "./booted.ts";
 import { memberDirectory, snapshotDirectory } from "./directories.ts";

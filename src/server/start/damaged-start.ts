@@ -23,6 +23,7 @@ import { type HealMarker, writeHealMarker } from "./heal-marker.ts";
 import type { Identity } from "./identity-file.ts";
 import { configuredMembers, peersOf } from "./initial-cluster.ts";
 import { appendToWal, createWal, openExisting, openFresh, writeIdentity } from "./open-data.ts";
+import { isLogOutdated } from "./outdated-log.ts";
 import { restoreLog } from "./restore-log.ts";
 
 /**
@@ -98,7 +99,8 @@ export async function resumeHealing(
   try {
     const { wal, contents, backend, state } = await openExisting(options);
     try {
-      const restored = restoreLog(contents, state, config);
+      // A member that keeps its store may have crashed before its WAL got the snapshot marker.
+      const restored = restoreLog(contents, state, config, marker.attempt === 0 && isLogOutdated(contents, state));
       if (restored.marker !== undefined) await appendToWal(wal, { entries: [], snapshot: restored.marker, mustSync: true });
       return await bootedToHeal(options, { wal, storage: restored.storage, backend, state }, marker);
     } catch (error) {

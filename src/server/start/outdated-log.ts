@@ -17,6 +17,11 @@ import { type HealMarker, writeHealMarker } from "./heal-marker.ts";
 import type { Identity } from "./identity-file.ts";
 import { openExisting } from "./open-data.ts";
 
+export function isLogOutdated(contents: WalContents, { appliedIndex, appliedTerm }: State): boolean {
+  const { index, term } = contents.entries.at(-1) ?? contents.snapshot;
+  return index > 0 && (term === appliedTerm ? index < appliedIndex : term < appliedTerm);
+}
+
 /** Defined if the log is outdated and may continue after the store. `healing` is durable by then. */
 export async function acceptOutdatedLog(
   { config, deps }: BootstrapOptions,
@@ -24,8 +29,7 @@ export async function acceptOutdatedLog(
   identity: Identity,
 ): Promise<{ readonly healing?: HealMarker } | undefined> {
   const last = contents.entries.at(-1) ?? contents.snapshot;
-  const isOutdated = last.term === state.appliedTerm ? last.index < state.appliedIndex : last.term < state.appliedTerm;
-  if (!isOutdated || last.index === 0 || config.unsafeNoFsync || config.forceNewCluster) return undefined;
+  if (!isLogOutdated(contents, state) || config.unsafeNoFsync || config.forceNewCluster) return undefined;
   const reason = `the write-ahead log (index ${last.index}) is older than the store (index ${state.appliedIndex}), as in a copy of a running member`;
   if (identity.members.every(({ id }) => id === identity.memberId)) {
     const isCopy = identity.walId !== undefined && identity.walId !== (await deps.disk.fileId?.(config.walDirectory));

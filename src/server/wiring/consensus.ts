@@ -11,6 +11,7 @@ import { Proposals } from "../consensus/proposals.ts";
 import { RaftDriver } from "../consensus/raft-driver.ts";
 import { ReadBarrier } from "../consensus/read-barrier.ts";
 import { HistoryGuard } from "../history-identity/history-guard.ts";
+import { SecondClusterDetector } from "../history-identity/second-cluster.ts";
 import type { Assembled, Built, Member } from "../member.ts";
 import type { Consensus } from "../parts.ts";
 import { ServerFailedError } from "../server-failed.ts";
@@ -45,6 +46,12 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     onStateLost: (reason) => assembled().quarantine.enter(reason),
     onFatal: (error) => member.shutdown.fail(error),
     onError: (error) => member.shutdown.onError(error),
+  });
+  const secondCluster = new SecondClusterDetector({
+    clusterId: booted.clusterId,
+    logger,
+    state: () => member.state,
+    onFatal: (error) => member.shutdown.fail(error),
   });
   const leadership = new Leadership({
     clock,
@@ -106,7 +113,7 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     onSlow: () => observer.onSlowRead?.(),
     onFailed: () => observer.onReadFailed?.(),
   });
-  return { driver, log: raft.log, guard, leadership, watchdog, ownRemoval, proposals, barrier };
+  return { driver, log: raft.log, guard, secondCluster, leadership, watchdog, ownRemoval, proposals, barrier };
 }
 
 function leaveCluster({ deps, shutdown, joinLoop }: Member): void {

@@ -20,6 +20,7 @@ export function peerHandlersOf(member: Member): PeerHandlers {
     driver: member.consensus.driver,
     snapshots: member.snapshots,
     guard: member.consensus.guard,
+    secondCluster: member.consensus.secondCluster,
     spared: member.booted.spared,
     onDuplicate: (finding) => member.shutdown.fail(new ServerFailedError("duplicate", duplicateText(finding, member.memberId))),
     membership: () => member.state.membership,

@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { afterAll, describe, expect, it } from "vitest";
+import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import type { Finding } from "../../../src/doctor/doctor.contract.ts";
 import { diagnose } from "../../../src/doctor/index.ts";
 import { type EtcdClient, type EtcdConfig, startEtcd } from "../../../src/index.ts";
@@ -14,6 +14,7 @@ import { memberWithUsers } from "../../console/users.ts";
 import { IS_FULL, inFull } from "../../support/amounts.ts";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { TestAuthority } from "../../support/certificates.ts";
+import { put, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { ETCD_VERSIONS, ETCD_VERSIONS_MISSING, etcdOf } from "../../support/etcd-versions.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
@@ -78,6 +79,21 @@ async function single(config: EtcdConfig = {}): ReturnType<typeof startEtcd> {
   return server;
 }
 
+/** Members "a" to "c" on loopback. `founders` are started, and the others list all three. */
+async function startFounders(founders: string): Promise<{ cluster: TestCluster; endpoints(names: string): string[] }> {
+  const port = await freePorts(6);
+  const urlOf = (name: string, offset = 0): string => `http://127.0.0.1:${port + offset + "abc".indexOf(name)}`;
+  const cluster = await startCluster([...founders], { transport: undefined }, (name) => ({
+    initialCluster: [...(founders.includes(name) ? founders : "abc")].map((one) => `${one}=${urlOf(one)}`).join(),
+    listenPeerUrls: urlOf(name),
+    initialAdvertisePeerUrls: urlOf(name),
+    listenClientUrls: urlOf(name, 3),
+    advertiseClientUrls: urlOf(name, 3),
+  }));
+  onTestFinished(() => cluster.close());
+  return { cluster, endpoints: (names) => [...names].map((name) => urlOf(name, 3)) };
+}
+
 async function enableAuth({ auth }: EtcdClient): Promise<void> {
   await auth.addUser("root", "pw");
   await auth.grantRole("root", "root");
@@ -121,6 +137,35 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
     const [url = ""] = first.clientUrls;
     expect(problemsIn(await doctor([url, url.replace("127.0.0.1", "localhost")]))).toEqual([]);
     expect(problemsIn(await doctor([url, ...second.clientUrls]))).toEqual(["split-brain"]);
+  });
+
+  inFull("reports a forced member beside a quorum, given endpoints of both sides", async () => {
+    const { cluster, endpoints } = await startFounders("abc");
+    await cluster.stop("c");
+    await (await cluster.start("c", { forceNewCluster: true })).ready;
+    for (const name of "abc") await eventually("a write", () => put(cluster.member(name), "key", name));
+    for (const names of ["ac", "cb", "abc"]) {
+      await eventually("a split", async () => problemsIn(await doctor(endpoints(names))).includes("split-brain"));
+    }
+  });
+
+  inFull("reports a second cluster that holds data, until the first one's member joins it", async () => {
+    const { cluster, endpoints } = await startFounders("a");
+    await cluster.stop("a");
+    const [b, c] = await Promise.all([cluster.start("b"), cluster.start("c")]);
+    await Promise.all([b.ready, c.ready]);
+    for (const member of [b, c]) await eventually("a write", () => put(member, "key", ""));
+    await until(["member-not-started"], endpoints("b"));
+    await (await cluster.start("a")).ready;
+    for (const name of "bc")
+      expect(await until(["second-cluster"], endpoints(name))).toMatchObject({ status: 2, headline: "Cluster split" });
+    await until(["second-cluster", "cluster-id"], endpoints("ba"));
+    await until(["second-cluster", "cluster-id", "cluster-id"], endpoints("abc"));
+    await cluster.stop("a");
+    rmSync(cluster.directory("a"), { recursive: true });
+    const initialCluster = b.server.config.initialCluster.map(({ name, urls }) => `${name}=${urls[0]}`).join();
+    await (await cluster.start("a", { initialCluster, initialClusterState: "existing" })).ready;
+    await until([], endpoints("abc"));
   });
 
   it.each([

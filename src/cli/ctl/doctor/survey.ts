@@ -4,7 +4,7 @@
  */
 import * as api from "../../../api/index.ts";
 import type { ClusterReport, Diagnosis, Finding, MemberReport } from "../../../doctor/doctor.contract.ts";
-import { adviceForOutage, diagnose, finding, hexOf, splitBrain } from "../../../doctor/index.ts";
+import { adviceForOutage, diagnose, finding, hexOf, secondCluster, splitBrain } from "../../../doctor/index.ts";
 import { authorityOf } from "../../../grpc/index.ts";
 import type { Ctl } from "../context.ts";
 import { type Credentials, isAuthOff } from "../credentials.ts";
@@ -69,7 +69,9 @@ class Survey {
     const { members, ...rest } = merged();
     const report = { ...rest, members: members.map((member) => this.#withClientProblem(member)), read: await this.#read(clusterId) };
     const ofEndpoints = given.flatMap((probe) => this.#checkEndpoint(probe, report));
-    const diagnosis = diagnose(report, [...splitBrain(this.#viewsOf(clusterId)), ...ofEndpoints]);
+    const otherIds = new Set(given.flatMap((probe) => this.#viewAt(probe)?.clusterId ?? []).filter((id) => id !== clusterId));
+    const ofOthers = [...otherIds].flatMap((id) => secondCluster(merge([...this.#viewsOf(id).values()])));
+    const diagnosis = diagnose(report, [...splitBrain(this.#viewsOf(clusterId)), ...ofOthers, ...ofEndpoints]);
     return { ...diagnosis, clusterId, now: report.now };
   }
 
