@@ -166,3 +166,24 @@ inFull("the catalog's own logs stay small, and readers do not notice their rotat
   expect(bytes).toBeLessThan(150_000);
   expect(await digestOf(await openStoreDirectory(store))).toBe(digest);
 });
+
+inFull("a rotation of the catalog's logs reports a damaged MANIFEST instead of dropping its later records", async () => {
+  const backend = await openStoreDirectory(store, { segmentBytes: 1000 });
+  const write = async (from: number, to: number): Promise<void> => {
+    for (let n = from; n < to; n += 1) {
+      const batch = createBatch();
+      batch.put(linkKey(n, 0), randomBytes(2000));
+      await backend.write(batch);
+    }
+  };
+  await write(1, 50);
+  const catalog = join(store, "format-2/catalog");
+  const path = join(catalog, readFileSync(join(catalog, "CURRENT"), "utf8").trim());
+  const manifest = readFileSync(path);
+  const after = (record: number): number => record + 7 + manifest.readUInt16LE(record + 4);
+  // LevelDB takes a record that ends past the file for a torn write.
+  manifest.writeUInt16LE(0x7000, after(after(0)) + 4);
+  writeFileSync(path, manifest);
+  await expect(write(50, 80).finally(() => backend.close())).rejects.toThrow(BackendCorruptError);
+  await expect(openStoreDirectory(store)).rejects.toThrow(BackendCorruptError);
+});

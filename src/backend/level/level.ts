@@ -243,6 +243,7 @@ export class LevelBackend implements Backend {
       this.#assertUsable();
       try {
         await this.#db.close();
+        await checkStore(this.#directory);
         if (this.#closing === undefined) await this.#db.open({ createIfMissing: false });
         await systemDisk().syncDirectory(this.#directory);
       } catch (error) {
@@ -325,6 +326,7 @@ export class LevelBackend implements Backend {
 
   #poison(error: unknown): Error {
     if (this.#closing !== undefined) return new BackendClosedError();
+    if (error instanceof BackendCorruptError) return this.#damaged(error);
     if (isCorruption(error)) return this.#damaged(new BackendCorruptError(error));
     this.#failure ??= new BackendFailedError(error);
     return this.#failure;
