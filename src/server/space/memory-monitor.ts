@@ -2,7 +2,8 @@
  * Decides whether a member is short of memory.
  *
  * Invariant: a member can delete, compact, back up and restart on whatever it has accepted. The
- * memory that this will take therefore counts as used (`footprint.ts`).
+ * memory that this will take therefore counts as used (`footprint.ts`), except for data that the
+ * member has inherited (`reserve-exemption.ts`).
  *
  * A reading may include garbage, and an idle process never collects it. So a reading above the
  * limit is only a suspicion until a forced collection confirms it, and more collections follow

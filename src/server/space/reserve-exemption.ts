@@ -4,8 +4,8 @@
  *
  * Invariant: the exemption is decided once, when a member first serves its data, and never grows.
  * It is stored in the identity file and sent to admitted members, so neither restarts nor deploys
- * renew it. Memory that is really in use is never exempt, and a deletion that needs the missing
- * reserve is rejected before it is proposed.
+ * renew it. After a restore or `member add`, the data's origin is unknown, and the member decides
+ * again. Memory that is really in use is never exempt.
  */
 import type { DeleteRangeRequest, TxnRequest } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -38,13 +38,13 @@ export class ReserveExemption {
     return { held, reserve: { heapBytes: rest("heapBytes"), bufferBytes: rest("bufferBytes") } };
   }
 
-  /** Call this only once the member has applied its log. A cluster that is already full gets none. */
-  update(gauge: MemoryGauge, isAlarmed: boolean): void {
+  /** Call this only once the member has applied its log. */
+  update(gauge: MemoryGauge): void {
     const { identity } = this.#member.booted;
     if (identity === undefined) return;
     if (identity.exemptReserve === undefined) {
       const { reserve } = this.#footprint();
-      identity.setExemptReserve(isAlarmed || isNegligible(reserve) ? NO_MEMORY : reserve);
+      identity.setExemptReserve(isNegligible(reserve) ? NO_MEMORY : reserve);
     }
     if (isNegligible(identity.exemptReserve ?? NO_MEMORY)) return;
     const { clock, logger } = this.#member.deps;

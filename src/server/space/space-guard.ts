@@ -110,7 +110,7 @@ export class SpaceGuard {
     const { deps, joining, shutdown, state } = this.#member;
     // The sizes during the replay of the log at a start are those of the past.
     if (shutdown.stopped !== undefined || !joining.published) return;
-    if (deps.memory !== undefined) this.exemption.update(deps.memory, this.alarm.isActive);
+    if (deps.memory !== undefined) this.exemption.update(deps.memory);
     this.#memory?.update();
     const memory = this.#memory?.reading;
     const hasMemory = (this.#memory?.verdict ?? "enough") === "enough";
