@@ -345,13 +345,13 @@ function uses(paths: readonly string[], pattern: RegExp): string[] {
 }
 
 describe("sources", () => {
-  it("of the pure modules and of base use no clock, randomness, timer or process", () => {
+  it("the pure modules and base use no clock, randomness, timer or process", () => {
     const pure = code.filter((path) => PURE_ROOTS.has(rootOf(path)) || (rootOf(path) === "base" && !PLATFORM_FILES.test(path)));
     expect(pure.length).toBeGreaterThan(10);
     expect(uses(pure, GLOBALS)).toEqual([]);
   });
 
-  it("of the server take time and randomness as arguments", () => {
+  it("the server takes time and randomness as arguments", () => {
     // Certificates expire by the wall clock.
     const server = code.filter(
       (path) =>
@@ -446,7 +446,7 @@ describe("texts", () => {
     expect(lines(["package-lock.json"], /"resolved": "http/)).toEqual([]);
   });
 
-  it("of tests have no focused or skipped test", () => {
+  it("no test is focused or skipped", () => {
     const tests = files.filter((path) => isTest(path) && path !== "test/tidy.test.ts");
     expect(tests.length).toBeGreaterThan(10);
     expect(uses(tests, /\b(?:it|test|describe)\.(?:only|skip|todo|skipIf|runIf)\b|(?<![.\w])(?:xit|xdescribe|fit|fdescribe)\(/g)).toEqual(
@@ -454,13 +454,13 @@ describe("texts", () => {
     );
   });
 
-  it("that mutants replace occur exactly once in their files", async () => {
+  it("texts that mutants replace occur exactly once in their files", async () => {
     const outcomes = await Promise.allSettled(MUTANTS.map((mutant) => plant([mutant])));
     const problems = outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [(outcome.reason as Error).message] : []));
     if (problems.length > 0) throw new Error(problems.join("\n\n"));
   });
 
-  it("of the architecture name every root, and files that are there", () => {
+  it("the architecture page names every source root, and only existing files", () => {
     const page = textOf("docs/internals/architecture.md");
     const rows = page.split("\n").filter((line) => line.startsWith("| `src/"));
     const roots = rows.flatMap((row) => [...(row.split(" | ")[0] ?? "").matchAll(/`src\/([a-z-]+)`/g)].map(([, root]) => root));
@@ -498,7 +498,7 @@ describe("the package", () => {
 
   // `light-my-request` is fastify's, and named among our own dependencies for its version: the next
   // ones bring a `cookie` that wants Node 22.
-  it("depends on nothing that wants a newer Node, of which npm would warn everybody who installs it", () => {
+  it("has no dependency that requires a newer Node, which would cause an npm warning", () => {
     const { packages } = JSON.parse(textOf("package-lock.json")) as {
       packages: Record<string, { dev?: boolean; engines?: { node?: string } }>;
     };

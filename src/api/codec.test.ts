@@ -87,7 +87,7 @@ describe("numbers", () => {
     expect(ResponseHeader.decode(ResponseHeader.encode(ResponseHeader.create({ memberId }))).memberId).toBe(memberId);
   });
 
-  test("a counter that is no safe integer is refused, not mangled", () => {
+  test("a counter that is no safe integer is rejected, not mangled", () => {
     expect(() => RangeRequest.encode(RangeRequest.create({ limit: 2 ** 53 }))).toThrow("safe integer");
     expect(() => RangeRequest.encode(RangeRequest.create({ limit: Number.NaN }))).toThrow("safe integer");
   });
@@ -119,7 +119,7 @@ describe("messages", () => {
     expect(Compare.decode(hex("")).version).toBeUndefined();
   });
 
-  test("of several members of a oneof the last one counts", () => {
+  test("the last field of a oneof wins", () => {
     const compare = Compare.decode(hex("20 05 3a 01 61 40 07"));
     expect([compare.version, compare.value, compare.lease]).toEqual([undefined, undefined, 7n]);
     const op = RequestOp.decode(hex("0a 03 0a 01 61 12 03 0a 01 62"));
@@ -168,7 +168,7 @@ describe("messages", () => {
   });
 });
 
-describe("stored pairs in wire form", () => {
+describe("stored key-values in wire form", () => {
   const kv = KeyValue.create({ key: ascii("k"), value: ascii("v"), modRevision: 7, createRevision: 5, version: 2, lease: -9n });
   const wire = KeyValue.encode(kv);
 
@@ -180,7 +180,7 @@ describe("stored pairs in wire form", () => {
     expect(KeyValue.encode(other)).toEqual(wire);
   });
 
-  test("events too, and a pair inside an event", () => {
+  test("events too, and a key-value inside an event", () => {
     const event = Event.create({ type: 1, kv: KeyValue.create({ wire }) });
     const encoded = Event.encode(event);
     expect(Event.decode(encoded)).toEqual(Event.create({ type: 1, kv }));

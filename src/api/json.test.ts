@@ -316,7 +316,7 @@ describe("how much a request may hold", () => {
     expect(outcome(() => parseJson(RangeRequest, `{"x":"${"\\n".repeat(1000)}\\ud800"}`, 100))).toEqual(refusal);
   });
 
-  test("of a stream each value is counted by itself", () => {
+  test("each value of a stream is counted separately", () => {
     const splitter = new JsonSplitter(1000, 3);
     const values: number[] = [];
     splitter.push(ascii("[1,2][1,2][1,2]"), (value) => values.push(value.length));
@@ -337,7 +337,7 @@ describe("printing", () => {
   const kv = KeyValue.create({ key: ascii("a"), createRevision: 2, modRevision: 3, version: 2, value: ascii("2") });
   const KV = '{"key":"YQ==","create_revision":"2","mod_revision":"3","version":"2","value":"Mg=="}';
 
-  test("as recorded from etcd", () => {
+  test("matches the output recorded from etcd", () => {
     const lines: [string, string][] = [
       [printJson(PutResponse, PutResponse.create({ header })), `{${HEADER}}`],
       [printJson(PutResponse, PutResponse.create({ header, prevKv: kv })), `{${HEADER},"prev_kv":${KV}}`],
@@ -576,7 +576,7 @@ describe("splitter", () => {
     expect(splitter.end()).toBeUndefined();
   });
 
-  test("a value that grows beyond the limit is refused, white space between values is not kept", () => {
+  test("a value that grows beyond the limit is rejected, white space between values is not kept", () => {
     expect(split(`{"a":"${"x".repeat(100)}"}`, 7, 50).at(-1)).toMatch(/^! grpc: received message larger than max \(\d+ vs\. 50\)$/);
     expect(split(`${" ".repeat(5000)}{}${" ".repeat(5000)}{}`, 100, 50)).toEqual(["{}", "{}"]);
   });

@@ -43,7 +43,7 @@ describe("encoding in chunks", () => {
     expect(largest[1]).toBeLessThan((largest[0] as number) * 1.1);
   });
 
-  test("small answers are not cut, large ones of any kind are", () => {
+  test("large responses of any kind are split into chunks, and small ones are not", () => {
     expect(isLarge(PutResponse, PutResponse.create())).toBe(false);
     expect(isLarge(RangeResponse, RangeResponse.create({ kvs: pairs(1000) }))).toBe(false);
     expect(isLarge(RangeResponse, RangeResponse.create({ kvs: pairs(10_000) }))).toBe(true);

@@ -144,7 +144,7 @@ describe("roles", () => {
     expect(store.permissionsOf("root")).toEqual([api.Permission.create({ permType: 2, rangeEnd: Uint8Array.of(0) })]);
   });
 
-  it("refuse permissions that select nothing", () => {
+  it("reject permissions that select nothing", () => {
     const { store, rows } = start();
     expect(refusal(() => store.grantPermission(api.AuthRoleGrantPermissionRequest.create({ name: "x" }), rows))).toBe(
       "permission-not-given",
@@ -261,7 +261,7 @@ describe("permissions", () => {
     expect(reads(store, "", 0)).toBe("none");
   });
 
-  it("follow every change at once", () => {
+  it("follow every change immediately", () => {
     const { store, rows } = withRoot();
     store.addUser(add("u"), rows);
     store.addRole("r", rows);
@@ -314,7 +314,7 @@ describe("rows", () => {
     expect(stored?.options).toEqual({ noPassword: false });
   });
 
-  it("are refused when any byte is not as it was written", () => {
+  it("are rejected when any byte is not as it was written", () => {
     const { store, rows } = withRoot();
     store.addRole("r", rows);
     store.grantPermission(grant("r", "a", "b"), rows);

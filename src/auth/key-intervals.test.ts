@@ -32,7 +32,7 @@ describe("KeyIntervals", () => {
     expect(new KeyIntervals([from("q", OPEN_END)]).covers(key("p"), OPEN_END)).toBe(false);
   });
 
-  it("answers for empty and inverted intervals as for the key they start with", () => {
+  it("treats an empty or inverted interval as its start key", () => {
     const keys = new KeyIntervals([from("m", "n"), from("n", "o")]);
     expect([keys.covers(key("m"), key("m")), keys.covers(key("n"), key("m")), keys.covers(key("o"), key("m"))]).toEqual([
       true,

@@ -76,7 +76,7 @@ describe("passwords", () => {
 });
 
 describe("the worker", () => {
-  it("gives each job its answer", async () => {
+  it("gives each job its own result", async () => {
     const hasher = worker();
     const hash = await hasher.hash("p", newSalt(random, 4));
     const answers = await Promise.all(Array.from({ length: 40 }, (_, n) => hasher.verify(n % 3 === 0 ? "p" : "q", hash)));
@@ -141,7 +141,7 @@ describe("the worker", () => {
     expect(order).toEqual([0, 5, 2, 4, 3]);
   });
 
-  it("goes on after a failure", async () => {
+  it("continues after a failure", async () => {
     const hasher = worker();
     expect(await reasonOf(hasher.hash("p", "no salt"))).toBe("password-worker");
     expect(await hasher.hash("p", newSalt(random, 4))).toMatch(/^\$2a\$04\$/);

@@ -208,7 +208,7 @@ describe("permissions of requests", () => {
     expect(allowed / total).toBeLessThan(0.75);
   });
 
-  it("are not asked for where authentication is off, or of root", () => {
+  it("are not checked for root, or when authentication is disabled", () => {
     const store = AuthStore.open([]);
     const permissions = store.userPermissions("", 0);
     const untouchable: AttachedKeys = {

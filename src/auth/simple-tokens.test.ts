@@ -94,7 +94,7 @@ describe("simple tokens", () => {
     expect(member.tokens.size).toBe(0);
   });
 
-  it("that nobody asks for any more are dropped at the next login", () => {
+  it("unused tokens are dropped at the next login", () => {
     const member = new Member();
     for (let n = 0; n < 10; n++) member.login("u", n);
     member.nowMs = 300_000;
@@ -119,7 +119,7 @@ describe("simple tokens", () => {
     expect(member.who(v)).toBe("invalid-auth-token");
   });
 
-  it("of a login that is not applied here yet are waited for", async () => {
+  it("a token waits until its login is applied locally", async () => {
     const member = new Member();
     const { secret, replicated } = member.tokens.prepare();
     const early = member.tokens.identify(`${secret}.12`, undefined);
@@ -137,7 +137,7 @@ describe("simple tokens", () => {
     await expect(given).rejects.toThrow("context canceled");
   });
 
-  it("BA10: odd ones are invalid at once", () => {
+  it("BA10: malformed tokens are rejected immediately", () => {
     const member = new Member();
     const odd = [
       "",

@@ -50,7 +50,7 @@ describe.each([
     await (await open("a")).close();
   });
 
-  test("of a log directory keeps others out, too, and leaves nothing behind when it cannot be had", async () => {
+  test("locks a log directory too, and leaves nothing behind when locking fails", async () => {
     const first = await open("a", "log");
     await expect(open("b", "log")).rejects.toThrow(DataDirectoryLockedError);
     if (kind !== undefined) expect(existsSync(join(root, "b"))).toBe(false);

@@ -12,7 +12,7 @@ describe("a directory that must not vanish (BW5)", () => {
     expect(await disk.exists("/data/n1/member/wal")).toBe(true);
   });
 
-  test("every parent is synced, of relative paths up to the working directory", async () => {
+  test("every parent is fsynced, of relative paths up to the working directory", async () => {
     const synced = async (path: string): Promise<string[]> => {
       const paths: string[] = [];
       await makeDurableDirectories(recording(paths, undefined), [path]);

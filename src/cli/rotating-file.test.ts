@@ -55,7 +55,7 @@ describe("a rotating file", () => {
     expect(readdirSync(directory).filter((name) => name.endsWith(".gz"))).toHaveLength(1);
   });
 
-  it("goes on growing when it cannot be put aside", () => {
+  it("keeps growing when rotation fails", () => {
     const file = open();
     file.write("12345678\n");
     rmSync(directory, { recursive: true });

@@ -166,7 +166,7 @@ client-transport-security: {}
   });
 });
 
-describe("what users type", () => {
+describe("handwritten files", () => {
   it.each(["\n", "\r\n", "\r", "\u0085"])("reads durations with units after a comment, with %j as the line end", (end) => {
     const { config } = parseConfigFile(["# one", "backup-retention: 72h", "corrupt-check-time: 5000000000", ""].join(end));
     expect(config).toMatchObject({ backupRetention: 72 * 3_600_000, corruptCheckTime: 5000 });

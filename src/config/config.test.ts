@@ -161,7 +161,7 @@ describe("addresses", () => {
     expect(explicit.server.initialAdvertisePeerUrls).toEqual(["http://10.0.0.7:99"]);
   });
 
-  it("serves profiles when asked to, and at log level debug", () => {
+  it("serves profiles when enabled, and at log level debug", () => {
     expect(resolved().enableProfiling).toBe(false);
     expect(resolved({ logLevel: "debug" }).enableProfiling).toBe(true);
     const { enableProfiling, notices } = resolved({ enablePprof: true });
@@ -409,7 +409,7 @@ describe("problems", () => {
     ]);
   });
 
-  it("refuses values of another type, as plain JavaScript may give them", () => {
+  it("rejects values of another type, as plain JavaScript may give them", () => {
     const input = {
       name: 3,
       electionTimeout: "1000",

@@ -15,7 +15,7 @@ describe("parseInteger", () => {
     expect(parseInteger(text, "uint64")).toBe(value);
   });
 
-  it.each(["", "abc", "1__0", "_1", "1_", "1.5", "-1", "+1", "09", "0x", " 1", "1e3"])("refuses %j", (text) => {
+  it.each(["", "abc", "1__0", "_1", "1_", "1.5", "-1", "+1", "09", "0x", " 1", "1e3"])("rejects %j", (text) => {
     expect(() => parseInteger(text, "uint")).toThrow(/^parse error$/);
   });
 

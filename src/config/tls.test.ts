@@ -89,7 +89,7 @@ describe("TLS settings that cannot work", () => {
     expect(problems(input).map((problem) => problem.message)).toEqual([message]);
   });
 
-  it("are told all at once, each with the setting that is to blame", () => {
+  it("are reported together, each with the setting that caused it", () => {
     const input: EtcdConfig = {
       ...{ ...secure, ...securePeer, certFile: "expired.crt", keyFile: "expired.key", trustedCaFile: "text" },
       ...{ peerCertFile: "nope", peerKeyFile: "text", electionTimeout: 1 },
@@ -145,7 +145,7 @@ describe("TLS settings that work", () => {
     ).toEqual(warnings);
   });
 
-  it("demand certificates as soon as there is an authority to check them", () => {
+  it("require client certificates when a CA is configured", () => {
     expect(resolved({ ...secure, ...own, trustedCaFile: "ca.crt" }).tls.client?.demandsCertificates).toBe(true);
     expect(resolved({ ...secure, ...own }).tls.client?.demandsCertificates).toBe(false);
     expect(resolved({}).tls).toMatchObject({ client: undefined, peer: undefined });

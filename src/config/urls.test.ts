@@ -27,7 +27,7 @@ describe("parseUrl", () => {
     ["http://127.0.0.1:2379/", "URL must not contain a path: http://127.0.0.1:2379/"],
     ["http://127.0.0.1:abc", 'parse "http://127.0.0.1:abc": invalid port ":abc" after host'],
     ["ftp://a:1", "URL scheme must be http, https, unix, or unixs: ftp://a:1"],
-  ])("refuses %j", (text, message) => {
+  ])("rejects %j", (text, message) => {
     expect(() => parseUrl(text)).toThrow(new Error(message));
   });
 });

@@ -54,7 +54,7 @@ describe("failure tolerance", () => {
     ["three with a crash loop", [{}, {}, { vitals: { crashes: 3 } }], 0, "warning"],
     ["three with two down", [{}, DOWN, DOWN], 0, "critical"],
     ["four with two down", [{}, {}, DOWN, DOWN], 0, "critical"],
-  ])("of %s", (_, changes, failureTolerance, health) => {
+  ])("is computed for %s", (_, changes, failureTolerance, health) => {
     expect(diagnose(cluster(changes))).toMatchObject({ failureTolerance, health });
   });
 

@@ -38,7 +38,7 @@ describe("grant", () => {
     expect(leases.size).toBe(7);
   });
 
-  it("refuses a TTL above the maximum, also before it looks at the id", () => {
+  it("rejects a TTL above the maximum, also before it looks at the id", () => {
     const leases = lessor();
     leases.grant(id(1), 10, 0);
     const tooLarge = "lease-ttl-too-large|11|etcdserver: too large lease TTL";
@@ -131,7 +131,7 @@ describe("expiry", () => {
     expect(leases.expired(1e6, 100, 7000).length).toBe(47);
   });
 
-  it("a renewal moves the deadline to a full TTL from now", () => {
+  it("a keep-alive moves the deadline to a full TTL from now", () => {
     const leases = primary();
     leases.grant(id(1), 10, 0);
     expect(leases.renew(id(1), 9000)).toEqual({ outcome: "renewed", ttlSeconds: 10, checkpointed: false });
@@ -196,7 +196,7 @@ describe("leader change", () => {
     expect(leases.expired(56_000, 10, 7000)).toEqual([1n]);
   });
 
-  it("a renewal after the change gives up the extension", () => {
+  it("a keep-alive after the change gives up the extension", () => {
     const leases = lessor();
     leases.grant(id(1), 30, 0);
     leases.promote(0, 5000);
@@ -215,7 +215,7 @@ describe("leader change", () => {
     [999, false],
     [1000, true],
     [5000, true],
-  ])("of %i leases that end together, at most 750 end in any second: %s", (count, spread) => {
+  ])("when %i leases are due together, at most 750 expire in any second: %s", (count, spread) => {
     const leases = lessor();
     for (let n = 1; n <= count; n += 1) leases.grant(id(n), n % 10 === 0 ? 61 : 60, 0);
     leases.promote(1000, 500);
@@ -383,7 +383,7 @@ describe("restore", () => {
     expect(leases.keysOf(id(1))).toEqual(etcdRules ? ["b"] : ["a", "b"]);
   });
 
-  it("I19: refuses attachments to leases that are not there, and a lease stored twice", () => {
+  it("I19: rejects attachments to leases that are not there, and a lease stored twice", () => {
     expect(() => lessor().attach(key("a"), id(1))).toThrow("a lease that does not exist");
     const row = { id: id(1), ttlSeconds: 5, remainingTtlSeconds: 0 };
     expect(() => lessor().restore([row, row], [])).toThrow("zero or a duplicate");

@@ -112,7 +112,7 @@ describe("families", () => {
     );
   });
 
-  test("a source that is bound later is asked on each scrape", async () => {
+  test("a source that is bound later is read on each scrape", async () => {
     const metrics = new ServerMetrics();
     expect(await linesOf(metrics)).toContain("etcd_debugging_mvcc_keys_total 0");
     let keys = 5;

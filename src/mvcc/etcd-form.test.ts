@@ -29,7 +29,7 @@ describe("rows in etcd's form", () => {
     expect(rows.fromEtcd(deadKey, deadValue)[0]).toEqual(tombstoneKey(6, 0));
   });
 
-  it("are refused when anything is wrong with them", () => {
+  it("are rejected when anything is wrong with them", () => {
     const rows = new EtcdRows();
     const row = encodePut(arena, utf8Bytes("key"), 3, 5, 0, 2, utf8Bytes("value"), 0n).row.slice();
     const [key, value] = rows.toEtcd(rowKey(5, 0), row);

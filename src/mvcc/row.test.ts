@@ -35,7 +35,7 @@ describe("row values", () => {
     }
   });
 
-  it("of deletions hold only the key", () => {
+  it("a deletion stores only the key", () => {
     for (const length of [1, 127, 128, 5000]) {
       const key = "\xe9\x00".repeat(length).slice(0, length) as KeyString;
       const row = encodeTombstone(arena, key, 9, 2);
@@ -69,7 +69,7 @@ describe("row values", () => {
     }
   });
 
-  it("random bytes with a right checksum are refused without reading outside", () => {
+  it("random bytes with a right checksum are rejected without reading outside", () => {
     const random = seededRandom(8);
     let refused = 0;
     for (let i = 0; i < amount(10_000); i += 1) {

@@ -38,7 +38,7 @@ describe("ValueCache", () => {
     expect(cache.bytes).toBe(Array.from({ length: 15 }, (_, i) => pair(i + 1, 0).wireLength).reduce((a, b) => a + b));
   });
 
-  it.each(["add", "borrow"] as const)("counts the buffers of small pairs that arrive between large ones (%s)", (keep) => {
+  it.each(["add", "borrow"] as const)("counts the buffers of small key-values that arrive between large ones (%s)", (keep) => {
     const cache = new ValueCache(64 << 20);
     const mains = Array.from({ length: 200 }, (_, i) => i + 2);
     for (const main of mains) {
@@ -65,14 +65,14 @@ describe("ValueCache", () => {
     expect(cache.get(2999, 0)).toBeDefined();
   });
 
-  it("does not keep a pair larger than a generation", () => {
+  it("does not keep a key-value larger than a generation", () => {
     const cache = new ValueCache(2000);
     cache.add(2, 0, pair(2, 0, 5000));
     expect(cache.get(2, 0)).toBeUndefined();
     expect(cache.bytes).toBe(0);
   });
 
-  it("a pair that is used again does not hold the memory it came with", () => {
+  it("a key-value that is used again does not hold the memory it came with", () => {
     const cache = new ValueCache(4 * (CACHED_PAIR_OVERHEAD_BYTES + 50));
     const first = pair(2, 0);
     cache.add(2, 0, first);
@@ -82,7 +82,7 @@ describe("ValueCache", () => {
     expect(again?.wireBytes.buffer).not.toBe(first.wireBytes.buffer);
   });
 
-  it("finds every pair that fits, however large it is and however many maps it has", () => {
+  it("finds every key-value that fits, however large it is and however many maps it has", () => {
     const pairs = Array.from({ length: 3000 }, (_, i) => pair(i + 2, 0));
     for (const bytesMax of [4_000_000, 16_000_000, 64_000_000, 256_000_000]) {
       const cache = new ValueCache(bytesMax);

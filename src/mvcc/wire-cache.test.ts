@@ -32,7 +32,7 @@ function read(index: TreeIndex, cache: WireCache, list: PlaceList): { mains: num
   return { mains, gaps };
 }
 
-describe("the cache of pairs in wire form", () => {
+describe("the cache of key-values in wire form", () => {
   test("has the newest change of a key or none, however often its memory is used again", () => {
     const random = seededRandom(1);
     const index = new TreeIndex();

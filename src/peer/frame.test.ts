@@ -87,7 +87,7 @@ describe("frames", () => {
     );
   });
 
-  test("a length without a body is refused or costs little", () => {
+  test("a length without a body is rejected or costs little", () => {
     expect(() => decodeAll([Buffer.from("ffffffff00000000", "hex")])).toThrow(/the limit is/);
     expect(() => decodeAll([Buffer.from("0000000000000000", "hex")])).toThrow(/empty frame/);
     const before = process.memoryUsage().arrayBuffers;
@@ -105,7 +105,7 @@ describe("frames", () => {
     expect(decodeAll(cutInto(smallFrame(9, content), [1]))).toEqual([{ kind: 9, content: Buffer.from(content) }]);
   });
 
-  test("are not delivered after the handler asks to stop", () => {
+  test("are not delivered after the handler requests a stop", () => {
     const seen: number[] = [];
     const decoder = new FrameDecoder(100, (kind) => {
       seen.push(kind);

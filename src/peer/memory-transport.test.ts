@@ -182,7 +182,7 @@ describe("the network inside a process", () => {
     expect(rounds(b).at(-1)).toBe(9999);
   });
 
-  test("requests: answers, errors, cancelling, lost ones", async () => {
+  test("delivers responses and errors, and handles cancelled and lost requests", async () => {
     const clock = new ManualClock();
     let lose: string | undefined;
     const network = new MemoryNetwork({ clock, route: (parcel) => (parcel.type === lose ? [] : [5]) });
@@ -228,7 +228,7 @@ describe("the network inside a process", () => {
     });
   });
 
-  test("snapshots: whole, broken and resumed, refused, given up", async () => {
+  test("snapshots can be completed, resumed, rejected and abandoned", async () => {
     const clock = new ManualClock();
     const random = seededRandom(3);
     let loss = 0;

@@ -190,7 +190,7 @@ describe("raft messages", () => {
     );
   });
 
-  test("what was encoded stays as it is while others are encoded", () => {
+  test("an encoded message is not changed by later encodings", () => {
     const messages = fc.sample(message, 600);
     const encoded = messages.map((one) => encodeMessages([one], 9));
     const copies = encoded.map((bytes) => Buffer.from(bytes).toString("hex"));
@@ -306,11 +306,11 @@ describe("raft messages", () => {
     ["something behind the end", "9000"],
     ["a request among the messages", "914c01" + "00c400"],
     ["nothing", ""],
-  ])("refuses %s", (_name, hex) => {
+  ])("rejects %s", (_name, hex) => {
     expect(() => decodeMessages(Buffer.from(hex, "hex"))).toThrow(PeerFrameError);
   });
 
-  test("refuses entries whose terms go back or pass the leader's", () => {
+  test("rejects entries whose terms go back or pass the leader's", () => {
     const make = (terms: number[], prevTerm: number, term: number): Uint8Array =>
       encodeMessages([
         {
@@ -358,7 +358,7 @@ describe("requests, errors and offers", () => {
     expect(error.message).not.toContain("secret");
   });
 
-  test("a kind which this build does not know is told apart from garbage", () => {
+  test("a kind which this build does not know is distinguished from garbage", () => {
     const bytes = new Uint8Array(encodeRequest(1, "lease-renew", new Uint8Array(0)));
     // record, sequence, kind
     expect(bytes[2]).toBe(0);

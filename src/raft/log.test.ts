@@ -61,7 +61,7 @@ test("a commit index past the end of the log violates an invariant (BR23)", () =
   expect(log.commitTo(1)).toBe(false);
 });
 
-test("starting with a commit or applied index beyond the log is refused (BM11, BR23)", () => {
+test("starting with a commit or applied index beyond the log is rejected (BM11, BR23)", () => {
   expect(() => new RaftLog(new MemoryStorage(), 5, 0)).toThrow("acknowledged are missing");
   expect(() => new RaftLog(new MemoryStorage(), 0, 5)).toThrow("acknowledged are missing");
 });
@@ -73,7 +73,7 @@ test("an applied index above the stored commit index raises it (BS10)", () => {
   expect([log.committed, log.applied, log.handedOut]).toEqual([3, 3, 3]);
 });
 
-test("which log is more complete: the later last term, then the longer", () => {
+test("the more up-to-date log has the later last term, or else is longer", () => {
   const { log } = make([1, 2, 2]);
   const table: [number, number, boolean][] = [
     [3, 2, true],

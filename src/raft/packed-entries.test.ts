@@ -56,7 +56,7 @@ test("an entry that is still to be applied keeps what it was proposed with", () 
   expect(storage.entries(1, 5001, 5000).map(({ context }) => context)).toEqual(entries.map(({ context }) => context));
 });
 
-test("what was read stays as it was when its pack is filled with other entries", () => {
+test("entries already read do not change when their pack is reused", () => {
   const storage = new MemoryStorage();
   let last = 0;
   const append = (count: number, byte: number): void => {

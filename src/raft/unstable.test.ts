@@ -100,7 +100,7 @@ function run(seed: number, Tried = Unstable): void {
   }
 }
 
-test("what is called durable survives every crash, whenever appends complete", () => {
+test("entries reported as durable survive every crash, whenever appends complete", () => {
   for (const seed of seeds(400)) run(seed);
 });
 

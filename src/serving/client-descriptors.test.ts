@@ -64,7 +64,7 @@ describe("file descriptors", () => {
     expect(await processWith(40, 39).fill()).toBe(1);
   });
 
-  it("that the embedding program holds are unavailable until it closes them", async () => {
+  it("descriptors that the embedding program holds are unavailable until it closes them", async () => {
     const busy = processWith(1024, 700);
     expect(await busy.fill()).toBe(1024 - 700 - 64);
     busy.system.others = 45;
@@ -78,7 +78,7 @@ describe("file descriptors", () => {
     expect(open).toBeLessThanOrEqual(1024 - 600 - 64 + 20);
   });
 
-  it("that are exhausted block new clients, with one warning per minute", async () => {
+  it("descriptor exhaustion blocks new clients, with one warning per minute", async () => {
     const out = processWith(1024, 45);
     out.system.none = true;
     expect(await out.fill()).toBe(1);

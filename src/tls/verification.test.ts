@@ -50,13 +50,13 @@ describe("a certificate is good", () => {
     expect(judge(question)).toBe("accepted");
   });
 
-  it("whichever of several authorities with one name has signed it", () => {
+  it("whichever of several CAs with one name has signed it", () => {
     const namesakes = [makeAuthority("same"), makeAuthority("same"), makeAuthority("same")];
     for (const by of namesakes) expect(judge({ shown: [leafBy(by)], trusted: namesakes })).toBe("accepted");
     expect(judge({ shown: [leafBy(makeAuthority("same"))], trusted: namesakes })).toMatch(UNKNOWN);
   });
 
-  it("over either of two certificates of one intermediate authority", () => {
+  it("over either of two certificates of one intermediate CA", () => {
     const other = makeAuthority("other root");
     const cross = makeAuthority("inter", { by: other, key: inter.key });
     for (const trusted of [[root], [other]]) expect(judge({ shown: [leaf, inter, cross], trusted })).toBe("accepted");
@@ -69,7 +69,7 @@ describe("a certificate is good", () => {
   });
 });
 
-describe("a certificate is refused", () => {
+describe("a certificate is rejected", () => {
   const weak = makeAuthority("weak", { authority: false });
   const silent = makeOdd({ name: "silent" });
   const short = makeAuthority("short", { pathLength: 0 });
@@ -195,7 +195,7 @@ it("verification work is bounded for a chain with many CAs of the same name", ()
   expect(judge({ shown: [shown, ...crowd, last], trusted: [root] })).toMatch(/signature check attempts limit reached/);
 });
 
-describe("files of authorities", () => {
+describe("CA files", () => {
   const known = (text: string): number => authoritiesIn(text).size;
   it("may have texts between the certificates, other line ends, spaces, and other things in them", () => {
     expect(known(`subject=/CN=a: b\n${root.pem}\n# the next one\n${inter.pem}`)).toBe(2);

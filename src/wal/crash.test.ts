@@ -244,7 +244,7 @@ describe("errors of the disk", () => {
   });
 
   test.each(["once", "forever"] as const)(
-    "BW19: a sync error (%s) fails that append and all later ones, nothing is retried",
+    "BW19: an fsync error (%s) fails that append and all later ones, nothing is retried",
     async (kind) => {
       const disk = new ModelDisk();
       const wal = await Wal.create({ ...options, disk, metadata: { memberId: member(1), clusterId: 2n as never } });

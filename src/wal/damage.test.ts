@@ -70,8 +70,8 @@ function last<T>(list: readonly T[]): T {
   return list[list.length - 1] as T;
 }
 
-describe("BW20: damage before the last synced position", () => {
-  test.each([true, false])("a flipped bit anywhere (closed: %s): the same contents or a refusal", async (close) => {
+describe("BW20: damage before the last fsynced position", () => {
+  test.each([true, false])("a flipped bit anywhere (closed: %s) leaves the contents intact or is rejected", async (close) => {
     const { disk, states, segments } = await sample({ appends: 70, close });
     const random = seededRandom(9);
     const counts = { same: 0, refused: 0 };
@@ -89,7 +89,7 @@ describe("BW20: damage before the last synced position", () => {
     expect(counts.refused).toBeGreaterThan(8000 / STRIDE);
   });
 
-  test("a flipped bit in a commit index that was written without a sync before the log was closed", async () => {
+  test("a flipped bit in a commit index that was written without an fsync before the log was closed", async () => {
     const disk = new ModelDisk();
     const wal = await Wal.create({ disk, directory, segmentBytes: 8192, metadata: TEST_METADATA });
     await appended(wal, { hardState: { term: 1, vote: NO_MEMBER, commit: 0 }, entries: entries(1, 3, 1), mustSync: true });
@@ -115,7 +115,7 @@ describe("BW20: damage before the last synced position", () => {
     expect(refused).toBeGreaterThan(64);
   });
 
-  test("4 KiB blocks zeroed, swapped, or of an earlier time: the same contents or a refusal, but for the very last block", async () => {
+  test("zeroed, swapped or stale 4 KiB blocks leave the contents intact or are rejected, except for the last block", async () => {
     const { disk, states, segments } = await sample({ appends: 200, segmentBytes: 32768 });
     for (const name of segments) {
       const path = `${directory}/${name}`;
@@ -165,7 +165,7 @@ describe("BW20: damage before the last synced position", () => {
     expect(silent).toBeGreaterThan(0);
   });
 
-  test("random logs, flipped bits: the same contents or a refusal, and a log without claims is noticed", async () => {
+  test("bit flips in random logs are harmless or rejected, and a mutant that skips claims is detected", async () => {
     let refused = 0;
     for (const seed of seeds(25)) refused += await runWalDamage({ seed });
     expect(refused).toBeGreaterThan(amount(500));
@@ -174,7 +174,7 @@ describe("BW20: damage before the last synced position", () => {
     await expect(faulty.runWalDamage({ seed: 1 })).rejects.toThrow("went unnoticed");
   });
 
-  test("refusing changes nothing", async () => {
+  test("rejecting a log does not modify it", async () => {
     const { disk, states, segments } = await sample({ appends: 30 });
     const path = `${directory}/${segments[0]}`;
     disk.flipBit(path, 700, 2);
@@ -248,7 +248,7 @@ describe("the last record, not acknowledged", () => {
     }
   });
 
-  test("BW3: a file cut inside its records is refused, because a crash cannot do that; cut behind them it opens", async () => {
+  test("BW3: a file cut inside its records is rejected, because a crash cannot do that; cut after them it opens", async () => {
     const { disk, after, from, to, path } = await unacknowledged(40);
     const end = Math.ceil(to / 8) * 8;
     for (let at = 0; at <= end + 64; at += STRIDE) {
@@ -444,7 +444,7 @@ describe("the format", () => {
     ]);
   });
 
-  test("what the log writes is what the document says", async () => {
+  test("the log writes the documented format", async () => {
     const disk = new ModelDisk();
     const wal = await Wal.create({ disk, directory, segmentBytes: 8192, metadata: TEST_METADATA });
     await appended(wal, { entries: entries(1, 1, 3, 5), hardState: { term: 3, vote: member(7), commit: 1 } });
@@ -478,7 +478,7 @@ describe("the format", () => {
     expect(marker.subarray(48, 56).equals(u64(7))).toBe(true);
   });
 
-  test("BW10: contents that break a rule of the log are refused although every checksum matches", async () => {
+  test("BW10: contents that break a rule of the log are rejected although every checksum matches", async () => {
     const e = (index: number, term: number): Buffer => item(1, Buffer.concat([u64(index, term), Buffer.from("x")]));
     const marker = (index: number, term: number, counts: number[], flags = 0): Buffer => {
       const body = Buffer.alloc(24);

@@ -40,7 +40,7 @@ async function walWithTimedSyncs(inlineSyncMs: number) {
   return { syncs, append };
 }
 
-test("small groups are synced inline once the disk has shown that it is quick", async () => {
+test("small groups are fsynced inline once the disk has shown that it is quick", async () => {
   const { append } = await walWithTimedSyncs(1);
   expect(await append(10)).toBe(0);
   await append(20);
@@ -67,7 +67,7 @@ test("a stalling disk blocks the thread once, and inline fsyncs resume after eno
   expect(await append(100)).toBeGreaterThan(0);
 });
 
-test("a long time of slow syncs is soon forgotten", async () => {
+test("a long time of slow fsyncs is soon forgotten", async () => {
   const { syncs, append } = await walWithTimedSyncs(1);
   syncs.ms = 5;
   await append(300);
@@ -86,7 +86,7 @@ test("if only some fsyncs are fast, blocking is limited to the budget that they 
   expect(waitedMs).toBeLessThanOrEqual(400);
 });
 
-test("BW19: an inline sync that fails is not acknowledged, and not tried again", async () => {
+test("BW19: an inline fsync that fails is not acknowledged, and not tried again", async () => {
   const { syncs, append } = await walWithTimedSyncs(1);
   await append(30);
   syncs.failure = new Error("EIO");

@@ -7,7 +7,7 @@ import { Wal } from "./index.ts";
 const DIRECTORY = "data/member/wal";
 const SEGMENT_BYTES = 2 << 20;
 
-test("the next segment takes blocks ahead of time only as long as there is room, and gives them back", async () => {
+test("the next segment preallocates blocks only while there is disk space, and releases them", async () => {
   const prepared: string[] = [];
   const disk = new ModelDisk({
     onEvent: ({ path, kind, bytes }: DiskEvent) => {
@@ -88,7 +88,7 @@ test("one that cannot be filled for want of space gives back what it has taken",
   await again.close();
 });
 
-test("on a disk that is short of room, no segment is kept that the log can do without", async () => {
+test("unneeded segments are deleted when disk space is low", async () => {
   const disk = new ModelDisk();
   const wal = await Wal.create({ disk, directory: DIRECTORY, segmentBytes: 1024, metadata: TEST_METADATA });
   for (let i = 1; i <= 20; i++) await appended(wal, { entries: entries(i, i, 1, 200) });

@@ -71,7 +71,7 @@ test("a flipped bit costs the entries of its record, and the hole says which", a
   expect(lost).toBeGreaterThan(COUNT);
 });
 
-test("a log of a later version is refused as such, by members and tools, and one odd record is not one", async () => {
+test("a log of a later version is rejected as such, by members and tools, and one odd record is not one", async () => {
   const disk = new ModelDisk();
   await writeLog(disk, 64_000);
   const [path = ""] = segmentsOf(disk);

@@ -100,7 +100,7 @@ describe("create and open", () => {
 });
 
 describe("appending", () => {
-  test("BW2: no acknowledgement before the sync has returned", async () => {
+  test("BW2: no acknowledgement before the fsync has returned", async () => {
     let release: (() => void) | undefined;
     const disk = new ModelDisk({
       delay: (event) =>
@@ -123,7 +123,7 @@ describe("appending", () => {
     disk.crash("kill");
   });
 
-  test("BR2: terms and votes are synced even when the caller forgets to ask", async () => {
+  test("BR2: terms and votes are fsynced even when the caller does not request it", async () => {
     const syncs: string[] = [];
     const disk = new ModelDisk({
       onEvent: (event) => (event.kind === "sync" && event.path.endsWith(".wal") ? syncs.push(event.path) : undefined),
@@ -139,7 +139,7 @@ describe("appending", () => {
     await wal.close();
   });
 
-  test("everything queued while a sync runs becomes one group, and callbacks keep their order", async () => {
+  test("everything queued while an fsync runs becomes one group, and callbacks keep their order", async () => {
     const gates: (() => void)[] = [];
     let writes = 0;
     const disk = new ModelDisk({
@@ -172,7 +172,7 @@ describe("appending", () => {
     expect(contents.hardState.commit).toBe(10);
   });
 
-  test("appends of one turn share a sync", async () => {
+  test("appends in one event-loop iteration share an fsync", async () => {
     let syncs = 0;
     const disk = new ModelDisk({
       onEvent: (event) => {
@@ -289,7 +289,7 @@ describe("appending", () => {
     await wal.close();
   });
 
-  test("rules that the caller broke are refused, and stop the log", async () => {
+  test("rules that the caller broke are rejected, and stop the log", async () => {
     const broken: [string, (wal: Wal) => void][] = [
       ["gap", (wal) => wal.append({ entries: entries(5, 5, 1), mustSync: true }, () => undefined)],
       ["committed", (wal) => wal.append({ entries: entries(2, 2, 2), mustSync: true }, () => undefined)],
@@ -342,7 +342,7 @@ describe("appending", () => {
     await wal.close();
   });
 
-  test("close flushes what is queued, is idempotent, and refuses what comes later", async () => {
+  test("close flushes what is queued, is idempotent, and rejects what comes later", async () => {
     const { disk, wal } = await created();
     const results: string[] = [];
     for (let i = 1; i <= 5; i++)
@@ -357,7 +357,7 @@ describe("appending", () => {
     await again.close();
   });
 
-  test("reports sync durations and bytes written", async () => {
+  test("reports fsync durations and bytes written", async () => {
     const durations: number[] = [];
     let now = 0;
     const clock = { monotonicMs: () => now++, wallMs: () => 0, timer: () => ({ cancel: () => undefined }) };
@@ -379,7 +379,7 @@ describe("purge", () => {
     return made;
   }
 
-  test("BW8: deletes nothing without a marker on disk, nothing behind it, and keeps what it is told to", async () => {
+  test("BW8: deletes nothing without a durable marker or past it, and keeps the requested segments", async () => {
     const { disk, wal } = await filled();
     const all = await segmentsOf(disk);
     await wal.purge(40, 1);

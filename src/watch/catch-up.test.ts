@@ -46,7 +46,7 @@ describe("a stretch of history", () => {
     }
   });
 
-  it("refuses events outside of it", () => {
+  it("rejects events outside of it", () => {
     expect(() => new HistoryBatch([], 5, 5)).toThrow("empty revision range");
     expect(() => new HistoryBatch([event(4, "a")], 5, 9)).toThrow("outside its history batch");
     expect(() => new HistoryBatch([event(9, "a")], 5, 9)).toThrow("outside its history batch");

@@ -23,7 +23,7 @@ function pair(random: Random): KeyValue {
 }
 
 describe("encoded sizes", () => {
-  it("of varints are right at every border", () => {
+  it("varint sizes are correct at every boundary", () => {
     for (let bits = 0; bits <= 53; bits += 1) {
       for (const value of [2 ** bits - 1, 2 ** bits]) {
         if (value > 0 && value <= Number.MAX_SAFE_INTEGER)
@@ -33,7 +33,7 @@ describe("encoded sizes", () => {
     expect(varintBytes(0)).toBe(1);
   });
 
-  it("of pairs and events are those of the codec", () => {
+  it("key-value and event sizes match the codec", () => {
     const random = seededRandom(7);
     for (let n = 0; n < 3000; n += 1) {
       const kv = pair(random);
@@ -51,7 +51,7 @@ describe("encoded sizes", () => {
     }
   });
 
-  it("a creation has one form, whether the previous pair is wanted or not", () => {
+  it("a creation has one form, whether the previous key-value is wanted or not", () => {
     const kv = KeyValue.create({ key: Uint8Array.of(97), modRevision: 2, createRevision: 2 });
     const event = new WatchEvent({ type: "put", key: "a" as KeyString, kv, previous: undefined });
     expect(event.previousToLookUp).toBeUndefined();

@@ -82,7 +82,7 @@ describe("the watch index", () => {
     expect(index.check()).toBe(0);
   });
 
-  it("refuses empty ranges and items that are in it already", () => {
+  it("rejects empty ranges and items that are in it already", () => {
     const index = new WatchIndex<Item>();
     const item = new Item("a" as KeyString, "a" as KeyString);
     expect(() => index.add(item, item.start, item.end)).toThrow("a watched range is empty");

@@ -160,7 +160,7 @@ describe("the checker of histories", () => {
     expect(rules(told)).toEqual(["K3-real-time"]);
   });
 
-  it("K4: a wrong answer of a put, of a transaction, of a read", () => {
+  it("K4: detects a wrong response to a put, a transaction or a read", () => {
     for (const kind of ["put", "txn", "range"]) {
       const told = story();
       const one = pick(told, ({ exchange }) => {
@@ -394,7 +394,7 @@ describe("the lease checker", () => {
     expect(judge(undefined, { attached: false })).toEqual([]);
   });
 
-  it("L2: an end before the time that the last renewal gave", () => {
+  it("L2: detects an expiry before the deadline of the last keep-alive", () => {
     expect(judge(8900)).toEqual(["L2-not-early"]);
     // Answered only after the end: it may have come too late.
     expect(judge(8900, { renewals: [held.renewals[0] as Held["renewals"][0], { call: 4000, ret: 8950 }] })).toEqual([]);
@@ -404,7 +404,7 @@ describe("the lease checker", () => {
     expect(judge(undefined)).toEqual(["L3-not-forever"]);
   });
 
-  it("L6: a renewal after the end", () => {
+  it("L6: detects a keep-alive that succeeds after the lease ended", () => {
     expect(judge(9100, { renewals: [...held.renewals, { call: 9200, ret: 9210 }] })).toEqual(["L6-renewal-truth"]);
   });
 });

@@ -43,6 +43,6 @@ it("--help deletes nothing, even with --fresh", async () => {
   expect(existsSync(join(directory, "kept/member/wal"))).toBe(true);
 });
 
-it("refuses an odd size in one line", async () => {
+it("rejects an odd size in one line", async () => {
   expect(await run(["--size", "4"])).toEqual({ said: "cluster: --size must be one of 1, 3, 5, 7\n", status: 2 });
 });

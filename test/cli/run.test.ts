@@ -139,7 +139,7 @@ describe("variables", () => {
     ],
     [{ ETCD_LISTEN_CLIENT_URLS: "http://127.0.0.1:1" }, "--advertise-client-urls is required when --listen-client-urls is set explicitly"],
     [{ ETCD_CONFIG_FILE: "nope.yml" }, "open nope.yml: no such file or directory"],
-  ])("%j is refused", async (environment, error) => {
+  ])("%j is rejected", async (environment, error) => {
     const { status, log } = await refused([], { environment });
     const lines = log().filter((line) => line.level !== "info");
     expect([status, lines.map((line) => line.error)]).toEqual([1, [error]]);
@@ -174,7 +174,7 @@ describe("a configuration file", () => {
     expect(log().map((line) => line.error)).toEqual(['"positional" is not a valid flag']);
   });
 
-  it("is refused with the decoder's text", async () => {
+  it("is rejected with the decoder's text", async () => {
     const { status, log } = await refused([], { files: { "c.yml": "pre-vote: 3" }, environment: { ETCD_CONFIG_FILE: "c.yml" } });
     expect([status, log().map((line) => line.error)]).toEqual([
       1,
@@ -267,7 +267,7 @@ describe("a running server", () => {
     expect(stage.stdout()).toBe("");
   });
 
-  it("greets whoever typed npm start", async () => {
+  it("prints a greeting under npm start", async () => {
     const stage = perform(ALONE, { environment: { HOLDFAST_GREETING: "1" } });
     await stage.listening;
     expect(stage.stdout()).toBe("");
@@ -413,7 +413,7 @@ describe("a server whose discovery token is already used", () => {
 });
 
 describe("logs", () => {
-  it("go to files, several at once, at the chosen level and in the chosen form", async () => {
+  it("are written to several files, at the chosen level and in the chosen format", async () => {
     const stage = perform([...ALONE, "--log-outputs", "/l/a.log,stdout", "--log-level", "debug", "--log-format", "console"]);
     await stage.listening;
     const { logger } = stage.started[0] ?? {};

@@ -80,7 +80,7 @@ inFull("starts again at the socket file that its killed predecessor left", { tim
 });
 
 describe("a unit of Type=notify", { timeout: 60_000 }, () => {
-  it.for(["file", "abstract"])("is told by the main process itself, on a socket of kind %s", async (kind, context) => {
+  it.for(["file", "abstract"])("is notified by the main process itself, on a socket of kind %s", async (kind, context) => {
     const socket = kind === "file" ? join(directory, "notify") : `@holdfast-test-${process.pid}`;
     const manager = listenForDatagrams(socket);
     if (manager === undefined) return context.skip("koffi is not installed here, or this is not Linux");

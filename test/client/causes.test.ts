@@ -17,7 +17,7 @@ async function addressOfNobody(): Promise<string> {
 describe("errors lead to the cause", () => {
   const etcd = useTestEtcd({ before: beforeAll, after: afterAll }, { listen: true });
 
-  it("when nobody listens: a warning after the first refusals, and the cause in the end", async () => {
+  it("unreachable endpoints cause an early warning, and the final error has the cause", async () => {
     const warnings = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     const endpoints = [await addressOfNobody(), await addressOfNobody()];
     const client = createClient({ endpoints });
@@ -36,7 +36,7 @@ describe("errors lead to the cause", () => {
     warnings.mockRestore();
   });
 
-  it.each(WAYS)("in the stack, $name: the line that called", async ({ connect }) => {
+  it.each(WAYS)("the stack includes the calling line, $name", async ({ connect }) => {
     const client = connect(etcd());
     const stackOf = async (call: () => Promise<unknown>): Promise<string> => {
       try {
@@ -60,13 +60,13 @@ describe("errors lead to the cause", () => {
     [{ endpoints: ["http://a"], credentials: "root:secret" }, "credentials must be { username, password }, both strings"],
     [{ endpoints: ["http://a"], credentials: { user: "root", password: "secret" } }, /^credentials must be/],
     [{ endpoints: ["http://a"], timeoutMs: "5s" }, 'timeoutMs must be a number of milliseconds, not "5s"'],
-  ])("for wrong options: %j", (options, message) => {
+  ])("the error explains the invalid options %j", (options, message) => {
     expect(() => createClient(options as never)).toThrow(
       expect.objectContaining({ reason: "invalid-use", message: expect.stringMatching(message) }),
     );
   });
 
-  it("for a lease that is a number", async () => {
+  it("the error names a lease id that was passed as a number", async () => {
     const client = createClient({ endpoints: etcd().endpoints });
     const error = await failureOf(client.put("a", "b", { lease: 5 as unknown as bigint }));
     expect(error).toMatchObject({ reason: "invalid-use", message: expect.stringContaining("not 5") });

@@ -54,7 +54,7 @@ describe("msgpack", () => {
     await expect(fresh().put("a", new Uint16Array([300]) as unknown as string)).rejects.toMatchObject({ reason: "invalid-use" });
   });
 
-  it("refuses what it cannot write", async () => {
+  it("rejects what it cannot write", async () => {
     const client = fresh().withValues(msgpack());
     await expect(client.put("a", undefined)).rejects.toMatchObject({ reason: "invalid-use" });
     await expect(client.put("a", { run: () => 1 })).rejects.toMatchObject({ reason: "invalid-use" });

@@ -44,7 +44,7 @@ describe("results", { timeout: 90_000 }, () => {
     expect(JSON.stringify([put, lease, results])).toContain(`"memberId":"${put.header.memberId}"`);
   });
 
-  it("of alarms and permissionsOf are accepted by their counterparts", async () => {
+  it("results of alarms and permissionsOf are accepted by their counterparts", async () => {
     await using etcd = await startTestEtcd();
     const { maintenance, auth } = etcd.client.namespace("app/");
     const { services, id } = etcd.server;
@@ -62,7 +62,7 @@ describe("results", { timeout: 90_000 }, () => {
     expect([await auth.permissionsOf("a"), await auth.permissionsOf("b")]).toEqual([[], granted]);
   });
 
-  it("that name a member are accepted wherever a member is", async () => {
+  it("results that name a member are accepted wherever a member is", async () => {
     await using members = await startTestCluster({ config: { strictReconfigCheck: false } });
     const target = members.member(await members.follower());
     await members.member(await members.leader()).client.maintenance.moveLeader(target.id);
@@ -77,7 +77,7 @@ describe("results", { timeout: 90_000 }, () => {
     expect((await failureOf(cluster.removeMember("m1"))).message).toContain('such as server.id, not "m1"');
   });
 
-  it("of encodeValue are not encoded again by a codec that takes bytes", async () => {
+  it("results of encodeValue are not encoded again by a codec that takes bytes", async () => {
     await using etcd = await startTestEtcd();
     const client = etcd.client.withValues(msgpack<Date>());
     const queue = new Queue(client, "q");
@@ -88,7 +88,7 @@ describe("results", { timeout: 90_000 }, () => {
 });
 
 describe("options", { timeout: 90_000 }, () => {
-  it("that are unknown emit one warning each, and the calls still work", async () => {
+  it("unknown options emit one warning each, and the calls still work", async () => {
     await using etcd = await startTestEtcd();
     const { client } = etcd;
     const warnings = warningsOf("HOLDFAST_UNKNOWN_OPTION");

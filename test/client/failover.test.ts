@@ -23,7 +23,7 @@ const WAYS: readonly ClusterWay[] = [
 ];
 
 describe.each(someOf(WAYS))("when leaders die under load, $name", ({ connect }) => {
-  it("watches miss nothing and repeat nothing, writes are done once or told to be in doubt", async () => {
+  it("watches miss and duplicate no event, and writes apply once or report an unknown outcome", async () => {
     await using cluster = await startTestCluster({ listen: true });
     // Members that start anew get other ports; the addresses that a client was given stay.
     const proxies = await Promise.all(

@@ -65,7 +65,7 @@ describe("gRPC", () => {
     await proxy.close();
   }, 40_000);
 
-  it("does not repeat a write whose answer was dropped on the way, and repeats what was never sent", async () => {
+  it("retries a write that was never sent, but not one whose response was lost", async () => {
     const proxy = await TcpProxy.to(endpoint());
     const client = createClient({ endpoints: [proxy.url, endpoint()], transport: grpc() });
     for (let i = 0; i < 4; i += 1) await client.get("dropped");
@@ -195,7 +195,7 @@ describe("gRPC", () => {
     await other.close();
   });
 
-  inFull("carries large values and refuses what is too large", async () => {
+  inFull("carries large values and rejects what is too large", async () => {
     const client = createClient({ endpoints: etcd().endpoints, transport: grpc() });
     const value = "x".repeat(1_400_000);
     await using watch = client.watch("large");

@@ -38,7 +38,7 @@ describe("HTTP/JSON", () => {
     await proxy.close();
   });
 
-  it("does not repeat a write whose answer was dropped on the way", async () => {
+  it("does not retry a write whose response was lost", async () => {
     const proxy = await TcpProxy.to(endpoint());
     const client = createClient({ endpoints: [proxy.url, endpoint()] });
     proxy.onServerBytes = () => undefined;
@@ -61,7 +61,7 @@ describe("HTTP/JSON", () => {
     await proxy.close();
   });
 
-  it("takes another endpoint when nobody listens at one", async () => {
+  it("fails over when an endpoint is not listening", async () => {
     const gone = await httpServer(() => undefined);
     await gone.close();
     const client = createClient({ endpoints: [gone.url, endpoint()] });
@@ -189,7 +189,7 @@ describe("HTTP/JSON", () => {
 });
 
 describe("credentials", () => {
-  it("are turned into a token, once for all, and again when it is refused", async () => {
+  it("are exchanged for one shared token, and again when the token is rejected", async () => {
     let token = "";
     let asked = 0;
     let enabled = true;

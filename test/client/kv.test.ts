@@ -178,7 +178,7 @@ describe.each(WAYS)("keys and values, $name", ({ connect }) => {
     expect((await byNumber.range(10, { fromKey: true })).kvs.map((kv) => kv.value)).toEqual(["10", "100"]);
   });
 
-  it("refuses what is neither text nor bytes, as programs without types may give it", async () => {
+  it("rejects what is neither text nor bytes, as programs without types may give it", async () => {
     const client = fresh();
     const loose = client as unknown as { put(key?: unknown, value?: unknown): Promise<unknown>; get(key: unknown): Promise<unknown> };
     const failure = async (call: () => Promise<unknown>): Promise<unknown> => {
@@ -244,7 +244,7 @@ describe.each(WAYS)("keys and values, $name", ({ connect }) => {
     }
   });
 
-  it("asks about the cluster, members and anything else of the API", async () => {
+  it("reads members, status and alarms, and calls any other API method", async () => {
     const client = fresh();
     const members = await client.cluster.members();
     expect(members.map(({ name }) => name)).toEqual(["test"]);

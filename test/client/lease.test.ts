@@ -53,7 +53,7 @@ describe.each(WAYS)("leases, $name", ({ connect }) => {
     await other.close();
   });
 
-  it("are lost when somebody else ends them", async () => {
+  it("are lost when revoked externally", async () => {
     const lease = await client.lease({ ttlSeconds: 30 });
     await client.leases.revoke(lease.id);
     expect(await failureOf(lease.renew())).toMatchObject({ reason: "lease-lost", end: "expired" });
@@ -73,7 +73,7 @@ describe.each(WAYS)("leases, $name", ({ connect }) => {
 });
 
 describe("time and leases", () => {
-  it("keeps a lease alive, and lets one end that nobody renews", async () => {
+  it("keeps a lease alive, and lets a lease without keep-alives expire", async () => {
     await using etcd = await startTestEtcd();
     const kept = await etcd.client.lease({ ttlSeconds: 5 });
     const left = await etcd.client.lease({ ttlSeconds: 5, keepAlive: false });
@@ -129,7 +129,7 @@ describe("time and leases", () => {
     client.close();
   });
 
-  it("goes on trying to renew, however long its member has been away", async () => {
+  it("keeps retrying keep-alives, however long its member is down", async () => {
     await using etcd = await startTestEtcd();
     let away = false;
     let tries = 0;

@@ -299,7 +299,7 @@ describe("locks and time", () => {
     await holder.close();
   });
 
-  it("leave no key behind when the answer to the locking is lost", async () => {
+  it("leave no key behind when the lock response is lost", async () => {
     await using etcd = await startTestEtcd();
     let lose = 0;
     let refuse = 0;
@@ -402,8 +402,8 @@ describe("locks on a cluster that fails", () => {
   );
 });
 
-describe("what a lock cannot do", () => {
-  it("stop a holder that ignores its signal: only the fencing token orders external writes", async () => {
+describe("a lock's limits", () => {
+  it("a lock cannot stop a holder that ignores its signal: only the fencing token orders external writes", async () => {
     await using etcd = await startTestEtcd();
     const outside: { writer: string; token: number }[] = [];
     let resume = (): void => undefined;

@@ -13,7 +13,7 @@ afterAll(() => etcd.close());
 
 for (const way of WAYS.filter(({ name }) => name !== "HTTP/JSON")) {
   describe(way.name, () => {
-    test("tells the history of a key and what is deleted, in a namespace too, until a compaction takes it", async () => {
+    test("returns key history and deleted keys until a compaction, also in a namespace", async () => {
       await using client = way.connect(etcd).namespace(`${way.name}/`);
       const { revision: first } = await client.put("color", "red");
       await client.put("color", "green");

@@ -39,7 +39,7 @@ describe("the client without Node", () => {
     }
   });
 
-  it("and the server load optional modules only on demand", () => {
+  it("the server loads optional modules only on demand", () => {
     const member = reachable("src/embed/start-etcd.ts");
     expect(member).toContain("src/raft/raft.ts");
     // The store on a disk, the HTTP side, metrics for others, peers' frames, configuration files,

@@ -497,7 +497,7 @@ describe("recipes and time", () => {
     for (const { client } of [other, again]) client.close();
   });
 
-  it("leadership moves when a leader dies, and its work is told to stop before", async () => {
+  it("leadership moves when a leader dies, and its work is aborted first", async () => {
     await using etcd = await startTestEtcd();
     const log: string[] = [];
     const stop = new AbortController();

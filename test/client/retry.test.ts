@@ -11,7 +11,7 @@ describe("the retry policy", () => {
   const connect = (faults: Faults) =>
     clientOver({ endpoints: ["test"], transport: faultyMembers([{ name: "test", services: () => etcd().server.services }], faults) });
 
-  it("never repeats a write whose answer was lost", async () => {
+  it("never retries a write whose response was lost", async () => {
     let lose = 1;
     const calls: string[] = [];
     const client = connect({
@@ -133,7 +133,7 @@ describe("the retry policy", () => {
 describe("several members", () => {
   const cluster = useTestCluster({ before: beforeAll, after: afterAll });
 
-  it("are used in turn, and failed ones left alone", async () => {
+  it("are used round-robin, and failed ones are skipped", async () => {
     const asked: string[] = [];
     const dead = new Set<string>();
     const members = cluster().names.map((name) => ({ name, services: () => cluster().member(name).services }));
@@ -180,7 +180,7 @@ describe("several members", () => {
     }
   });
 
-  it("say when none of them answers", async () => {
+  it("the client reports when no member responds", async () => {
     const client = clientOver({
       endpoints: ["m1", "m2"],
       transport: faultyMembers(

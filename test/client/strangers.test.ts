@@ -45,7 +45,7 @@ describe("foreign keys under a lock's prefix", () => {
 });
 
 describe("a view", () => {
-  it("keeps the last value that it could read, names the key, and goes on", async () => {
+  it("keeps the last value that it could read, names the key, and continues", async () => {
     const { client } = etcd();
     const typed = client.withValues(json<{ n: number }>());
     await client.put("settings/a", '{"n":1}');

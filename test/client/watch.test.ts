@@ -93,7 +93,7 @@ describe.each(WAYS)("watches, $name", ({ connect }) => {
     expect(await watch.next()).toEqual({ done: true, value: undefined });
   });
 
-  it("end with their signal, with the reason of a refusal, and with `compacted`", async () => {
+  it("end with their signal, with the reason of a rejection, and with `compacted`", async () => {
     const client = fresh();
     const controller = new AbortController();
     const watch = client.watch("k", { signal: controller.signal });
@@ -181,7 +181,7 @@ describe.each(WAYS)("watches, $name", ({ connect }) => {
 describe("watches of a server that numbers them itself, as etcd's proxy does", () => {
   const etcd = useTestEtcd({ before: beforeAll, after: afterAll });
 
-  it("are told apart", async () => {
+  it("each receive their own events", async () => {
     const { services } = etcd().server;
     const numbering: LocalServices = {
       ...services,
@@ -358,7 +358,7 @@ describe("a watch on a cluster", () => {
     client.close();
   });
 
-  it("leaves a member without a leader and goes on without a gap", async () => {
+  it("leaves a member without a leader and continues without a gap", async () => {
     const lonely = await cluster().follower();
     const majority = cluster().names.filter((name) => name !== lonely);
     const client = cluster().newClient(...majority);
@@ -377,7 +377,7 @@ describe("a watch on a cluster", () => {
     cluster().heal();
   });
 
-  it("goes on when its member is killed", async () => {
+  it("continues when its member is killed", async () => {
     const { client } = cluster();
     await cluster().leader();
     await using watch = client.watch("kill/", { prefix: true });
@@ -401,7 +401,7 @@ describe("a watch on a cluster", () => {
   });
 });
 
-describe("a watch that is refused", () => {
+describe("a watch that is rejected", () => {
   it("does not try forever what cannot succeed", async () => {
     await using etcd = await startTestEtcd();
     const members = [{ name: "test", services: () => etcd.server.services }];

@@ -131,7 +131,7 @@ describe("search", () => {
   });
 });
 
-test("what is wrong in a request is named", async () => {
+test("the error names the invalid part of a request", async () => {
   const wrong: readonly [string, object][] = [
     ["limit", { limit: 0 }],
     ["limit", { limit: "5" }],

@@ -44,7 +44,7 @@ test("the member list shows each member's status, and keeps unreachable members"
   await cluster.start(stopped);
 });
 
-test("locks show who holds them and who waits, whichever member is asked", async () => {
+test("every member shows the holders and waiters of locks", async () => {
   const { lock, lease, kv } = cluster.member(leader).services;
   const grant = async (ttl: number): Promise<bigint> => (await lease.leaseGrant(api.LeaseGrantRequest.create({ ttl }), {})).id;
   const [first, second, other] = [await grant(1000), await grant(500), await grant(700)];
@@ -92,7 +92,7 @@ test.each([
   await eventually(async () => (await found()).length === 0);
 });
 
-test("leases are listed by their ids, a page at a time, whichever member is asked", async () => {
+test("leases are listed by their ids, a page at a time, on every member", async () => {
   const { lease, kv } = cluster.member(leader).services;
   for (const { id } of (await lease.leaseLeases(api.LeaseLeasesRequest.create({}), {})).leases)
     await lease.leaseRevoke(api.LeaseRevokeRequest.create({ id }), {});

@@ -23,7 +23,7 @@ describe("Kubernetes' objects in the console", () => {
     });
   }
 
-  it("tells a kind that it does not know, and damaged bytes", () => {
+  it("reports an unknown kind and corrupt bytes", () => {
     const stored = readFileSync(join(GOLDEN, "lease.bin"));
     expect(readObject(fromArray(Buffer.from(stored.toString("latin1").replace("Lease", "Leash"), "latin1")))).toBeUndefined();
     expect(() => readObject(fromArray(stored.subarray(0, -8)))).toThrow(RangeError);

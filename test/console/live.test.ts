@@ -65,7 +65,7 @@ test("a ticket opens one socket, once", async () => {
   await once(first.socket, "close");
 });
 
-test("many watches share a socket; every change is counted, the newest are told", async () => {
+test("many watches share a socket; every change is counted, the newest are sent", async () => {
   const live = await Live.open();
   live.send({ type: "watch", id: 0, prefix: b64("a/"), valueBytes: 3 });
   live.send({ type: "watch", id: 7, prefix: "" });

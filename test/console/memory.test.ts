@@ -10,7 +10,7 @@ import { SimClock } from "../../src/testing/simulation/sim-clock.ts";
 import { eventually } from "../support/waiting.ts";
 import { b64, consoleOf } from "./support.ts";
 
-test("the revision at the start is noted at once", async () => {
+test("the revision at the start is noted immediately", async () => {
   const member = () => ({ store: { revision: 7 } }) as Server;
   const memory = await ConsoleRecorder.open({
     clock: new SimClock(),

@@ -36,7 +36,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     skip(CHROMIUM === undefined, "no chromium is on the PATH, and CHROMIUM names none");
   });
 
-  describe("of a cluster of three", () => {
+  describe("with a cluster of three", () => {
     let cluster: TestCluster;
     let leader: string;
     const consoleOf = (name: string): string => `${cluster.member(name).clientUrls[0]}/console/`;

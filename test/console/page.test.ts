@@ -84,7 +84,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await page.tabTo(page.page.getByRole("textbox", { name: "New value" }));
   }
 
-  it("tells a newcomer what an empty store is, and takes the first key", async () => {
+  it("explains an empty store, and accepts the first key", async () => {
     await use("", async (page) => {
       await page.sees("No keys yet");
       await page.button("Create");
@@ -136,7 +136,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await opened.sees(page.getByRole("treeitem").nth(1));
   });
 
-  inFull("shows a change of a row without asking for anything", async () => {
+  inFull("shows a change of a row without sending a request", async () => {
     await client.put("live/a", "");
     await use("#/keys/live/", async (page) => {
       await page.sees(page.page.getByRole("row", { name: /^a / }));
@@ -230,7 +230,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("reads an object of Kubernetes as YAML, and tells what changed in it", async () => {
+  inFull("reads an object of Kubernetes as YAML, and shows what changed in it", async () => {
     const stored = readFileSync("test/golden/kubernetes/deployment.bin");
     await client.put("registry/deployments/shop/web", stored);
     await client.put("registry/deployments/shop/web", Buffer.from(stored.toString("latin1").replace("nginx:1.29", "nginx:1.30"), "latin1"));
@@ -491,7 +491,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await eventually("only the delayed job is left", async () => (await app.count("holdfast/queues/mails/jobs/", { prefix: true })) === 1);
   });
 
-  inFull("turns the pages of many leases, and opens one", async () => {
+  inFull("pages through many leases, and opens one", async () => {
     const own = await member();
     try {
       const leases = await Promise.all(Array.from({ length: 50 }, () => own.client.lease({ ttlSeconds: 600 })));

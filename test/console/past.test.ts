@@ -37,7 +37,7 @@ beforeAll(async () => {
 afterAll(() => etcd.close());
 
 describe("history", () => {
-  test("of a key is told newest first, with deletions, page by page", async () => {
+  test("lists a key's changes newest first, with deletions, page by page", async () => {
     const whole = await request("history", { key: b64("app/color"), valueBytes: 3 });
     const shown = whole.changes.map((change) =>
       change.type === "put" ? `${change.modRevision} ${text(change.value ?? "")} of ${change.size}` : `${change.modRevision} deleted`,
@@ -111,7 +111,7 @@ test("compacted revisions disappear from all history views, which report the old
   expect((await request("activity", {})).after).toBe(compactRevision);
 });
 
-test("an answer holds a megabyte of values at most, and says the size of all", async () => {
+test("a response holds at most a megabyte of values, and reports the size of all", async () => {
   for (let i = 0; i < 20; i += 1) await etcd.client.put("long", "x".repeat(100_000));
   const { changes } = await request("history", { key: b64("long"), valueBytes: 65_536 });
   expect(changes).toHaveLength(20);

@@ -100,7 +100,7 @@ describe("JSON that is stored on one line", () => {
     );
   });
 
-  it("is told apart from other values, which keep their layout", () => {
+  it("is distinguished from other values, which keep their layout", () => {
     for (const text of ['{\n"a": 1}', "12", '{"a": 1', "[text]"]) expect(indented(text)).toBeUndefined();
     expect(onOneLine('{\n  "a": oops\n}', '{"a":1}')).toBe('{\n  "a": oops\n}');
   });

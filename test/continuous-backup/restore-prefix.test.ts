@@ -9,7 +9,7 @@ import { get, put, text } from "../support/cluster.ts";
 import { eventually } from "../support/waiting.ts";
 import { archived, Site } from "./support.ts";
 
-it("restore-prefix brings deleted keys back after a compaction, and touches others only when asked", async () => {
+it("restore-prefix brings deleted keys back after a compaction, and touches others only on request", async () => {
   await using site = new Site();
   const member = await site.start("data", { listenClientUrls: ["http://127.0.0.1:0"] });
   const { kv, lease } = member.services;

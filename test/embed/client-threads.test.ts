@@ -42,7 +42,7 @@ describe("threads: 1", () => {
     await server.close();
   });
 
-  it("answers every kind of call", async () => {
+  it("serves every kind of call", async () => {
     const watch = client.watch("k/", { prefix: true });
     await watch.ready;
     const value = "ä".repeat(300_000);
@@ -60,7 +60,7 @@ describe("threads: 1", () => {
     expect(await failureOf(client.get("a", { revision: 1_000_000 }))).toMatchObject({ reason: "future-revision" });
   });
 
-  it("answers JSON, passes on the endpoints, and counts what it has served", async () => {
+  it("serves JSON, relays the endpoints, and counts what it has served", async () => {
     const url = server.clientUrls[0] as string;
     expect(await (await fetch(`${url}/health`)).json()).toMatchObject({ health: "true" });
     const long = Buffer.alloc(700_000, "x").toString("base64");
@@ -76,7 +76,7 @@ describe("threads: 1", () => {
     expect(metrics).toContain('{grpc_code="OK",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 22');
   });
 
-  inFull("has every pair of a long range in JSON, and streams", async () => {
+  inFull("has every key-value of a long range in JSON, and streams", async () => {
     await using json = createClient({ endpoints: server.clientUrls });
     const keys = Array.from({ length: 3000 }, (_, i) => `long/${String(i).padStart(4, "0")}`);
     await Promise.all(keys.map((key) => server.client.put(key, key.repeat(100))));
@@ -91,7 +91,7 @@ describe("threads: 1", () => {
     expect((await watch.next()).value?.events[0]?.key).toBe("json");
   });
 
-  it("is replaced when it dies: its callers are told, and the next ones served", async () => {
+  it("is replaced when it dies: its callers are notified, and the next ones served", async () => {
     const watch = client.watch("after");
     await watch.ready;
     const channel = grpc().connect(server.clientUrls[0] as string);

@@ -124,7 +124,7 @@ describe("an embedded member", () => {
     }
   });
 
-  it("leaves nothing behind, ten times in a row and ten at once", async () => {
+  it("leaves nothing behind, ten times in a row and ten concurrently", async () => {
     const program = await programOf("test/embed/leaks-child.ts");
     // Ends by itself, or is killed at the timeout and fails.
     const { stdout, stderr } = await run(process.execPath, [program.path, directory], { timeout: 100_000 });

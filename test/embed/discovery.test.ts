@@ -73,7 +73,7 @@ describe("members that use a discovery service", () => {
   });
 
   inFull(
-    "wait for a registry that is not there yet, and give up when they are told to",
+    "wait for a registry that is not there yet, and give up when aborted",
     async () => {
       const port = await freePorts(1);
       const warned: string[] = [];
@@ -107,7 +107,7 @@ describe("members that use a discovery service", () => {
 });
 
 describe("members that find each other by SRV records", () => {
-  it("found a cluster with those that the records name; others refuse to start", async () => {
+  it("found a cluster with those that the records name; others fail to start", async () => {
     const first = await freePorts(4);
     const ports = [first, first + 1, first + 2];
     const dns = await startDnsServer({ "_etcd-server-x._tcp.example.test": ports.map((port) => ({ target: "localhost", port })) });

@@ -78,7 +78,7 @@ inFull("replicas that are restored from different backups wait", LONG, async () 
   await expect(deployment.reasonToWait(0, [0, 1], "backups")).resolves.toContain("restored from different backups");
 });
 
-inFull("of two single-machine stores that become peers, the second does not serve", LONG, async () => {
+inFull("when two single-machine stores become peers, the second does not serve", LONG, async () => {
   const deployment = await Deployment.create();
   for (const at of [0, 1]) await (await deployment.join({ dataDir: deployment.dataDir(at) })).close();
   const first = await deployment.start(0, [0, 1]);

@@ -27,7 +27,7 @@ async function refusedElsewhere(config: ReturnType<typeof quietConfig>): Promise
   expect(outcome).toBe("data-directory-locked");
 }
 
-describe("a second opener of the data directory is refused, and nothing is lost", () => {
+describe("a second opener of the data directory is rejected, and nothing is lost", () => {
   inFull("in another process", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a")));
     await refusedElsewhere(member.config);
@@ -72,7 +72,7 @@ describe("a second opener of the data directory is refused, and nothing is lost"
     expect(await member.missing()).toEqual([]);
   });
 
-  inFull("under another name of it", async () => {
+  inFull("through another path to the directory", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a")));
     symlinkSync(join(directory, "a"), join(directory, "link"));
     await expect(startEtcd(quietConfig(join(directory, "link")))).rejects.toMatchObject(LOCKED);
@@ -93,7 +93,7 @@ describe("a second opener that waits for the lock", () => {
     await server.close();
   });
 
-  test("is refused when its time is up, and may give up before", async () => {
+  test("is rejected at its timeout, and can be aborted earlier", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a")));
     await expect(startEtcd(member.config, { lockTimeoutMs: 50 })).rejects.toMatchObject(LOCKED);
     const abort = new AbortController();
@@ -105,7 +105,7 @@ describe("a second opener that waits for the lock", () => {
   });
 });
 
-describe("a second opener of the log directory is refused, and nothing is lost", () => {
+describe("a second opener of the log directory is rejected, and nothing is lost", () => {
   inFull("when both members keep their logs apart", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a"), { walDir: join(directory, "log") }));
     symlinkSync(join(directory, "log"), join(directory, "link"));
@@ -117,7 +117,7 @@ describe("a second opener of the log directory is refused, and nothing is lost",
     expect(await member.missing()).toEqual([]);
   });
 
-  test("when it lies in the other member's data directory", async () => {
+  test("when it is inside the other member's data directory", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a")));
     for (const walDir of ["a/member/wal", "a/member/snap/db", "a/log"]) {
       await expect(startEtcd(quietConfig(join(directory, "b"), { walDir: join(directory, walDir) }))).rejects.toMatchObject(LOCKED);
@@ -152,7 +152,7 @@ describe("a member that has lost its directory lock acknowledges nothing more", 
     expect(await member.missing(quietConfig(join(directory, place)))).toEqual([]);
   });
 
-  test("also when nobody writes to it", async () => {
+  test("also when it receives no writes", async () => {
     const data = join(directory, "a");
     const server = await startEtcd(quietConfig(data));
     await server.ready;

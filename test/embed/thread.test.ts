@@ -126,7 +126,7 @@ describe("thread: true", () => {
     await Promise.all(members.map((member) => member.close()));
   });
 
-  it("refuses what a member in the program's thread refuses, by the same errors", async () => {
+  it("rejects what a member in the program's thread rejects, by the same errors", async () => {
     const dataDir = join(scratch, "locked");
     await using first = await startEtcd({ ...ALONE, dataDir });
     await first.ready;

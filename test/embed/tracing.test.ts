@@ -88,7 +88,7 @@ function treeOf(spans: readonly CollectedSpan[]): unknown[] {
 }
 
 describe("traces", () => {
-  it("have a span for each call, and one for what it asked for", async () => {
+  it("have a span for each call, and one for the requested operation", async () => {
     const collector = await collect();
     const member = await testMember(await freePorts(2), tracing(collector, { distributedTracingInstanceId: "m1" }));
     await callEverything(member.url);
@@ -158,7 +158,7 @@ describe("traces", () => {
     expect(treeOf(ours.spans)).toEqual(treeOf(calls));
   });
 
-  it("go on over gRPC metadata, and end with their streams", async () => {
+  it("continue over gRPC metadata, and end with their streams", async () => {
     const collector = await collect();
     const member = await testMember(await freePorts(2), tracing(collector, { distributedTracingSamplingRate: 0 }));
     const plain = createClient({ endpoints: [member.url], transport: grpc() });
@@ -185,7 +185,7 @@ describe("traces", () => {
 });
 
 describe("a collector", () => {
-  inFull("that is down does not affect calls, and its return is logged", async () => {
+  inFull("a collector that is down does not affect calls, and its return is logged", async () => {
     const port = await freePorts(3);
     const logged: string[] = [];
     const log = (_fields: object, message: string): void => void logged.push(message);
@@ -210,7 +210,7 @@ describe("a collector", () => {
     expect(logged.filter((message) => message === failed)).toHaveLength(1);
   });
 
-  it("that hangs does not block the member's shutdown", async () => {
+  it("a collector that hangs does not block the member's shutdown", async () => {
     const silent = createServer((socket) => socket.resume());
     await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
     const { port } = silent.address() as { port: number };

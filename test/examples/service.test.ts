@@ -58,7 +58,7 @@ describe("the service loses no job and commits none twice", { concurrent: true, 
     expect(await run("dns", "named")).toContain("all restarted at new addresses");
   });
 
-  inFull("and fails no request during rolling deploys with empty disks and scaling", async (context) => {
+  inFull("no request fails during rolling deploys with empty disks and scaling", async (context) => {
     context.skip(!hasNamespaces(), "needs unprivileged user namespaces, ip and nsenter");
     prepareBuild();
     const words = ["--import", "tsx", "test/examples/rollouts/main.ts", "--only", "short"];

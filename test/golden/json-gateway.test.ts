@@ -35,7 +35,7 @@ describe("request bodies recorded with etcd", () => {
     expect(recorded.filter((entry) => entry.error === null).length).toBeGreaterThan(100);
   });
 
-  test("each gets the same answer", () => {
+  test("each gets the same response", () => {
     const differing = recorded.filter((entry) => errorOf(entry) !== entry.error).map((entry) => ({ ...entry, ours: errorOf(entry) }));
     expect(differing).toEqual([]);
   });

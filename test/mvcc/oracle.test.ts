@@ -230,7 +230,7 @@ describe("the store against a real etcd", () => {
     // Often no key at all is left, which the hash has a rule of its own for.
     [3, 24104, ["a", "b"]],
   ] as const)(
-    "the same random requests get the same answers, errors and hashes, seed %i",
+    "the same random requests get the same responses, errors and hashes, seed %i",
     { timeout: 600_000 },
     async ([seed, port, keys], { skip }) => {
       skip(ORACLE_ETCD === undefined, ORACLE_MISSING);

@@ -152,7 +152,7 @@ describe("the store browser", () => {
     }
   });
 
-  test("tells the history of a key, from what was there at the compaction on", async () => {
+  test("returns the history of a key, starting with its value at the compaction", async () => {
     const newest = harness.store.revision;
     await looking(0, async (browser) => {
       for (const key of new Set(events.filter((_, n) => n % 23 === 0).map((event) => event.key))) {
@@ -224,7 +224,7 @@ describe("the store browser", () => {
     }
   });
 
-  test("loads pairs, and leaves out what is gone", async () => {
+  test("loads key-values, and leaves out what is gone", async () => {
     await looking(0, async (browser) => {
       const keys = await browser.keys(...ALL, 40);
       const values: unknown[] = [];

@@ -115,7 +115,7 @@ describe("revisions", () => {
 });
 
 describe("transactions", () => {
-  it("BV2: a read that cannot be answered fails the transaction on every member alike", async () => {
+  it("BV2: a read that cannot be served fails the transaction on every member alike", async () => {
     const members = [await MvccHarness.open(), await MvccHarness.open({ cacheBytesMax: 0 })];
     const answers: string[][] = [];
     for (const h of members) {
@@ -141,7 +141,7 @@ describe("transactions", () => {
     ]);
   });
 
-  it("BV3: a transaction that is refused late leaves nothing behind", async () => {
+  it("BV3: a transaction that is rejected late leaves nothing behind", async () => {
     const h = await MvccHarness.open({ leases: [5n] });
     h.put("a", "1", { lease: 5n });
     await h.flush();
@@ -230,7 +230,7 @@ describe("transactions", () => {
     expect(await h.all()).toEqual(["a 5 5 1 2", "b 3 3 1 1"]);
   });
 
-  it("BV6: equal requests give equal answers, rows and hashes, with or without cache, prefetches, batches and restarts", async () => {
+  it("BV6: equal requests give equal responses, rows and hashes, with or without cache, prefetches, batches and restarts", async () => {
     const random = seededRandom(3);
     const members = [
       await MvccHarness.open({ leases: [1n] }),
@@ -467,7 +467,7 @@ describe("quirks that clients can see", () => {
 });
 
 describe("validation", () => {
-  it("BV10: unknown enum numbers are refused where they are checked", async () => {
+  it("BV10: unknown enum numbers are rejected where they are checked", async () => {
     const { store } = await MvccHarness.open();
     for (const sortOrder of [-1, 3, 2 ** 31 - 1])
       expect(reasonOf(() => store.checkRange(rangeOf("a", "", { sortOrder })))).toBe("invalid-sort-option");
@@ -704,7 +704,7 @@ describe("reads", () => {
     expect(h.store.readerCount).toBe(0);
   });
 
-  it("rangeNow answers from memory or not at all", async () => {
+  it("rangeNow responds from memory or not at all", async () => {
     const h = await MvccHarness.open({ rangeCacheBytesMax: 0 });
     for (let i = 0; i < 1200; i += 1) h.put(`k${`${i}`.padStart(4, "0")}`, "v");
     await h.flush();
@@ -723,7 +723,7 @@ describe("reads", () => {
     expect(h.backend.syncReads).toBe(0);
   });
 
-  it("what fits into the range cache is there from the start on", async () => {
+  it("key-values that fit into the range cache are loaded at startup", async () => {
     const h = await MvccHarness.open();
     for (let i = 0; i < 200; i += 1) h.put(`k${i}`, "v");
     h.put("k7", "newer");
@@ -777,7 +777,7 @@ describe("rows", () => {
     expect(h.store.prefetch([putOf("plain"), deleteOf("a", "z"), TxnRequest.create({ success: [putOp("x")] })])).toBeUndefined();
   });
 
-  it("BW16: a row that comes back altered, moved or not at all is never answered", async () => {
+  it("BW16: an altered, moved or missing row is never served", async () => {
     const damage: [string, (h: MvccHarness, key: string) => void, string[]][] = [
       [
         "altered",
@@ -843,7 +843,7 @@ describe("rows", () => {
     }
   });
 
-  it("BW16: the fault planted for it is seen: an altered value is answered", async () => {
+  it("BW16: a mutant that serves an altered value is detected", async () => {
     const h = await (await harnessWith("skip-row-checksum")).open({ cacheBytesMax: 0 });
     h.put("a", "value");
     await h.flush();
@@ -903,7 +903,7 @@ describe("rows", () => {
 });
 
 describe("compaction", () => {
-  it("K10: refuses what is compacted already, then what is in the future", async () => {
+  it("K10: rejects what is compacted already, then what is in the future", async () => {
     const h = await MvccHarness.open();
     h.put("a");
     h.put("a");
@@ -963,7 +963,7 @@ describe("compaction", () => {
     expect([...h.backend.rows.keys()].filter((key) => key.startsWith("k")).length).toBe(1);
   });
 
-  it("a previous pair is there exactly if its revision is not compacted, whatever has been removed yet", async () => {
+  it("a previous key-value is there exactly if its revision is not compacted, whatever has been removed yet", async () => {
     const h = await MvccHarness.open();
     const { events } = {
       events: [...h.put("a", "1").events, ...h.put("a", "2").events, ...h.put("b", "1").events, ...h.put("a", "3").events],
@@ -1026,7 +1026,7 @@ describe("compaction", () => {
     expect([...h.backend.rows.keys()].filter((key) => key.startsWith("k")).length).toBe(2);
   });
 
-  it("BV9: nothing below what is compacted, also no negative revision, can be asked for", async () => {
+  it("BV9: compacted and negative revisions cannot be requested", async () => {
     const h = await MvccHarness.open();
     for (const revision of [-1, -2, -Number.MAX_SAFE_INTEGER]) expect(reasonOf(() => h.compact(revision))).toBe("compacted");
     expect(h.store.compactionPending).toBe(false);
@@ -1108,7 +1108,7 @@ describe("hashes", () => {
   });
 });
 
-describe("an answer that is too large", () => {
+describe("a response that is too large", () => {
   const KEYS = 50;
   const all = () => rangeOp("k", "l");
   const filled = async (): Promise<MvccHarness> => {
@@ -1117,7 +1117,7 @@ describe("an answer that is too large", () => {
     return h;
   };
 
-  it("is refused before it fills the memory", async () => {
+  it("is rejected before it fills the memory", async () => {
     const { store } = await filled();
     expect((await store.readOnlyTxn(TxnRequest.create({ success: [all(), all()] }))).responses).toHaveLength(2);
     expect(await reasonOfAsync(() => store.readOnlyTxn(TxnRequest.create({ success: [all(), all(), all()] })))).toBe("answer-too-large");

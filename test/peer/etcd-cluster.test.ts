@@ -155,7 +155,7 @@ describe("with etcd itself", () => {
     },
   );
 
-  test("a promotion that is passed on to the leader is judged by the client's rights", { timeout: TEST_MS }, async (context) => {
+  test("a promotion forwarded to the leader is checked against the client's permissions", { timeout: TEST_MS }, async (context) => {
     const kind = etcdOf("3.7");
     if (kind === undefined) return context.skip(ETCD_VERSIONS_MISSING);
     await using cluster = new ProcessCluster({ kind, size: 2, portBase: await freePorts(10) });

@@ -151,7 +151,7 @@ describe("an invalid peer request", () => {
     expect(await refusals({ url: here.url(), clusterId: CLUSTER.toString(16), id: "1", known: "2", removed: "3" })).toEqual(REFUSALS);
   });
 
-  test.for(ETCD_VERSIONS)("is refused by etcd %s", { timeout: 120_000 }, async (version, context) => {
+  test.for(ETCD_VERSIONS)("is rejected by etcd %s", { timeout: 120_000 }, async (version, context) => {
     const kind = etcdOf(version);
     if (kind === undefined) return context.skip(ETCD_VERSIONS_MISSING);
     await using cluster = new ProcessCluster({ kind, size: 2, portBase: await freePorts(6), flags: ["--strict-reconfig-check=false"] });
@@ -167,7 +167,7 @@ describe("an invalid peer request", () => {
     expect(await refusals(target)).toEqual({ ...REFUSALS, "post, removed": "Error: aborted" });
   });
 
-  test("for another member gets 412, not the status for removed members", async () => {
+  test("a request for another member gets 412, not the status for removed members", async () => {
     const here = await member(1);
     const target = { url: here.url(), clusterId: CLUSTER.toString(16), id: "1", known: "2", removed: "3" };
     const body = encodeEtcdMessage(etcdMessage(EtcdType.heartbeat, { from: memberId(2), to: memberId(9) }, { term: 1 }));
@@ -409,7 +409,7 @@ describe("snapshots between holdfast and etcd", () => {
 describe("small requests", () => {
   const { signal } = new AbortController();
 
-  test("from etcd members use the same handlers as those from holdfast", async () => {
+  test("requests from etcd members use the same handlers as those from holdfast", async () => {
     const asked: string[] = [];
     const onRequest: PeerHandlers["onRequest"] = async (_from, kind, body, { token }) => {
       asked.push(`${kind}${token === undefined ? "" : ` for ${token}`}`);
@@ -460,7 +460,7 @@ describe("small requests", () => {
     expect(asked).toContain("member-promote for root.1");
   });
 
-  test("to etcd members are made as etcd's members make them", async () => {
+  test("requests to etcd members are made as etcd's members make them", async () => {
     const { here, etcd } = await withEtcd();
     const { transport } = here;
     const request = (kind: Parameters<typeof transport.request>[1], body: Uint8Array) =>

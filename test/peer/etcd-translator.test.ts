@@ -129,7 +129,7 @@ describe("messages that would crash an etcd member", () => {
     expect(here.toEtcd({ type: "propose", ...ENDS, term: TERM, entries: [{ type, data }] })).toBeUndefined();
   });
 
-  it("changes of several members at once are not sent", () => {
+  it("changes of several members in one entry are not sent", () => {
     const steps = [3, 4].map((id) => ({ kind: "add-voter" as const, memberId: memberId(id) }));
     expect(translator().toEtcd(append(encodeConfChange({ steps, context: EMPTY_BYTES }), "conf-change"))).toBeUndefined();
   });

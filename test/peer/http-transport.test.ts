@@ -118,7 +118,7 @@ describe("raft messages", () => {
     expect(a.ended).toEqual([b.id]);
   });
 
-  test("a queue that is full drops, reports once per episode and goes on afterwards", async () => {
+  test("a queue that is full drops, reports once per episode and continues afterwards", async () => {
     const a = await member(1, { limits: { queueMessagesMax: 100 } });
     const b = await member(2);
     const between = await proxy(b.url());
@@ -165,7 +165,7 @@ describe("raft messages", () => {
 });
 
 describe("connections", () => {
-  test("come from the address that was asked for", async () => {
+  test("use the configured source address", async () => {
     let from: string | undefined;
     const listener = net.createServer((socket) => {
       from = socket.remoteAddress;
@@ -294,7 +294,7 @@ describe("connections", () => {
     await eventually("heard", () => b.received.length > 0);
   });
 
-  test("a sender that is no member is heard and can be answered", async () => {
+  test("a non-member can send messages and receive responses", async () => {
     const joiner = await member(3);
     const a = await member(1, { start: false });
     const port = await freePorts(1);
@@ -313,7 +313,7 @@ describe("connections", () => {
   });
 });
 
-describe("refusals", () => {
+describe("rejections", () => {
   function upgrade(
     url: string,
     headers: Record<string, string>,
@@ -379,7 +379,7 @@ describe("refusals", () => {
     }
   });
 
-  test("a wrong cluster is logged in etcd's words, changes nothing, and nobody stops", async () => {
+  test("a wrong cluster is logged in etcd's words, changes nothing, and stops no member", async () => {
     const logger = recordingLogger();
     const a = await member(1, { clusterId: 0xaan as ClusterId, logger, limits: { reconnectMaxMs: 50 } });
     const b = await member(2);
@@ -418,7 +418,7 @@ describe("refusals", () => {
     expect(b.received).toEqual([]);
   });
 
-  test("a foreign cluster cannot tell a member that it was removed", async () => {
+  test("a foreign cluster cannot notify a member that it was removed", async () => {
     const port = await freePorts(1);
     const impostor = http.createServer();
     impostor.on("upgrade", (_request, socket) => {
@@ -551,7 +551,7 @@ describe("hostile peers", () => {
     await eventually("connected again", () => isConnected(a, b));
   });
 
-  test("too many different senders are refused", async () => {
+  test("too many different senders are rejected", async () => {
     const b = await member(2);
     const sockets = await Promise.all(Array.from({ length: 64 }, (_, i) => connect(b.url(), { from: (100 + i).toString(16) })));
     await expect(connect(b.url(), { from: "fff" })).rejects.toThrow("refused with 503");
@@ -619,7 +619,7 @@ describe("plain HTTP", () => {
     expect((await get(`${b.url()}/other`, "GET", { Connection: "Upgrade", Upgrade: "holdfast-raft/1" })).status).toBe(404);
   });
 
-  test("a server that is not ready answers 500 and lives on", async () => {
+  test("responds with 500 before the server is ready, and keeps running", async () => {
     const b = await member(2, {
       handlers: {
         membersJson: () => {
@@ -676,7 +676,7 @@ describe("plain HTTP", () => {
     expect(list).toEqual([{ id: 9007199254740993n, name: '"id":1,', peerUrls: [], clientUrls: [], isLearner: true }]);
   });
 
-  test("an answer that never ends is given up", async () => {
+  test("a response that never ends is abandoned", async () => {
     const server = net.createServer((socket) => {
       socket.on("error", () => undefined);
       socket.resume();
@@ -691,7 +691,7 @@ describe("plain HTTP", () => {
 });
 
 describe("requests", () => {
-  test("are answered, with errors that keep reason, code and text", async () => {
+  test("get responses, with errors that keep reason, code and text", async () => {
     const b = await member(2, {
       handlers: {
         onRequest: async (from, kind, body) => {

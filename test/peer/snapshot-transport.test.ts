@@ -84,7 +84,7 @@ describe("snapshots between members", () => {
     expect(kept.done).toBe(4);
   });
 
-  test("BS7: a stream cut at any byte goes on where it was, and nothing is lost or doubled", async () => {
+  test("BS7: a stream cut at any byte resumes where it was, and nothing is lost or doubled", async () => {
     const random = seededRandom(42);
     const size = 600_000;
     const [a, b] = [await member(1), await member(2)];
@@ -160,7 +160,7 @@ describe("snapshots between members", () => {
     }
   });
 
-  test("a refusal of the receiver arrives as it is and is final, even in the middle of the stream", async () => {
+  test("a rejection of the receiver arrives as it is and is final, even in the middle of the stream", async () => {
     const [a, b] = [await member(1), await member(2)];
     a.transport.setPeers([{ id: b.id, urls: [b.url()] }]);
     let calls = 0;
@@ -185,7 +185,7 @@ describe("snapshots between members", () => {
     expect(calls).toBe(1);
   });
 
-  test("BS9: one that is larger than allowed is refused before a byte of it is sent", async () => {
+  test("BS9: one that is larger than allowed is rejected before a byte of it is sent", async () => {
     const [a, b] = [await member(1), await member(2, { limits: { snapshotBytesMax: 1000 } })];
     a.transport.setPeers([{ id: b.id, urls: [b.url()] }]);
     let asked = false;
@@ -331,7 +331,7 @@ describe("snapshots between members", () => {
     });
   });
 
-  test("a source that is not as long as it said, or cannot be read, ends the sending at once", async () => {
+  test("a source that is not as long as it said, or cannot be read, ends the sending immediately", async () => {
     const [a, b] = [await member(1), await member(2)];
     a.transport.setPeers([{ id: b.id, urls: [b.url()] }]);
     const fresh = (): void => {
@@ -522,7 +522,7 @@ describe("hostile snapshot senders", () => {
     expect([kept.bytes.length, kept.done]).toEqual([0, 0]);
   });
 
-  test("one that never sends a chunk is told why it failed, or cut off", async () => {
+  test("a sender that sends no chunk gets the reason for the failure, or is disconnected", async () => {
     const b = await member(2, { limits: { snapshotSilenceMs: 150 } });
     b.handlers = store();
     const silent = await connect(b.url());

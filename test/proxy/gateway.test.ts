@@ -142,7 +142,7 @@ describe("holdfast gateway", () => {
       "SRV or endpoint (127.0.0.1:2379->127.0.0.1:2379) should not resolve to the gateway listen addr (127.0.0.1:2379)",
     ],
     [["--trusted-ca-file", "nowhere.crt"], "open nowhere.crt: no such file or directory"],
-  ])("start %j is refused", async (words, line) => {
+  ])("start %j is rejected", async (words, line) => {
     const stage = perform(["gateway", "start", ...words], { run: runProxy });
     expect(await stage.ending).toEqual({ status: 1 });
     expect(stage.stderr().split("\n").slice(1)).toEqual([line, ""]);
@@ -204,7 +204,7 @@ describe("holdfast grpc-proxy", () => {
     [["--tls-min-version", "x"], 'tls-min-version is invalid: unexpected TLS version "x" (must be one of: TLS1.2, TLS1.3)'],
     [["--tls-min-version", "TLS1.3", "--tls-max-version", "TLS1.2"], "min version (TLS1.3) is greater than max version (TLS1.2)"],
     [["--auto-tls", "--self-signed-cert-validity", "0"], "selfSignedCertValidity is invalid,it should be greater than 0"],
-  ])("start %j is refused", async (words, line) => {
+  ])("start %j is rejected", async (words, line) => {
     const stage = perform(["grpc-proxy", "start", ...words], { run: runProxy });
     expect([await stage.ending, stage.stderr()]).toEqual([{ status: 1 }, `${line}\n`]);
   });

@@ -153,7 +153,7 @@ describe("the gRPC proxy", () => {
     expect(await members(plain.url)).toEqual(etcd().endpoints);
   });
 
-  it("logs calls when asked to, but nothing that is stored or secret", async () => {
+  it("logs calls when enabled, but nothing that is stored or secret", async () => {
     const lines: LoggedLine[] = [];
     await using way = await proxyTo(etcd().endpoints, { logsCalls: true, logger: recordingLogger(lines) });
     const client = way.connect();
@@ -169,7 +169,7 @@ describe("the gRPC proxy", () => {
     expect(told.join("\n")).not.toContain("secret");
   });
 
-  it("tells health and metrics of the cluster, and its own", async () => {
+  it("reports health and metrics of the cluster, and its own", async () => {
     await using way = await proxyTo(etcd().endpoints, {
       metricsAddress: { address: { kind: "tcp", host: "127.0.0.1", port: 0 }, secure: false },
     });
@@ -261,7 +261,7 @@ describe("in front of a cluster", () => {
     }
   });
 
-  it("goes on when a member dies: reads, writes, watches and renewals", async () => {
+  it("continues when a member dies: reads, writes, watches and keep-alives", async () => {
     const cluster = await startTestCluster({ listen: true });
     try {
       await using way = await proxyTo(cluster.endpoints);

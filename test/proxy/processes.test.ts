@@ -107,7 +107,7 @@ describe("proxies as processes", () => {
     ["holdfast", "etcd"],
     ["etcd", "holdfast"],
     ["etcd", "etcd"],
-  ] as const)("of %s serve clients in front of a member of %s", async ([proxy, member], context) => {
+  ] as const)("proxies of %s serve clients in front of a member of %s", async ([proxy, member], context) => {
     if ((proxy === "etcd" || member === "etcd") && ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
     const kindOf = (name: string): ServerKind => (name === "etcd" ? etcdKind(ORACLE_ETCD as string) : ours);
     await using cluster = new ProcessCluster({ kind: kindOf(member), portBase: await freePorts(2), flags: ["--unsafe-no-fsync"] });

@@ -75,7 +75,7 @@ test("a leader counts all ticks that are handed in, a follower one", () => {
   expect(() => hand.node.tick(1.5)).toThrow(InvariantError);
 });
 
-test("election timeouts are drawn anew, within one to two times the configured one", () => {
+test("election timeouts are randomized again, within one to two times the configured one", () => {
   const seen = new Set<number>();
   for (let seed = 1; seed <= 60; seed++) {
     const { node } = makeHand({ seed });
@@ -111,7 +111,7 @@ test("propose reports whether a proposal is accepted, and why not", () => {
   expect(leader.node.propose(new Uint8Array(9000))).toBe("over-limit");
 });
 
-test("a member outside its configuration proposes nothing; one without any configuration may ask its leader", () => {
+test("a member outside its configuration proposes nothing; one without any configuration may forward to its leader", () => {
   const hand = makeHand({ terms: [1], term: 1 });
   hand.node.step({ type: "heartbeat", from: id(2), to: id(1), term: 1, commit: 0, round: 1 });
   hand.node.applyConfChange(remove(1));
@@ -195,7 +195,7 @@ test("reads beyond the bound are dropped, and a change of leadership forgets the
   expect(dropped).toEqual([1, READS_PENDING_MAX]);
 });
 
-test("messages that are not for this member, from nobody it knows, or of an old term change nothing (I14, BM10)", () => {
+test("messages that are not for this member, from an unknown sender, or of an old term change nothing (I14, BM10)", () => {
   const hand = makeHand();
   lead(hand);
   hand.work();
@@ -281,7 +281,7 @@ test("a second leader of the same term is not followed", () => {
   expect(hand.node.status().leader).toBe(id(2));
 });
 
-test("a member that is told of commits it has lost stops with the reason (BR23)", () => {
+test("a member stops with an error when the leader's commit index covers entries that it has lost (BR23)", () => {
   const hand = makeHand();
   const heartbeat = { type: "heartbeat", from: id(2), to: id(1), term: 1, commit: 7, round: 1 } as const;
   expect(() => hand.node.step(heartbeat)).toThrow("entries that this member had acknowledged are missing");
@@ -295,7 +295,7 @@ test("a commit index that is stored too far, or a state machine ahead of the log
   expect(makeHand({ terms: [1, 1, 1], commit: 1, config: { applied: 2 } }).node.status()).toMatchObject({ commit: 2, applied: 2 });
 });
 
-test("odd configurations are refused", () => {
+test("invalid configurations are rejected", () => {
   for (const config of [
     { id: NO_MEMBER },
     { heartbeatTicks: 0 },
@@ -341,7 +341,7 @@ test("a configuration change from before an accepted snapshot moves only what is
   expect(hand.node.applyConfChange(addVoter(8)).voters).toEqual([id(2), id(3), id(8)]);
 });
 
-test("a change that cannot be made changes nothing, a refused one neither", () => {
+test("an impossible or rejected configuration change has no effect", () => {
   const problems: string[] = [];
   const hand = makeHand({ voters: 1, config: { trace: (event) => event.type === "conf-refused" && problems.push(event.problem) } });
   const before = hand.node.confState();

@@ -18,7 +18,7 @@ const request = (term: number, lastIndex: number, lastTerm: number, pre = false)
   transfer: false,
 });
 
-test("BR6: a vote, given or refused, leaves the log as it is, also when the candidate's is longer", () => {
+test("BR6: a vote, given or rejected, leaves the log as it is, also when the candidate's is longer", () => {
   for (const [lastIndex, lastTerm] of [
     [3, 1],
     [9, 1],

@@ -26,7 +26,7 @@ const words = (command: readonly string[]): string[] => ["-mpf", "--kill-child",
 const inside = (...command: readonly string[]): string =>
   execFileSync("unshare", words(command), { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
 
-it("the Debian package installs, serves, opens older data, and asks before deleting it", { timeout: 900_000 }, async (context) => {
+it("the Debian package installs, serves, opens older data, and prompts before deleting it", { timeout: 900_000 }, async (context) => {
   const folder = join(ROOT, "release");
   const name = existsSync(folder) ? readdirSync(folder).find((file) => file.endsWith("_amd64.deb")) : undefined;
   context.skip(process.env.HOLDFAST_RELEASE !== "1" || name === undefined, "there is no package: npm run release makes it");

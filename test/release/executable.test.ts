@@ -55,7 +55,7 @@ describe("the executable", { timeout: 300_000 }, () => {
     }
   });
 
-  it("serves its tools, from the store to users and backups, and writes only where it is told", async () => {
+  it("serves its tools, from the store to users and backups, and writes only to the given paths", async () => {
     await using cluster = new ProcessCluster({ kind: etcdKind(join(programs, "etcd")), portBase: await freePorts(2) });
     await cluster.startAll();
     const at = ["--endpoints", cluster.first.spec.clientUrl];
@@ -86,7 +86,7 @@ describe("the executable", { timeout: 300_000 }, () => {
     expect(stdout).toContain("Restored revision 2");
   });
 
-  it("serves clients by threads, which share their port with nobody else", async () => {
+  it("serves clients by threads, which share their port with no other process", async () => {
     const portBase = await freePorts(3);
     await using cluster = new ProcessCluster({ kind: etcdKind(join(programs, "etcd")), portBase, flags: ["--threads", "2"] });
     await cluster.startAll();
@@ -99,7 +99,7 @@ describe("the executable", { timeout: 300_000 }, () => {
     await expect(run(join(programs, "etcd"), second, { timeout: 20_000 })).rejects.toThrow("address already in use");
   });
 
-  it("answers as etcd does", async () => {
+  it("responds as etcd does", async () => {
     const first = await freePorts(20);
     const [client, peer] = ["http://127.0.0.1:{clientPort}", "http://127.0.0.1:{peerPort}"];
     const server = [

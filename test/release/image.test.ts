@@ -64,7 +64,7 @@ describe("the image", { timeout: 180_000 }, () => {
     ];
   }
 
-  it("serves from a read-only root as another user, and tells its health without a shell", async () => {
+  it("serves from a read-only root as another user, and reports its health without a shell", async () => {
     const first = await freePorts(2);
     const [client, peer] = [`http://127.0.0.1:${first}`, `http://127.0.0.1:${first + 1}`];
     const settings = {

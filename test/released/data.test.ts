@@ -111,7 +111,7 @@ describe.each(RELEASES)("a released member's data of %s", (release) => {
     await expectWhole("torn", { dataDir }, holds);
   });
 
-  inFull("open with a log that lies apart and has several segments", async () => {
+  inFull("open with a log in a separate directory that has several segments", async () => {
     const { sample, holds } = sampleOf("apart", release);
     const place = members.unpack("apart", sample);
     expect(await utl("wal", "inspect", join(place, "wal"), "--entries", "-w", "json")).toMatchObject(holds.logs.wal as object);

@@ -114,7 +114,7 @@ function expectAnswers(then: readonly Answer[], now: readonly Answer[]): void {
 }
 
 describe.each(COMPARED)("the interfaces of %s", (release) => {
-  it("answer on every route and method, with all that was in the answers", async () => {
+  it("still serve every route and method, with every response field", async () => {
     const released = calls(release);
     const server = await startEtcd(SURFACE_CONFIG);
     try {

@@ -36,7 +36,7 @@ function savedAges(dataDir: string): string {
   return readFileSync(join(dataDir, "member/revision-ages"), "latin1");
 }
 
-test("leases that expire later take turns with a backlog, and none is queued twice", () => {
+test("leases that expire later are interleaved with a backlog, and none is queued twice", () => {
   const queue = new ExpiryQueue();
   for (const batch of [
     [1, 2, 3, 4, 5],

@@ -77,7 +77,7 @@ inFull("watchers on the returning member see every event once, in order, across 
   expect(seen).toEqual(Array.from({ length: 220 }, (_, i) => i + 2));
 });
 
-test("when the leader goes the others elect one and go on", async () => {
+test("the remaining members elect a new leader and keep serving", async () => {
   cluster = await startCluster(["a", "b", "c"]);
   const leader = await cluster.leader();
   await put(leader, "k", "1");

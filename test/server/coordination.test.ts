@@ -40,7 +40,7 @@ function watched<T>(promise: Promise<T>): { promise: Promise<T>; settled: () => 
 }
 
 describe("Lock", () => {
-  it("12: takes a free lock at once; the key is the name and the lease in hexadecimal", async () => {
+  it("12: takes a free lock immediately; the key is the name and the lease in hexadecimal", async () => {
     const { member, lock } = start();
     member.grant(300n);
     member.grant(-2n);
@@ -355,7 +355,7 @@ describe("Election", () => {
     expect(member.sessions).toBe(0);
   });
 
-  it("observe: the current leader first, and nothing is missed or told twice by a slow reader; X3", async () => {
+  it("observe: the current leader first, and nothing is missed or received twice by a slow reader; X3", async () => {
     const { member, election } = start();
     for (let n = 1n; n <= 20n; n += 1n) member.grant(n);
     await election.campaign(campaignRequest("e", 1n, "0"), ANYONE);
@@ -408,7 +408,7 @@ describe("Election", () => {
     await observer.return?.();
   });
 
-  it("a refused or lost watch ends the call with its text", async () => {
+  it("a rejected or lost watch ends the call with its text", async () => {
     const { member, election } = start();
     member.grant(1n);
     member.grant(2n);

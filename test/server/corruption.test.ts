@@ -45,7 +45,7 @@ async function diverge(member: EtcdServer): Promise<void> {
 }
 
 describe("the leader", () => {
-  it("finds a member whose data differs, and nobody takes writes then until the alarm is disarmed", async () => {
+  it("finds a member whose data differs, and all members reject writes until the alarm is disarmed", async () => {
     cluster = await startCluster(NAMES, { corruptCheckTime: 100 }, undefined, oddStarter);
     // The leader's own data is the measure.
     if (cluster.member("c").isLeader) await cluster.member("c").client.maintenance.moveLeader(BigInt(`0x${cluster.member("a").id}`));
@@ -93,7 +93,7 @@ describe("the leader", () => {
 describe("a member that starts", () => {
   const checking: EtcdConfig = { featureGates: "InitialCorruptCheck=true" };
 
-  it("refuses to serve with data that the others do not have, and changes nothing for them", async () => {
+  it("does not serve with data that the others do not have, and changes nothing for them", async () => {
     cluster = await startCluster(NAMES, checking, undefined, oddStarter);
     await diverge(await cluster.leader());
     const { id } = cluster.member("c");
@@ -104,7 +104,7 @@ describe("a member that starts", () => {
     await put(await cluster.leader(), "still", "works");
   });
 
-  it("serves with equal data, with older data, and when nobody answers", async () => {
+  it("serves with equal data, with older data, and when no peer responds", async () => {
     cluster = await startCluster(NAMES, checking);
     await diverge(await cluster.leader());
     await cluster.stop("b");

@@ -170,7 +170,7 @@ describe("a full disk", () => {
     expect(disk.syncs).toBe(syncs);
   });
 
-  test("on the leader does not block the other members, and the leader catches up afterwards", async () => {
+  test("a full disk on the leader does not block the other members, and the leader catches up afterwards", async () => {
     const disks = new Map(["a", "b", "c"].map((name) => [name, new FailingDisk()]));
     const all = await startCluster(["a", "b", "c"], {}, (name) => ({ disk: disks.get(name) }));
     cluster = all;
@@ -195,7 +195,7 @@ describe("a full disk", () => {
     }
   });
 
-  test("on a real file system is survived when it fills, is freed and fills again (BW15, BW22)", async (context) => {
+  test("a full disk on a real file system is survived when it fills, is freed and fills again (BW15, BW22)", async (context) => {
     const directory = temporaryDirectory();
     const place = SmallFileSystem.mount(directory, 48);
     if (place === undefined) {

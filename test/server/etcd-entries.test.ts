@@ -37,7 +37,7 @@ describe("requests", () => {
   put.id = 5n;
   const plain = encodeRaftRequest(put);
 
-  it("of etcd are marked for our members, and go back byte for byte", () => {
+  it("etcd's requests are marked for our members, and go back byte for byte", () => {
     const ours = fromEtcd(normal(plain));
     expect(decodeRaftRequest(ours.data)).toEqual({ ...put, etcdRules: true });
     expect(plainOf(fromEtcd(ours))).toEqual(plainOf(ours));
@@ -51,12 +51,12 @@ describe("requests", () => {
     expect(hexText(toEtcd(normal(marked)).data)).toBe(hexText(plain));
   });
 
-  it("at the begin of a term are empty on both sides", () => {
+  it("the first entry of a term is empty on both sides", () => {
     expect(fromEtcd(normal(EMPTY_BYTES))).toEqual(normal(EMPTY_BYTES));
     expect(toEtcd(normal(EMPTY_BYTES))).toEqual(normal(EMPTY_BYTES));
   });
 
-  it("that expire a lease reach etcd only in the term of the leader that proposed them", () => {
+  it("requests that expire a lease reach etcd only in the term of the leader that proposed them", () => {
     const revoke = (leaderTerm: number, etcdRules: boolean): Uint8Array =>
       encodeRaftRequest({ ...raftRequest("lease-revoke", api.LeaseRevokeRequest.create({ id: 3n }), { leaderTerm }), etcdRules });
     expect(hexText(toEtcd(normal(revoke(7, true))).data)).toBe(hexText(revoke(0, false)));
@@ -65,13 +65,13 @@ describe("requests", () => {
     expect(() => toEtcd(normal(revoke(7, false)))).toThrow(EntryUntranslatableError);
   });
 
-  it("that etcd would apply otherwise than our members did are refused", () => {
+  it("requests that etcd would apply differently from holdfast are rejected", () => {
     const compaction = raftRequest("compaction", api.CompactionRequest.create({ revision: 4 }));
     expect(() => toEtcd(normal(encodeRaftRequest(compaction)))).toThrow("entry 12 was made when there was no etcd member");
     expect(decodeRaftRequest(toEtcd(normal(encodeRaftRequest({ ...compaction, etcdRules: true }))).data)).toEqual(compaction);
   });
 
-  it("without an envelope, as etcd 3.5 writes them, are understood here and go back as they were", () => {
+  it("requests without an envelope, as etcd 3.5 writes them, are understood here and go back as they were", () => {
     const old = (path: string, value: string): Uint8Array => {
       const writer = new api.Writer(100);
       writer.string(4 * 8 + 2, value);
@@ -98,7 +98,7 @@ describe("requests", () => {
     expect(whyFatalToEtcd({ ...write, index: 0 })).toContain("v2");
   });
 
-  it("that read through the v2 API, as health checks of etcd 3.5 do, change nothing and go back as they were", () => {
+  it("requests that read through the v2 API, as health checks of etcd 3.5 do, change nothing and go back as they were", () => {
     const writer = new api.Writer(100);
     writer.string(2 * 8 + 2, "QGET");
     writer.bigint(1 * 8, 77n);
@@ -129,7 +129,7 @@ describe("configuration changes", () => {
     }
   });
 
-  it("that etcd members cannot apply are rejected", () => {
+  it("changes that etcd members cannot apply are rejected", () => {
     expect(() => toEtcd(change({ action: "add" }, { joint: true }))).toThrow(EntryUntranslatableError);
     expect(() => toEtcd(change({ action: "add" }, { steps: [] }))).toThrow(EntryUntranslatableError);
     expect(() => toEtcd(change({ action: "add" }, { context: EMPTY_BYTES }))).toThrow(EntryUntranslatableError);

@@ -71,7 +71,7 @@ async function protect(
 }
 
 describe("snapshots", () => {
-  test("BA2: users and roles that changed while a member was away come with the snapshot, and count there at once", async () => {
+  test("BA2: users and roles that changed while a member was away come with the snapshot, and take effect immediately", async () => {
     cluster = await startCluster(["a", "b", "c"], SMALL);
     const first = await cluster.leader();
     const tokens = await protect(first.services, { eve: [["a", ""]] });
@@ -230,7 +230,7 @@ describe("users", () => {
     );
   });
 
-  inFull("BA11: changes of users while others write are refused as outdated or done, never half, and all members agree", async () => {
+  inFull("BA11: changes of users while others write are rejected as outdated or done, never half, and all members agree", async () => {
     cluster = await startCluster(["a", "b", "c"], SMALL);
     const leader = await cluster.leader();
     const tokens = await protect(leader.services, { eve: [["a", "z"]] });

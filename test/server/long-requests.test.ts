@@ -77,7 +77,7 @@ async function watch(member: EtcdServer): Promise<Map<number, number>> {
   return revisions;
 }
 
-inFull("what a long request changes is seen whole or not at all: by readers, watchers, leases, on every member", async () => {
+inFull("a long request's changes are seen whole or not at all: by readers, watchers, leases, on every member", async () => {
   // Three members, and all that looks at them, share one thread: on a busy machine the usual
   // timeout of a test would bring elections.
   cluster = await startCluster(["a", "b", "c"], { heartbeatInterval: 100, electionTimeout: 5000 });
@@ -130,7 +130,7 @@ inFull("what a long request changes is seen whole or not at all: by readers, wat
   }
 });
 
-test("a long request that is refused has no effect, and what comes behind it is applied", async () => {
+test("a long request that is rejected has no effect, and later requests are applied", async () => {
   cluster = await startCluster(["a"]);
   const member = cluster.member("a");
   await fill(member);

@@ -165,7 +165,7 @@ async function refusalOf(call: Promise<unknown>): Promise<EtcdError> {
 
 const ABC = ["a", "b", "c"];
 
-test("a learner joins, is promoted and serves at once; an original member goes; another takes its seat (BM4, BM5, BM7, BM11)", async () => {
+test("a learner joins, is promoted and serves immediately; an original member goes; another takes its seat (BM4, BM5, BM7, BM11)", async () => {
   await members.startAll(ABC);
   await members.put("a", "k", "1");
   const added = await members.add("a", "d", { isLearner: true });
@@ -300,7 +300,7 @@ test("a member with a wrong token that happens to start first does not keep the 
   expect(await members.put("a", "k", "1")).toMatchObject({ status: 200 });
 });
 
-test("mistakes at the start are refused with the reason, and the others go on (BM11)", async () => {
+test("mistakes at the start are rejected with the reason, and the others continue (BM11)", async () => {
   await members.startAll(ABC);
   await members.put("a", "k", "1");
   await members.stop("c");

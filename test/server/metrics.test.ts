@@ -197,7 +197,7 @@ describe("feature gates", () => {
     expect(told?.fields).toMatchObject({ LocalAddr: "203.0.113.7" });
   });
 
-  it("PriorityRequest: clients may revoke leases when other requests are refused already", async () => {
+  it("PriorityRequest: clients may revoke leases when other requests are rejected already", async () => {
     for (const on of [true, false]) {
       const cluster = await startCluster(["a"], {}, () => ({ featureGates: `PriorityRequest=${on}` }));
       const submit = vi.spyOn(Proposals.prototype, "submit");

@@ -182,7 +182,7 @@ describe("three processes", () => {
   );
 
   inFull(
-    "one of three goes on alone by --force-new-cluster, and nothing that was acknowledged is lost (BM6, BM8)",
+    "one of three continues alone by --force-new-cluster, and nothing that was acknowledged is lost (BM6, BM8)",
     async () => {
       const [survivor, ...others] = members as [MemberSpec, ...MemberSpec[]];
       for (const member of members) await processOf(member).kill();
@@ -229,7 +229,7 @@ describe("three processes", () => {
   );
 
   inFull(
-    "the only member with a damaged log refuses to start, in one line, and changes nothing (BW20)",
+    "the only member with a damaged log fails to start, in one line, and changes nothing (BW20)",
     async () => {
       const [member] = members as [MemberSpec, ...MemberSpec[]];
       await processOf(member).kill();

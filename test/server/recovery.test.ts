@@ -172,7 +172,7 @@ inFull(
   120_000,
 );
 
-test("a member that is being healed says so, serves nobody and does not vote (BW20)", async () => {
+test("a member that is being healed says so, serves no client and does not vote (BW20)", async () => {
   const members = await three();
   const lost = follower(members);
   const dead = members.names.find((name) => name !== lost && !members.member(name).isLeader) as string;
@@ -243,7 +243,7 @@ test("a learner heals, too", async () => {
   expect(await get(healed, "key/49", { serializable: true })).toBe("value 49");
 });
 
-describe("a member refuses to start, with what to do, and changes nothing, when nobody can heal it:", () => {
+describe("a member that no peer can heal fails to start, gives advice and changes nothing", () => {
   test("in a single-node cluster", async () => {
     cluster = await startCluster(["a"]);
     const members = cluster;

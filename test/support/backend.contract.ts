@@ -74,14 +74,14 @@ export function describeBackend(name: string, open: () => Promise<Backend>): voi
       expect(batch.bytes).toBe(2 + 1 + 2 + 2 + 11);
     });
 
-    test("an empty batch is nothing, an empty key is refused", async () => {
+    test("an empty batch is nothing, an empty key is rejected", async () => {
       await backend.write(createBatch());
       expect(await rowsOf(backend)).toEqual([]);
       expect(() => createBatch().put(new Uint8Array(0), key("x"))).toThrow();
       expect(() => createBatch().delete(new Uint8Array(0))).toThrow();
     });
 
-    test("getMany answers in the order of the keys, also many of them", async () => {
+    test("getMany returns values in the order of the keys, also many of them", async () => {
       const batch = createBatch();
       for (let i = 0; i < 3000; i++) batch.put(key(`m${i}`), key(`v${i}`));
       await backend.write(batch);

@@ -59,7 +59,7 @@ describe("a client port with a certificate", () => {
     expect(member.refusals()).toEqual([]);
   });
 
-  it("answers as many pings as a client sends, as etcd's does, unless it is for gRPC alone", async () => {
+  it("acknowledges as many pings as a client sends, as etcd's does, unless it is for gRPC alone", async () => {
     const pingOften = async (port: number): Promise<string> => {
       const socket = connectTls({ ca, host: "127.0.0.1", port, ALPNProtocols: ["h2"] });
       await once(socket, "secureConnect");
@@ -229,7 +229,7 @@ async function knock(urls: readonly string[], refusals: () => readonly string[])
   }
 }
 
-describe("a client port that asks for certificates", () => {
+describe("a client port that requests certificates", () => {
   it("accepts valid clients on every port, and logs why it rejects the others", async () => {
     const port = await freePorts(1);
     const metrics = `https://127.0.0.1:${port}`;
@@ -288,7 +288,7 @@ describe("a client port that asks for certificates", () => {
     await expect(ask(`${member.url}/health`, shown)).rejects.toThrow();
   });
 
-  it("knows gRPC clients by the common name of their certificates, and nobody else", async () => {
+  it("identifies only gRPC clients by the common name of their certificates", async () => {
     await using member = await secureMember({ ...files, trustedCaFile: caFile, clientCertAuth: true });
     const as = (commonName: string | undefined, credentials?: { username: string; password: string }) => {
       const { cert, key } = authority.issue(commonName === undefined ? {} : { commonName });

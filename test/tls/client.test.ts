@@ -54,7 +54,7 @@ describe.each<[string, () => Transport]>([
     await lease.close();
   });
 
-  it("says at once what is wrong with a certificate", async () => {
+  it("reports a certificate problem immediately", async () => {
     await using stranger = connect({}, open.url);
     const unknown = await refusal(stranger.get("a"));
     expect(unknown).toMatchObject({ reason: "certificate-refused", endpoint: open.url, refusedBy: "client" });
@@ -83,7 +83,7 @@ describe.each<[string, () => Transport]>([
     expect(await refusal(nobody.get("a"))).toMatchObject({ refusedBy: "server" });
   });
 
-  it("goes on with the members whose certificates are right", async () => {
+  it("continues with the members whose certificates are right", async () => {
     const other = new TestAuthority("other").issue();
     await using wrong = await secureMember({ certFile: other.cert, keyFile: other.key });
     await using client = connect({ ca }, wrong.url, open.url);

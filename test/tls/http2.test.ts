@@ -76,7 +76,7 @@ describe("over TLS", () => {
     expect([await chosen(["http/1.1", "h2"]), await chosen(["h2"]), await chosen(["http/1.1"])]).toEqual(["h2", "h2", "http/1.1"]);
   });
 
-  it("JSON, health and gRPC share a connection, and answer as over HTTP/1.1", async () => {
+  it("JSON, health and gRPC share a connection, and respond as over HTTP/1.1", async () => {
     const session = open(member.url);
     const put = JSON.stringify({ key: base64("a"), value: base64("1") });
     const answers = await Promise.all([
@@ -137,7 +137,7 @@ describe("over TLS", () => {
     expect(answer.text.includes(value)).toBe(true);
   });
 
-  it("a request that HTTP/1.1 cannot express is refused, and the others go on", async () => {
+  it("a request that HTTP/1.1 cannot express is rejected, and the others continue", async () => {
     const session = open(member.url);
     expect((await send(session, { ":path": "/a b" })).status).toBe(400);
     expect((await send(session, { ":path": "/health" })).status).toBe(200);

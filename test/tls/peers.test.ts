@@ -60,7 +60,7 @@ function reasons(lines: readonly LoggedLine[]): string[] {
 }
 
 describe("members over TLS", () => {
-  it("form a cluster; nobody without a certificate is heard", async () => {
+  it("form a cluster, and reject peers without a certificate", async () => {
     await withCluster(
       [0, 1, 2].map(() => showing(authority.issue({ commonName: "member" }))),
       async (members) => {
@@ -121,7 +121,7 @@ describe("members over TLS", () => {
     });
   });
 
-  it("use renewed certificates without a restart, and refuse the revoked old ones", async () => {
+  it("use renewed certificates without a restart, and reject the revoked old ones", async () => {
     const old = authority.issue(own);
     const list = join(directory, "revoked.crl");
     writeFileSync(list, authority.revoke());

@@ -38,7 +38,7 @@ function systemTrusts(pem: string): void {
 }
 
 describe("clients with certificates", () => {
-  it("get in when the issuing intermediate authority alone is trusted, and only then", async () => {
+  it("get in when the issuing intermediate CA alone is trusted, and only then", async () => {
     await using member = await secureMember({ certFile: chain, keyFile: leaf.keyPem, clientCertAuth: true, trustedCaFile: inter.pem });
     const knock = (shown: OddCertificate): Promise<number> =>
       ask(`${member.url}/health`, { ca: root.pem, cert: shown.pem, key: shown.keyPem }).then(
@@ -58,7 +58,7 @@ describe("clients with certificates", () => {
     expect(member.refusals()).toHaveLength(bad.length);
   });
 
-  it("are judged by the system's authorities where the member is given none", async () => {
+  it("are judged by the system's CAs where the member is given none", async () => {
     systemTrusts(root.pem);
     await using member = await secureMember({ certFile: chain, keyFile: leaf.keyPem, clientCertAuth: true });
     const knock = (cert: string, key: string): Promise<number> =>
@@ -103,7 +103,7 @@ describe.each([
   ["gRPC", grpc],
   ["HTTP/JSON", httpJson],
 ] as const)("a client over %s", (_, transport) => {
-  it("trusts the system's authorities, and an intermediate one alone", async () => {
+  it("trusts the system's CAs, and an intermediate one alone", async () => {
     await using member = await secureMember({ certFile: chain, keyFile: leaf.keyPem });
     await using lost = createClient({ endpoints: [member.url], transport: transport() });
     expect((await failureOf(lost.get("a"))).reason).toBe("certificate-refused");

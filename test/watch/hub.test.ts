@@ -12,7 +12,7 @@ verifying();
 const COMPACTED = '"etcdserver: mvcc: required revision has been compacted"';
 
 describe("creation", () => {
-  it("answers with the store's revision, before anything else of that watcher", () => {
+  it("responds with the store's revision, before anything else of that watcher", () => {
     const t = new HubHarness();
     t.put("a", "1");
     const s = t.open();
@@ -21,7 +21,7 @@ describe("creation", () => {
     expect(s.read()).toEqual(["0@2 created", "0@3 a=2"]);
   });
 
-  it("BT8, 10.2: refuses with id -1 and leaves the stream and its other watchers alone", () => {
+  it("BT8, 10.2: rejects with id -1 and leaves the stream and its other watchers alone", () => {
     const t = new HubHarness({ watchersPerStreamMax: 3 });
     const s = t.open();
     s.create({ key: "a" });
@@ -136,7 +136,7 @@ describe("live events", () => {
     expect(s.read()).toEqual(["0@3 -k", "3@3 -k"]);
   });
 
-  it("W7: previous pairs come with changes and deletes, not with creations, and only to those who asked", () => {
+  it("W7: previous key-values come with changes and deletes, not with creations, and only to watchers that request them", () => {
     const t = new HubHarness();
     const s = t.open();
     s.create({ key: "k", prevKv: true });
@@ -205,7 +205,7 @@ describe("live events", () => {
 });
 
 describe("history", () => {
-  it("10.3: replays from the start revision, then goes on live", async () => {
+  it("10.3: replays from the start revision, then continues live", async () => {
     const t = new HubHarness();
     for (let n = 2; n <= 6; n += 1) t.put(n % 2 === 0 ? "k" : "x", `${n}`);
     const s = t.open();
@@ -307,7 +307,7 @@ describe("history", () => {
     expect(t.check(t.history.revision)).toEqual([]);
   });
 
-  it("watchers of far apart positions take turns, and those near the present do not wait for them", async () => {
+  it("watchers of far apart positions are interleaved, and those near the present do not wait for them", async () => {
     const t = new HubHarness({ catchUpRevisionsMax: 10 });
     for (let n = 0; n < 2000; n += 1) t.put("k");
     const s = t.open();
@@ -326,7 +326,7 @@ describe("history", () => {
     expect(t.check(t.history.revision)).toEqual([]);
   });
 
-  it("looks previous pairs up together, and only where they are wanted", async () => {
+  it("looks previous key-values up together, and only where they are wanted", async () => {
     const t = new HubHarness();
     for (let n = 0; n < 200; n += 1) t.put(n % 2 === 0 ? "k" : "x", `${n}`);
     const s = t.open();
@@ -371,7 +371,7 @@ describe("W5: starts in the future", () => {
 });
 
 describe("compaction", () => {
-  it("10.3: a start below the compaction is created, then cancelled with header 0 and no reason; the rest goes on", async () => {
+  it("10.3: a start below the compaction is created, then cancelled with header 0 and no reason; the rest continues", async () => {
     const t = new HubHarness();
     for (let n = 2; n <= 5; n += 1) t.put("k", `${n}`);
     t.member.compact(4);
@@ -393,7 +393,7 @@ describe("compaction", () => {
     expect(t.check(t.history.revision)).toEqual([]);
   });
 
-  it("10.3: the id stays taken, and progress requests unanswered, until the client cancels it too", () => {
+  it("10.3: the id stays taken, and progress requests get no response, until the client cancels it too", () => {
     const t = new HubHarness();
     for (let n = 2; n <= 5; n += 1) t.put("k", `${n}`);
     t.member.compact(4);
@@ -449,7 +449,7 @@ describe("compaction", () => {
     expect(t.check(t.history.revision)).toEqual([]);
   });
 
-  it("10.4: no previous pair whose revision is compacted, the one at the compaction is there", async () => {
+  it("10.4: no previous key-value whose revision is compacted, the one at the compaction is there", async () => {
     const t = new HubHarness();
     for (let n = 2; n <= 5; n += 1) t.put("k", `${n}`);
     t.member.compact(4);
@@ -483,7 +483,7 @@ describe("compaction", () => {
 });
 
 describe("progress", () => {
-  it("10.6: a request is answered at once with id -1 when all are caught up, else dropped", async () => {
+  it("10.6: a request gets a response immediately with id -1 when all are caught up, else dropped", async () => {
     const t = new HubHarness();
     const s = t.open();
     s.stream.requestProgress();
@@ -508,7 +508,7 @@ describe("progress", () => {
     expect(s.read()).toEqual(["0@5 canceled", "1@5 canceled"]);
   });
 
-  it("BT1: a request right after the creation of a watcher that has to catch up gets no answer", async () => {
+  it("BT1: a request right after the creation of a watcher that has to catch up gets no response", async () => {
     const t = new HubHarness();
     t.put("k", "1");
     const s = t.open();
@@ -521,7 +521,7 @@ describe("progress", () => {
     expect(s.read()).toEqual(["0@2 k=1", "-1@2"]);
   });
 
-  it("BT6: reports periodically for quiet watchers that asked for it, also if they never had an event", () => {
+  it("BT6: reports periodically for quiet watchers that requested it, also if they never had an event", () => {
     const t = new HubHarness();
     const s = t.open();
     s.create({ key: "quiet", progress: true });
@@ -593,7 +593,7 @@ describe("slow readers", () => {
     expect(t.check(t.history.revision)).toEqual([]);
   });
 
-  it("does not read the store for a stream that nobody reads", async () => {
+  it("does not read the store for an unread stream", async () => {
     const t = new HubHarness({ streamBytesMax: 1000 });
     const s = t.open();
     s.create({ key: "k" });
@@ -609,7 +609,7 @@ describe("slow readers", () => {
     expect(t.lagged).toBe(lagged + 1);
   });
 
-  it("the watchers of a full stream take turns", async () => {
+  it("the watchers of a full stream are served round-robin", async () => {
     const t = new HubHarness({ streamBytesMax: 2000, catchUpRevisionsMax: 5 });
     for (let n = 0; n < 400; n += 1) t.put("k", `${n}`);
     const s = t.open();
@@ -662,7 +662,7 @@ const WATCH_NOTHING = {
 };
 
 describe("fragments", () => {
-  it("10.5: splits a large response for those who asked, at the limit, all pieces but the last marked", async () => {
+  it("10.5: splits a large response on request, at the limit, all pieces but the last marked", async () => {
     const t = new HubHarness({ fragmentBytes: 1000 });
     for (let n = 0; n < 5; n += 1) t.apply({ put: `k${n}`, value: "x".repeat(400) });
     t.put("k5", "x".repeat(3000));
@@ -704,7 +704,7 @@ describe("fragments", () => {
 });
 
 describe("snapshot install", () => {
-  it("BT2: synced, lagging and stalled watchers go on exactly where they were", async () => {
+  it("BT2: synced, lagging and stalled watchers resume exactly where they were", async () => {
     const t = new HubHarness({ streamBytesMax: 800, catchUpRevisionsMax: 5 });
     for (let n = 2; n <= 30; n += 1) t.put("k", `${n}`);
     const synced = t.open();
@@ -768,7 +768,7 @@ describe("snapshot install", () => {
     expect(t.check(30)).toEqual([]);
   });
 
-  it("what was read from the old store is not used after the install", async () => {
+  it("data read from the old store is not used after the install", async () => {
     const t = new HubHarness();
     for (let n = 2; n <= 10; n += 1) t.put("k", `${n}`);
     const s = t.open();
@@ -825,7 +825,7 @@ describe("snapshot install", () => {
     expect(told).toEqual(["a@2", "missed 2 to 5", "b@6"]);
   });
 
-  it("refuses a snapshot from the past", () => {
+  it("rejects a snapshot from the past", () => {
     const t = new HubHarness();
     t.put("k");
     t.member.revision = 1;
@@ -956,7 +956,7 @@ describe("owners of streams", () => {
     expect(t.hub.stats).toMatchObject({ streams: 1, watchers: 2, pendingEvents: 0, slowWatchers: 0 });
   });
 
-  it("get responses in portions of about the bytes they ask for, at least one", () => {
+  it("get responses in portions of about the bytes they request, at least one", () => {
     const t = new HubHarness();
     const s = t.open();
     s.create({ key: "k" });

@@ -142,14 +142,14 @@ describe("the watch checker", () => {
     expect(rules(harness, future, ask)).toEqual(["W6-bookmarkable"]);
   });
 
-  it("sees an event before the start, and one that was not asked for", () => {
+  it("sees an event before the start, and one that was not requested", () => {
     const { harness, responses } = run();
     expect(rules(harness, responses, { end: "\0", prevKv: true, from: 5 })).toEqual(["W5-resumable"]);
     expect(rules(harness, responses, { key: "a", end: "c", prevKv: true })).toEqual(["W8-filter"]);
     expect(rules(harness, responses, { end: "\0", prevKv: true, filters: [1] })).toEqual(["W8-filter"]);
   });
 
-  it("sees wrong, missing and unwanted previous pairs", () => {
+  it("sees wrong, missing and unwanted previous key-values", () => {
     const { harness, responses } = run();
     const withPrevious = (prevKv: KeyValue | undefined): WatchResponse[] =>
       altered(responses, 4, (response) => {
@@ -195,7 +195,7 @@ describe("the watch checker", () => {
     expect(checkWatchStream(model, record).map(({ rule }) => rule)).toEqual(["W9-causal"]);
   });
 
-  it("sees answers without requests, unasked cancels and compaction cancels without reason", () => {
+  it("detects unrequested responses and cancels, and unjustified compaction cancels", () => {
     const { harness, responses } = run();
     const [created] = responses as [WatchResponse];
     expect(rules(harness, [...responses, created])).toEqual(["protocol"]);

@@ -390,7 +390,7 @@ describe("a store of segments", () => {
     expect(yields).toBeGreaterThan(50);
   });
 
-  it("compresses text, and reads no value when it is opened or asked for sizes", async () => {
+  it("compresses text, and reads no value to open the store or report sizes", async () => {
     let readBytes = 0;
     const disk = new ModelDisk({
       onEvent: ({ kind, bytes }) => {

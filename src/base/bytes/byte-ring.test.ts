@@ -132,7 +132,7 @@ describe("a ring", () => {
     expect(everyOrder(16, IS_FULL ? [writes(3, 2), reads(6)] : [writes(2, 2), reads(4)])).toEqual(new Set(["done"]));
   });
 
-  it("wakes a writer that waits for room in every order of their steps", () => {
+  it("wakes a writer that waits for space in every order of their steps", () => {
     expect(everyOrder(4, IS_FULL ? [writes(2, 3), reads(6)] : [writes(1, 6), reads(6)])).toEqual(new Set(["done"]));
   });
 
@@ -162,7 +162,7 @@ describe("a ring", () => {
     expect(writer.write(new Uint8Array(0))).toBe(0);
   });
 
-  it.each([2 ** 31, 2 ** 32])("goes on when its positions pass %i", (passed) => {
+  it.each([2 ** 31, 2 ** 32])("continues when its positions pass %i", (passed) => {
     const memory = ringMemory(16);
     const words = new Int32Array(memory);
     // As after so many bytes.

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { expect, it } from "vitest";
 import { looksCompressible } from "./compressible.ts";
 
-it("tells text and zeros from random bytes", () => {
+it("distinguishes text and zeros from random bytes", () => {
   const text = Buffer.from(
     JSON.stringify(Array.from({ length: 200 }, (_, i) => ({ name: `pod-${i}`, uid: randomBytes(8).toString("hex") }))),
   );

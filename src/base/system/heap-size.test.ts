@@ -9,7 +9,7 @@ it("reads the last --max-old-space-size", () => {
   expect(chosenHeapBytes("--max-old-space-size=1024", ["--max_old_space_size=2048"])).toBe(2 * GIB);
 });
 
-it("asks for a larger heap only for a large quota on a large machine, unless a size was chosen", () => {
+it("requests a larger heap only for a large quota on a large machine, unless a size was chosen", () => {
   onTestFinished(() => void vi.unstubAllEnvs());
   vi.stubEnv("NODE_OPTIONS", "");
   const wanted = (quota: number, memory: number): number | undefined => largerHeapMiB(quota * GIB, memory * GIB, () => 4 * GIB);

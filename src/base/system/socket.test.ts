@@ -63,7 +63,7 @@ test("a direct write never overtakes data buffered in the stream", async () => {
   expect((await far.toArray()).join("")).toBe("abc");
 });
 
-test("a full socket takes what it has room for", async () => {
+test("a full socket accepts only the bytes that fit", async () => {
   const [near, far] = await connected();
   const writer = new DirectWriter(near);
   const bytes = randomBytes(1_000_000);

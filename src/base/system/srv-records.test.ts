@@ -5,7 +5,7 @@ import { resolveSrv, searchedNames } from "./srv-records.ts";
 
 const KUBERNETES = "nameserver 10.96.0.10\nsearch db.svc.cluster.local svc.cluster.local. cluster.local\noptions timeout:2 ndots:5\n";
 
-it("asks for a short name in the cluster's domains first", () => {
+it("looks up a short name in the cluster's domains first", () => {
   expect(searchedNames("_etcd-server._tcp.etcd", KUBERNETES)).toEqual([
     "_etcd-server._tcp.etcd.db.svc.cluster.local",
     "_etcd-server._tcp.etcd.svc.cluster.local",

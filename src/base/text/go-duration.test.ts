@@ -35,7 +35,7 @@ describe("parseDurationMs", () => {
     ["1h 2m", 'time: unknown unit "h " in duration "1h 2m"'],
     ["9223372036854775808ns", 'time: invalid duration "9223372036854775808ns"'],
     ["3000000h", 'time: invalid duration "3000000h"'],
-  ])("refuses %j as Go does", (text, message) => {
+  ])("rejects %j as Go does", (text, message) => {
     expect(() => parseDurationMs(text)).toThrow(message);
   });
 

@@ -30,7 +30,7 @@ async function script(...words: string[]): Promise<{ status: number; out: string
 }
 
 describe("completion", () => {
-  it("of bash offers commands and flags", async () => {
+  it("offers commands and flags in bash", async () => {
     const { out } = await script("bash");
     const offers = (line: string): string[] => {
       const words = line.split(" ");

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { JournalStream } from "./journal.ts";
 
-it("gives each line its priority and its module, and goes on when the journal is restarted", () => {
+it("gives each line its priority and its module, and continues when the journal is restarted", () => {
   const journal: string[] = [];
   const elsewhere: string[] = [];
   let connections = 0;

@@ -11,7 +11,7 @@ function watch(times: RevisionTimes, from: number, to: number, revisionAt: (ms: 
 }
 
 describe("times of revisions", () => {
-  test("are known to the second while somebody watches, also after a quiet time", () => {
+  test("are accurate to the second while being watched, even after an idle period", () => {
     const times = new RevisionTimes();
     watch(times, START, START + 10 * SECOND, () => 5);
     watch(times, START + 11 * SECOND, START + 600 * SECOND, (ms) => (ms < START + 500 * SECOND ? 8 : 20));
@@ -36,7 +36,7 @@ describe("times of revisions", () => {
     expect(times.size).toBeLessThan(6);
   });
 
-  test("are not guessed for what came while nobody watched", () => {
+  test("are not guessed for revisions written while unwatched", () => {
     const before = new RevisionTimes();
     watch(before, START, START + 20 * SECOND, (ms) => 2 + (ms - START) / SECOND);
     const times = RevisionTimes.from(JSON.parse(JSON.stringify(before.image)));

@@ -91,7 +91,7 @@ describe("a bbolt file", () => {
     }
   });
 
-  it("takes little more space than its pairs, whatever their sizes", () => {
+  it("takes little more space than its key-values, whatever their sizes", () => {
     const random = seededRandom(3);
     for (const valueBytesMax of [1, 50, 1000, 5000, 70_000, 1_500_000]) {
       let bytes = 0;
@@ -237,7 +237,7 @@ describe("reading a bbolt file", () => {
   };
   const all = pairs.map(([key]) => keyStringOf(key));
 
-  it.each([true, false])("in random order takes at most twice its size (synchronous reads: %s)", async (isSynchronous) => {
+  it.each([true, false])("random access takes at most twice its size (synchronous reads: %s)", async (isSynchronous) => {
     let readBytes = 0;
     const part = (at: number, length: number): Uint8Array => {
       const some = bytes.slice(at, at + length);

@@ -48,7 +48,7 @@ const reserved = (bytes: Uint8Array, more = 4096): Uint8Array => {
 };
 
 describe("a log of etcd", () => {
-  it("that was written for a member goes on from its snapshot", async () => {
+  it("a log written for a member continues from its snapshot", async () => {
     const hardState = { term: 9, vote: OWNER.memberId, commit: 500 };
     const rest = { type: "normal", term: 9, index: 501, data: utf8Bytes("not certain yet") } as const;
     const found = await read(

@@ -41,7 +41,7 @@ test("an entry extends a history only after its predecessor in its own log", () 
   expect(behind([piece(5, undefined, "1 1")], 5, 2)).toBe("");
 });
 
-test("of two versions of an entry the later one holds, unless it belongs to another history", () => {
+test("the later version of an entry wins, unless it belongs to another history", () => {
   expect(behind([piece(0, 0, "1+ 1 1 1"), piece(2, 1, "2+ 2")], 0, 0)).toBe("1/1 2/1 3/2 4/2");
   // What a second process has written over the log does not follow what this one wrote.
   expect(behind([piece(0, 0, "1+ 1 1 1"), piece(2, undefined, "2 2 2")], 0, 0)).toBe("1/1 2/1 3/1 4/1");

@@ -17,7 +17,7 @@ function shares(targets: Targets, picks: number): Record<string, number> {
 }
 
 describe("targets", () => {
-  it("without weights take turns, and one that failed is left out until it is restored", () => {
+  it("unweighted targets are used round-robin, and a failed one is skipped until it is restored", () => {
     const [a, b, c] = [target("a"), target("b"), target("c")];
     const targets = new Targets([a, b, c], seededRandom(1));
     expect(shares(targets, 9)).toEqual({ a: 3, b: 3, c: 3 });
@@ -28,7 +28,7 @@ describe("targets", () => {
     expect(shares(targets, 9)).toEqual({ a: 3, b: 3, c: 3 });
   });
 
-  it("of a lower priority serve only while none of a higher one can be reached", () => {
+  it("lower-priority targets serve only while no higher-priority target is reachable", () => {
     const first = target("first", 1);
     const targets = new Targets([target("second", 2), first], seededRandom(1));
     expect(shares(targets, 5)).toEqual({ first: 5 });
@@ -38,7 +38,7 @@ describe("targets", () => {
     expect(new Targets([], seededRandom(1)).pick()).toBeUndefined();
   });
 
-  it("with weights get connections in proportion, and those without one hardly any", () => {
+  it("connections are distributed by weight, and unweighted targets get almost none", () => {
     const {
       heavy = 0,
       light = 0,

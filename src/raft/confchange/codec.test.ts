@@ -21,7 +21,7 @@ function some(random: ReturnType<typeof seededRandom>): ConfChange {
   };
 }
 
-test("what was encoded is decoded again, 64-bit ids included", () => {
+test("encoding and decoding round-trip, including 64-bit ids", () => {
   const random = seededRandom(6);
   for (let i = 0; i < amount(500); i++) {
     const change = some(random);
@@ -79,7 +79,7 @@ test("an id that could not be decoded is not encoded", () => {
   }
 });
 
-test("zero ids and unknown kinds are refused", () => {
+test("zero ids and unknown kinds are rejected", () => {
   const bytes = encodeConfChange({ steps: [{ kind: "remove", memberId: 1n as MemberId }], context: new Uint8Array(0) });
   const zero = bytes.slice();
   zero[12] = 0;

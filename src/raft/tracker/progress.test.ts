@@ -14,13 +14,13 @@ test("a probe goes back by the hint, but never to the match (BR18)", () => {
   peer.check();
 });
 
-test("a probe ignores the refusal of another position", () => {
+test("a probe ignores the rejection of another position", () => {
   const peer = make(10);
   expect(peer.rejected(5, 1)).toBe(false);
   expect(peer.next).toBe(10);
 });
 
-test("a refusal never moves next beyond the refused position", () => {
+test("a rejection never moves next beyond the rejected position", () => {
   const peer = make(10);
   expect(peer.rejected(9, 50)).toBe(true);
   expect(peer.next).toBe(9);
@@ -57,7 +57,7 @@ test("a probe pauses after one append", () => {
   expect(peer.next).toBe(5);
 });
 
-test("a snapshot pauses until reported; probing goes on behind it, or behind the match when it failed", () => {
+test("a snapshot pauses replication; probing resumes after its index, or after the match index on failure", () => {
   const received = make(1);
   received.becomeSnapshot(20);
   expect([received.isPaused(), received.next]).toEqual([true, 21]);
@@ -71,7 +71,7 @@ test("a snapshot pauses until reported; probing goes on behind it, or behind the
   expect(failed.next).toBe(1);
 });
 
-test("an empty append is worth sending when it tells a commit index that the follower can use", () => {
+test("an empty append is worth sending when it carries a commit index that the follower can use", () => {
   const peer = make(1);
   peer.becomeReplicate();
   expect(peer.canAdvanceCommit(5)).toBe(false);

@@ -140,7 +140,7 @@ describe("a rolled-back log with entries of a former leader at its end", () => {
     expect(events).toEqual(["heals"]);
   });
 
-  test("is told apart from entries that the leader has too", () => {
+  test("is distinguished from entries that the leader has too", () => {
     const { admit, events } = follower(ENTRIES, { commit: 3, term: 3 });
     admit(append(3, 4, 2));
     expect(admit(heartbeat(3, 4))).toMatchObject({ commit: 4 });

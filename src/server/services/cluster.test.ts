@@ -33,7 +33,7 @@ function followerOf(answers: Error[]): ServiceCore {
   } as unknown as ServiceCore;
 }
 
-test("a promotion whose answer was lost is not refused because it has been done", async () => {
+test("a promotion whose response was lost is not rejected because it has been done", async () => {
   const request = api.MemberPromoteRequest.create({ id: LEARNER });
   const lost = new PeerUnavailableError(LEADER, "the connection broke");
   const promoted = await createClusterService(followerOf([lost, rpcError("member-not-learner")])).memberPromote(request, {});

@@ -102,7 +102,7 @@ describe("the snapshot format", () => {
     );
   });
 
-  test("BS7: cut anywhere it is refused, and so is one byte more", () => {
+  test("BS7: cut anywhere it is rejected, and so is one byte more", () => {
     const { bytes } = encode(rowsOf(20, 30));
     for (let length = 0; length < bytes.byteLength; length++)
       expect(() => decode(bytes.subarray(0, length), 100)).toThrow(SnapshotCorruptError);

@@ -294,7 +294,7 @@ test("a partial snapshot is discarded if its transfer is not resumed", async () 
   expect(receiver.bytesHeld(source.info)).toBe(0);
 });
 
-test("an altered byte anywhere is refused and nothing of it stays", async () => {
+test("an altered byte anywhere is rejected and nothing of it stays", async () => {
   const source = await sourceOf(await filled(5, 50), header);
   const random = seededRandom(5);
   for (let round = 0; round < amount(100); round++) {

@@ -118,7 +118,7 @@ describe("replacing the store", () => {
     await expectSettled(disk, "after the swap", true);
   });
 
-  test("what earlier builds spooled is removed, and nothing else", async () => {
+  test("removes only the spool files of earlier builds", async () => {
     const disk = new ModelDisk();
     await removeSpools(disk, "nowhere");
     await disk.makeDirectory(DIRECTORY);

@@ -81,7 +81,7 @@ describe("advertisedUrlsMismatch", () => {
     expect(await mismatch(advertised, configured)).toBe(text);
   });
 
-  it("asks again while a name does not resolve yet, for as long as it was told to", async () => {
+  it("retries an unresolved name until the configured timeout", async () => {
     let asked = 0;
     const late = async () => {
       asked += 1;
@@ -94,7 +94,7 @@ describe("advertisedUrlsMismatch", () => {
     expect(asked).toBe(3);
   });
 
-  it("stops asking when the start is called off", async () => {
+  it("stops retrying when the start is aborted", async () => {
     const abort = new AbortController();
     const waiting = mismatch(["http://nosuch.example:1"], ["http://10.0.0.1:1"], { signal: abort.signal });
     abort.abort(new Error("closed"));

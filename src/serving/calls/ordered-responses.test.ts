@@ -26,7 +26,7 @@ function calls(count: number, spare = { free: 0 }): { begun: Call[]; sent: (numb
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test("requests are worked on side by side, within a bound, and answered in their order", async () => {
+test("requests run with bounded concurrency, and responses keep their order", async () => {
   const { begun, sent, answers } = calls(40);
   expect(begun).toHaveLength(16);
   expect(answers.size).toBe(40);

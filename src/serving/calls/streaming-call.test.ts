@@ -102,8 +102,8 @@ test("the service sees who calls", () => {
   expect(carrier.told).toEqual(["release", "no-leader"]);
 });
 
-describe("renewals", () => {
-  test("end when the client has ended its side and all are answered", async () => {
+describe("keep-alives", () => {
+  test("the stream ends once the client has half-closed and all responses are sent", async () => {
     const { call, carrier, rpc } = stage(LeaseService.leaseKeepAlive);
     call.start();
     for (let i = 0; i < 5; i++) call.request(RENEWAL);
@@ -131,7 +131,7 @@ describe("renewals", () => {
   });
 });
 
-test("a watch goes on when the client has ended its side, until its session ends", async () => {
+test("a watch continues when the client has ended its side, until its session ends", async () => {
   const { call, carrier } = stage(WatchService.watch, {
     watch: { watch: () => ({ send: () => undefined, close: () => undefined, next: never, congested: true }) },
   });

@@ -23,7 +23,7 @@ describe("gzip", () => {
     await expect(decompress(altered, LIMIT)).rejects.toMatchObject({ message: expect.stringContaining("invalid checksum") });
   });
 
-  inFull("of many messages starves neither the thread pool nor the event loop", async () => {
+  inFull("processing many messages starves neither the thread pool nor the event loop", async () => {
     const done: string[] = [];
     const large = gzipSync(Buffer.alloc(1_900_000));
     const messages = Array.from({ length: 200 }, async () => {

@@ -12,7 +12,7 @@ describe("grpc-timeout", () => {
     expect(read).toEqual([3_600_000, 120_000, 3000, 40, 0.5, 0.006, 0, 0, 99_999_999 * 3_600_000, 1000]);
   });
 
-  it("is refused in the words of gRPC", () => {
+  it("is rejected with gRPC's error text", () => {
     const said = ["", "S", "123456789S", "1s", "abc", "-1S", "+1S", "1.5S", " 1S", "S1", "99999999x"].map((text) => {
       try {
         return timeoutMsOf(text);
@@ -69,7 +69,7 @@ describe("messages", () => {
     );
   });
 
-  it("that are too large are refused by their length, and nothing is kept for them", () => {
+  it("that are too large are rejected by their length, and nothing is kept for them", () => {
     const budget = new ReceiveBudget(1_000_000);
     const huge = Buffer.from([0, 0xff, 0xff, 0xff, 0xff, 1, 2, 3]);
     expect(() => reader(1000, budget).read(huge, 0, 8)).toThrow("grpc: received message larger than max (4294967295 vs. 1000)");
@@ -91,7 +91,7 @@ describe("messages", () => {
     expect(budget.used).toBe(0);
   });
 
-  it("are refused when memory for unfinished ones has run out", () => {
+  it("are rejected when memory for unfinished ones has run out", () => {
     const budget = new ReceiveBudget(20_000);
     const [one, two] = [reader(50_000, budget), reader(50_000, budget)];
     const bytes = framed(Buffer.alloc(50_000), 0);

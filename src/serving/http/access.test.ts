@@ -55,7 +55,7 @@ describe("client certificates with a name, on the gateway", () => {
   };
   const strict = { clientCertAuth: true, authEnabled: (): boolean => true };
 
-  test("are refused while users are authenticated", () => {
+  test("are rejected while users are authenticated", () => {
     expect(access(strict).rejection(request({ tls: named }), true)).toEqual(refused);
   });
 

@@ -61,7 +61,7 @@ describe("sampling", () => {
     return count;
   };
 
-  it("takes as many traces per million as it is told", () => {
+  it("samples the configured number of traces per million", () => {
     expect([sampled(0), sampled(1_000_000)]).toEqual([0, 20_000]);
     expect(sampled(1)).toBeLessThan(3);
     expect(Math.abs(sampled(100_000) - 2000)).toBeLessThan(200);

@@ -121,7 +121,7 @@ describe("a simulated disk", () => {
 });
 
 describe("a plan of faults", () => {
-  it("follows from its seed, stays within its time, and has the kinds that were asked for", () => {
+  it("follows from its seed, stays within its time, and has the kinds that were requested", () => {
     const plan = (seed: number) => planFaults({ seed, durationMs: 60_000, kinds: FAULT_KINDS });
     expect(plan(1)).toEqual(plan(1));
     expect(plan(1)).not.toEqual(plan(2));

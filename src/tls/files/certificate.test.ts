@@ -38,7 +38,7 @@ describe("a certificate", () => {
     expect(certificate.verify(publicKey)).toBe(true);
   });
 
-  it("that a member makes for itself is found again, unless it has expired", async () => {
+  it("a self-signed certificate is reused unless it has expired", async () => {
     const make = () => selfSigned({ directory: join(directory, "fixtures"), hosts: ["127.0.0.1"], years: 2, logger: silentLogger });
     const { cert, key } = await make();
     const [certPath, keyPath] = [String(cert.value), String(key.value)];

@@ -19,7 +19,7 @@ function setUp(): { scheduler: Scheduler; hash: TraceHash; log: string[]; proces
   };
 }
 
-test("what a process put off to the end of its turn is one step with what set it off", () => {
+test("a deferred callback runs in the same step as the callback that scheduled it", () => {
   const { scheduler, log, process, steps } = setUp();
   const a = process(0);
   const b = process(1);
@@ -48,7 +48,7 @@ test("what a process put off to the end of its turn is one step with what set it
   expect(scheduler.executed).toBe(6);
 });
 
-test("what was put off waits while its process stands still, and is gone when it is dead", () => {
+test("a deferred callback waits while its process is paused, and is dropped when the process dies", () => {
   const { scheduler, log, process, steps } = setUp();
   const a = process(0);
   const b = process(1);
@@ -73,7 +73,7 @@ test("what was put off waits while its process stands still, and is gone when it
   expect(steps().filter((step) => step !== "")).toEqual(["a", "b", "a-end at 6"]);
 });
 
-test("the hash of a run tells what was put off, too", () => {
+test("the hash of a run covers deferred callbacks", () => {
   const runs = [Phase.deferred, undefined].map((phase) => {
     const { scheduler, hash, process, steps } = setUp();
     const a = process(0);

@@ -23,7 +23,7 @@ async function expectNoticed(mutant: string, workload: Partial<SweepOptions> = {
 }
 
 describe("a crash and a power loss at points of a workload", () => {
-  test("K5, K6, BW1, BW2, BW10, BS10: one member boots with everything that was acknowledged, and goes on", async () => {
+  test("K5, K6, BW1, BW2, BW10, BS10: one member boots with everything that was acknowledged, and continues", async () => {
     const report = await sweepCrashPoints(thin);
     expect(report.violations).toEqual([]);
     expect(report.checked).toBeGreaterThan(50);
@@ -32,7 +32,7 @@ describe("a crash and a power loss at points of a workload", () => {
     }
   });
 
-  inFull("K5, K11, BW11, BS4, BS5: three members, all down at once, also in the middle of a snapshot's installation", async () => {
+  inFull("K5, K11, BW11, BS4, BS5: three members recover from a simultaneous crash, even during a snapshot install", async () => {
     // The follower misses a third of the operations, which must span a checkpoint.
     const report = await sweepCrashPoints({ ...thin, operations: 90, members: 3, every: IS_FULL ? 97 : 211 });
     expect(report.violations).toEqual([]);
@@ -58,7 +58,7 @@ test("BW16, BW20, BW21, BS7: damage to the log, store, snapshot or backup is rej
   }
 });
 
-inFull("BW20: without a store, too, a damaged log is refused, and what it held before the damage is salvaged", async () => {
+inFull("BW20: without a store, too, a damaged log is rejected, and what it held before the damage is salvaged", async () => {
   const report = await sweepDamage({
     operations: 30,
     checkpoints: false,
@@ -142,7 +142,7 @@ test("a member whose store predates a member addition waits for its log without 
   expect(steps).toBeLessThan(100);
 });
 
-test("K12: an entry from before a restart never answers a new request, even if the clock repeats", async () => {
+test("K12: an entry from before a restart never completes a new request, even if the clock repeats", async () => {
   const put = (value: string): api.PutRequest => api.PutRequest.create({ key: utf8Bytes("k"), value: utf8Bytes(value) });
   const image = new Image();
   const boot = async (on: Image) => {

@@ -28,7 +28,7 @@ afterAll(async () => {
 
 describe("holdfastctl", () => {
   inFull(
-    "goes on when the leader is killed",
+    "continues when the leader is killed",
     async () => {
       const kind = holdfastKind(packed.commands.holdfast as string);
       await using cluster = new ProcessCluster({ kind, size: 3, portBase: await freePorts(6), flags: ["--log-level", "error"] });

@@ -138,7 +138,7 @@ describe("the packed tool", () => {
   );
 
   it(
-    "holds a lock until it is told to stop, and passes it on",
+    "holds a lock until it is stopped, and passes it on",
     async () => {
       const first = ctl("lock", "l");
       await first.says(/^l\/[0-9a-f]+\n\n$/);
@@ -185,7 +185,7 @@ describe("the packed tool", () => {
   );
 
   it(
-    "keeps a lease alive until somebody revokes it",
+    "keeps a lease alive until it is revoked",
     async () => {
       const { id } = await server.services.lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 3, id: 0x1234n }), {});
       const keeping = ctl("lease", "keep-alive", "1234");

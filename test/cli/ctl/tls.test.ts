@@ -74,7 +74,7 @@ describe("holdfastctl", () => {
     await talk(ours, member.port);
   }, 60_000);
 
-  it("talks TLS when it is told not to verify, whatever the endpoint looks like", async () => {
+  it("uses TLS for any form of endpoint when verification is disabled", async () => {
     await using member = await secureMember({ certFile: own.cert, keyFile: own.key });
     const { port } = member;
     for (const endpoint of [`127.0.0.1:${port}`, `:${port}`, `localhost:${port}`, `https://:${port}`]) {

@@ -40,7 +40,7 @@ afterEach(() => bench.close());
 const THREE = ["b1", "b2", "b3"];
 
 describe("a backup", () => {
-  it("of one member is restored into three with equal content", async () => {
+  it("a backup of one member is restored into three with equal content", async () => {
     const [member] = await bench.start("old", ["a1"]);
     if (member === undefined) throw new Error("no member");
     await fill(member);
@@ -73,7 +73,7 @@ describe("a backup", () => {
     expect(revoked?.header?.revision).toBe((before as { revision: number }).revision + 2);
   });
 
-  inFull("of a follower of three members is restored into one, and taken again", async () => {
+  inFull("a backup of a follower of three members is restored into one, and taken again", async () => {
     const members = await bench.start("old", ["a1", "a2", "a3"]);
     const leader = members.find((member) => member.isLeader) ?? members[0];
     if (leader === undefined) throw new Error("no member");
@@ -119,7 +119,7 @@ describe("a backup", () => {
     expect((await readdir(join(bench.dataDirectory("old", "a1"), "member/snap"))).filter((name) => name !== "db")).toEqual([]);
   });
 
-  it("with a bumped revision makes older revisions compacted ones", async () => {
+  it("a revision bump marks older revisions as compacted", async () => {
     const [member] = await bench.start("old", ["a1"]);
     if (member === undefined) throw new Error("no member");
     await fill(member);
@@ -164,7 +164,7 @@ describe("a backup of etcd", () => {
     }
   });
 
-  it("becomes a member that answers with the same hash", async () => {
+  it("becomes a member that reports the same hash", async () => {
     await bench.restore("new", "b1", ["b1"], golden("plain"));
     const [member] = await bench.start("new", ["b1"]);
     expect(member === undefined || (await contentOf(member))).toMatchObject({
@@ -180,7 +180,7 @@ describe("users and roles", () => {
   const login = async (member: EtcdServer, name: string, password: string): Promise<string> =>
     (await member.services.auth.authenticate(api.AuthenticateRequest.create({ name, password }), {})).token;
 
-  it("of etcd come with a restore, and protect it from the start", async () => {
+  it("are restored from an etcd backup and enforced from the first request", async () => {
     await bench.restore("new", "b1", ["b1"], golden("auth"));
     const [member] = await bench.start("new", ["b1"]);
     if (member === undefined) throw new Error("no member");
@@ -225,8 +225,8 @@ describe("users and roles", () => {
   });
 });
 
-describe("a restore refuses", () => {
-  it("a file that was cut or altered, before anything is written", async () => {
+describe("a restore", () => {
+  it("rejects a truncated or altered file before it writes anything", async () => {
     const backup = golden("plain");
     const refused = async (bytes: Uint8Array, text?: string, more = {}): Promise<void> => {
       const restoring = bench.restore("new", "b1", ["b1"], bytes, more);
@@ -248,7 +248,7 @@ describe("a restore refuses", () => {
     await refused(backup.subarray(0, 4096 * 7), undefined, { skipHashCheck: true });
   });
 
-  it("a directory that holds something, and touches nothing in it", async () => {
+  it("rejects a non-empty directory without modifying it", async () => {
     const directory = bench.dataDirectory("new", "b1");
     await mkdir(directory, { recursive: true });
     await writeFile(join(directory, "precious"), "x");
@@ -265,7 +265,7 @@ describe("a restore refuses", () => {
     await bench.restore("new", "b2", ["b2"], golden("plain"));
   });
 
-  it("members that do not fit together, with etcd's words", async () => {
+  it("rejects inconsistent members with etcd's error text", async () => {
     const refused = (more: object): Promise<unknown> =>
       bench.restore("new", "b1", ["b1"], golden("plain"), more).catch((error: unknown) => (error as Error).message);
     expect(await refused({ name: "b2" })).toBe(`couldn't find local name "b2" in the initial cluster configuration`);
@@ -283,7 +283,7 @@ describe("a restore refuses", () => {
     );
   });
 
-  it("to leave a half-made directory behind", async () => {
+  it("removes the partial directory when it fails", async () => {
     const failing = bench.restore("new", "b1", ["b1"], golden("plain"), {
       openBackend: async () => {
         throw new Error("no space left");

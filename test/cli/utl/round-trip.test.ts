@@ -148,7 +148,7 @@ async function restore(path: string, cluster: ProcessCluster): Promise<void> {
 
 describe("a backup by the tools", () => {
   inFull(
-    "of one member becomes three, and of these one again, with equal content",
+    "restores one member into three and back into one, with equal content",
     async () => {
       const holdfast = holdfastKind(packed.commands.holdfast as string);
       const old = await clusterOf(holdfast, "old");
@@ -219,7 +219,7 @@ describe("a backup by the tools", () => {
   );
 
   inFull(
-    "of etcd becomes a member of holdfast, and the other way round",
+    "restores etcd's data into holdfast, and holdfast's into etcd",
     async (context) => {
       if (ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
       if (ORACLE_UTL === undefined) return context.skip(UTL_MISSING);
@@ -257,7 +257,7 @@ describe("a backup by the tools", () => {
     TEST_MS,
   );
 
-  inFull("leaves nothing beside what it was asked for", () => {
+  inFull("leaves only the requested files behind", () => {
     expect(readdirSync(directory).filter((name) => name.endsWith(".part"))).toEqual([]);
   });
 });

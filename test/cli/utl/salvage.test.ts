@@ -199,7 +199,7 @@ describe("a directory that two processes have written into at a time", () => {
     return { server, values: new Map(kvs.map(({ key, value }) => [key, value])) };
   }
 
-  it("gives every put back when the second one was refused", async () => {
+  it("gives every put back when the second one was rejected", async () => {
     unpackFiles(sample, directory);
     const dataDir = join(directory, "opened");
     expect(await refusalOf(dataDir)).toContain("holdfastutl salvage ");
@@ -277,7 +277,7 @@ describe("salvage", () => {
     expect(readFileSync(backup).equals(first)).toBe(true);
   });
 
-  inFull("makes a backup of a damaged store without a log, and tells what is lost", async () => {
+  inFull("makes a backup of a damaged store without a log, and reports what is lost", async () => {
     const dataDir = join(directory, "data");
     const server = await start(dataDir);
     for (let i = 0; i < 400; i += 1) await server.client.put(`key/${i}`, `value ${i} `.repeat(10));

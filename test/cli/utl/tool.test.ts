@@ -201,7 +201,7 @@ describe("holdfastutl", () => {
     expect(existsSync(join(place, "r"))).toBe(false);
   });
 
-  it("looks into a log, lists what was asked for, and changes nothing", async () => {
+  it("lists the requested entries of a log without modifying it", async () => {
     const place = join(directory, "log");
     makeFiles(place);
     const dataDir = join(place, "r");

@@ -20,7 +20,7 @@ describe("recipes under faults keep their promises", { timeout }, () => {
     expect(value).toBeGreaterThan(0);
   });
 
-  it("and the checks find a lock that does not exclude", async () => {
+  it("the checks detect a lock that breaks mutual exclusion", async () => {
     const { locks } = BODIES;
     if (locks === undefined) throw new Error("there is a body for locks");
     const sabotage = (run: FaultRun): Promise<number> =>
@@ -127,7 +127,7 @@ describe("a fault run", { timeout }, () => {
 });
 
 describe("a queue with receipts", { timeout }, () => {
-  it("loses nothing when answers are lost", async () => {
+  it("loses nothing when responses are lost", async () => {
     const { value } = await faultRun({
       seed: 11,
       durationMs: 5000,

@@ -31,7 +31,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
   }, TEST_MS);
   beforeEach(({ skip }) => skip(ETCD_BINARIES === undefined, ETCD_VERSIONS_MISSING));
 
-  test("for the damaged founder of a cluster replaces it within that cluster", async () => {
+  test("the advice for the damaged founder of a cluster replaces it within that cluster", async () => {
     const { cluster, founder } = await found("3.6");
     for (const slot of [1, 2]) await steps.promote(cluster, await steps.join(cluster, slot));
     const clusterId = await clusterIdOf(cluster, founder);
@@ -52,7 +52,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
     expect(await expectServing(cluster, founder)).toBe(clusterId);
   });
 
-  test("for one of two members forces a new cluster on the other, which then accepts a new member", async () => {
+  test("the advice for one of two members forces a new cluster on the other, which then accepts a new member", async () => {
     const { cluster, founder } = await found("3.6");
     const other = await steps.join(cluster, 1);
     await steps.promote(cluster, other);
@@ -66,7 +66,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
     await steps.promote(cluster, await steps.join(cluster, 0));
   });
 
-  test.each(["log", "database"])("for a single node with a damaged %s restores it under a new cluster id", async (part) => {
+  test.each(["log", "database"])("the advice for a single node with a damaged %s restores it under a new cluster id", async (part) => {
     const { cluster, founder } = await found("3.6", part === "log");
     const clusterId = await clusterIdOf(cluster, founder);
     const backup = await steps.saveBackup(cluster);
@@ -79,7 +79,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
     expect(await expectServing(cluster, founder)).not.toBe(clusterId);
   });
 
-  test("for a single node whose database lists a member that does not exist restores it", async () => {
+  test("the advice for a single node whose database lists a member that does not exist restores it", async () => {
     const { cluster, founder } = await found("3.6");
     await cluster.stop([founder], "stop");
     await alterDatabase(join(founder.dataDir, "member/snap/db"), (bucket, pairs) => {
@@ -91,7 +91,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
     await expectServing(cluster, founder);
   });
 
-  test("for keys of the v2 API deletes them", async () => {
+  test("the advice for keys of the v2 API deletes them", async () => {
     const { cluster, founder } = await found("3.5");
     const withV2 = async (method: string, flags: readonly string[]): Promise<void> => {
       await cluster.stop([founder], "stop");
@@ -135,7 +135,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
     }
   });
 
-  test("for etcd 3.4 upgrades it to 3.5", async ({ skip }) => {
+  test("the advice for etcd 3.4 upgrades it to 3.5", async ({ skip }) => {
     skip(!programs.has("3.4"), "etcd 3.4 is not available");
     const { cluster, founder } = await found("3.4");
     await cluster.stop([founder], "stop");

@@ -61,7 +61,7 @@ describe("with etcd itself", () => {
     }
   });
 
-  test("holdfast is killed while it takes over, and etcd or holdfast goes on", { timeout: TEST_MS }, async (context) => {
+  test("holdfast is killed while it takes over, and etcd or holdfast continues", { timeout: TEST_MS }, async (context) => {
     if (BINARIES === undefined) return context.skip(MISSING);
     const version = VERSIONS.at(-1) as string;
     const original = join(scratch(), "data");

@@ -81,7 +81,7 @@ describe.each([{}, { storageVersion: "3.6.0" }, { storageVersion: "3.7.0" }])("w
     await expect(read(removed)).rejects.toThrow("this member was removed");
   });
 
-  test("the record in the log stands in for a snapshot file that is damaged or missing", async () => {
+  test("the record in the log replaces a snapshot file that is damaged or missing", async () => {
     const dataDir = await syntheticDirectory({ ...version, snapshot: THREE, bucket: THREE });
     const snap = join(dataDir, "member/snap");
     const path = join(snap, readdirSync(snap).find((name) => name.endsWith(".snap")) ?? "");
@@ -186,11 +186,11 @@ describe("a bucket of members that is out of date", () => {
     "a missed promotion": [member(1), member(2), learner(3)],
   };
 
-  test.each(Object.entries(stale))("with %s is ignored for etcd 3.5", async (_, bucket) => {
+  test.each(Object.entries(stale))("a bucket with %s is ignored for etcd 3.5", async (_, bucket) => {
     await expectMembers({ snapshot: THREE, bucket }, THREE);
   });
 
-  test("with a missed promotion is repaired for etcd 3.6", async () => {
+  test("a bucket with a missed promotion is repaired for etcd 3.6", async () => {
     await expectMembers({ storageVersion: "3.6.0", snapshot: THREE, bucket: stale["a missed promotion"] }, THREE);
   });
 

@@ -28,7 +28,7 @@ function setting(id: number, value: number): Buffer {
 }
 
 describe("headers", () => {
-  it("that grow when decoded are refused, and end the connection when there are more of them", async () => {
+  it("that grow when decoded are rejected, and end the connection when there are more of them", async () => {
     await using server = await testTransport(make, { ...ECHO, limits: { headerListBytesMax: 1_000_000 } });
     await using client = new H2Client(server.port);
     // One large entry for the table, then a reference of one byte for each of many copies.
@@ -52,7 +52,7 @@ describe("headers", () => {
     await othersAreServed(server.port);
   });
 
-  it("in one-byte fields without end are read only as far as their list may be long (CVE-2024-27316)", async () => {
+  it("endless one-byte fields are read only as far as their list may be long (CVE-2024-27316)", async () => {
     await using server = await testTransport(make, ECHO);
     await using client = new H2Client(server.port);
     await client.until(() => client.frames.length > 0);
@@ -67,7 +67,7 @@ describe("headers", () => {
     await othersAreServed(server.port);
   });
 
-  it("that are too large are refused, and the connection goes on", async () => {
+  it("that are too large are rejected, and the connection continues", async () => {
     await using server = await testTransport(make, { ...ECHO, limits: { headerListBytesMax: 20_000 } });
     await using client = new H2Client(server.port);
     // Within the block limit by references, beyond the list limit when decoded.
@@ -87,7 +87,7 @@ describe("headers", () => {
     expect(server.calls.length).toBe(2);
   });
 
-  it("of a megabyte pass, as with etcd", async () => {
+  it("a megabyte of headers is accepted, as in etcd", async () => {
     await using server = await testTransport(make, ECHO);
     await using client = new H2Client(server.port);
     const token = "t".repeat(1_000_000);
@@ -124,7 +124,7 @@ describe("headers", () => {
     ["a length, and no data", requestFields("/a.B/C", { "content-length": "1" })],
   ];
   for (const [what, fields] of malformed) {
-    it(`with ${what} are refused`, async () => {
+    it(`headers with ${what} are rejected`, async () => {
       await using server = await testTransport(make, ECHO);
       await using client = new H2Client(server.port);
       expect((await client.finished(client.openBlock(plainBlock(fields), { endStream: true }))).resetCode).toBe(Code.PROTOCOL);
@@ -161,7 +161,7 @@ describe("time", () => {
     expect(fine.closed).toBe(false);
   });
 
-  it("in which this process stood still does not count", async () => {
+  it("a pause of this process does not count towards timeouts", async () => {
     const clock = new ManualClock();
     await using server = await testTransport(make, { clock, ...ECHO, limits: { keepaliveIntervalMs: 5000, keepaliveTimeoutMs: 3000 } });
     await using client = new H2Client(server.port);
@@ -199,7 +199,7 @@ describe("time", () => {
     expect(server.calls[0]?.isGone).toBe(true);
   });
 
-  it("without traffic leads to a ping, and a missing ack closes the connection", async () => {
+  it("an idle connection gets a ping, and a missing ack closes the connection", async () => {
     const clock = new ManualClock();
     await using server = await testTransport(make, { clock, limits: { keepaliveIntervalMs: 10_000, keepaliveTimeoutMs: 3000 } });
     await using alive = new H2Client(server.port);
@@ -245,7 +245,7 @@ describe("pings of clients", () => {
     await client.untilClosed();
   });
 
-  it("with calls open may come every five seconds, and always after something was sent", async () => {
+  it("with open calls, pings may come every five seconds, and always after something was sent", async () => {
     const clock = new ManualClock();
     await using server = await testTransport(make, { clock });
     await using client = new H2Client(server.port);
@@ -289,7 +289,7 @@ describe("bandwidth pings", () => {
 });
 
 describe("windows", () => {
-  it("that are overrun end the stream, or the connection", async () => {
+  it("overrunning a window ends the stream or the connection", async () => {
     await using server = await testTransport(make, { onOpen: ({ call }) => call.pause() });
     await using client = new H2Client(server.port);
     const id = client.open("/a.B/C");
@@ -306,7 +306,7 @@ describe("windows", () => {
     await eventually(() => server.budget.used === 0);
   });
 
-  it("that are opened too far, or by nothing, are an error", async () => {
+  it("a window update that overflows or is zero is an error", async () => {
     await using server = await testTransport(make);
     await using client = new H2Client(server.port);
     const [one, two] = [client.open("/a.B/C"), client.open("/a.B/C")];
@@ -323,7 +323,7 @@ describe("windows", () => {
     expect(other.goAway?.code).toBe(Code.PROTOCOL);
   });
 
-  it("that become negative are waited for", async () => {
+  it("sending waits while a window is negative", async () => {
     await using server = await testTransport(make);
     await using client = new H2Client(server.port, { autoWindow: false });
     const id = client.open("/a.B/C", {}, { endStream: true });
@@ -345,7 +345,7 @@ describe("windows", () => {
 });
 
 describe("memory", () => {
-  inFull("for answers that are not read is bounded: requests wait", async () => {
+  inFull("unread responses use bounded memory, and further requests wait", async () => {
     const size = 1_000_000;
     await using server = await testTransport(make, { onEnded: ({ call }) => call.respond(grpcFrame(Buffer.alloc(size)), false) });
     await using client = new H2Client(server.port, { settings: [[4, 0]], autoWindow: false });
@@ -366,7 +366,7 @@ describe("memory", () => {
     expect(server.budget.used).toBe(0);
   });
 
-  it("for requests that wait is bounded over all connections", async () => {
+  it("memory for requests that wait is bounded over all connections", async () => {
     await using server = await testTransport(make, { budgetBytes: 100_000, onOpen: ({ call }) => call.pause() });
     await using client = new H2Client(server.port);
     const ids = Array.from({ length: 4 }, () => client.open("/a.B/C"));
@@ -455,7 +455,7 @@ describe("breaches of the protocol", () => {
     await eventually(() => server.calls.every(({ isGone }) => isGone));
   });
 
-  it("more calls than announced are refused one by one", async () => {
+  it("more calls than announced are rejected one by one", async () => {
     await using server = await testTransport(make, { limits: { maxConcurrentStreams: 3 } });
     await using client = new H2Client(server.port);
     const ids = Array.from({ length: 5 }, () => client.open("/a.B/C"));

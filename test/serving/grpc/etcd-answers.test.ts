@@ -115,7 +115,7 @@ const DIFFERENT: Readonly<Record<string, { readonly why: string; readonly ours: 
   },
 };
 
-describe("the answers to requests of every kind", () => {
+describe("the responses to requests of every kind", () => {
   let member: TestMember;
 
   beforeAll(async () => {
@@ -136,7 +136,7 @@ describe("the answers to requests of every kind", () => {
     for (const [name, { ours: outcome }] of Object.entries(DIFFERENT)) expect([name, golden.get(name)]).not.toEqual([name, outcome]);
   }, 60_000);
 
-  it("from real etcd still match the recording", async () => {
+  it("responses from real etcd still match the recording", async () => {
     if (ORACLE_ETCD === undefined) {
       console.log(ORACLE_MISSING);
       return;

@@ -38,7 +38,7 @@ describe.each(IS_FULL ? [0, 1] : [0])("etcd3, %i threads for clients", (threads)
     expect(await client.getAll().prefix("kv/").count()).toBe(0);
   });
 
-  it("reads an older revision, and is told when that is compacted", async () => {
+  it("reads an older revision, and gets an error when that is compacted", async () => {
     const { header } = await client.put("old").value("first");
     await client.put("old").value("second");
     expect(await client.get("old").revision(header.revision).string()).toBe("first");
@@ -182,7 +182,7 @@ describe.each(IS_FULL ? [0, 1] : [0])("etcd3, %i threads for clients", (threads)
     await observer.cancel();
   });
 
-  it("asks for members and state", async () => {
+  it("reads members and status", async () => {
     const { members } = await client.cluster.memberList({});
     expect(members.map(({ name }) => name)).toEqual(["one"]);
     const status = await client.maintenance.status();

@@ -85,7 +85,7 @@ function dataFlood(client: H2Client, bytes: Buffer): Buffer {
 
 describe("a flood", () => {
   for (const [what, frames, peer] of FLOODS) {
-    it(`of ${what} is read slowly, and the calls of its connection live on`, async () => {
+    it(`a flood of ${what} is read slowly, and the calls of its connection live on`, async () => {
       const clock = new ManualClock();
       await using server = await testTransport(make, { ...ANSWERING, clock, ...(peer === undefined ? {} : { peer }) });
       await using client = new H2Client(server.port);
@@ -110,7 +110,7 @@ describe("a flood", () => {
     });
   }
 
-  it("of cancellations is not throttled if they come late or among completed calls", async () => {
+  it("cancellations are not throttled if they come late or among completed calls", async () => {
     await using server = await testTransport(make, { ...ANSWERING, clock: new ManualClock() });
     await using client = new H2Client(server.port);
     client.keepFrames = false;

@@ -63,7 +63,7 @@ function eventsOf(answer: Answer): string[] {
 }
 
 describe("a watch that is never read", () => {
-  it("holds little, harms nobody, and gets everything when it is read at last", async () => {
+  it("uses little memory, affects no other client, and gets everything when it is read at last", async () => {
     await using slow = new H2Client(PORT, { settings: [[4, 0]], autoWindow: false });
     await using quick = new H2Client(PORT, { settings: [[4, 0x7fffffff]], connectionWindow: 0x7fffffff - 65_535 });
     for (const client of [slow, quick]) client.keepFrames = false;
@@ -88,7 +88,7 @@ describe("a watch that is never read", () => {
 });
 
 describe("calls that are reset in the middle", () => {
-  it("of their request leave nothing", async () => {
+  it("a reset in the middle of a request leaves nothing behind", async () => {
     await using client = new H2Client(PORT);
     const message = grpcFrame(
       api.PutRequest.encode(api.PutRequest.create({ key: Buffer.from("reset/never"), value: Buffer.alloc(60_000) })),
@@ -169,7 +169,7 @@ describe("a request whose deadline has already passed", () => {
 });
 
 describe("half-closed connections", () => {
-  it("may end their side and still get their answers; then they are closed", async () => {
+  it("may end their side and still get their responses; then they are closed", async () => {
     const client = new H2Client(PORT);
     const id = client.call(api.KvService.range.path, api.RangeRequest.encode(api.RangeRequest.create({ key: Buffer.from("x") })));
     const watch = client.open(W);

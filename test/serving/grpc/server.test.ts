@@ -72,7 +72,7 @@ for (const [name, transport] of [
       expect(three?.context.signal?.aborted).toBe(false);
     });
 
-    it("answer with the errors of the services", async () => {
+    it("return the errors of the services", async () => {
       await using server = await testGrpc({
         transport,
         overrides: {
@@ -90,7 +90,7 @@ for (const [name, transport] of [
       expect(server.bugs).toEqual([]);
     });
 
-    it("that throw unexpectedly report details to the server's owner, and none to the client", async () => {
+    it("methods that throw unexpectedly report details to the server's owner, and none to the client", async () => {
       const bug = new TypeError("secret");
       await using server = await testGrpc({ transport, overrides: { kv: { put: () => Promise.reject(bug) } } });
       await using client = new H2Client(server.port);
@@ -99,11 +99,11 @@ for (const [name, transport] of [
     });
   });
 
-  describe(`${name}: large answers`, () => {
+  describe(`${name}: large responses`, () => {
     const kvs = Array.from({ length: 30_000 }, (_, n) => api.KeyValue.create({ key: Buffer.from(`key ${n}`), version: n + 1 }));
     const events = kvs.map((kv) => api.Event.create({ kv }));
 
-    it("come whole, also to who reads slowly, and others are answered meanwhile", async () => {
+    it("arrive intact at a slow reader, while other clients are served", async () => {
       const whole = api.RangeResponse.create({ header: STUB_HEADER, kvs, count: kvs.length });
       await using server = await testGrpc({ transport, overrides: { kv: { range: () => Promise.resolve(whole) } } });
       // No window but the protocol's own 65,535 bytes, given back by hand.
@@ -132,7 +132,7 @@ for (const [name, transport] of [
       return { answer, bytes: Buffer.concat(answer.lentPieces), givenBack: () => times };
     };
 
-    it("that are pre-encoded arrive intact at any size, and release their memory afterwards", async () => {
+    it("pre-encoded responses arrive intact at any size, and release their memory afterwards", async () => {
       const answers = [0, 1, 5, 80].map(lent);
       let asked = 0;
       const range = (): Promise<api.RangeResponse> => Promise.resolve(answers[asked++]?.answer as api.EncodedRange);
@@ -149,7 +149,7 @@ for (const [name, transport] of [
       expect(server.bugs).toEqual([]);
     });
 
-    it("that are encoded already give their memory back when the client gives up in the middle, or before", async () => {
+    it("pre-encoded responses release their memory when the client cancels before or during the transfer", async () => {
       const [half, never] = [lent(80), lent(5)];
       const waits = later<api.RangeResponse>();
       let asked = 0;
@@ -186,7 +186,7 @@ for (const [name, transport] of [
       expect(server.bugs).toEqual([]);
     });
 
-    it("of a watch are one message, in its place among the others", async () => {
+    it("a large watch response arrives in order, as one message", async () => {
       await using server = await testGrpc({ transport });
       await using client = new H2Client(server.port);
       const id = client.open(WATCH);
@@ -208,7 +208,7 @@ for (const [name, transport] of [
   });
 
   describe(`${name}: the end of a call`, () => {
-    it("by its deadline is told to both sides", async () => {
+    it("an expired deadline is reported to both sides", async () => {
       const never = later<api.PutResponse>();
       const contexts: CallContext[] = [];
       await using server = await testGrpc({
@@ -236,7 +236,7 @@ for (const [name, transport] of [
       expect(server.bugs).toEqual([]);
     });
 
-    it("by the client aborts what runs for it", async () => {
+    it("a cancellation by the client aborts the call's work", async () => {
       const contexts: CallContext[] = [];
       await using server = await testGrpc({
         transport,
@@ -317,7 +317,7 @@ for (const [name, transport] of [
   });
 
   describe(`${name}: compression`, () => {
-    it("of requests is answered with compression, also of streams", async () => {
+    it("compressed requests get compressed responses, also on streams", async () => {
       await using server = await testGrpc({ transport });
       await using client = new H2Client(server.port);
       const id = client.open(PUT, { "grpc-encoding": "gzip" });
@@ -343,7 +343,7 @@ for (const [name, transport] of [
       expect(statusOf(renewed)).toBe("0 ");
     });
 
-    it("that would grow without end stops at the limit", async () => {
+    it("decompression stops at the size limit", async () => {
       await using server = await testGrpc({ transport, maxRequestBytes: 1_000_000 });
       await using client = new H2Client(server.port);
       const id = client.open(PUT, { "grpc-encoding": "gzip" });
@@ -369,7 +369,7 @@ for (const [name, transport] of [
       expect(session.context.signal?.aborted).toBe(true);
     });
 
-    it("that are refused, or end with an error, say so", async () => {
+    it("a rejected or failed stream reports its error", async () => {
       let refuse = true;
       await using server = await testGrpc({
         transport,
@@ -481,8 +481,8 @@ for (const [name, transport] of [
     });
   });
 
-  describe(`${name}: renewals`, () => {
-    it("are answered in their order, worked on side by side within a bound, and then the stream ends well", async () => {
+  describe(`${name}: keep-alives`, () => {
+    it("run with bounded concurrency and respond in order, and the stream then ends cleanly", async () => {
       const running: { id: bigint; resolve: (response: api.LeaseKeepAliveResponse) => void }[] = [];
       await using server = await testGrpc({
         transport,
@@ -509,7 +509,7 @@ for (const [name, transport] of [
       );
     });
 
-    it("that fail end the stream, and leave earlier answers", async () => {
+    it("a failed keep-alive ends the stream, and earlier responses are kept", async () => {
       await using server = await testGrpc({
         transport,
         overrides: {
@@ -531,7 +531,7 @@ for (const [name, transport] of [
   });
 
   describe(`${name}: server streams`, () => {
-    it("send all there is, as fast as the client reads, and stop their source when nobody wants more", async () => {
+    it("send all there is, as fast as the client reads, and stop their source when the client cancels", async () => {
       let produced = 0;
       let stopped = 0;
       await using server = await testGrpc({
@@ -638,7 +638,7 @@ for (const [name, transport] of [
       expect(statusIn(await client.unary(CHECK, named("")))).toBe(api.ServingStatus.SERVING);
     });
 
-    it("is refused where every call is refused", async () => {
+    it("is rejected where every call is rejected", async () => {
       let [learner, leader] = [true, 7n];
       await using server = await testGrpc({ transport, overrides: { health: { isLearner: () => learner, leader: () => leader } } });
       await using client = new H2Client(server.port);
@@ -651,7 +651,7 @@ for (const [name, transport] of [
   });
 
   describe(`${name}: closing`, () => {
-    it("ends streams at once and lets unary calls end by themselves", async () => {
+    it("ends streams immediately and lets unary calls end by themselves", async () => {
       const answer = later<api.PutResponse>();
       await using server = await testGrpc({ transport, overrides: { kv: { put: () => answer.promise } } });
       await using client = new H2Client(server.port);

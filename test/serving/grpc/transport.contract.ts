@@ -8,7 +8,7 @@ const ECHO = { onEnded: (call: RawCall): void => call.call.respond(call.bytes, f
 
 export function transportContract(name: string, make: MakeTransport): void {
   describe(`${name}: unary calls`, () => {
-    it("bring the fields and the bytes of the request, and take the answer", async () => {
+    it("deliver the request's headers and bytes, and return the response", async () => {
       await using server = await testTransport(make, ECHO);
       await using client = new H2Client(server.port);
       const message = Buffer.from("what was sent");
@@ -59,7 +59,7 @@ export function transportContract(name: string, make: MakeTransport): void {
       expect(server.calls[0]?.head.token).toBe(wide);
     });
 
-    it("may be answered with a message of any size", async () => {
+    it("can return a message of any size", async () => {
       const sizes = [0, 1, 16_379, 16_380, 16_384, 65_535, 65_536, 1_000_000];
       await using server = await testTransport(make, {
         onEnded: (call) => call.call.respond(grpcFrame(Buffer.alloc(call.bytes.readUInt32BE(5), "x")), false),
@@ -102,7 +102,7 @@ export function transportContract(name: string, make: MakeTransport): void {
       }
     });
 
-    it("keep their answer when their memory is used again", async () => {
+    it("send an intact response even if its buffer is reused", async () => {
       const scratch = Buffer.alloc(200_000);
       await using server = await testTransport(make, {
         onEnded: (call) => {
@@ -128,7 +128,7 @@ export function transportContract(name: string, make: MakeTransport): void {
   });
 
   describe(`${name}: the end of a call`, () => {
-    it("without an answer is a status alone", async () => {
+    it("a call without a response sends only a status", async () => {
       await using server = await testTransport(make, { onEnded: (call) => call.call.finish(5, "not found: 100 % ü\n") });
       await using client = new H2Client(server.port);
       const answer = await client.unary("/a.B/C", Buffer.alloc(0));
@@ -205,7 +205,7 @@ export function transportContract(name: string, make: MakeTransport): void {
       expect(server.calls[0]?.isGone).toBe(false);
     });
 
-    it("by the client, or with its connection, is told to the call", async () => {
+    it("the call is notified when the client cancels or disconnects", async () => {
       await using server = await testTransport(make);
       await using client = new H2Client(server.port);
       const [one, two] = [client.open("/one"), client.open("/two")];
@@ -219,7 +219,7 @@ export function transportContract(name: string, make: MakeTransport): void {
       await eventually(() => server.transport.connections === 0);
     });
 
-    it("on the client's side may come with trailers", async () => {
+    it("the client may end its side with trailers", async () => {
       await using server = await testTransport(make, ECHO);
       await using client = new H2Client(server.port);
       const id = client.open("/a.B/C");
@@ -288,7 +288,7 @@ export function transportContract(name: string, make: MakeTransport): void {
       expect(status).toBe("0");
     });
 
-    it("that nobody reads do not hold up others", async () => {
+    it("an unread stream does not block other streams", async () => {
       await using server = await testTransport(make, {
         onOpen: (call) => {
           if (call.head.path === "/slow") void call.send(grpcFrame(Buffer.alloc(30_000)));
@@ -325,7 +325,7 @@ export function transportContract(name: string, make: MakeTransport): void {
       expect((await client.finished(big)).messages[0]?.bytes.byteLength).toBe(4_000_000);
     });
 
-    it("that are paused let the client send no more than a window, and go on where they were", async () => {
+    it("a paused stream accepts at most one window, and resumes where it stopped", async () => {
       await using server = await testTransport(make, { onOpen: (call) => call.call.pause() });
       await using client = new H2Client(server.port);
       const id = client.open("/a.B/C");
@@ -342,7 +342,7 @@ export function transportContract(name: string, make: MakeTransport): void {
       expect(call.bytes.equals(bytes)).toBe(true);
     });
 
-    it("that are paused by what they were given hear of the end later", async () => {
+    it("a stream paused by its data handler is notified of the end later", async () => {
       await using server = await testTransport(make, {
         onOpen: (call) => {
           const original = call.data.bind(call);
@@ -451,7 +451,7 @@ export function transportContract(name: string, make: MakeTransport): void {
       expect(server.calls[1]?.bytes).toEqual(grpcFrame(Buffer.from("m")));
     });
 
-    it("of unknown types and settings are passed over", async () => {
+    it("unknown frame types and settings are ignored", async () => {
       await using server = await testTransport(make, ECHO);
       await using client = new H2Client(server.port, {
         settings: [
@@ -464,7 +464,7 @@ export function transportContract(name: string, make: MakeTransport): void {
       expect((await client.unary("/a.B/C", Buffer.alloc(0))).status).toBe("0");
     });
 
-    it("of a client with tables and Huffman codes of its own are understood, whatever bytes its values have", async () => {
+    it("headers that use the client's tables and Huffman coding are decoded, for any byte values", async () => {
       await using server = await testTransport(make, { onEnded: (call) => call.call.finish(0, call.head.token ?? "") });
       const session = http2.connect(`http://127.0.0.1:${server.port}`);
       const ask = (token: string): Promise<http2.IncomingHttpHeaders> =>
@@ -493,7 +493,7 @@ export function transportContract(name: string, make: MakeTransport): void {
       await new Promise((resolve) => session.once("close", resolve));
     });
 
-    it("answer pings and settings", async () => {
+    it("pings and settings are acknowledged", async () => {
       await using server = await testTransport(make, ECHO);
       await using client = new H2Client(server.port);
       client.open("/a.B/C");
@@ -542,7 +542,7 @@ export function transportContract(name: string, make: MakeTransport): void {
       await eventually(() => server.calls[0]?.isGone === true);
     });
 
-    it("closing tells clients, lets calls end, and then ends what is left", async () => {
+    it("closing notifies clients, lets calls end, and then ends what is left", async () => {
       await using server = await testTransport(make);
       await using client = new H2Client(server.port);
       await using idle = new H2Client(server.port);

@@ -156,7 +156,7 @@ describe("slow clients", () => {
   const range = async (): Promise<api.RangeResponse> => api.RangeResponse.create({ kvs: [kv] });
   const put = async (): Promise<api.PutResponse> => api.PutResponse.create({ prevKv: kv });
 
-  test.each(["range", "put"])("an answer (of %s) that nobody takes is given up", async (what) => {
+  test.each(["range", "put"])("an unread response (of %s) is abandoned", async (what) => {
     await using app = await testApp({ limits: { responsePauseMs: 200 }, overrides: { kv: { range, put } } });
     const socket = connect({ port: app.port, host: "127.0.0.1" });
     socket.on("error", () => undefined);
@@ -242,7 +242,7 @@ describe("rude clients", () => {
     expect(app.services.calls.length).toBe(0);
   });
 
-  test("a body that goes on after its refusal is read only for so long", async () => {
+  test("a body that continues after its rejection is read only for so long", async () => {
     await using app = await testApp({ maxRequestBytes: 1 });
     await using client = new RawClient(app.port);
     client.open("POST /v3/kv/put");
@@ -259,7 +259,7 @@ describe("rude clients", () => {
 });
 
 describe("shutdown", () => {
-  test("idle connections end at once, others with their answer, new ones are refused", async () => {
+  test("idle connections end immediately, others with their response, new ones are rejected", async () => {
     const held = heldPut();
     await using app = await testApp({ overrides: { kv: { put: held.put } } });
     await using idle = new RawClient(app.port);
@@ -323,7 +323,7 @@ describe("shutdown", () => {
     await Promise.all([app.app.close({ graceMs: 1000 }), app.app.close({ graceMs: 1000 })]);
   });
 
-  test("many connections at once are all served and all forgotten", async () => {
+  test("many concurrent connections are all served and released", async () => {
     await using app = await testApp();
     const clients = Array.from({ length: 200 }, () => new RawClient(app.port));
     for (const client of clients) client.request("POST /v3/kv/put", PUT);
@@ -335,7 +335,7 @@ describe("shutdown", () => {
 });
 
 describe("a flood of requests on one connection", () => {
-  inFull("is read only as far as it is answered", async () => {
+  inFull("is read only as fast as responses are sent", async () => {
     const held = heldPut();
     await using app = await testApp({ overrides: { kv: { put: held.put } } });
     const accepted: Socket[] = [];

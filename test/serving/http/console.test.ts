@@ -230,7 +230,7 @@ describe("calls", () => {
     expect(reading.services.calls.map(({ method }) => method)).toEqual(["/etcdserverpb.KV/Range"]);
   });
 
-  test("that arrive together each start and respond in their own event-loop iteration", async () => {
+  test("calls that arrive together each start and respond in their own event-loop iteration", async () => {
     let turn = 0;
     let counting = setImmediate(function count(): void {
       turn += 1;

@@ -69,7 +69,7 @@ describe("headers", () => {
     });
   });
 
-  test("Connection: close is answered in kind", async () => {
+  test("Connection: close is echoed in the response", async () => {
     await using client = new RawClient(t.port);
     client.request("POST /v3/kv/put", PUT, { Connection: "close" });
     await client.untilClosed();
@@ -94,7 +94,7 @@ describe("headers", () => {
     expect(answer.text).toBe(`${HEADER}}`);
   });
 
-  test("TE: trailers makes unary answers chunked, with a trailer if the call failed", async () => {
+  test("TE: trailers makes unary responses chunked, with a trailer if the call failed", async () => {
     const good = await ask(t.port, { path: "/v3/kv/put", body: PUT, headers: { TE: "trailers" } });
     expect([good.headers["transfer-encoding"], good.headers["content-length"], good.text]).toEqual(["chunked", undefined, `${HEADER}}`]);
     const bad = await ask(t.port, { path: "/v3/kv/put", body: "[", headers: { TE: "Trailers" } });
@@ -283,7 +283,7 @@ describe("bodies", () => {
     expect((await ask(t.port, { path: "/v3/kv/put", body })).status).toBe(status);
   });
 
-  test("in many pieces", async () => {
+  test("a body in many chunks is reassembled", async () => {
     await using client = new RawClient(t.port);
     client.open("POST /v3/kv/put");
     for (const piece of PUT) {
@@ -326,7 +326,7 @@ describe("sizes", () => {
     expect((await ask(small.port, { path: "/v3/kv/put", body: escaped })).status).toBe(429);
   });
 
-  test("far too much is refused before it is read, and the connection goes on", async () => {
+  test("far too much is rejected before it is read, and the connection continues", async () => {
     await using small = await testApp({ maxRequestBytes: 30_000 });
     const max = 4 * LIMIT + 65_536;
     await using client = new RawClient(small.port);
@@ -391,7 +391,7 @@ describe("memory", () => {
   });
 });
 
-describe("large answers", () => {
+describe("large responses", () => {
   const large = (count: number): api.RangeResponse =>
     api.RangeResponse.create({
       header: STUB_HEADER,
@@ -507,7 +507,7 @@ describe("errors of calls", () => {
     expect(String(failing.bugs)).toContain("secret of line 7");
   });
 
-  test("a service that throws at once", async () => {
+  test("a synchronous throw in a service becomes an error response", async () => {
     await using failing = await testApp({
       overrides: {
         kv: {
@@ -521,7 +521,7 @@ describe("errors of calls", () => {
     expect([answer.status, answer.text]).toEqual([500, '{"code":2,"message":"etcdserver: too many requests"}']);
   });
 
-  test("an answer that does not fit into a string", async () => {
+  test("a response that does not fit into a string fails with 429", async () => {
     const tooLong = (): never => {
       throw new RangeError("Invalid string length");
     };
@@ -546,7 +546,7 @@ function waitingLock(): { overrides: NonNullable<Parameters<typeof testApp>[0]>[
 }
 
 describe("timeouts", () => {
-  test("the deadline answers, also when the service does not", async () => {
+  test("the client gets a response at the deadline, even if the service hangs", async () => {
     const clock = new ManualClock();
     await using slow = await testApp({ clock, overrides: { kv: { put: () => new Promise<never>(() => undefined) } } });
     await using client = new RawClient(slow.port);
@@ -611,7 +611,7 @@ describe("clients that go away", () => {
     await eventually(() => slow.app.connections === 0);
   });
 
-  test("the call is cancelled, and answered, when the client closes its side", async () => {
+  test("the call is cancelled, and gets a response, when the client closes its side", async () => {
     const { overrides, reasons } = waitingLock();
     await using slow = await testApp({ overrides: overrides ?? {} });
     await using client = new RawClient(slow.port);
@@ -623,7 +623,7 @@ describe("clients that go away", () => {
     await eventually(() => slow.app.connections === 0);
   });
 
-  test("health is answered to clients that have closed their side", async () => {
+  test("health is served to clients that have closed their side", async () => {
     await using client = new RawClient(t.port);
     client.request("GET /health");
     client.socket.end();
@@ -663,7 +663,7 @@ describe("pipelining", () => {
     await eventually(() => client.text.split("HTTP/1.1 200 OK").length === 4);
   });
 
-  test("many requests at once are all answered", async () => {
+  test("every pipelined request gets a response", async () => {
     await using client = new RawClient(t.port);
     const one = `POST /v3/kv/put HTTP/1.1\r\nHost: test\r\nContent-Length: ${PUT.length}\r\n\r\n${PUT}`;
     client.write(one.repeat(1000));
@@ -715,7 +715,7 @@ describe("hosts and origins", () => {
     }
   });
 
-  test("the text of a refused host", async () => {
+  test("a rejected host gets etcd's error text", async () => {
     await using app = await testApp({ ...HOSTS, cors: ["*"] });
     const answer = await ask(app.port, { path: "/v3/kv/put", body: PUT, headers: { Host: "evil.com:80" } });
     expect(sentHeaders(answer.rawHeaders)).toEqual({

@@ -99,7 +99,7 @@ describe("pages", () => {
     ["heap?debug=1&seconds=1", 400, "seconds and debug params are incompatible\n"],
     ["profile?seconds=601", 400, "a profile takes at most 600 seconds\n"],
     ["trace?seconds=1", 501, "Could not enable tracing: execution traces exist only in Go; take a CPU profile instead\n"],
-  ])("%s is refused with %i", async (page, status, text) => {
+  ])("%s is rejected with %i", async (page, status, text) => {
     const answer = await ask(app.port, { method: "GET", path: `/debug/pprof/${page}` });
     expect([answer.status, answer.text]).toEqual([status, text]);
     expect(answer.headers).toMatchObject({
@@ -109,7 +109,7 @@ describe("pages", () => {
     });
   });
 
-  it("tell the command line, and that no addresses need a name", async () => {
+  it("cmdline returns the command line, and symbol reports no symbols", async () => {
     expect((await ask(app.port, { method: "GET", path: "/debug/pprof/cmdline" })).text).toBe(process.argv.join("\0"));
     expect((await ask(app.port, { path: "/debug/pprof/symbol", body: "0x1+0x2" })).text).toBe("num_symbols: 0\n");
   });
@@ -133,7 +133,7 @@ describe("pages", () => {
     expect(text).toMatch(/^goroutine profile: total \d+\n(\d+ @ 0x\d+\n#\t0x\d+\t\w+\n\n)+/);
   });
 
-  it("are not there unless they are asked for", async () => {
+  it("do not exist unless enabled", async () => {
     await using plain = await testApp();
     expect((await ask(plain.port, { method: "GET", path: "/debug/pprof" })).status).toBe(404);
     expect((await ask(plain.port, { method: "GET", path: PROFILE })).status).toBe(404);
@@ -201,7 +201,7 @@ describe("a heap profile", () => {
     expect(ours.reduce((sum, { values }) => sum + (values[0] ?? 0), 0)).toBeGreaterThan(1_000_000);
   });
 
-  it("without a duration shows the current memory use by kind", async () => {
+  it("a profile without a duration shows the current memory use by kind", async () => {
     const { samples } = readProfile(await fetchProfile(app.port, "/debug/pprof/heap"));
     const total = samples.reduce((sum, { values }) => sum + (values[0] ?? 0), 0);
     expect(total).toBeGreaterThan(process.memoryUsage().heapUsed / 4);

@@ -68,7 +68,7 @@ test("gateway calls are not relayed, even after a relayed request", async () => 
   expect(app.relayed).toHaveLength(1);
 });
 
-test("the connection to the member ends with its answer, also where the client's stays", async () => {
+test("the connection to the member ends with its response, also where the client's stays", async () => {
   await using app = await served();
   await using client = new RawClient(app.port).request("GET /version");
   await client.until("etcdserver");
@@ -76,7 +76,7 @@ test("the connection to the member ends with its answer, also where the client's
   expect(client.ended).toBe(false);
 });
 
-test("an answer of the member that nobody takes is given up", async () => {
+test("an unread response from the member is abandoned", async () => {
   const call = async (): Promise<object> => ({ long: "x".repeat(40_000_000) });
   await using app = await served({ limits: { responsePauseMs: 200 } }, { ...ECHO, call });
   await using client = new RawClient(app.port);
@@ -86,7 +86,7 @@ test("an answer of the member that nobody takes is given up", async () => {
   await eventually(() => app.app.connections === 0);
 });
 
-test("a client that goes away, or closes its side, cancels what it asked the member", async () => {
+test("a client that goes away, or closes its side, cancels its request to the member", async () => {
   const signals: (AbortSignal | undefined)[] = [];
   const call: ConsoleService["call"] = (_name, _request, { signal }) => new Promise(() => void signals.push(signal));
   await using app = await served({}, { ...ECHO, call });

@@ -54,7 +54,7 @@ function event(value: string): Partial<api.WatchResponse> {
   };
 }
 
-describe("thousands of requests at once", () => {
+describe("thousands of concurrent requests", () => {
   test("are all processed, in slices", async () => {
     await using app = await testApp({ clock: new BusyClock() });
     await using client = new RawClient(app.port);
@@ -76,7 +76,7 @@ describe("thousands of requests at once", () => {
 });
 
 describe("watch", () => {
-  test("one line per message, each a chunk of its own, sent at once", async () => {
+  test("one line per message, each a chunk of its own, sent immediately", async () => {
     await using client = new RawClient(t.port);
     await client.request("POST /v3/watch", CREATE).until("created");
     expect(
@@ -114,7 +114,7 @@ describe("watch", () => {
     expect(client.ended).toBe(false);
   });
 
-  test("on a connection that is kept, the answer begins when the body has ended; its requests do not wait", async () => {
+  test("on a connection that is kept, the response begins when the body has ended; its requests do not wait", async () => {
     await using client = new RawClient(t.port);
     const before = t.watches.length;
     client.open("POST /v3/watch").chunk(CREATE);
@@ -129,7 +129,7 @@ describe("watch", () => {
     await eventually(() => chunksOf(client.text).length === 3);
   });
 
-  test("with Connection: close both directions flow at once", async () => {
+  test("with Connection: close both directions flow concurrently", async () => {
     await using client = new RawClient(t.port);
     await client.open("POST /v3/watch", { Connection: "close" }).chunk(CREATE).until("created");
     await client.chunk(CREATE).until('"watch_id":"1"');
@@ -145,7 +145,7 @@ describe("watch", () => {
     await client.until("created");
   });
 
-  test("as HTTP/1.0", async () => {
+  test("streams without chunked encoding over HTTP/1.0", async () => {
     await using client = new RawClient(t.port);
     client.write(`POST /v3/watch HTTP/1.0\r\nContent-Length: ${CREATE.length}\r\n\r\n${CREATE}`);
     await client.until("created");
@@ -162,7 +162,7 @@ describe("watch", () => {
     ["null", 0],
     [`{bad}${CREATE}`, 0],
     ['{"key":"YQ=="}', 1],
-  ])("%j is never answered", async (body, requests) => {
+  ])("%j gets no response", async (body, requests) => {
     await using client = new RawClient(t.port);
     const before = t.watches.length;
     client.request("POST /v3/watch", body);
@@ -182,7 +182,7 @@ describe("watch", () => {
     expect(lastWatch(t).requests.length).toBe(1);
   });
 
-  test("refused at once", async () => {
+  test("an immediately rejected watch gets an error response", async () => {
     await using app = await testApp({
       overrides: {
         watch: {
@@ -213,7 +213,7 @@ describe("watch", () => {
     expect(watch.closed).toBe(true);
   });
 
-  test("the end of the session ends the answer", async () => {
+  test("the end of the session ends the response", async () => {
     await using client = new RawClient(t.port);
     await client.request("POST /v3/watch", CREATE).until("created");
     lastWatch(t).close();
@@ -311,7 +311,7 @@ describe("a client that does not read", () => {
     expect(order).toEqual(Array.from({ length: count }, (_, i) => i));
   });
 
-  test("and hangs up, lets go of its session", async () => {
+  test("releases its session when it disconnects", async () => {
     await using client = new RawClient(t.port);
     await client.request("POST /v3/watch", CREATE).until("created");
     const watch = lastWatch(t);
@@ -342,7 +342,7 @@ describe("keepalive", () => {
     ]);
   });
 
-  test.each(["", '{"ID":"x"}', "{", "nonsense"])("%j is answered by nothing", async (body) => {
+  test.each(["", '{"ID":"x"}', "{", "nonsense"])("%j gets an empty response", async (body) => {
     const answer = await ask(t.port, { path: "/v3/lease/keepalive", body });
     expect([answer.status, answer.headers["content-type"], answer.headers["grpc-metadata-content-type"], answer.text]).toEqual([
       200,
@@ -361,7 +361,7 @@ describe("keepalive", () => {
     expect(client.text.endsWith("\r\n0\r\n\r\n")).toBe(true);
   });
 
-  test("renewals of an upload that goes on are carried out as they come, the answers wait for its end", async () => {
+  test("keep-alives run as they arrive, and their responses wait for the end of the upload", async () => {
     await using client = new RawClient(t.port);
     const before = t.services.calls.length;
     client.open("POST /v3/lease/keepalive").chunk('{"ID":1}');
@@ -374,7 +374,7 @@ describe("keepalive", () => {
     expect(chunksOf(client.text)).toEqual([result(1), result(2)]);
   });
 
-  test("an error ends it, before and after the first answer", async () => {
+  test("an error ends it, before and after the first response", async () => {
     const leaseKeepAlive = async ({ id }: api.LeaseKeepAliveRequest): Promise<api.LeaseKeepAliveResponse> => {
       if (id === 12n) throw rpcError("permission-denied");
       return api.LeaseKeepAliveResponse.create({ header: STUB_HEADER, id, ttl: 600 });
@@ -389,7 +389,7 @@ describe("keepalive", () => {
     expect(app.services.calls.length).toBe(5);
   });
 
-  test("many renewals, in their order, side by side within a bound", async () => {
+  test("many keep-alives run with bounded concurrency and respond in order", async () => {
     let running = 0;
     let mostRunning = 0;
     const leaseKeepAlive = async ({ id }: api.LeaseKeepAliveRequest): Promise<api.LeaseKeepAliveResponse> => {
@@ -411,7 +411,7 @@ describe("keepalive", () => {
   });
 });
 
-describe("streams of answers to one request", () => {
+describe("streams of responses to one request", () => {
   test("snapshot", async () => {
     async function* snapshot(): AsyncGenerator<api.SnapshotResponse> {
       yield api.SnapshotResponse.create({ blob: Buffer.from("data"), remainingBytes: 32, version: "3.7.0" });
@@ -447,7 +447,7 @@ describe("streams of answers to one request", () => {
     ]);
   });
 
-  test("a request that cannot be read is answered as by a unary call, one that is too large as by a stream", async () => {
+  test("an unparsable request gets a unary error, and an oversized one gets a stream error", async () => {
     await using app = await testApp({ maxRequestBytes: 30_000 });
     const malformed = await ask(app.port, { path: "/v3/election/observe", body: "[]x" });
     expect([malformed.status, malformed.text]).toEqual([400, '{"code":3,"message":"proto: syntax error (line 1:1): unexpected token ["}']);

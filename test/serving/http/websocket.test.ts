@@ -73,7 +73,7 @@ describe("pings", () => {
   /** With a mask of zeros. */
   const ping = (text: string): Buffer => Buffer.concat([Buffer.from([0x89, 0x80 | text.length, 0, 0, 0, 0]), Buffer.from(text)]);
 
-  test("that come all at once, as after a pause, are answered and end nothing", async () => {
+  test("a burst of pings gets pongs and leaves the connection open", async () => {
     await using client = new RawClient(t.port);
     await client.write(UPGRADE).until("\r\n\r\n");
     client.write(Buffer.concat(Array.from({ length: 500 }, (_, i) => ping(`ping ${i}`))));
@@ -82,7 +82,7 @@ describe("pings", () => {
     expect(client.ended || client.closed).toBe(false);
   });
 
-  test("of a client that does not read are not kept, but for the last", async () => {
+  test("only the last ping is kept for a client that does not read", async () => {
     await using client = new RawClient(t.port);
     await client.write(UPGRADE).until("\r\n\r\n");
     client.socket.pause();
@@ -146,7 +146,7 @@ describe("watch", () => {
     await eventually(() => t.app.connections === 0);
   });
 
-  test("the end of the session closes the socket, an error is told before", async () => {
+  test("the end of the session closes the socket, after any error is sent", async () => {
     await using client = await new Client(t.port, "/v3/watch").opened();
     client.ws.send(CREATE);
     await client.until(1);
@@ -201,7 +201,7 @@ describe("other calls", () => {
     expect(client.messages.length).toBe(1);
   });
 
-  test("unary calls are answered once", async () => {
+  test("unary calls get one response", async () => {
     await using client = await new Client(t.port, "/v3/kv/put").opened();
     client.ws.send('{"key":');
     client.ws.send('"YQ=="}{"key":"Yg=="}');
@@ -268,7 +268,7 @@ describe("upgrade requests that are not gateway WebSockets", () => {
     expect((await ask(without.port, { method: "GET", path: "/v3/watch", headers: UPGRADE })).status).toBe(404);
   });
 
-  test("a refused host is told so", async () => {
+  test("a rejected host gets an error", async () => {
     await using app = await testApp({ hostWhitelist: ["good.example"] });
     const answer = await ask(app.port, { method: "GET", path: "/v3/watch", headers: UPGRADE });
     expect(answer.status).toBe(421);
@@ -307,7 +307,7 @@ describe("upgrade requests that are not gateway WebSockets", () => {
     ["no key", { Connection: "Upgrade", Upgrade: "websocket", "Sec-WebSocket-Version": "13" }],
     ["an odd version", { ...UPGRADE, "Sec-WebSocket-Version": "1" }],
     ["a garbage key", { ...UPGRADE, "Sec-WebSocket-Key": "x" }],
-  ])("a handshake with %s is refused", async (_what, headers) => {
+  ])("a handshake with %s is rejected", async (_what, headers) => {
     await using client = new RawClient(t.port);
     client.request("GET /v3/watch", undefined, headers as Record<string, string>);
     await client.untilClosed();
@@ -337,6 +337,6 @@ describe("upgrade requests that are not gateway WebSockets", () => {
   });
 });
 
-test("answers carry the header of the stub", () => {
+test("responses carry the header of the stub", () => {
   expect(STUB_HEADER.revision).toBe(2);
 });

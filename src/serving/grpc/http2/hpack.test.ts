@@ -251,14 +251,14 @@ describe("header blocks in pieces", () => {
     );
   });
 
-  it("are refused for a text that is longer than all headers may be", () => {
+  it("are rejected for a text that is longer than all headers may be", () => {
     const reader = new Reader();
     // 10,001 is 127 and 18 and 77 times 128.
     expect(inPieces(reader, Buffer.from([0, 1, 0x78, 0x7f, 0x80 | 18, 77]), [])).toBe("refused");
   });
 });
 
-describe("headers of answers", () => {
+describe("response headers", () => {
   const PLAIN = [
     [":status", "200"],
     ["content-type", "application/grpc"],

@@ -45,7 +45,7 @@ test("the probe is acked before the smallest window fills, so that the client ca
   expect(sent()).toBe(ACK + PROBE);
 });
 
-test("other pings are not held, and all are answered in their order", () => {
+test("other pings are not held, and all are acknowledged in order", () => {
   const { clock, pings, ping, sent } = connection();
   for (const payload of [OTHER, PROBE, OTHER, PROBE, PROBE]) ping(payload);
   expect(sent()).toBe(["", OTHER, PROBE, OTHER, PROBE, PROBE].join(ACK));
