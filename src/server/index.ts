@@ -30,7 +30,7 @@ export type { ServerObserver } from "./observer.ts";
 export { Server, type ServerOptions } from "./server.ts";
 export { type FailureReason, ServerFailedError } from "./server-failed.ts";
 export { forwardingServices, type ServiceName, servicesFrom } from "./services/every-method.ts";
-export type { CallContext, HealthService, Services, WatchSession } from "./services/services.contract.ts";
+export type { CallContext, CallHealth, HealthService, Services, WatchSession } from "./services/services.contract.ts";
 export { quotaBytes } from "./space/pressure.ts";
 export { BootstrapError, DataDamagedError } from "./start/bootstrap-error.ts";
 export { holdsMember } from "./start/holds-member.ts";

@@ -9,7 +9,7 @@ import { descriptorLimit, openDescriptors } from "../../base/system/descriptors.
 import { systemRandom } from "../../base/system/random.ts";
 import { openTls } from "../../config/open-tls.ts";
 import { ServerMetrics } from "../../metrics/index.ts";
-import type { HealthService, Services } from "../../server/index.ts";
+import type { CallHealth } from "../../server/index.ts";
 import { buildThreadApp, ClientDescriptors, createGrpcServer, createTracer, RequestLog } from "../../serving/index.ts";
 import { clientPort } from "../client-ports.ts";
 import { linkedServices, ThreadChannel } from "./channel.ts";
@@ -56,7 +56,7 @@ export function serveClients(): void {
     post({ is: "counted", counts: metrics.takeServed() });
   }
 
-  const memberHealth: Pick<HealthService, "leader" | "isLearner" | "outage" | "defragmenting"> = {
+  const memberHealth: CallHealth = {
     leader: () => state.leader,
     isLearner: () => state.isLearner,
     outage: () => state.outage,
@@ -69,7 +69,7 @@ export function serveClients(): void {
     const tracer = tracing === undefined ? undefined : await createTracer({ ...tracing, clock, random: systemRandom(), logger });
     const calls = {
       // The other health checks arrive over HTTP, and the main thread handles them.
-      services: { ...linkedServices(channel), health: memberHealth } as Services,
+      services: { ...linkedServices(channel), health: memberHealth },
       requestLog: logs ? new RequestLog({ ...requests, logger, clock }) : undefined,
       metrics,
       clock,

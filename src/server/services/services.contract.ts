@@ -171,3 +171,11 @@ export interface Services {
   readonly diagnostics: DiagnosticsService;
   readonly health: HealthService;
 }
+
+/** The part of the health service that gRPC and gateway calls use. */
+export type CallHealth = Pick<HealthService, "leader" | "isLearner" | "outage" | "defragmenting">;
+
+/** The services that gRPC and the gateway need. A client thread has only these. */
+export interface CallServices extends Omit<Services, "health"> {
+  readonly health: CallHealth;
+}

@@ -3,14 +3,14 @@ import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
-import type { Services } from "../../server/services/services.contract.ts";
+import type { CallServices } from "../../server/services/services.contract.ts";
 import type { Tracer } from "../tracing/tracer.ts";
 import { DeadlineWheel } from "./deadline-wheel.ts";
 import type { SpareSlots } from "./ordered-responses.ts";
 import type { RequestLog } from "./request-log.ts";
 
 export interface CallPartsOptions {
-  readonly services: Services;
+  readonly services: CallServices;
   readonly metrics: ServerMetrics;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -23,7 +23,7 @@ export interface CallPartsOptions {
 }
 
 export class CallParts {
-  readonly services: Services;
+  readonly services: CallServices;
   readonly metrics: ServerMetrics;
   readonly clock: Clock;
   readonly tracer: Tracer | undefined;

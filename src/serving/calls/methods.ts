@@ -1,7 +1,7 @@
 /** The methods that a client can call, derived from the API's service tables. */
 import { ElectionService, LockService, type MethodDescriptor, type MethodKind, methodKind, SERVICE_METHODS } from "../../api/index.ts";
 import type { RpcSeries, ServerMetrics } from "../../metrics/metrics.ts";
-import type { CallContext, Services } from "../../server/services/services.contract.ts";
+import type { CallContext, CallServices } from "../../server/services/services.contract.ts";
 
 type Descriptor = MethodDescriptor<object, object>;
 type Unary = (request: object, context: CallContext) => Promise<object>;
@@ -41,7 +41,7 @@ export class Method {
 }
 
 /** The methods of all services. */
-export function methodsOf(services: Services, metrics: ServerMetrics): Method[] {
+export function methodsOf(services: CallServices, metrics: ServerMetrics): Method[] {
   return Object.entries(SERVICE_METHODS).flatMap(([name, table]) => {
     // The compiler checks that each service implements all its methods where the services are
     // forwarded.

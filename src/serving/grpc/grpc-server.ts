@@ -6,7 +6,7 @@ import type { EtcdError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { MESSAGE_OVERHEAD_BYTES } from "../../base/net/message-limits.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
-import type { Services } from "../../server/services/services.contract.ts";
+import type { CallServices } from "../../server/services/services.contract.ts";
 import type { Method } from "../calls/methods.ts";
 import type { RequestLog } from "../calls/request-log.ts";
 import { serverAddressOf } from "../tracing/span.ts";
@@ -34,7 +34,7 @@ import {
 import { UnaryCall } from "./unary-call.ts";
 
 export interface GrpcServerOptions {
-  readonly services: Services;
+  readonly services: CallServices;
   readonly metrics: ServerMetrics;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -14,7 +14,7 @@ import {
 import { abortError } from "../../api/rpc-errors.ts";
 import { pause } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
-import type { CallContext, HealthService } from "../../server/services/services.contract.ts";
+import type { CallContext, CallHealth } from "../../server/services/services.contract.ts";
 
 export interface GrpcHealthService {
   check(request: HealthCheckRequest, context: CallContext): Promise<HealthCheckResponse>;
@@ -25,10 +25,7 @@ export interface GrpcHealthService {
 /** How often a health watch polls for changes. */
 const WATCH_MS = 1000;
 
-export function createGrpcHealth(
-  health: Pick<HealthService, "leader" | "isLearner" | "outage" | "defragmenting">,
-  clock: Clock,
-): GrpcHealthService {
+export function createGrpcHealth(health: CallHealth, clock: Clock): GrpcHealthService {
   const admit = (context: CallContext): void => {
     if (health.isLearner()) throw rpcError("not-supported-for-learner");
     if (context.requireLeader === true && health.leader() === 0n) throw rpcError("no-leader");

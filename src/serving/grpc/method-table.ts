@@ -3,7 +3,7 @@ import { HealthService, malformedMethod, unknownRpcMethod, unknownRpcService } f
 import { latin1Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
-import type { Services } from "../../server/services/services.contract.ts";
+import type { CallServices } from "../../server/services/services.contract.ts";
 import { type Method, methodsIn, methodsOf } from "../calls/methods.ts";
 import type { GrpcHealthService } from "./health.ts";
 
@@ -11,7 +11,7 @@ export class MethodTable {
   readonly #byPath = new Map<string, Method>();
   readonly #services = new Set<string>();
 
-  constructor(services: Services, health: GrpcHealthService, metrics: ServerMetrics) {
+  constructor(services: CallServices, health: GrpcHealthService, metrics: ServerMetrics) {
     const ofHealth = methodsIn(HealthService, health as unknown as Record<string, unknown>, metrics);
     for (const method of [...methodsOf(services, metrics), ...ofHealth]) {
       this.#byPath.set(method.descriptor.path, method);

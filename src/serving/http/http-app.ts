@@ -11,6 +11,7 @@ import type { Logger } from "../../base/logger.ts";
 import { withGlobalRequire } from "../../base/system/global-require.ts";
 import { replaceDependency } from "../../base/system/require.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
+import type { Services } from "../../server/services/services.contract.ts";
 import type { Method } from "../calls/methods.ts";
 import { AccessControl, type AccessOptions } from "./access.ts";
 import type { ConnectionLimits, Serve } from "./connections.ts";
@@ -26,6 +27,7 @@ export interface GatewayAppOptions extends AccessOptions, GatewayOptions {
 }
 
 export interface HttpAppOptions extends GatewayAppOptions {
+  readonly services: Services;
   /** Profiles below `/debug/pprof/`. */
   readonly enableProfiling?: boolean;
   /**
