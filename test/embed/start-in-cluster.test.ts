@@ -10,7 +10,7 @@ import { startInCluster } from "../../src/embed/start-in-cluster.ts";
 import { inFull } from "../support/amounts.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { postJson } from "../support/server-process.ts";
-import { eventually } from "../support/waiting.ts";
+import { eventually, sleep } from "../support/waiting.ts";
 
 const root = mkdtempSync(join(tmpdir(), "holdfast-place-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -97,3 +97,28 @@ inFull(
     }
   },
 );
+
+inFull("a voter that leaves for good waits out a time without a leader", { timeout: 180_000 }, async () => {
+  const port = await freePorts(4);
+  const url = (at: number): string => `http://127.0.0.1:${port + at}`;
+  const start = (at: number): Promise<Started> =>
+    startInCluster(
+      { name: `w${at}`, dataDir: join(root, `w${at}`), listenPeerUrls: [url(at)], listenClientUrls: [url(2 + at)] },
+      {},
+      { founders: [url(0), url(1)] },
+    );
+  const members = await Promise.all([start(0), start(1)]);
+  try {
+    await Promise.all(members.map(({ ready }) => ready));
+    await members[0].close();
+    const leaving = members[1].handOver?.("leave", 120_000);
+    // Longer than a member waits that will return.
+    await sleep(6000);
+    members[0] = await start(0);
+    expect(await leaving).toBe(true);
+    await members[1].close();
+    await eventually("a put", async () => (await postJson(url(2), "/v3/kv/put", { key: "YQ==" })).status === 200);
+  } finally {
+    await Promise.all(members.map((member) => member.close()));
+  }
+});

@@ -41,6 +41,8 @@ cluster runs without --autopilot, and the certificate does not identify a user.
 
 /** Process managers typically allow about ten seconds for a shutdown. */
 const HAND_OVER_MS = 8000;
+/** For a pod that is scaled away. The chart allows 60 s for its shutdown. */
+const LEAVE_MS = 45_000;
 
 interface Wanted {
   readonly bootstrap: boolean;
@@ -81,7 +83,8 @@ export async function runJoin(words: readonly string[], io: ProcessIo, started: 
       const cluster = { founders, bootstrap, maxVoters, credentials, isStandalone: true };
       const member = await startInCluster(config, { ...options, beforeServing }, cluster);
       const close = async (): Promise<void> => {
-        await member.handOver?.((await endsForGood(serviceAccount, member.name, io)) ? "leave" : "close", HAND_OVER_MS);
+        if (await endsForGood(serviceAccount, member.name, io)) await member.handOver?.("leave", LEAVE_MS);
+        else await member.handOver?.("close", HAND_OVER_MS);
         await member.close();
       };
       const { ready, failed, clientUrls, peerUrls } = member;

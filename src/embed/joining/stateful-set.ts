@@ -5,7 +5,8 @@ import { join } from "node:path";
 
 export const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-const ANSWER_MS = 3000;
+/** With the handover, this fits into the default grace period of 30 s. */
+const ANSWER_MS = 8000;
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface PodOptions {

@@ -162,7 +162,10 @@ export class JoinLoop {
       }
       const nowMs = deps.clock.monotonicMs();
       if (response !== undefined) heardMs = nowMs;
-      if (nowMs - startedMs > withinMs || nowMs - heardMs > config.electionMs * (this.#reachesQuorum ? ELECTIONS_MAX : 1)) {
+      // A vote that never returns may cost the quorum for good, so its holder waits as long as it may.
+      const isPatient = intent === "leave" && !isLearner(this.#member);
+      const isLeaderless = nowMs - heardMs > config.electionMs * (this.#reachesQuorum ? ELECTIONS_MAX : 1);
+      if (nowMs - startedMs > withinMs || (isLeaderless && !isPatient)) {
         const reason = response !== undefined && "reason" in response ? response.reason : "no leader responds";
         deps.logger.warn({ reason }, "closing without the leader's consent; the cluster may need this member's data directory");
         break;
