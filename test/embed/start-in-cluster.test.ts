@@ -111,6 +111,7 @@ inFull("a voter that leaves for good waits out a time without a leader", { timeo
   try {
     await Promise.all(members.map(({ ready }) => ready));
     await members[0].close();
+    await eventually("there is no leader", () => members[1].leader === undefined);
     const leaving = members[1].handOver?.("leave", 120_000);
     // Longer than a member waits that will return.
     await sleep(6000);
