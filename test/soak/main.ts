@@ -73,7 +73,11 @@ async function sampleRestart(cluster: ProcessCluster, round: number): Promise<vo
   cpSync(dataDir, copy.directory, { recursive: true });
   cluster.resume(cluster.first);
   if (thirdOf(round) === 1) waitingCopies.push(copy);
-  else for (const one of [...waitingCopies.splice(0, 1), copy]) await timeRestart(one);
+  else {
+    const pair = [...waitingCopies.splice(0, 1), copy];
+    // The order alternates, because the second restart shares the disk with the first one's writes.
+    for (const one of waitingCopies.length % 2 === 0 ? pair : pair.reverse()) await timeRestart(one);
+  }
 }
 
 async function soak(cluster: ProcessCluster): Promise<void> {
