@@ -11,6 +11,8 @@ import type { State } from "../state/state.ts";
 const RECORD_BYTES = 700;
 /** A start and a backup hold each record's row, in several forms, beside the record. */
 const RECORD_COPY: MemoryAmount = { heapBytes: 600, bufferBytes: 1000 };
+/** A backup streams the leases, but decodes and encodes all users and roles together. */
+const AUTH_COPY_HEAP_BYTES = 1400;
 /** A key's entries in the maps of the lessor, besides the key. A start builds them twice. */
 const ATTACHMENT_BYTES = 128;
 /** A key's share of the objects of its leaf. */
@@ -30,13 +32,14 @@ export function footprintOf({ store, lessor, writer }: State, inMemory: boolean)
   const { size, live, keyBytes, columnBytes } = store.indexSize;
   const meanKeyBytes = Math.ceil(keyBytes / Math.max(1, size));
   const records = writer.smallRowCount;
+  const authRecords = Math.max(0, records - lessor.size);
   return {
     held: {
       heapBytes: records * RECORD_BYTES + lessor.attachedCount * (ATTACHMENT_BYTES + meanKeyBytes) + size * KEY_HEAP_BYTES,
       bufferBytes: keyBytes + columnBytes + store.rowCount * ROW_BYTES + (inMemory ? store.bytesInUse : 0),
     },
     reserve: {
-      heapBytes: records * RECORD_COPY.heapBytes + lessor.attachedCount * ATTACHMENT_BYTES,
+      heapBytes: records * RECORD_COPY.heapBytes + authRecords * AUTH_COPY_HEAP_BYTES + lessor.attachedCount * ATTACHMENT_BYTES,
       bufferBytes: records * RECORD_COPY.bufferBytes + deletionBytes(store, live),
     },
   };
