@@ -286,7 +286,10 @@ describe("salvage", () => {
     rmSync(join(dataDir, "member/wal"), { recursive: true });
     const store = join(dataDir, "member/snap/db");
     const table = join(store, "format-2/00000001.seg");
-    writeFileSync(table, readFileSync(table).fill(0, 20_000, 20_512));
+    const bytes = readFileSync(table);
+    // The layout depends on timing, so a fixed offset may hit no row.
+    const at = bytes.indexOf("value 120 ");
+    writeFileSync(table, bytes.fill(0, at, at + 512));
     const backup = join(directory, "out.db");
     const { status, stdout } = await utl("salvage", backup, "--data-dir", dataDir, "-w", "json");
     const report = JSON.parse(stdout) as { totalKey: number; revision: number; completeRevision: number; inDoubt: string[] };
