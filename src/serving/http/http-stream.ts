@@ -52,6 +52,7 @@ class HttpSink implements StreamSink {
       return this.flush();
     }
     this.#begin(200, JSON_FROM_RPC);
+    this.#corkSocket();
     return this.#res.write(`${line}\n`);
   }
 
@@ -85,6 +86,17 @@ class HttpSink implements StreamSink {
     this.#begin(200, []);
     this.#ended = true;
     this.#res.end();
+  }
+
+  /**
+   * etcd sends one message per chunk, and clients may rely on that. Unless the socket is corked,
+   * Node 24 corks the response instead, which merges the lines of one tick into one chunk.
+   */
+  #corkSocket(): void {
+    const { socket } = this.#res;
+    if (socket?.writableCorked !== 0) return;
+    socket.cork();
+    process.nextTick(() => socket.uncork());
   }
 
   #begin(status: number, headers: FlatHeaders): void {
