@@ -3,6 +3,9 @@
  * costs more than the system call: each read allocates and frees 64 KiB, and each write needs a
  * request object and a tick. Anything that is not a Node socket with the expected internals is used
  * as an ordinary stream.
+ *
+ * The private APIs give a sequential gRPC client 10 % more reads, for 11 % less CPU time each
+ * (`npm run bench -- load --only grpc --operations range --callers 1`, two virtual AMD EPYC cores).
  */
 import { writeSync } from "node:fs";
 import { Socket } from "node:net";
