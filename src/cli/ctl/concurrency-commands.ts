@@ -137,7 +137,9 @@ async function holdForProgram(io: ToolIo, { session, held, response }: Holder, p
   } catch (error) {
     if (error instanceof ExitError) throw error;
     const { code, message } = error as NodeJS.ErrnoException;
-    throw new ExitError(Status.error, `exec: "${program[0]}": ${code === "ENOENT" ? "executable file not found in $PATH" : message}`);
+    // Go's search skips the entries of PATH that the user may not use.
+    const isMissing = code === "ENOENT" || (code === "EACCES" && program[0]?.includes("/") === false);
+    throw new ExitError(Status.error, `exec: "${program[0]}": ${isMissing ? "executable file not found in $PATH" : message}`);
   } finally {
     removeAbortListener(held.signal, onLost);
     await session.end();
