@@ -96,9 +96,10 @@ const waiting: ((result: Result | undefined) => void)[] = [];
 async function inWorker(pieces: Pieces, lengths: number[], sizes: readonly number[] | undefined): Promise<Uint8Array[] | undefined> {
   worker ??= startWorker();
   if (worker === "failed") return undefined;
-  const bytes = joined(pieces);
   worker.ref();
-  worker.postMessage({ bytes, lengths, sizes }, [bytes.buffer as ArrayBuffer]);
+  // A copy is cheaper than a transfer. Once a thread has detached one buffer, V8 discards its
+  // optimized code, and checks for detachment at every later access to any typed array.
+  worker.postMessage({ bytes: joined(pieces), lengths, sizes });
   const result = await new Promise<Result | undefined>((resolve) => waiting.push(resolve));
   let at = 0;
   return result?.lengths.map((length) => {
@@ -125,7 +126,7 @@ function startWorker(): Worker | "failed" {
   }
 }
 
-/** In memory of its own, which can be transferred. */
+/** In memory of its own, because a message copies the whole buffer of a view. */
 function joined(pieces: Pieces): Uint8Array {
   const bytes = allocateBytes(sum(pieces.map(({ length }) => length)));
   let at = 0;
