@@ -1,7 +1,7 @@
 /** `--force-new-cluster` where it would remove members that are running. */
 
 import { cpSync, renameSync, rmSync } from "node:fs";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
@@ -24,6 +24,28 @@ inFull("--force-new-cluster leaves a running quorum running, also after a restar
   expect(cluster.member("b").status).not.toBe("failed");
   await eventually("a write without a", () => put(cluster.member("b"), "key", "new"));
   expect(await get(cluster.member("a"), "key")).toBeUndefined();
+});
+
+inFull("a forced member leaves the old quorum running after its new cluster has healed it", async () => {
+  cluster = await startCluster(["a", "b", "c"]);
+  await cluster.stop("a");
+  const forced = await cluster.start("a", { forceNewCluster: true, strictReconfigCheck: false });
+  await forced.ready;
+  let initialCluster = "a=http://a.test:2380";
+  for (const name of ["d", "e"]) {
+    const url = `http://${name}.test:2380`;
+    await forced.services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: [url] }), {});
+    initialCluster += `,${name}=${url}`;
+    await (await cluster.start(name, { initialCluster, initialClusterState: "existing" })).ready;
+  }
+  await cluster.stop("a");
+  rmSync(`${cluster.directory("a")}/member/wal`, { recursive: true });
+  for (const start of ["healing", "restart"]) {
+    await (await cluster.start("a")).ready;
+    await sleep(1500);
+    expect(cluster.member("b").status, start).not.toBe("failed");
+    await cluster.stop("a");
+  }
 });
 
 inFull("--force-new-cluster stops members that had no quorum", async () => {
@@ -57,7 +79,7 @@ inFull("copies of running members wait in quarantine, and --force-new-cluster co
   await expect(cluster.start("b", { forceNewCluster: true })).rejects.toThrow("so it is incomplete");
 });
 
-test("a restart in process does not remove the members that were added since", async () => {
+inFull("a restart in process does not remove the members that were added since", async () => {
   cluster = await startCluster(["a"]);
   await cluster.stop("a");
   const disk = new FailingDisk();

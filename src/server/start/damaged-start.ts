@@ -121,7 +121,7 @@ export async function bootedToHeal(
   parts: { wal: WriteAheadLog; storage: ServerStorage; backend: Backend; state: State },
   marker: HealMarker,
 ): Promise<MemberData> {
-  const { memberId, clusterId } = marker.identity;
+  const { memberId, clusterId, spared, exemptReserve } = marker.identity;
   const members = parts.state.membership.list();
   const listed = members.some((member) => member.id === memberId);
   const history = settledHistoryIdentity(marker.identity.history);
@@ -133,10 +133,11 @@ export async function bootedToHeal(
     fresh: false,
     identity: await writeIdentity(
       options,
-      { memberId, clusterId, members: listed ? members : marker.identity.members, history, exemptReserve: marker.identity.exemptReserve },
+      { memberId, clusterId, members: listed ? members : marker.identity.members, history, spared, exemptReserve },
       undefined,
     ),
     historyIdentity: history,
+    spared,
     healing: marker.reason,
     soleMemberFrom: 0,
   };

@@ -55,6 +55,7 @@ export function identityOfDamaged(
     clusterId: ids.clusterId,
     members,
     history: settledHistoryIdentity(known?.history),
+    spared: known?.spared,
     exemptReserve: known?.exemptReserve,
   };
 }

@@ -64,6 +64,7 @@ export class Quarantine {
       memberId,
       clusterId,
       members,
+      spared: member.booted.spared,
       exemptReserve: member.booted.identity?.exemptReserve,
       history: member.consensus.guard.historyIdentity,
     };

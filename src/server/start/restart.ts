@@ -52,7 +52,7 @@ export async function restart(
     const own = { memberId, clusterId, members, exemptReserve: known?.exemptReserve };
     const running = config.forceNewCluster ? await membersToSpare(options, own) : undefined;
     const spared = running === undefined ? known?.spared : [...(known?.spared ?? []), ...running];
-    const outdated = await acceptOutdatedLog(options, opened, { ...own, history: known?.history, walId: known?.walId });
+    const outdated = await acceptOutdatedLog(options, opened, { ...own, spared, history: known?.history, walId: known?.walId });
     const { storage, marker } = restoreLog(contents, state, config, outdated !== undefined);
     if (marker !== undefined) await appendToWal(wal, { entries: [], snapshot: marker, mustSync: true });
     if (outdated?.healing !== undefined) return await bootedToHeal(options, { wal, storage, backend, state }, outdated.healing);
