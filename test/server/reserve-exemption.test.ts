@@ -1,4 +1,4 @@
-/** Data that was accepted without a memory reserve. The gauge reports only the reserve. */
+/** Data that was accepted without a memory reserve. The gauge reports the reserve and `heldKeys`. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,6 +18,7 @@ const KEY_BYTES = 100_000;
 let dataDir: string;
 let server: EtcdServer | undefined;
 let limitKeys: number;
+let heldKeys: number;
 let written: number;
 
 const storedIdentity = async (): Promise<Identity> => (await readIdentity(systemDisk(), join(dataDir, "member"), silentLogger)) as Identity;
@@ -54,10 +55,11 @@ async function expectFull(): Promise<void> {
 beforeEach(async () => {
   dataDir = mkdtempSync(join(tmpdir(), "holdfast-exemption-"));
   written = 0;
+  heldKeys = 0;
   vi.spyOn(SystemMemoryGauge.prototype, "collect").mockResolvedValue();
   vi.spyOn(SystemMemoryGauge.prototype, "read").mockImplementation(({ bufferBytes }) => ({
     kind: "process",
-    usedBytes: bufferBytes,
+    usedBytes: heldKeys * KEY_BYTES + bufferBytes,
     limitBytes: limitKeys * KEY_BYTES,
     collections: 0,
   }));
@@ -109,4 +111,31 @@ test("an exempt member rejects a deletion that does not fit, and accepts it in p
   ).rejects.toThrow("delete smaller ranges");
   expect((await client.delete("1", { prefix: true })).deleted).toBe(11);
   expect((await client.delete("", { prefix: true })).deleted).toBe(20);
+});
+
+test("an exempt member counts concurrent deletions together", async () => {
+  await upgrade(15);
+  const { client } = server as EtcdServer;
+  await add(1);
+  const outcomes = await Promise.allSettled(["1", "2"].map((key) => client.delete(key, { prefix: true })));
+  expect(outcomes).toMatchObject([{ value: { deleted: 11 } }, { reason: { reason: "deletion-too-large" } }]);
+  expect((await client.delete("2", { prefix: true })).deleted).toBe(11);
+});
+
+test("an exempt member over its limit deletes everything in small parts, but only with compactions between them", async () => {
+  await upgrade(40);
+  const { client } = server as EtcdServer;
+  await add(1);
+  heldKeys = 50;
+  const deleteTwo = (first: number): Promise<unknown> =>
+    client
+      .txn()
+      .do(...[first, first + 1].map((n) => op.delete(`${n}`.padEnd(KEY_BYTES, "k"))))
+      .commit();
+  for (let first = 0; first < written; first += 2) {
+    await deleteTwo(first);
+    await expect(deleteTwo(first + 2)).rejects.toThrow("at most 2 keys");
+    await client.compact(await client.revision(), { physical: true });
+  }
+  expect(await client.count("", { prefix: true })).toBe(0);
 });

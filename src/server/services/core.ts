@@ -37,7 +37,7 @@ export interface ServiceCore {
   readonly leases: LeaseKeeper;
   readonly quorumClock: QuorumClock;
   readonly compaction: CompactionRunner;
-  readonly space: Pick<SpaceGuard, "admit" | "admitRecord" | "exemption" | "jobs">;
+  readonly space: Pick<SpaceGuard, "admit" | "admitRecord" | "deletions" | "jobs">;
   readonly pressure: Pressure;
   readonly autopilotActions: AutopilotActions;
   readonly requestTimeoutMs: number;

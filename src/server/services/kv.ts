@@ -123,8 +123,9 @@ export function createKvService(core: KvCore): KvService {
   async function deleteRange(request: api.DeleteRangeRequest, context: CallContext): Promise<api.DeleteRangeResponse> {
     core.admit(context);
     core.state.store.checkDeleteRange(request);
-    core.space.exemption.admitDeletion(request);
-    const { response, revision } = await core.propose<Applied<api.DeleteRangeResponse>>(raftRequest("delete-range", request), context);
+    const { response, revision } = await core.space.deletions.run(request, () =>
+      core.propose<Applied<api.DeleteRangeResponse>>(raftRequest("delete-range", request), context),
+    );
     if (context.isEncoded !== true) await inSlices(plainDeletion(response), core.state.slicer());
     response.header = core.header(revision);
     return response;
@@ -154,11 +155,10 @@ export function createKvService(core: KvCore): KvService {
   function admittedTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
     core.state.store.checkTxn(request, config.maxTxnOps, core.byEtcdRules);
     if (isReadOnly(request)) return timedReadTxn(request, context);
-    core.space.exemption.admitDeletion(request);
     if (core.byEtcdRules) requireSameEverywhere(request, core.state.clusterVersion);
     // With an active alarm, even a transaction whose comparison fails may have to be rejected.
     const key = core.state.alarms.any ? undefined : swappedKey(request);
-    return key === undefined ? replicateTxn(request, context) : swaps.run(key, request, context);
+    return core.space.deletions.run(request, () => (key === undefined ? replicateTxn(request, context) : swaps.run(key, request, context)));
   }
 
   async function timedReadTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {

@@ -1,23 +1,10 @@
-/**
- * etcd and earlier releases accept data without a reserve (`footprint.ts`). Charging it afterwards
- * would stop the writes of a cluster that has only been upgraded, taken over or restored.
- *
- * Invariant: the exemption is decided once, when a member first serves its data, and never grows.
- * It is stored in the identity file and sent to admitted members, so neither restarts nor deploys
- * renew it. After a restore or `member add`, the data's origin is unknown, and the member decides
- * again. Memory that is really in use is never exempt.
- */
-import type { DeleteRangeRequest, TxnRequest } from "../../api/index.ts";
-import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { type MemoryAmount, type MemoryGauge, NO_MEMORY } from "../../base/memory-gauge.ts";
 import type { MemberBase } from "../parts.ts";
-import { deletionBytes, type Footprint, footprintOf } from "./footprint.ts";
+import { type Footprint, footprintOf } from "./footprint.ts";
 import { shareOf, usageText, WARNING_SHARE } from "./pressure.ts";
 
 /** The exemption ends below this share of the limit, which leaves space for caches and history. */
 const END_SHARE = 0.5;
-/** A deletion may use this share of the limit beyond it: half of the gauge's headroom. */
-const DELETION_SHARE = 0.125;
 const NEGLIGIBLE_BYTES = 1024 ** 2;
 const SAMPLE_MS = 1000;
 
@@ -28,6 +15,10 @@ export class ReserveExemption {
 
   constructor(member: MemberBase) {
     this.#member = member;
+  }
+
+  get isActive(): boolean {
+    return !isNegligible(this.#member.booted.identity?.exemptReserve ?? NO_MEMORY);
   }
 
   /** The footprint without the exempt part of its reserve. */
@@ -46,7 +37,7 @@ export class ReserveExemption {
       const { reserve } = this.#footprint();
       identity.setExemptReserve(isNegligible(reserve) ? NO_MEMORY : reserve);
     }
-    if (isNegligible(identity.exemptReserve ?? NO_MEMORY)) return;
+    if (!this.isActive) return;
     const { clock, logger } = this.#member.deps;
     if (clock.monotonicMs() - this.#sampledMs < SAMPLE_MS) return;
     this.#sampledMs = clock.monotonicMs();
@@ -59,24 +50,6 @@ export class ReserveExemption {
         "the existing data leaves little memory for deleting it",
       );
     }
-  }
-
-  /** @throws if applying the request's range deletions could exhaust the memory */
-  admitDeletion(request: DeleteRangeRequest | TxnRequest): void {
-    const { booted, deps, state } = this.#member;
-    if (deps.memory === undefined || isNegligible(booted.identity?.exemptReserve ?? NO_MEMORY)) return;
-    const keys = state.store.keysDeletedBy(request);
-    if (keys === 0) return;
-    const bufferBytes = deletionBytes(state.store, keys);
-    const reading = deps.memory.read({ heapBytes: 0, bufferBytes });
-    // Small deletions always pass, because they are the way out.
-    if (shareOf(reading) <= 1 + DELETION_SHARE || bufferBytes <= reading.limitBytes * DELETION_SHARE) return;
-    const advice = "delete smaller ranges and compact after each, or give the members more memory";
-    throw new EtcdError(
-      "deletion-too-large",
-      GrpcCode.ResourceExhausted,
-      `holdfast: deleting this range would exhaust the memory; ${advice}`,
-    );
   }
 
   #footprint(): Footprint {

@@ -15,6 +15,7 @@ import type { EtcdError } from "../../base/errors.ts";
 import type { Parts } from "../parts.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
 import type { CallContext } from "../services/services.contract.ts";
+import { DeletionGuard } from "./deletion-guard.ts";
 import { JobAdmission } from "./job-admission.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 import { NoSpaceAlarm } from "./nospace-alarm.ts";
@@ -40,7 +41,8 @@ interface WaitingWrite {
 export class SpaceGuard {
   readonly alarm: NoSpaceAlarm;
   readonly jobs: JobAdmission;
-  readonly exemption: ReserveExemption;
+  readonly deletions: DeletionGuard;
+  readonly #exemption: ReserveExemption;
   readonly #member: SpaceParts;
   readonly #quotaBytes: number;
   readonly #memory: MemoryMonitor | undefined;
@@ -58,13 +60,14 @@ export class SpaceGuard {
     this.#member = member;
     this.#quotaBytes = quotaBytes(config.quotaBackendBytes);
     this.alarm = new NoSpaceAlarm(member);
-    this.exemption = new ReserveExemption(member);
+    this.#exemption = new ReserveExemption(member);
+    this.deletions = new DeletionGuard(member, this.#exemption);
     this.#memory =
       deps.memory &&
       new MemoryMonitor({
         clock: deps.clock,
         gauge: deps.memory,
-        footprint: () => this.exemption.charged(),
+        footprint: () => this.#exemption.charged(),
         onCollected: () => this.check(),
       });
     this.#warnings = new PressureWarnings({ logger: deps.logger, autopilot, onWarning: (code, text) => observer.onWarning?.(code, text) });
@@ -110,7 +113,7 @@ export class SpaceGuard {
     const { deps, joining, shutdown, state } = this.#member;
     // The sizes during the replay of the log at a start are those of the past.
     if (shutdown.stopped !== undefined || !joining.published) return;
-    if (deps.memory !== undefined) this.exemption.update(deps.memory);
+    if (deps.memory !== undefined) this.#exemption.update(deps.memory);
     this.#memory?.update();
     const memory = this.#memory?.reading;
     const hasMemory = (this.#memory?.verdict ?? "enough") === "enough";
