@@ -208,3 +208,24 @@ export const lateWatcher: Scenario = {
     record(`${name}: write p99 / usual`, during / usual, atMost(2));
   },
 };
+
+export const corruptionCheck: Scenario = {
+  rows: { corruption: "the initial corruption check among three members with 8/30 of --gigabytes of pods" },
+  members: 3,
+  diskBytes: ({ gigabytes }) => ((gigabytes * 8) / 30) * 5 * GB,
+  async measure(run) {
+    const { server, record } = run;
+    const gigabytes = (run.gigabytes * 8) / 30;
+    const name = `${show(gigabytes)} GB of pods`;
+    await server.leadBy(server.first);
+    await new Registry(server.connection).fillPods(gigabytes * GB, false);
+    await server.idle();
+    record(`${name}: HashKV, CPU s per GiB`, (await server.hashCpuSeconds()) / ((gigabytes * GB) / 2 ** 30), atMost(4));
+    await server.kill(server.first);
+    const restarted = server.launch(server.first, ["--log-level", "info", "--feature-gates", "InitialCorruptCheck=true"]);
+    const seconds = await secondsOf(() => server.untilServing(START_DEADLINE_MS));
+    const log = restarted.output();
+    if (!log.includes("initial corruption checking passed")) throw new Error(`the corruption check did not pass:\n${log.slice(-2000)}`);
+    record(`${name}: restart with the corruption check, s`, seconds);
+  },
+};

@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { etcdKind, holdfastKind, type ServerKind } from "../../support/server-process.ts";
 import { busyMachine, largeValues, manyKeys, mediumValues, smallValues } from "./key-scenarios.ts";
-import { largestCluster, largestSecureCluster, lateWatcher, learner, manyBytes } from "./kubernetes-scenarios.ts";
+import { corruptionCheck, largestCluster, largestSecureCluster, lateWatcher, learner, manyBytes } from "./kubernetes-scenarios.ts";
 import type { Scenario, Sizes } from "./scenario.ts";
 
 /** The short ones come first. */
@@ -18,6 +18,7 @@ const SCENARIOS = [
   lateWatcher,
   manyKeys,
   learner,
+  corruptionCheck,
   manyBytes,
 ];
 const ROWS = SCENARIOS.flatMap(({ rows }) => Object.entries(rows));
