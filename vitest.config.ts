@@ -39,8 +39,9 @@ const COMMON = {
 export default defineConfig({
   test: {
     ...COMMON,
-    // One more than the minimum of two cores: many tests wait for elections, leases and disks.
-    maxWorkers: 3,
+    // More than the minimum of two cores: many tests wait for elections, leases and disks. The slow
+    // tests start whole clusters of processes, so fewer of them fit.
+    maxWorkers: IS_FULL ? 3 : 4,
     sequence: IS_FULL ? { sequencer: SlowestFirst } : {},
     projects: [
       { test: { ...COMMON, name: "alone", include: ALONE } },

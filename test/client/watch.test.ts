@@ -10,6 +10,7 @@ import {
   type Watcher,
 } from "../../src/client/index.ts";
 import { startTestEtcd, useTestCluster, useTestEtcd } from "../../src/testing/index.ts";
+import { inFull } from "../support/amounts.ts";
 import { eventually, sleep } from "../support/waiting.ts";
 import { type Faults, failureOf, faultyMembers, WAYS } from "./support.ts";
 
@@ -337,7 +338,7 @@ describe("a watch on a cluster", () => {
     client.close();
   });
 
-  it("probes the stream in another way when progress requests get no response", async () => {
+  inFull("probes the stream in another way when progress requests get no response", async () => {
     const opened: string[] = [];
     const members = cluster().names.map((name) => ({ name, services: () => cluster().member(name).services }));
     const client = clientOver({

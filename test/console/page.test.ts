@@ -295,7 +295,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  it("deletes a folder by its name, and puts all of it back", async () => {
+  inFull("deletes a folder by its name, and puts all of it back", async () => {
     const all = amount(300);
     const names = Array.from({ length: all }, (_, i) => `trash/${i}`);
     // An empty store would show the welcome page.

@@ -48,7 +48,7 @@ it("a process whose data directory was deleted does not continue with an empty s
   await expect(other.client.put("a", "1", { timeoutMs: 200 })).rejects.toThrow();
 });
 
-it("a replica that waits names the missing peer, also to other workers", async () => {
+inFull("a replica that waits names the missing peer, also to other workers", async () => {
   const deployment = await Deployment.create();
   const statuses: string[] = [];
   const waiting = deployment.start(0, [0, 1], {}, { onStatus: (status) => statuses.push(status) });

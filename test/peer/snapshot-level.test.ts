@@ -10,7 +10,7 @@ import { systemClock } from "../../src/base/system/clock.ts";
 import { systemDisk } from "../../src/base/system/disk.ts";
 import type { SnapshotRequest } from "../../src/raft/index.ts";
 import { finishSwap, IncomingStore, type ReceivedState, removeSpools, StateReceiver } from "../../src/server/snapshots/index.ts";
-import { amount, IS_FULL } from "../support/amounts.ts";
+import { amount, IS_FULL, someOf } from "../support/amounts.ts";
 import { programOf } from "../support/built.ts";
 import { estimatedSourceOf, sourceOf } from "../support/copied-rows.ts";
 import { Program } from "../support/program.ts";
@@ -76,7 +76,7 @@ async function write(backend: Backend, rows: number, seed: number): Promise<void
 }
 
 describe("a snapshot transfer between stores", () => {
-  test.each(["segments", "memory"] as const)("%s to segments, over a connection that breaks", async (kind) => {
+  test.each(someOf(["segments", "memory"] as const))("%s to segments, over a connection that breaks", async (kind) => {
     const from: Backend = kind === "segments" ? await openStoreDirectory(join(directory, "a")) : new MemoryBackend();
     await write(from, 20_000, 1);
     const [a, b] = [await startMember(1), await startMember(2)];

@@ -156,7 +156,7 @@ function hideCommitOfChange({ network }: TestCluster, leader: MemberId): void {
   });
 }
 
-test("a removed leader keeps running until the remaining member knows of the removal", async () => {
+inFull("a removed leader keeps running until the remaining member knows of the removal", async () => {
   cluster = await startCluster(["a", "b"], { strictReconfigCheck: false });
   const leader = await cluster.leader();
   const other = [...cluster.members.values()].find((member) => member !== leader) as typeof leader;
@@ -172,7 +172,7 @@ test("a removed leader keeps running until the remaining member knows of the rem
   expect((await leader.failed).failure).toBe("removed");
 });
 
-test.each([
+inFull.each([
   ["from its store", false],
   ["from its log alone", true],
 ])("a removed leader that died before announcing it helps the others after a restart, knowing %s", async (_, isBehind) => {

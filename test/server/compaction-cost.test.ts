@@ -8,6 +8,7 @@ import * as api from "../../src/api/index.ts";
 import { isLinkKey, MemoryBackend, slicesOf } from "../../src/backend/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { State } from "../../src/server/state/state.ts";
+import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 
 let root: string;
@@ -98,7 +99,7 @@ test("disk space returns after a compaction, without a defragmentation", async (
   await eventually("the store has shrunk", () => storeBytes() < 7e6);
 });
 
-test("a start after a compaction and a crash uses the index that was saved before them", async () => {
+inFull("a start after a compaction and a crash uses the index that was saved before them", async () => {
   const server = await start();
   const writes = (from: number, count: number): Promise<unknown> =>
     Promise.all(Array.from({ length: count }, (_, i) => server.client.put(`key/${from + i}`, "v")));

@@ -9,7 +9,7 @@ import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished } from "vitest";
 import { KvService } from "../../src/api/index.ts";
 import { H2Client } from "../serving/grpc/h2-client.ts";
 import { inFull } from "../support/amounts.ts";
@@ -63,7 +63,7 @@ class Visitor {
 }
 
 describe("a process without enough file descriptors", () => {
-  test("serves as many clients as it can under writes, and lets the others wait until some have gone", async () => {
+  inFull("serves as many clients as it can under writes, and lets the others wait until some have gone", async () => {
     const metrics = `http://127.0.0.1:${await freePorts(1)}`;
     const { child, line } = await start(300, metrics);
     const port = Number(line.split(":").at(-1));

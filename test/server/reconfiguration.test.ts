@@ -70,7 +70,7 @@ async function hang(member: EtcdServer, disk: FailingDisk, leader: EtcdServer): 
   });
 }
 
-test("a learner is not promoted while its disk hangs", async () => {
+inFull("a learner is not promoted while its disk hangs", async () => {
   cluster = await startCluster(["a"]);
   const leader = cluster.member("a");
   await leader.services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: ["http://b.test:2380"], isLearner: true }), {});

@@ -172,7 +172,7 @@ inFull(
   120_000,
 );
 
-test("a member that is being healed says so, serves no client and does not vote (BW20)", async () => {
+inFull("a member that is being healed says so, serves no client and does not vote (BW20)", async () => {
   const members = await three();
   const lost = follower(members);
   const dead = members.names.find((name) => name !== lost && !members.member(name).isLeader) as string;

@@ -44,75 +44,79 @@ async function expectEqual(all: TestCluster, member: EtcdServer): Promise<void> 
   expect(member.server.state.lessor.ids()).toEqual(leader.server.state.lessor.ids());
 }
 
-test("a snapshot installation is safe against defragmentation, compaction, another snapshot and shutdown (BS1, BS2, BS4, BS6)", async () => {
-  cluster = await startCluster(["a", "b", "c"], SMALL);
-  const all = cluster;
-  const leader = await all.leader();
-  const name = all.names.find((one) => one !== leader.name) as string;
-  const ids = new Map([...all.members].map(([one, member]) => [one, member.server.memberId]));
-  const own = ids.get(name) as EtcdServer["server"]["memberId"];
-  const others = [...ids.values()].filter((id) => id !== own);
-  let installed = 0;
-  /** Writes so much behind the member's back that the log does not suffice, and lets it hear the others again. */
-  const behind = async (round: number): Promise<void> => {
-    all.network.partition([others, [own]]);
-    // What it still has in memory must not get into what it receives.
-    for (let i = 0; i < 40; i++) await put(leader, `key/${i % 10}`, `${round}/${i}`);
-    await leader.services.lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 600 }), {});
-    all.network.partition([]);
-  };
-  const caughtUp = (): Promise<unknown> =>
-    eventually("it has caught up", () => all.member(name).server.store.revision >= leader.server.store.revision);
+inFull(
+  "a snapshot installation is safe against defragmentation, compaction, another snapshot and shutdown (BS1, BS2, BS4, BS6)",
+  async () => {
+    cluster = await startCluster(["a", "b", "c"], SMALL);
+    const all = cluster;
+    const leader = await all.leader();
+    const name = all.names.find((one) => one !== leader.name) as string;
+    const ids = new Map([...all.members].map(([one, member]) => [one, member.server.memberId]));
+    const own = ids.get(name) as EtcdServer["server"]["memberId"];
+    const others = [...ids.values()].filter((id) => id !== own);
+    let installed = 0;
+    /** Writes so much behind the member's back that the log does not suffice, and lets it hear the others again. */
+    const behind = async (round: number): Promise<void> => {
+      all.network.partition([others, [own]]);
+      // What it still has in memory must not get into what it receives.
+      for (let i = 0; i < 40; i++) await put(leader, `key/${i % 10}`, `${round}/${i}`);
+      await leader.services.lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 600 }), {});
+      all.network.partition([]);
+    };
+    const caughtUp = (): Promise<unknown> =>
+      eventually("it has caught up", () => all.member(name).server.store.revision >= leader.server.store.revision);
 
-  const { services } = all.member(name);
-  const before = all.member(name).server.state;
-  await whileDoing(
-    () => services.maintenance.defragment(api.DefragmentRequest.create({}), {}),
-    async () => {
-      for (let round = 0; round < 2; round++) {
-        await behind(round);
+    const { services } = all.member(name);
+    const before = all.member(name).server.state;
+    await whileDoing(
+      () => services.maintenance.defragment(api.DefragmentRequest.create({}), {}),
+      async () => {
+        for (let round = 0; round < 2; round++) {
+          await behind(round);
+          await caughtUp();
+        }
+      },
+    );
+    if (all.member(name).server.state !== before) installed += 1;
+    await expectEqual(all, all.member(name));
+
+    // Compaction on all of them, the newest revision again and again.
+    await whileDoing(
+      () => leader.services.kv.compact(api.CompactionRequest.create({ revision: leader.server.store.revision }), {}).catch(() => undefined),
+      async () => {
+        await behind(2);
         await caughtUp();
-      }
-    },
-  );
-  if (all.member(name).server.state !== before) installed += 1;
-  await expectEqual(all, all.member(name));
+      },
+    );
+    await expectEqual(all, all.member(name));
 
-  // Compaction on all of them, the newest revision again and again.
-  await whileDoing(
-    () => leader.services.kv.compact(api.CompactionRequest.create({ revision: leader.server.store.revision }), {}).catch(() => undefined),
-    async () => {
-      await behind(2);
+    // Cut off again in the middle of it, so that another state follows the first.
+    for (let round = 3; round < 4; round++) {
+      await behind(round);
+      await sleep(10);
+      await behind(round);
       await caughtUp();
-    },
-  );
-  await expectEqual(all, all.member(name));
+    }
+    await expectEqual(all, all.member(name));
 
-  // Cut off again in the middle of it, so that another state follows the first.
-  for (let round = 3; round < 4; round++) {
-    await behind(round);
-    await sleep(10);
-    await behind(round);
-    await caughtUp();
-  }
-  await expectEqual(all, all.member(name));
-
-  // Ended, as by a kill, at some moment of it.
-  for (let round = 5; round < 7; round++) {
-    const member = all.member(name);
-    const state = member.server.state;
-    await behind(round);
-    await sleep(15 * (round - 5));
-    await member.server.close({ transfer: false });
-    if (member.server.state !== state) installed += 1;
-    await all.stop(name);
-    const again = await all.start(name);
-    await again.ready;
-    await caughtUp();
-    await expectEqual(all, again);
-  }
-  expect(installed).toBeGreaterThan(0);
-}, 120_000);
+    // Ended, as by a kill, at some moment of it.
+    for (let round = 5; round < 7; round++) {
+      const member = all.member(name);
+      const state = member.server.state;
+      await behind(round);
+      await sleep(15 * (round - 5));
+      await member.server.close({ transfer: false });
+      if (member.server.state !== state) installed += 1;
+      await all.stop(name);
+      const again = await all.start(name);
+      await again.ready;
+      await caughtUp();
+      await expectEqual(all, again);
+    }
+    expect(installed).toBeGreaterThan(0);
+  },
+  120_000,
+);
 
 /** Puts a received store into its place only when it is told to. */
 class HoldingDisk extends FailingDisk {

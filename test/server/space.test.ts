@@ -124,7 +124,7 @@ test("a learner that is short of memory raises the alarm only once it is promote
 });
 
 describe("with autopilot", () => {
-  test("concurrent writers on all members write many times the quota, and recent history stays", async () => {
+  inFull("concurrent writers on all members write many times the quota, and recent history stays", async () => {
     const cluster = await startCluster(["a", "b", "c"], { quotaBackendBytes: MIB, autopilot: true, inMemory: true, electionTimeout: 2000 });
     onTestFinished(() => cluster.close());
     const members = [...cluster.members.values()];

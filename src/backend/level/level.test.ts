@@ -99,36 +99,40 @@ describe("level", () => {
     120_000,
   );
 
-  test("rows whose versions an earlier build left in two tables do not come back either", async () => {
-    const directory = join(root, "db");
-    const earlier = new Level<Uint8Array, Uint8Array>(directory, {
-      keyEncoding: "view",
-      valueEncoding: "view",
-      compression: false,
-      maxFileSize: 1 << 20,
-    } as object) as Level<Uint8Array, Uint8Array> & LevelStore;
-    const rows = 23_000;
-    const tables = async (
-      change: (number: number) => { type: "put"; key: Uint8Array; value: Uint8Array } | { type: "del"; key: Uint8Array },
-    ) => {
-      for (let i = 0; i < rows; i += 250) await earlier.batch(Array.from({ length: 250 }, (_, n) => change(i + n)));
-    };
-    const value = Buffer.alloc(4050, 7);
-    await tables((i) => ({ type: "put", key: revision(i), value: value.subarray(0, 4040 + (i % 11)) }));
-    const snapshot = earlier.snapshot();
-    await tables((i) => ({ type: "del", key: revision(i) }));
-    await earlier.compactRange(revision(0), revision(rows));
-    expect(splitRows(earlier.getProperty("leveldb.sstables")).length).toBeGreaterThan(5);
-    await snapshot.close();
-    await earlier.close();
+  inFull(
+    "rows whose versions an earlier build left in two tables do not come back either",
+    async () => {
+      const directory = join(root, "db");
+      const earlier = new Level<Uint8Array, Uint8Array>(directory, {
+        keyEncoding: "view",
+        valueEncoding: "view",
+        compression: false,
+        maxFileSize: 1 << 20,
+      } as object) as Level<Uint8Array, Uint8Array> & LevelStore;
+      const rows = 23_000;
+      const tables = async (
+        change: (number: number) => { type: "put"; key: Uint8Array; value: Uint8Array } | { type: "del"; key: Uint8Array },
+      ) => {
+        for (let i = 0; i < rows; i += 250) await earlier.batch(Array.from({ length: 250 }, (_, n) => change(i + n)));
+      };
+      const value = Buffer.alloc(4050, 7);
+      await tables((i) => ({ type: "put", key: revision(i), value: value.subarray(0, 4040 + (i % 11)) }));
+      const snapshot = earlier.snapshot();
+      await tables((i) => ({ type: "del", key: revision(i) }));
+      await earlier.compactRange(revision(0), revision(rows));
+      expect(splitRows(earlier.getProperty("leveldb.sstables")).length).toBeGreaterThan(5);
+      await snapshot.close();
+      await earlier.close();
 
-    const backend = await LevelBackend.open({ directory });
-    await writeRevisions(backend, rows, rows + 15_000);
-    await backend.checkpoint();
-    const left = backend.iterate({ gte: revision(0), lt: revision(rows) });
-    expect(await left.next(100)).toEqual([]);
-    await backend.close();
-  }, 120_000);
+      const backend = await LevelBackend.open({ directory });
+      await writeRevisions(backend, rows, rows + 15_000);
+      await backend.checkpoint();
+      const left = backend.iterate({ gte: revision(0), lt: revision(rows) });
+      expect(await left.next(100)).toEqual([]);
+      await backend.close();
+    },
+    120_000,
+  );
 
   test("K5: what was written before a checkpoint survives without any of LevelDB's logs", async () => {
     const directory = join(root, "db");

@@ -25,7 +25,7 @@ describe("the simulator", () => {
     expect(report.checks.durability).toBeGreaterThan(isRolledBack ? 0 : 1);
   });
 
-  it("repeats a seed exactly, also in another process", { timeout: PATIENCE_MS }, async () => {
+  inFull("repeats a seed exactly, also in another process", { timeout: PATIENCE_MS }, async () => {
     const seed = 11;
     const plan = makePlan(seed, { members: 3, durationMs: 6000 });
     const first = await runPlan(plan);
@@ -109,7 +109,7 @@ describe("a plan that names a fault has it, and the members survive it", () => {
 });
 
 describe("autopilot keeps a cluster whole without an operator", () => {
-  it("replaces a voter that dies", { timeout: PATIENCE_MS }, async () => {
+  inFull("replaces a voter that dies", { timeout: PATIENCE_MS }, async () => {
     const plan = makePlan(1, { members: 3, durationMs: 60_000, autopilot: { episodes: ["one-dies"] } });
     const autopilot = { standbys: 1, deadAfterMs: 30_000, minVoters: 0, priorities: [0, 0, 0, 0], episodes: ["one-dies"] } as const;
     const { violation, faults } = await runPlan({ ...plan, autopilot });

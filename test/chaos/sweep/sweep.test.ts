@@ -42,9 +42,10 @@ describe("a crash and a power loss at points of a workload", () => {
 
   test.each(someOf(["wal-skip-entry-sync", "wal-drop-directory-sync"]))("a log with %s does not pass", (mutant) => expectNoticed(mutant));
 
-  test("an index that was saved before a compaction does not pass", () =>
+  inFull("an index that was saved before a compaction does not pass", () =>
     // In the thin workload no saved index outlives a compaction.
-    expectNoticed("saved-index-survives-compaction", { operations: 200, seed: 6, every: 5, powerLosses: 1 }));
+    expectNoticed("saved-index-survives-compaction", { operations: 200, seed: 6, every: 5, powerLosses: 1 }),
+  );
 });
 
 test("BW16, BW20, BW21, BS7: damage to the log, store, snapshot or backup is rejected or harmless", async () => {

@@ -9,6 +9,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { startEtcd } from "../../../src/embed/start-etcd.ts";
+import { inFull } from "../../support/amounts.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING, OracleEtcd } from "../../support/oracle-etcd.ts";
 import { type Answer, answersOf, ourTool, programTool, type ToolRun } from "./answers.ts";
@@ -62,7 +63,7 @@ async function answersOfOurServer(run: ToolRun): Promise<Answer[]> {
 const theirs = programTool(ORACLE_CTL ?? "");
 
 describe("holdfastctl", () => {
-  it(
+  inFull(
     "prints against holdfast what etcdctl prints against etcd",
     async () => expect(await answersOfOurServer(ourTool)).toEqual(recorded()),
     DEADLINE_MS,

@@ -1,11 +1,11 @@
 /** A sample of `npm run sweep -- --files`. */
-import { expect, test, vi } from "vitest";
+import { expect, vi } from "vitest";
 import { amount, inFull } from "../../../support/amounts.ts";
 import { sweepFiles } from "./sweep-files.ts";
 
 vi.setConfig({ testTimeout: 300_000 });
 
-test("BW16, BW18: damage to the files of a single member changes no response and aborts no process", async () => {
+inFull("BW16, BW18: damage to the files of a single member changes no response and aborts no process", async () => {
   const { outcomes, violations } = await sweepFiles({ from: 1, to: 1 + amount(100), members: 1, silently: false, small: true });
   expect(violations).toEqual([]);
   expect(Object.keys(outcomes).length).toBeGreaterThan(1);
