@@ -3,7 +3,7 @@
 const ADVICE: readonly (readonly [RegExp, string])[] = [
   [/is out of space/, "Free space on its disk, or enlarge the volume, but delete none of its files. It then resumes by itself."],
   [/is out of file descriptors/, "Raise its limit of open files, or stop the client that leaks connections. It then resumes by itself."],
-  [/is being healed|restarting to repair/, "Keep it running. It recovers by itself while the other members have a quorum."],
+  [/is being healed|has just joined|restarting to repair/, "Keep it running. It recovers by itself while the other members have a quorum."],
   [/the disk failed a read/, "It retries by itself. Check the kernel's log for disk errors."],
   [/restarting as a standby/, "Keep it running. It rejoins by itself."],
 ];

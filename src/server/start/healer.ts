@@ -17,8 +17,9 @@ import { NEW_MEMBER } from "../joining/admitted-start.ts";
 
 /** The error that clients of a quarantined member receive. */
 export class HealingError extends EtcdError {
-  constructor() {
-    super("healing", GrpcCode.Unavailable, "holdfast: this member lost part of its data and is being healed by the other members");
+  constructor(reason?: string) {
+    const text = reason === NEW_MEMBER ? reason : "this member lost part of its data and is being healed by the other members";
+    super("healing", GrpcCode.Unavailable, `holdfast: ${text}`);
     this.name = "HealingError";
   }
 }
@@ -68,6 +69,10 @@ export class Healer {
     // Joining is routine, and worth a warning only if it takes long.
     if (this.#options.reason === NEW_MEMBER) this.#reportedMs = this.#options.clock.monotonicMs();
     this.#step();
+  }
+
+  get error(): HealingError {
+    return new HealingError(this.#options.reason);
   }
 
   stop(): void {

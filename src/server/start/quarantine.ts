@@ -11,7 +11,7 @@ import type { Parts } from "../parts.ts";
 import { ServerFailedError } from "../server-failed.ts";
 import { memberDirectory } from "./directories.ts";
 import { removeHealMarker, writeHealMarker } from "./heal-marker.ts";
-import { Healer, HealingError } from "./healer.ts";
+import { Healer } from "./healer.ts";
 import type { Identity } from "./identity-file.ts";
 
 interface QuarantineParts extends Parts<"startup" | "shutdown" | "consensus"> {
@@ -33,7 +33,7 @@ export class Quarantine {
 
   /** Why the member cannot serve clients. Undefined outside quarantine. */
   get outage(): string | undefined {
-    return this.#healer === undefined ? undefined : new HealingError().message;
+    return this.#healer?.error.message;
   }
 
   /** For a member that boots into quarantine. The caller starts the returned healer. */

@@ -16,7 +16,6 @@ import type { ServiceCore } from "../services/core.ts";
 import type { Reads } from "../services/reads.ts";
 import type { CallContext } from "../services/services.contract.ts";
 import type { Writes } from "../services/writes.ts";
-import { HealingError } from "../start/healer.ts";
 import type { State } from "../state/state.ts";
 import { damageIn } from "../store-damage.ts";
 
@@ -138,7 +137,7 @@ export async function probeRead(member: Member, options: { serializable: boolean
 
 function admit(member: Member, context: CallContext, learnerMay: boolean, healingMay: boolean): void {
   if (member.shutdown.stopped !== undefined) throw member.shutdown.stopped;
-  if (member.quarantine.healer !== undefined && !healingMay) throw new HealingError();
+  if (member.quarantine.healer !== undefined && !healingMay) throw member.quarantine.healer.error;
   if (!learnerMay && rejectsAsLearner(member)) throw rpcError("not-supported-for-learner");
   if (context.requireLeader === true && member.consensus.leadership.isLeaderless) throw rpcError("no-leader");
 }
