@@ -212,7 +212,7 @@ export const lateWatcher: Scenario = {
 export const corruptionCheck: Scenario = {
   rows: { corruption: "the initial corruption check among three members with 8/30 of --gigabytes of pods" },
   members: 3,
-  diskBytes: ({ gigabytes }) => ((gigabytes * 8) / 30) * 5 * GB,
+  diskBytes: ({ gigabytes }) => ((gigabytes * 8) / 30) * 4.5 * GB,
   async measure(run) {
     const { server, record } = run;
     const gigabytes = (run.gigabytes * 8) / 30;
