@@ -10,6 +10,9 @@ const IS_FULL = process.env.HOLDFAST_TESTS === "full";
  */
 const ALONE = ["src/backend/level/slice.test.ts", "test/serving/http/profiling.test.ts", "test/server/turn-work.test.ts"];
 
+/** Short tests end before optimized code repays its compilation, a fifth of their CPU time. */
+const LESS_INLINING = ["--max-inlined-bytecode-size=60", "--max-inlined-bytecode-size-cumulative=200"];
+
 /** In a full run, these files take minutes each. */
 const SLOWEST = /\/test\/(offline\/takeover\/|peer\/etcd-|console\/page\.)/;
 
@@ -51,7 +54,7 @@ export default defineConfig({
           name: "shared",
           isolate: false,
           // With the default size, young-generation collections take a tenth of the CPU time.
-          execArgv: ["--max-semi-space-size=32"],
+          execArgv: ["--max-semi-space-size=32", ...(IS_FULL ? [] : LESS_INLINING)],
           include: ["src/**/*.test.ts", "test/**/*.test.ts"],
           exclude: [...ALONE, "**/node_modules/**"],
         },

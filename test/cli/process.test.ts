@@ -117,7 +117,7 @@ describe("the command", { timeout: 120_000 }, () => {
     expect(await call(24_354, "/v3/kv/range", { key: "aGVsbG8=" })).toMatchObject({ kvs: [{ value: "d29ybGQ=" }] });
   });
 
-  it("leaves the data alone when the configuration is wrong", async () => {
+  inFull("leaves the data alone when the configuration is wrong", async () => {
     const first = run(flags("untouched", 24_346));
     await ready(first);
     first.signal("SIGTERM");

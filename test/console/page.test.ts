@@ -84,7 +84,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await page.tabTo(page.page.getByRole("textbox", { name: "New value" }));
   }
 
-  it("explains an empty store, and accepts the first key", async () => {
+  inFull("explains an empty store, and accepts the first key", async () => {
     await use("", async (page) => {
       await page.sees("No keys yet");
       await page.button("Create");

@@ -94,7 +94,7 @@ describe.each(RELEASES)("a released member's data of %s", (release) => {
     await expectWhole("lone", { dataDir }, holds);
   });
 
-  it("are there again from the log alone", async () => {
+  inFull("are there again from the log alone", async () => {
     const { sample, holds } = sampleOf("lone", release);
     const dataDir = members.unpack("lone", sample);
     rmSync(join(dataDir, "member/snap"), { recursive: true });
@@ -230,7 +230,7 @@ describe.each(releasesFrom("5de6f9a"))("a data directory of %s", (release) => {
     expect(existsSync(join(dataDir, "member/taking-over"))).toBe(false);
   });
 
-  it.each(["store", "log"])("keeps etcd's apply rules of a former mixed cluster, from the %s", async (source) => {
+  inFull.each(["store", "log"])("keeps etcd's apply rules of a former mixed cluster, from the %s", async (source) => {
     const { sample, holds } = sampleOf("mixed", release);
     const dataDir = members.unpack("mixed", sample);
     if (source === "log") rmSync(join(dataDir, "member/snap"), { recursive: true });

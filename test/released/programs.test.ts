@@ -7,7 +7,8 @@ import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
-import { afterAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { inFull } from "../support/amounts.ts";
 import { NEWEST_RELEASE } from "./releases.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -92,12 +93,18 @@ describe("programs for the released package", () => {
     expect(unused.filter((one) => !INNER.has(one))).toEqual([]);
   });
 
-  it("compile, and behave as before", async () => {
+  beforeAll(async () => {
     // Builds, if what is built is old.
     const built = await runNode("--input-type=module", "-e", "(await import('./scripts/lib/setup.mjs')).prepare()");
     expect(built.code, built.output).toBe(0);
+  });
+
+  inFull("compile", async () => {
     const compiled = await runNode("node_modules/typescript/bin/tsc", "-p", join(PROGRAMS, "tsconfig.json"), "--noEmit");
     expect(compiled).toEqual({ code: 0, output: "" });
+  });
+
+  it("behave as before", async () => {
     await build({
       entryPoints: [join(PROGRAMS, "main.ts")],
       outfile: PLAIN,

@@ -212,7 +212,7 @@ inFull.each([
   expect((await again.failed).failure).toBe("removed");
 });
 
-test("writes through a new member wait until it has applied its own addition", async () => {
+inFull("writes through a new member wait until it has applied its own addition", async () => {
   cluster = await startCluster(["a"]);
   const a = cluster.member("a");
   const value = "x".repeat(50_000);

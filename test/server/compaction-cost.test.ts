@@ -32,7 +32,7 @@ function storeBytes(): number {
   return readdirSync(directory).reduce((sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0), 0);
 }
 
-test("a compaction removes the links of old batches", async () => {
+inFull("a compaction removes the links of old batches", async () => {
   const server = await start();
   await put(server, 600);
   const { revision } = await server.client.put("last", "one");
@@ -47,7 +47,7 @@ test("a compaction removes the links of old batches", async () => {
   await again.close();
 });
 
-test("requests that create no revision leave neither links nor garbage without bound", async () => {
+inFull("requests that create no revision leave neither links nor garbage without bound", async () => {
   const server = await start();
   const { backend, writer } = server.server.state;
   const name = "r".repeat(20_000);

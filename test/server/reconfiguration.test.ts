@@ -1,7 +1,7 @@
 /** Membership changes while a member is healing, or its disk hangs. */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { MemberId } from "../../src/base/ids.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
@@ -35,7 +35,7 @@ function remove(by: EtcdServer, id: MemberId): Promise<api.MemberRemoveResponse>
   return by.services.cluster.memberRemove(api.MemberRemoveRequest.create({ id }), {});
 }
 
-test("a healthy voter cannot be removed until the healing one votes again, even without the strict check", async () => {
+inFull("a healthy voter cannot be removed until the healing one votes again, even without the strict check", async () => {
   cluster = await startCluster(["a", "b", "c"], { strictReconfigCheck: false, electionTimeout: 600 });
   const { leader, other, healing } = await startHealing();
   for (const by of [leader, other]) {

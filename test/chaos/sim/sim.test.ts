@@ -61,15 +61,19 @@ inFull("a snapshot that finds no disk space at its receiver causes no other fail
   expect(refusals).toBeGreaterThan(0);
 });
 
-it("clients that contend for one key are queued, and their results are linearizable", {
-  timeout: PATIENCE_MS,
-}, async () => {
-  const settings = { catchUpRevisionsMax: 1000, watchStreamBytesMax: 1_000_000 };
-  const plan = makePlan(6, { members: 3, counters: 12, durationMs: 2000, rate: 0, settings });
-  const { violation, checks } = await runPlan({ ...plan, liveness: { ...plan.liveness, calmTimeouts: 3 } });
-  expect(violation?.message).toBeUndefined();
-  expect(checks.unlogged).toBeGreaterThan(0);
-});
+inFull(
+  "clients that contend for one key are queued, and their results are linearizable",
+  {
+    timeout: PATIENCE_MS,
+  },
+  async () => {
+    const settings = { catchUpRevisionsMax: 1000, watchStreamBytesMax: 1_000_000 };
+    const plan = makePlan(6, { members: 3, counters: 12, durationMs: 2000, rate: 0, settings });
+    const { violation, checks } = await runPlan({ ...plan, liveness: { ...plan.liveness, calmTimeouts: 3 } });
+    expect(violation?.message).toBeUndefined();
+    expect(checks.unlogged).toBeGreaterThan(0);
+  },
+);
 
 it("a member with etcd's peer protocol takes part, and receives snapshots in etcd's format", { timeout: PATIENCE_MS }, async () => {
   const settings = { snapshotCount: 5, snapshotCatchUpEntries: 0 };

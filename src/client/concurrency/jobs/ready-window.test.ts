@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { amount } from "../../../../test/support/amounts.ts";
 import type { KeyValue } from "../../coding.ts";
 import { QueueLayout } from "./layout.ts";
 import { type Demand, ReadyWindow, WINDOW_SIZE } from "./ready-window.ts";
@@ -74,7 +75,7 @@ it("offers each stored job up to `last` once, in order, until the worker has tri
       expect(covered.length).toBeGreaterThanOrEqual(Math.min(stored.size, WINDOW_SIZE / 2));
     }
   });
-  fc.assert(property, { numRuns: 25, endOnFailure: true });
+  fc.assert(property, { numRuns: amount(25), endOnFailure: true });
 });
 
 it("lets one worker take every job, also delayed ones, if the other workers are dead", () => {
@@ -95,5 +96,5 @@ it("lets one worker take every job, also delayed ones, if the other workers are 
       nowMs += waitMs;
     }
   });
-  fc.assert(property, { numRuns: 50 });
+  fc.assert(property, { numRuns: amount(50) });
 });
