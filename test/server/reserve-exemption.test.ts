@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { silentLogger } from "../../src/base/logger.ts";
-import { NO_MEMORY } from "../../src/base/memory-gauge.ts";
+import { type MemoryReading, NO_MEMORY } from "../../src/base/memory-gauge.ts";
 import { systemDisk } from "../../src/base/system/disk.ts";
 import { SystemMemoryGauge } from "../../src/base/system/memory-gauge.ts";
 import { op } from "../../src/client/index.ts";
@@ -18,6 +18,7 @@ const KEY_BYTES = 100_000;
 let dataDir: string;
 let server: EtcdServer | undefined;
 let limitKeys: number;
+let kind: MemoryReading["kind"];
 let heldKeys: number;
 let written: number;
 
@@ -56,9 +57,10 @@ beforeEach(async () => {
   dataDir = mkdtempSync(join(tmpdir(), "holdfast-exemption-"));
   written = 0;
   heldKeys = 0;
+  kind = "process";
   vi.spyOn(SystemMemoryGauge.prototype, "collect").mockResolvedValue();
   vi.spyOn(SystemMemoryGauge.prototype, "read").mockImplementation(({ bufferBytes }) => ({
-    kind: "process",
+    kind,
     usedBytes: heldKeys * KEY_BYTES + bufferBytes,
     limitBytes: limitKeys * KEY_BYTES,
     collections: 0,
@@ -113,12 +115,19 @@ test("an exempt member rejects a deletion that does not fit, and accepts it in p
   expect((await client.delete("", { prefix: true })).deleted).toBe(20);
 });
 
-test("an exempt member counts concurrent deletions together", async () => {
+test("an exempt member counts concurrent range deletions together, and accepts single keys meanwhile", async () => {
   await upgrade(15);
   const { client } = server as EtcdServer;
   await add(1);
-  const outcomes = await Promise.allSettled(["1", "2"].map((key) => client.delete(key, { prefix: true })));
-  expect(outcomes).toMatchObject([{ value: { deleted: 11 } }, { reason: { reason: "deletion-too-large" } }]);
+  const outcomes = await Promise.allSettled([
+    ...["1", "2"].map((key) => client.delete(key, { prefix: true })),
+    ...[3, 4, 5, 6, 7, 8].map((n) => client.delete(`${n}`.padEnd(KEY_BYTES, "k"))),
+  ]);
+  expect(outcomes).toMatchObject([
+    { value: { deleted: 11 } },
+    { reason: { reason: "deletion-too-large" } },
+    ...new Array(6).fill({ value: { deleted: 1 } }),
+  ]);
   expect((await client.delete("2", { prefix: true })).deleted).toBe(11);
 });
 
@@ -127,6 +136,7 @@ test("an exempt member over its limit deletes everything in small parts, but onl
   const { client } = server as EtcdServer;
   await add(1);
   heldKeys = 50;
+  await expectFull();
   const deleteTwo = (first: number): Promise<unknown> =>
     client
       .txn()
@@ -134,8 +144,17 @@ test("an exempt member over its limit deletes everything in small parts, but onl
       .commit();
   for (let first = 0; first < written; first += 2) {
     await deleteTwo(first);
-    await expect(deleteTwo(first + 2)).rejects.toThrow("at most 2 keys");
+    await expect(deleteTwo(first + 2)).rejects.toThrow("compaction --physical");
+    if (first === 0) await expect(client.delete("one")).rejects.toMatchObject({ reason: "deletion-too-large" });
     await client.compact(await client.revision(), { physical: true });
   }
   expect(await client.count("", { prefix: true })).toBe(0);
+});
+
+test("an exempt member accepts deletions while its host program fills the heap", async () => {
+  await upgrade(40);
+  await add(1);
+  kind = "heap";
+  heldKeys = 44;
+  for (const prefix of ["1", "2"]) expect(await server?.client.delete(prefix, { prefix: true })).toMatchObject({ deleted: 11 });
 });

@@ -1,3 +1,12 @@
+/**
+ * etcd and earlier releases accept data without a reserve (`footprint.ts`). Charging it afterwards
+ * would stop the writes of a cluster that has only been upgraded, taken over or restored.
+ *
+ * Invariant: the exemption is decided once, when a member first serves its data, and never grows.
+ * It is stored in the identity file and sent to admitted members, so neither restarts nor deploys
+ * renew it. After a restore or `member add`, the data's origin is unknown, and the member decides
+ * again. Memory that is really in use is never exempt.
+ */
 import { type MemoryAmount, type MemoryGauge, NO_MEMORY } from "../../base/memory-gauge.ts";
 import type { MemberBase } from "../parts.ts";
 import { type Footprint, footprintOf } from "./footprint.ts";

@@ -61,7 +61,7 @@ export class SpaceGuard {
     this.#quotaBytes = quotaBytes(config.quotaBackendBytes);
     this.alarm = new NoSpaceAlarm(member);
     this.#exemption = new ReserveExemption(member);
-    this.deletions = new DeletionGuard(member, this.#exemption);
+    this.deletions = new DeletionGuard(member, this.#exemption, () => this.#memory?.verdict === "short");
     this.#memory =
       deps.memory &&
       new MemoryMonitor({
