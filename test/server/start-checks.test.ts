@@ -93,7 +93,8 @@ inFull("a wiped member that has gained client URLs starts only in quarantine", a
   await Promise.all(["b", "c"].map(cluster.stop));
   rmSync(cluster.directory("b"), { recursive: true });
   const wiped = await cluster.start("b", { initialClusterState: "existing", advertiseClientUrls: "http://b.test:2379" });
-  expect(wiped.server.outage).toContain("being healed");
+  expect(wiped.server.outage).toContain("is copying the data from the leader");
+  await expect(get(wiped, "key")).rejects.toMatchObject({ reason: "healing" });
 });
 
 test("a restarted member in memory heals if the others are a quorum, and is rejected otherwise", async () => {
