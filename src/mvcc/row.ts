@@ -292,7 +292,7 @@ export function sealRow(arena: ByteArena, wire: Uint8Array, main: number, sub: n
 }
 
 /** How long the row of a deletion is. */
-export function tombstoneBytes(key: KeyString): number {
+export function tombstoneBytes(key: Pick<KeyString, "length">): number {
   return CHECKSUM_BYTES + 1 + sizeOfNumber(key.length) + key.length;
 }
 

@@ -52,6 +52,7 @@ import { RangeRead, rangeSingle } from "./range.ts";
 import { lowestRevision, readOnlyTxn, readOnlyTxnNow } from "./read-only-txn.ts";
 import { Readers } from "./readers.ts";
 import { RecentChanges } from "./recent-changes.ts";
+import { measureDeletions, NO_DELETIONS, type RetainedDeletions } from "./retained-deletions.ts";
 import type { RevisionPosition } from "./revision.ts";
 import type { StoredPair } from "./row.ts";
 import { LOAD_CHUNK_ROWS, missing, Rows } from "./rows.ts";
@@ -99,6 +100,7 @@ export class MvccStore {
   readonly #hashedBytesMax: number;
   #appendedRows: number;
   #appendedBytes: number;
+  #retained = { revision: 0, deletions: NO_DELETIONS };
 
   /**
    * Builds the index from all rows in revision order, or from `saved` and the rows written after
@@ -534,6 +536,14 @@ export class MvccStore {
   /** What compactions at revisions up to `upTo`, which must be written, would remove. In slices. */
   historySizes(upTo: Revision): Promise<HistorySize[]> {
     return measureHistory(this.#history, upTo, this.#slicer({}));
+  }
+
+  /** The deletions that a finished compaction at the current revision has kept. */
+  get retainedDeletions(): RetainedDeletions {
+    const revision = this.#revision;
+    if (this.#compactRevision !== revision || this.compactionPending) return NO_DELETIONS;
+    if (this.#retained.revision !== revision) this.#retained = { revision, deletions: measureDeletions(this.#index.root, revision) };
+    return this.#retained.deletions;
   }
 
   /** True while rows of a recorded compaction are still to be removed (also after a restart). */

@@ -20,6 +20,7 @@ function monitored(storeBytes: number, isShared = false) {
   const heap = { live: 0, garbage: 0, collections: 0 };
   const held = { heapBytes: 0, bufferBytes: storeBytes };
   const reserve = { heapBytes: 0, bufferBytes: 0 };
+  const retained = { heapBytes: 0, bufferBytes: 0 };
   const monitor = new MemoryMonitor({
     clock,
     gauge: {
@@ -32,7 +33,7 @@ function monitored(storeBytes: number, isShared = false) {
       }),
       collect: async () => void Object.assign(heap, { garbage: 0, collections: heap.collections + 1 }),
     },
-    footprint: () => ({ held, reserve }),
+    footprint: () => ({ held, retained, reserve }),
     onCollected: () => undefined,
   });
   const after = async (seconds: number): Promise<string> => {
@@ -42,7 +43,7 @@ function monitored(storeBytes: number, isShared = false) {
     }
     return monitor.verdict;
   };
-  return { heap, held, reserve, after };
+  return { heap, held, retained, reserve, after };
 }
 
 test("garbage causes no shortage, and neither does memory that the store does not hold", async () => {
@@ -68,6 +69,16 @@ test("the memory that deleting and restarting will take counts as used", async (
   heap.live = 700;
   expect(await after(1)).toBe("enough");
   reserve.heapBytes = 300;
+  expect(await after(1)).toBe("short");
+});
+
+test("retained deletions count as free only while the member is near its limit", async () => {
+  const { heap, held, retained, after } = monitored(500);
+  held.heapBytes = 400;
+  Object.assign(retained, { heapBytes: 400, bufferBytes: 100 });
+  heap.live = 1100;
+  expect(await after(1)).toBe("enough");
+  heap.live = 1150;
   expect(await after(1)).toBe("short");
 });
 

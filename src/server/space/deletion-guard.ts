@@ -62,8 +62,7 @@ export class DeletionGuard {
     // Deletions take no heap, which an embedding program may keep nearly full.
     if (reading.kind === "heap" || shareOf(reading) <= 1 + ALLOWANCE_SHARE) return;
     const allowance = Math.max(1, Math.floor((reading.limitBytes * ALLOWANCE_SHARE) / deletionBytes(store, 1)));
-    const isCompacted = store.compactRevision === store.revision && !store.compactionPending;
-    const deletedKeys = isCompacted ? 0 : store.indexSize.size - store.indexSize.live;
+    const deletedKeys = store.indexSize.size - store.indexSize.live - store.retainedDeletions.keys;
     if (deletedKeys + keys <= allowance) return;
     throw new EtcdError(
       "deletion-too-large",

@@ -24,6 +24,8 @@ const DELETION_BYTES = 128;
 
 export interface Footprint {
   readonly held: MemoryAmount;
+  /** The part of `held` that cannot be freed before the next write (`retained-deletions.ts`). */
+  readonly retained: MemoryAmount;
   /** For deleting everything, for a backup and for a restart. */
   readonly reserve: MemoryAmount;
 }
@@ -33,10 +35,16 @@ export function footprintOf({ store, lessor, writer }: State, inMemory: boolean)
   const meanKeyBytes = Math.ceil(keyBytes / Math.max(1, size));
   const records = writer.smallRowCount;
   const authRecords = Math.max(0, records - lessor.size);
+  const deleted = store.retainedDeletions;
   return {
     held: {
       heapBytes: records * RECORD_BYTES + lessor.attachedCount * (ATTACHMENT_BYTES + meanKeyBytes) + size * KEY_HEAP_BYTES,
       bufferBytes: keyBytes + columnBytes + store.rowCount * ROW_BYTES + (inMemory ? store.bytesInUse : 0),
+    },
+    retained: {
+      heapBytes: deleted.keys * KEY_HEAP_BYTES,
+      bufferBytes:
+        deleted.keyBytes + deleted.keys * (Math.floor(columnBytes / Math.max(1, size)) + ROW_BYTES) + (inMemory ? deleted.bytes : 0),
     },
     reserve: {
       heapBytes: records * RECORD_COPY.heapBytes + authRecords * AUTH_COPY_HEAP_BYTES + lessor.attachedCount * ATTACHMENT_BYTES,

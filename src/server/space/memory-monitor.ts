@@ -10,7 +10,7 @@
  * until it falls. They block the thread, so they become rarer while the store does not shrink.
  */
 import type { Clock } from "../../base/clock.ts";
-import type { MemoryGauge, MemoryReading } from "../../base/memory-gauge.ts";
+import type { MemoryAmount, MemoryGauge, MemoryReading } from "../../base/memory-gauge.ts";
 import type { Footprint } from "./footprint.ts";
 import { shareOf, type Usage, usageOf } from "./pressure.ts";
 
@@ -28,6 +28,11 @@ const RELIEF_SHARE = 0.9;
 const STORE_SHARE_MIN = 0.1;
 /** A program may keep its own heap nearly full for good, and that must not stop the cluster. */
 const SHARED_STORE_SHARE_MIN = 0.25;
+/**
+ * Retained deletions count as free up to this share of the limit. Leases and users do not advance
+ * the revision, so they could otherwise take all of that memory a second time.
+ */
+const OVERDRAFT_SHARE = 1.125;
 
 export interface MemoryMonitorOptions {
   readonly clock: Pick<Clock, "monotonicMs">;
@@ -101,17 +106,24 @@ export class MemoryMonitor {
   }
 
   #read(): MemoryReading {
-    return this.#options.gauge.read(this.#options.footprint().reserve);
+    const { gauge } = this.#options;
+    const { reserve, retained } = this.#options.footprint();
+    const reading = gauge.read(reserve);
+    if (retained.bufferBytes === 0 || shareOf(reading) >= OVERDRAFT_SHARE) return reading;
+    return gauge.read({ heapBytes: reserve.heapBytes - retained.heapBytes, bufferBytes: reserve.bufferBytes - retained.bufferBytes });
   }
 
   #concernsStore({ kind, limitBytes }: MemoryReading): boolean {
     if (!this.#options.gauge.isShared) return this.#storeBytes >= limitBytes * STORE_SHARE_MIN;
-    const { held, reserve } = this.#options.footprint();
-    return (kind === "heap" ? held.heapBytes + reserve.heapBytes : this.#storeBytes) >= limitBytes * SHARED_STORE_SHARE_MIN;
+    return (kind === "heap" ? this.#charged("heapBytes") : this.#storeBytes) >= limitBytes * SHARED_STORE_SHARE_MIN;
   }
 
   get #storeBytes(): number {
-    const { held, reserve } = this.#options.footprint();
-    return held.heapBytes + held.bufferBytes + reserve.heapBytes + reserve.bufferBytes;
+    return this.#charged("heapBytes") + this.#charged("bufferBytes");
+  }
+
+  #charged(kind: keyof MemoryAmount): number {
+    const { held, retained, reserve } = this.#options.footprint();
+    return held[kind] - retained[kind] + reserve[kind];
   }
 }

@@ -32,10 +32,10 @@ export class ReserveExemption {
 
   /** The footprint without the exempt part of its reserve. */
   charged(): Footprint {
-    const { held, reserve } = this.#footprint();
+    const { held, retained, reserve } = this.#footprint();
     const exempt = this.#member.booted.identity?.exemptReserve ?? NO_MEMORY;
     const rest = (kind: keyof MemoryAmount): number => Math.max(0, reserve[kind] - exempt[kind]);
-    return { held, reserve: { heapBytes: rest("heapBytes"), bufferBytes: rest("bufferBytes") } };
+    return { held, retained, reserve: { heapBytes: rest("heapBytes"), bufferBytes: rest("bufferBytes") } };
   }
 
   /** Call this only once the member has applied its log. */

@@ -5,6 +5,9 @@
  * entry. They only delay or reject a request before it is proposed, and cause alarm and compaction
  * requests, which every member applies alike (docs/internals/failure-catalogue.md: BV6).
  *
+ * Invariant: deleting and compacting always let writes resume. The deletions of the current
+ * revision survive every compaction until the next write, so they count as free until then.
+ *
  * The quota alarm is a last resort. While a compaction is freeing space, or autopilot may start
  * one, a write that does not fit waits instead.
  */
@@ -75,7 +78,7 @@ export class SpaceGuard {
     this.jobs = new JobAdmission({
       clock: deps.clock,
       quotaBytes: this.#quotaBytes,
-      usedBytes: () => member.state.sizeInUse,
+      usedBytes: () => this.#chargedBytes,
       memoryShare: () => (this.#memory?.reading === undefined ? 0 : shareOf(this.#memory.reading)),
       mayBeFreed: (costBytes) => this.#compactForJobs(costBytes),
     });
@@ -104,6 +107,7 @@ export class SpaceGuard {
 
   /** A write was applied although the quota is used up. */
   onExceeded(): void {
+    if (this.#fits(0)) return;
     if (this.#compactor !== undefined) this.#isExceeded = true;
     else if (!this.#member.state.store.compactionPending) this.alarm.raise("quota", this.#quota);
   }
@@ -123,7 +127,7 @@ export class SpaceGuard {
     this.#warnings.memory(memory);
     if (this.#waiting.size > 0) this.#release();
     if (!hasMemory) this.#raiseForMemory();
-    else if (this.alarm.isActive && state.sizeInUse < this.#quotaBytes * CLEAR_SHARE) this.alarm.clear(this.#quota);
+    else if (this.alarm.isActive && this.#chargedBytes < this.#quotaBytes * CLEAR_SHARE) this.alarm.clear(this.#quota);
     if (this.#compactor !== undefined) this.#compact(this.#compactor);
     if (!hasMemory || this.alarm.isActive || this.#waiting.size > 0 || this.#compactor?.isPressed(memory) === true) this.#recheckLater();
   }
@@ -136,8 +140,13 @@ export class SpaceGuard {
     return usageOf(this.#member.state.sizeInUse, this.#quotaBytes);
   }
 
+  get #chargedBytes(): number {
+    const { sizeInUse, store } = this.#member.state;
+    return sizeInUse - store.retainedDeletions.bytes;
+  }
+
   #fits(costBytes: number): boolean {
-    return this.#member.state.sizeInUse + costBytes < this.#quotaBytes;
+    return this.#chargedBytes + costBytes < this.#quotaBytes;
   }
 
   /** Raises the alarm if the quota rejects the write. */
