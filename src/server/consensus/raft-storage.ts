@@ -12,7 +12,7 @@ const SPILL_BLOCK_BYTES = 1024 * 1024;
  */
 export class ServerStorage extends MemoryStorage {
   #offer: ((from: LogIndex) => SnapshotMetadata | undefined) | undefined;
-  /** Payload bytes appended since the log was last compacted. */
+  /** Payload bytes appended since the log was last trimmed by size. Checkpoints count entries. */
   bytesSinceCut = 0;
   /**
    * Invariant: it has only applied entries, which never change, and it reaches at least to the entry
@@ -72,7 +72,6 @@ export class ServerStorage extends MemoryStorage {
   override compact(index: LogIndex): void {
     if (index >= super.firstIndex() - 1) this.#spill = undefined;
     super.compact(index);
-    this.bytesSinceCut = 0;
   }
 
   override applySnapshot(snapshot: SnapshotMetadata): void {

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { memoryReceiver, sourceOf } from "../../../test/support/copied-rows.ts";
+import { ManualClock } from "../../../test/support/manual-clock.ts";
 import { ModelDisk } from "../../../test/support/model-disk.ts";
 import { createBatch, MemoryBackend, RowSpace } from "../../backend/index.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
@@ -32,6 +33,7 @@ const STATE_OPTIONS: Omit<StateOptions, "backend"> = {
 
 /** A member that has applied five entries, and another one that checks what it gets. */
 async function stage(settings: Partial<ServerConfig> = {}) {
+  const timers = new ManualClock();
   const disk = new ModelDisk();
   const config = { dataDirectory: "data", inMemory: false, snapshotCatchUpEntries: 0, maxWals: 1, ...settings } as ServerConfig;
   const backend = new MemoryBackend();
@@ -59,9 +61,9 @@ async function stage(settings: Partial<ServerConfig> = {}) {
   };
   const storage = new ServerStorage();
   let lastIndex = 0;
-  const append = (): LogIndex => {
+  const append = (data = EMPTY_BYTES): LogIndex => {
     lastIndex += 1;
-    storage.append([{ type: "normal", index: lastIndex, term: 1, data: EMPTY_BYTES }]);
+    storage.append([{ type: "normal", index: lastIndex, term: 1, data }]);
     return lastIndex;
   };
   while (lastIndex < 5) append();
@@ -69,7 +71,7 @@ async function stage(settings: Partial<ServerConfig> = {}) {
   const snapshots = new Snapshots({
     config,
     ports: {
-      clock,
+      clock: timers,
       disk,
       logger: silentLogger,
       defer: setImmediate,
@@ -123,6 +125,8 @@ async function stage(settings: Partial<ServerConfig> = {}) {
     outcomes,
     raft,
     snapshots,
+    timers,
+    append,
     advance,
     offered,
     sent,
@@ -271,5 +275,32 @@ test("a few large entries call for a checkpoint as many small ones do", async ()
   Object.assign(wal, { bytesWritten: 100e6 });
   snapshots.onApplied(5);
   await expect.poll(() => storage.firstIndex()).toBe(6);
+  await close();
+});
+
+const SMALL_LOG = { snapshotCount: 5000, snapshotCatchUpEntries: 5000, limits: { logBytesMax: 10_000 } } as Partial<ServerConfig>;
+
+test("checkpoints that compact nothing do not let the log exceed its bytes", async () => {
+  const { state, storage, snapshots, append, close } = await stage(SMALL_LOG);
+  for (let i = 0; i < 10; i++) {
+    const index = append(new Uint8Array(6000));
+    state.writer.advance(index, 1);
+    await snapshots.checkpoint();
+    snapshots.onApplied(index);
+    expect(storage.payloadBytesUpTo(index)).toBeLessThanOrEqual(10_000);
+  }
+  await close();
+});
+
+test("entries that reach the store late leave the log even if no write follows", async () => {
+  const { state, storage, snapshots, timers, append, close } = await stage(SMALL_LOG);
+  const index = append(new Uint8Array(20_000));
+  snapshots.onApplied(index);
+  await timers.advanceAsync(5000);
+  expect(storage.firstIndex()).toBe(index);
+  state.writer.advance(index, 1);
+  await state.writer.idle();
+  await timers.advanceAsync(5000);
+  expect(storage.firstIndex()).toBe(index + 1);
   await close();
 });

@@ -67,6 +67,7 @@ const COMPACTED_LOG_BYTES_MAX = 512 * 1024;
  */
 const LOG_BYTES_FREE = 32 * 1024 * 1024;
 const ENTRY_BYTES = 4096;
+const TRIM_RETRY_MS = 1000;
 /** How long a snapshot installation waits for running backups. */
 const BACKUPS_END_MS = 10_000;
 
@@ -97,6 +98,9 @@ export class Snapshots {
   readonly #backoff: SendBackoff;
   #checkpointing: Promise<void> | undefined;
   #trimming: Promise<void> | undefined;
+  #trimRetry: Timer | undefined;
+  /** The last index that Raft knows to be applied. The log is never trimmed past it. */
+  #applied: LogIndex = 0;
   #lastCheckpoint: LogIndex;
   /** The WAL's `bytesWritten` when the last checkpoint began. */
   #loggedBytes = 0;
@@ -158,6 +162,7 @@ export class Snapshots {
    * since the last.
    */
   onApplied(index: LogIndex): void {
+    this.#applied = index;
     const { storage, wal, config } = this.#options;
     const logBytesMax = config.limits?.logBytesMax ?? Number.POSITIVE_INFINITY;
     const cutBytes = storage.firstIndex() > 1 ? COMPACTED_LOG_BYTES_MAX : SINGLE_NODE_LOG_BYTES_MAX;
@@ -186,6 +191,7 @@ export class Snapshots {
     const { voters, votersOutgoing, learners, learnersNext } = state().confState;
     const written = Math.min(applied, state().writer.written.index);
     storage.bytesSinceCut = 0;
+    if (written < storage.lastIndex() || this.#trimming !== undefined) this.#trimLater();
     if (voters.length + votersOutgoing.length + learners.length + learnersNext.length <= 1) this.#retention.dropUnneeded(written);
     else if (!this.#closed && this.#installing === undefined) {
       this.#trimming ??= this.#retention
@@ -195,6 +201,15 @@ export class Snapshots {
           this.#trimming = undefined;
         });
     }
+  }
+
+  /** If the remaining entries fill the memory, no further write will come to trim them. */
+  #trimLater(): void {
+    if (this.#closed) return;
+    this.#trimRetry ??= this.#options.ports.clock.timer(TRIM_RETRY_MS, () => {
+      this.#trimRetry = undefined;
+      if (this.#installing === undefined) this.#trimLog(this.#applied);
+    });
   }
 
   /**
@@ -495,6 +510,7 @@ export class Snapshots {
     assert(state.appliedIndex === index, "the store is at the index of its snapshot", { index, applied: state.appliedIndex });
     this.#installing = undefined;
     incoming.received.release();
+    this.#applied = index;
     this.#lastCheckpoint = index;
     ports.logger.info({ "snapshot-index": index, revision: state.store.revision }, "applied snapshot");
     return state;
@@ -503,6 +519,7 @@ export class Snapshots {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
+    this.#trimRetry?.cancel();
     this.#abort.abort();
     await Promise.allSettled([...this.#tasks]);
     await Promise.allSettled([this.#checkpointing, this.#preparing]);
