@@ -27,6 +27,7 @@ const { values: options } = parseArgs({
   options: {
     server: { type: "string", default: "" },
     cgroup: { type: "string" },
+    "skip-restarts": { type: "boolean", default: false },
     mib: { type: "string", default: "128" },
     shape: { type: "string", multiple: true, default: Object.keys(SHAPES) },
     mode: { type: "string", multiple: true, default: ["standalone", "embedded"] },
@@ -52,10 +53,14 @@ async function fill(url: string, shape: Shape): Promise<number> {
 
 async function cycle(cluster: ProcessCluster, shape: Shape, done: (step: string) => void): Promise<void> {
   const { first } = cluster;
+  const restart = async (): Promise<void> => {
+    if (options["skip-restarts"]) return;
+    await cluster.kill(first);
+    await cluster.start(first, PATIENT.timeoutMs);
+  };
   await cluster.start(first);
   done(`fill (${await fill(first.spec.clientUrl, shape)} requests)`);
-  await cluster.kill(first);
-  await cluster.start(first, PATIENT.timeoutMs);
+  await restart();
   done("restart");
   await using client = connect(first.spec.clientUrl);
   for await (const piece of client.maintenance.snapshot(PATIENT)) assert(piece.length > 0);
@@ -68,8 +73,7 @@ async function cycle(cluster: ProcessCluster, shape: Shape, done: (step: string)
   await watcher.return();
   await shape.clear?.(client);
   done("delete");
-  await cluster.kill(first);
-  await cluster.start(first, PATIENT.timeoutMs);
+  await restart();
   await client.compact(await client.revision(PATIENT), { physical: true, ...PATIENT });
   done("restart and compact");
   const write = async (): Promise<unknown> => {

@@ -6,6 +6,7 @@ import { inFlight } from "../bench/run/calls.ts";
 
 export const PATIENT = { timeoutMs: 600_000 };
 const TXN_PUTS = 128;
+const TXN_BYTES = 256_000;
 const SMALL_REQUESTS = 200;
 
 export interface Shape {
@@ -22,7 +23,9 @@ function keys(keyBytes: number, lease?: (client: EtcdClient) => Promise<bigint>)
     width: 4,
     async add(client, n) {
       const options = { lease: await lease?.(client) };
-      const puts = Array.from({ length: TXN_PUTS }, (_, i) => op.put(`${n}/${i}`.padEnd(keyBytes, "x"), "v", options));
+      const puts = Array.from({ length: Math.min(TXN_PUTS, Math.ceil(TXN_BYTES / keyBytes)) }, (_, i) =>
+        op.put(`${n}/${i}`.padEnd(keyBytes, "x"), "v", options),
+      );
       await client
         .txn()
         .do(...puts)
@@ -48,8 +51,10 @@ async function deleteUsers(client: EtcdClient): Promise<void> {
 export const SHAPES: Readonly<Record<string, Shape>> = {
   "tiny-keys": keys(0),
   "long-keys": keys(2000),
+  "huge-keys": keys(100_000),
   "leased-keys": { ...keys(60, grant), clear: revokeAll },
   "large-values": { width: 4, add: (client, n) => client.raw().put(`${n}`, randomBytes(1_000_000), PATIENT) },
+  "text-values": { width: 16, add: (client, n) => client.put(`${n}`, `"replicas":${n},`.repeat(500), PATIENT) },
   "hot-key": { width: SMALL_REQUESTS, add: (client) => client.raw().put("hot", randomBytes(4000), PATIENT) },
   leases: { width: SMALL_REQUESTS, add: grant, clear: revokeAll },
   watchers: { width: SMALL_REQUESTS, add: (client, n) => client.watch(`${n}/`, { prefix: true }).ready },

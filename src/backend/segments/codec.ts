@@ -10,6 +10,7 @@ import type { Worker } from "node:worker_threads";
 import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 import { allocateBytes, plainBytes } from "../../base/bytes/bytes.ts";
 import { lateBuiltin } from "../../base/system/builtin.ts";
+import { memoryBytes } from "../../base/system/memory.ts";
 
 /** A block is given in pieces, which are compressed as if they were concatenated. */
 export type Pieces = readonly Uint8Array[];
@@ -25,6 +26,11 @@ const PARAMS = { [constants.BROTLI_PARAM_QUALITY]: 0, [constants.BROTLI_PARAM_LG
 const SPARE_BYTES = 64;
 /** Up to this many uncompressed bytes take about 0.2 ms, and are not worth a message. */
 const IN_THREAD_BYTES_MAX = 80 * 1024;
+/**
+ * The worker and its garbage take up to 40 MB, which the memory gauge does not see and a forced
+ * collection does not free. A smaller process has no space for that.
+ */
+const WORKER_MEMORY_MIN = 384 * 1024 ** 2;
 /** The worker gets a third of the CPU time of a thread that competes with it. */
 const NICENESS = 5;
 
@@ -87,15 +93,15 @@ interface Result {
   readonly lengths: readonly number[];
 }
 
-/** "failed" once a worker could not start or has died. The calling thread then does the work. */
-let worker: Worker | "failed" | undefined;
+/** "none" if a worker does not fit, cannot start or has died. The caller then does the work. */
+let worker: Worker | "none" | undefined;
 /** In the order of the messages. Each reader and writer of a store has at most one job here. */
 const waiting: ((result: Result | undefined) => void)[] = [];
 
 /** Undefined if there is no worker. */
 async function inWorker(pieces: Pieces, lengths: number[], sizes: readonly number[] | undefined): Promise<Uint8Array[] | undefined> {
-  worker ??= startWorker();
-  if (worker === "failed") return undefined;
+  worker ??= memoryBytes() < WORKER_MEMORY_MIN ? "none" : startWorker();
+  if (worker === "none") return undefined;
   worker.ref();
   // A copy is cheaper than a transfer. Once a thread has detached one buffer, V8 discards its
   // optimized code, and checks for detachment at every later access to any typed array.
@@ -108,10 +114,10 @@ async function inWorker(pieces: Pieces, lengths: number[], sizes: readonly numbe
   });
 }
 
-function startWorker(): Worker | "failed" {
+function startWorker(): Worker | "none" {
   const { Worker: Thread } = lateBuiltin<typeof import("node:worker_threads")>("node:worker_threads");
   const onEnd = (): void => {
-    worker = "failed";
+    worker = "none";
     for (const resolve of waiting.splice(0)) resolve(undefined);
   };
   try {
@@ -122,7 +128,7 @@ function startWorker(): Worker | "failed" {
       if (waiting.length === 0) thread.unref();
     });
   } catch {
-    return "failed";
+    return "none";
   }
 }
 
