@@ -21,7 +21,7 @@ export interface MemoryReading {
 export interface MemoryGauge {
   /** True if the program that embeds the member runs on the same heap. */
   readonly isShared: boolean;
-  /** `reserve` counts as used. A negative amount counts as free. */
+  /** `reserve` counts as used. */
   read(reserve: MemoryAmount): MemoryReading;
   /** Runs a full garbage collection, which blocks the thread. Never rejects. */
   collect(): Promise<void>;

@@ -8,7 +8,7 @@ import type { Revision } from "../base/ids.ts";
 import type { HistoryParts } from "./history.ts";
 import { QUAD } from "./key-index.ts";
 import { rowKey, tombstoneKey } from "./revision.ts";
-import { keyAt, type Leaf, MAIN, SUB, VERSION } from "./tree-node.ts";
+import { beginAt, endAt, keyAt, type Leaf, MAIN, SUB, VERSION } from "./tree-node.ts";
 import { walkLeaves } from "./tree-walks.ts";
 import { rowBytes } from "./write-txn.ts";
 
@@ -17,6 +17,8 @@ export interface HistorySize {
   readonly revision: Revision;
   readonly rows: number;
   readonly bytes: number;
+  /** The length of the deleted keys that it removes, or leaves as `RetainedDeletions`. */
+  readonly keyBytes: number;
 }
 
 /** Each limits a step to about a millisecond. */
@@ -35,17 +37,21 @@ export async function measureHistory(parts: HistoryParts, upTo: Revision, slicer
   while (walk.step()) if (slicer.due) await slicer.pause();
   let rows = 0;
   let bytes = 0;
+  let keyBytes = 0;
   return [...walk.groups.values()]
     .sort((a, b) => a.revision - b.revision)
     .map((group) => {
       rows += group.rows;
       bytes += group.bytes;
-      return { revision: group.revision, rows, bytes };
+      keyBytes += group.keyBytes;
+      return { revision: group.revision, rows, bytes, keyBytes };
     });
 }
 
+type Group = { -readonly [Field in keyof HistorySize]: HistorySize[Field] };
+
 class HistoryWalk {
-  readonly groups = new Map<number, { revision: Revision; rows: number; bytes: number }>();
+  readonly groups = new Map<number, Group>();
   readonly #parts: HistoryParts;
   readonly #upTo: Revision;
   #from = "" as KeyString;
@@ -77,7 +83,8 @@ class HistoryWalk {
   }
 
   /** Returns false if the step ends before the key is finished. */
-  #addKey({ columns, base, histories }: Leaf, slot: number): boolean {
+  #addKey(leaf: Leaf, slot: number): boolean {
+    const { columns, base, histories } = leaf;
     const at = base + slot * QUAD;
     const newest = columns[at + MAIN] as number;
     const history = histories?.at(slot) ?? [];
@@ -88,7 +95,10 @@ class HistoryWalk {
     }
     if (this.#changesLeft-- <= 0) return false;
     this.#offset = 0;
-    if (columns[at + VERSION] === 0) this.#add(newest, columns[at + SUB] as number, true, Number.POSITIVE_INFINITY);
+    if (columns[at + VERSION] !== 0) return true;
+    this.#add(newest, columns[at + SUB] as number, true, Number.POSITIVE_INFINITY);
+    const revision = newest === this.#upTo && history.length > 0 ? newest : newest + 1;
+    if (revision <= this.#upTo) this.#groupOf(revision).keyBytes += endAt(leaf, slot) - beginAt(leaf, slot);
     return true;
   }
 
@@ -99,11 +109,16 @@ class HistoryWalk {
     const key = (isDeletion ? tombstoneKey : rowKey)(main, sub);
     const valueBytes = this.#parts.rows.backend.valueBytes(key);
     if (valueBytes === undefined) return;
-    const id = Math.floor(Math.log2(this.#upTo - revision + 1) * GROUPS_PER_DOUBLING);
-    const group = this.groups.get(id) ?? { revision, rows: 0, bytes: 0 };
-    if (group.rows === 0) this.groups.set(id, group);
-    group.revision = Math.max(group.revision, revision);
+    const group = this.#groupOf(revision);
     group.rows += 1;
     group.bytes += rowBytes(key.length, valueBytes);
+  }
+
+  #groupOf(revision: Revision): Group {
+    const id = Math.floor(Math.log2(this.#upTo - revision + 1) * GROUPS_PER_DOUBLING);
+    const group = this.groups.get(id) ?? { revision, rows: 0, bytes: 0, keyBytes: 0 };
+    if (group.rows === 0) this.groups.set(id, group);
+    group.revision = Math.max(group.revision, revision);
+    return group;
   }
 }

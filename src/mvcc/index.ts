@@ -8,6 +8,7 @@ export { HistoryHash, type RevisionHash } from "./hash.ts";
 export type { HistoryLimits, HistoryPage } from "./history.ts";
 export type { HistorySize } from "./history-sizes.ts";
 export type { HistoryView } from "./history-view.ts";
+export { weightOfKeys } from "./key-weight.ts";
 export type { ChangedTogether, DeletedKey, KnownChange } from "./known-changes.ts";
 export type { RowTotals } from "./open.ts";
 export type { Prefetched } from "./prefetch.ts";

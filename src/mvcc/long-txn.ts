@@ -22,6 +22,7 @@ import type { AnswerBudget } from "./answer-budget.ts";
 import type { ChangeEvent } from "./change-event.ts";
 import { DeletedKeys, ManyChanges, ManyRows } from "./changes.ts";
 import { allHold, decideLater } from "./compare.ts";
+import { weightOfKeys } from "./key-weight.ts";
 import { PackedPositions } from "./packed-positions.ts";
 import { endOf, RangeRead, responseHeader } from "./range.ts";
 import { SUB_MAX, TOMBSTONE_KEY_BYTES } from "./revision.ts";
@@ -163,11 +164,15 @@ export class LongTxn extends WriteTxn {
   async deleteKeys(keys: readonly KeyString[]): Promise<void> {
     const { index } = this.parts;
     const before = this.#beginDeleting();
+    let weight = 0;
     for (const key of keys) {
       if (!index.remove(key, this.before + 1, this.count)) continue;
       before.push(key, index.main, index.sub);
       this.#deleted(before);
-      if (before.length % DELETE_KEYS === 0 && this.#slicer.due) await this.#slicer.pause();
+      weight += weightOfKeys(1, key.length);
+      if (weight < DELETE_KEYS) continue;
+      weight = 0;
+      if (this.#slicer.due) await this.#slicer.pause();
     }
   }
 

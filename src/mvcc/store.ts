@@ -100,7 +100,6 @@ export class MvccStore {
   readonly #hashedBytesMax: number;
   #appendedRows: number;
   #appendedBytes: number;
-  #retained = { revision: 0, deletions: NO_DELETIONS };
 
   /**
    * Builds the index from all rows in revision order, or from `saved` and the rows written after
@@ -188,7 +187,7 @@ export class MvccStore {
   }
 
   /** What the key index holds. */
-  get indexSize(): Pick<TreeIndex, "size" | "live" | "keyBytes" | "columnBytes"> {
+  get indexSize(): Pick<TreeIndex, "size" | "live" | "keyBytes" | "liveKeyBytes" | "columnBytes"> {
     return this.#index;
   }
 
@@ -540,10 +539,8 @@ export class MvccStore {
 
   /** The deletions that a finished compaction at the current revision has kept. */
   get retainedDeletions(): RetainedDeletions {
-    const revision = this.#revision;
-    if (this.#compactRevision !== revision || this.compactionPending) return NO_DELETIONS;
-    if (this.#retained.revision !== revision) this.#retained = { revision, deletions: measureDeletions(this.#index.root, revision) };
-    return this.#retained.deletions;
+    const isCompacted = this.#compactRevision === this.#revision && !this.compactionPending && this.#halfWay === undefined;
+    return isCompacted ? measureDeletions(this.#index) : NO_DELETIONS;
   }
 
   /** True while rows of a recorded compaction are still to be removed (also after a restart). */

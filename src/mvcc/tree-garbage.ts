@@ -4,18 +4,20 @@
  */
 import type { KeyString } from "../base/bytes/bytes.ts";
 import { countRemoved, QUAD, staysAtCompaction } from "./key-index.ts";
-import { keyAt, type Leaf, MAIN, type Node, SUB, VERSION } from "./tree-node.ts";
+import { keyAt, type Leaf, MAIN, type Node, ownKeyAt, SUB, VERSION } from "./tree-node.ts";
 import { walkLeaves } from "./tree-walks.ts";
 
 /** Each limits a slice to a millisecond or two. */
 const LEAVES_MAX = 8192;
 const KEYS_MAX = 65_536;
+const KEY_BYTES_MAX = 1 << 20;
 
 export interface Garbage {
   /** The oldest changes of each key, in order. */
   readonly rows: { readonly main: number; readonly sub: number; readonly isDeletion: boolean }[];
   /** The keys of which `rows` has everything that is to be removed. */
   readonly keys: KeyString[];
+  keyBytes: number;
   /** The last key, if `rows` has only its `count` oldest changes. */
   partial: { readonly key: KeyString; readonly count: number } | undefined;
   /** The key to resume from. Undefined at the end. */
@@ -24,13 +26,14 @@ export interface Garbage {
 
 /** One slice of at most `rowsMax` rows, for a compaction at `revision`. Changes nothing. */
 export function findGarbage(root: Node, from: KeyString, revision: number, rowsMax: number): Garbage {
-  const garbage: Garbage = { rows: [], keys: [], partial: undefined, next: undefined };
+  const garbage: Garbage = { rows: [], keys: [], keyBytes: 0, partial: undefined, next: undefined };
   let examined = 0;
   const rest = walkLeaves(root, from, undefined, LEAVES_MAX, (leaf, begin, end) => {
     if (leaf.histories === undefined && leaf.live === leaf.size) return false;
     for (let slot = begin; slot < end; slot += 1) {
       examined += 1;
-      if (garbage.rows.length < rowsMax && examined <= KEYS_MAX && addGarbage(leaf, slot, revision, rowsMax, garbage)) continue;
+      const fits = garbage.rows.length < rowsMax && examined <= KEYS_MAX && garbage.keyBytes < KEY_BYTES_MAX;
+      if (fits && addGarbage(leaf, slot, revision, rowsMax, garbage)) continue;
       garbage.next = keyAt(leaf, slot);
       return true;
     }
@@ -61,6 +64,9 @@ function addGarbage(leaf: Leaf, slot: number, revision: number, rowsMax: number,
     return false;
   }
   if (dropsNewest) rows.push({ main, sub: columns[at + SUB] as number, isDeletion: true });
-  garbage.keys.push(keyAt(leaf, slot));
+  // A slice of the leaf's text would keep all of that text alive.
+  const key = ownKeyAt(leaf, slot);
+  garbage.keys.push(key);
+  garbage.keyBytes += key.length;
   return true;
 }

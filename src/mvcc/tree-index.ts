@@ -27,24 +27,30 @@
  * Results are returned in fields of the index ("registers"), because an object per lookup would
  * cost more than the lookup. They are valid until the next call.
  */
+import { assert } from "../base/assert.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import { undoubled } from "../base/collections/undoubled.ts";
 import { countRemoved, findChange, type KeyHistory, QUAD, staysAtCompaction } from "./key-index.ts";
+import { weightOfKeys } from "./key-weight.ts";
 import type { PlaceList } from "./place-list.ts";
 import type { PositionList } from "./position-list.ts";
 import { type BuiltTree, TreeBuilder } from "./tree-builder.ts";
 import { checkTree } from "./tree-check.ts";
 import {
+  beginAt,
   CREATE,
   childSlot,
+  endAt,
   firstKey,
   forgetEmptyHistories,
   historiesOf,
   isFound,
   keyAt,
+  keyBytesOf,
   type Leaf,
   LIVE,
   liveIn,
+  liveKeyBytesOf,
   lowerBound,
   MAIN,
   type Node,
@@ -91,10 +97,12 @@ export class TreeIndex {
   counted = 0;
 
   readonly #shape: TreeShape;
+  #liveKeyBytes: number;
 
   /** Empty, or with what was built. */
   constructor(built: BuiltTree = new TreeBuilder().end()) {
     this.#shape = new TreeShape(built);
+    this.#liveKeyBytes = liveKeyBytesOf(built.root);
   }
 
   /** For walks that are no part of the index (`tree-walks.ts`). They change nothing. */
@@ -110,6 +118,11 @@ export class TreeIndex {
   /** The length of all keys, also the deleted ones. */
   get keyBytes(): number {
     return this.#shape.keyBytes;
+  }
+
+  /** The length of the keys that are alive now. */
+  get liveKeyBytes(): number {
+    return this.#liveKeyBytes;
   }
 
   /** The memory of the leaves' columns and of the histories. */
@@ -169,6 +182,7 @@ export class TreeIndex {
       columns[at + CREATE] = main;
       columns[at + VERSION] = 1;
       this.#shape.changed(leaf, main, 1);
+      this.#liveKeyBytes += key.length;
     } else {
       this.newCreate = undoubled(columns[at + CREATE] as number);
       this.newVersion = version + 1;
@@ -260,7 +274,9 @@ export class TreeIndex {
     columns[at + SUB] = sub;
     columns[at + CREATE] = create;
     columns[at + VERSION] = version;
-    this.#shape.changed(leaf, main, (version !== 0 ? 1 : 0) - (wasLive ? 1 : 0));
+    const living = (version !== 0 ? 1 : 0) - (wasLive ? 1 : 0);
+    this.#shape.changed(leaf, main, living);
+    this.#liveKeyBytes += living * key.length;
     return wasKnown;
   }
 
@@ -388,18 +404,18 @@ export class TreeIndex {
    */
   keyAhead(from: KeyString, to: KeyString | undefined, keysMax: number): KeyString | undefined {
     let leaf: Leaf | undefined = this.#shape.leafOf(from);
-    for (let passed = 0; leaf !== undefined && passed < keysMax; leaf = leaf.next) passed += leaf.size;
+    for (let passed = 0; leaf !== undefined && passed < keysMax; leaf = leaf.next) passed += weightOfKeys(leaf.size, keyBytesOf(leaf));
     const key = leaf === undefined ? undefined : firstKey(leaf);
     return key === undefined || (to !== undefined && key >= to) ? undefined : key;
   }
 
-  /** Estimates the keys in [from, to), including deleted ones. Stops counting at `max`. */
+  /** Estimates the weight of the keys in [from, to), including deleted ones. Stops at `max`. */
   span(from: KeyString, to: KeyString | undefined, max: number): number {
     if (to !== undefined && to <= from) return 0;
     let leaf: Leaf | undefined = this.#shape.leafOf(from);
     let keys = 0;
     while (leaf !== undefined && leaf.size > 0 && keys < max && (to === undefined || ownKeyAt(leaf, 0) < to)) {
-      keys += leaf.size;
+      keys += weightOfKeys(leaf.size, keyBytesOf(leaf));
       leaf = leaf.next;
     }
     return keys;
@@ -444,6 +460,7 @@ export class TreeIndex {
   /** Recomputes every count and bound. For tests, through `verify`. */
   check(): void {
     checkTree(this.#shape.root, this.#shape.size);
+    assert(this.#liveKeyBytes === liveKeyBytesOf(this.root), "tree has a wrong length of its live keys");
   }
 
   // -- finding --
@@ -536,6 +553,7 @@ export class TreeIndex {
 
   #bury(leaf: Leaf, slot: number, main: number, sub: number): void {
     this.#keepChange(leaf, slot);
+    this.#liveKeyBytes -= endAt(leaf, slot) - beginAt(leaf, slot);
     const at = leaf.base + slot * QUAD;
     const columns = leaf.columns;
     columns[at + MAIN] = main;

@@ -183,6 +183,17 @@ export function keyBytesOf(leaf: Leaf): number {
   return beginAt(leaf, leaf.size);
 }
 
+/** The length of the live keys below the node. This visits every leaf. */
+export function liveKeyBytesOf(node: Node): number {
+  if (!node.isLeaf) return node.children.reduce((sum, child) => sum + liveKeyBytesOf(child), 0);
+  if (node.live === node.size) return keyBytesOf(node);
+  let bytes = 0;
+  for (let slot = 0; slot < node.size; slot += 1) {
+    if (node.columns[node.base + slot * QUAD + VERSION] !== 0) bytes += endAt(node, slot) - beginAt(node, slot);
+  }
+  return bytes;
+}
+
 /** The first key; undefined if there is none. */
 export function firstKey(leaf: Leaf): KeyString | undefined {
   return leaf.size === 0 ? undefined : ownKeyAt(leaf, 0);

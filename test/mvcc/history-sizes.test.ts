@@ -14,8 +14,12 @@ it("predicts exactly what each compaction removes, also for a key with more chan
   await harness.compactAll(100, 1000);
   const upTo = store.revision - 10;
   const sizes = await store.historySizes(upTo);
-  const before = { rows: store.rowCount, bytes: store.bytesInUse };
-  const removed = () => ({ rows: before.rows - store.rowCount, bytes: before.bytes - store.bytesInUse });
+  const before = { rows: store.rowCount, bytes: store.bytesInUse, keyBytes: store.indexSize.keyBytes };
+  const removed = () => ({
+    rows: before.rows - store.rowCount,
+    bytes: before.bytes - store.bytesInUse,
+    keyBytes: before.keyBytes - store.indexSize.keyBytes,
+  });
   expect(sizes.length).toBeGreaterThan(300);
   for (const { revision, ...size } of sizes.filter((_, i) => i % 40 === 0 && i < sizes.length - 1)) {
     await harness.compactAll(revision, 1000);

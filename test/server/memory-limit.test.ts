@@ -72,13 +72,15 @@ test("the memory that deleting and restarting will take counts as used", async (
   expect(await after(1)).toBe("short");
 });
 
-test("retained deletions count as free only while the member is near its limit", async () => {
-  const { heap, held, retained, after } = monitored(500);
-  held.heapBytes = 400;
-  Object.assign(retained, { heapBytes: 400, bufferBytes: 100 });
-  heap.live = 1100;
-  expect(await after(1)).toBe("enough");
+test("retained deletions end a shortage, but allow only a limited excess", async () => {
+  const { heap, retained, after } = monitored(900);
   heap.live = 1150;
+  retained.bufferBytes = 1;
+  expect(await after(1)).toBe("short");
+  retained.bufferBytes = 50;
+  expect(await after(1)).toBe("enough");
+  retained.bufferBytes = 500;
+  heap.live = 1200;
   expect(await after(1)).toBe("short");
 });
 

@@ -144,7 +144,7 @@ test("an exempt member over its limit deletes everything in small parts, but onl
       .commit();
   for (let first = 0; first < written; first += 2) {
     await deleteTwo(first);
-    await expect(deleteTwo(first + 2)).rejects.toThrow("compaction --physical");
+    if (first + 2 < written) await expect(deleteTwo(first + 2)).rejects.toThrow("compaction --physical");
     if (first === 0) await expect(client.delete("one")).rejects.toMatchObject({ reason: "deletion-too-large" });
     await client.compact(await client.revision(), { physical: true });
   }

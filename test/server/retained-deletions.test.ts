@@ -34,6 +34,15 @@ async function fill(prefix: string, lease?: bigint): Promise<void> {
   for (let i = 0; i < LONG_KEYS; i++) await server.client.put(`${prefix}${i}`.padEnd(PERCENT, "k"), "", { lease });
 }
 
+async function addShortKeys(): Promise<void> {
+  for (let txn = 0; txn < 10; txn++) {
+    await server.client
+      .txn()
+      .do(...Array.from({ length: 100 }, (_, i) => op.put(`short/${txn}/${i}`, "")))
+      .commit();
+  }
+}
+
 async function untilAlarm(): Promise<void> {
   await eventually("the alarm is raised", () => write().then(hasAlarm, hasAlarm));
 }
@@ -74,10 +83,31 @@ inFull("autopilot frees the memory of a revoked lease's keys, even if they alone
   await start({ autopilot: true });
   const { id } = await server.client.leases.grant({ ttlSeconds: 3600 });
   await fill("old/", id);
-  otherPercent = 85;
+  otherPercent = 95;
   await untilAlarm();
   await server.client.leases.revoke(id);
   await eventually("the keys are gone", () => write().then(() => store().indexSize.size === 1));
+});
+
+inFull("autopilot compacts a few long deleted keys among many short live ones", async () => {
+  await start({ autopilot: true });
+  await addShortKeys();
+  await fill("old/");
+  otherPercent = 65;
+  await untilAlarm();
+  await server.client.delete("old/", { prefix: true });
+  await eventually("the keys are gone", () => write().then(() => store().indexSize.keyBytes < PERCENT));
+});
+
+inFull("a few long keys are deleted in slices, by range and by lease", async () => {
+  await start();
+  const sliced = [vi.spyOn(store(), "prepareDeleteRange"), vi.spyOn(store(), "prepareDeleteKeys")];
+  const { id } = await server.client.leases.grant({ ttlSeconds: 3600 });
+  await fill("old/", id);
+  await server.client.delete("old/1", { prefix: true });
+  await server.client.leases.revoke(id);
+  for (const spy of sliced) expect(spy).toHaveBeenCalledOnce();
+  expect(store().keyCount).toBe(0);
 });
 
 inFull("autopilot frees a quota that deleted keys fill", async () => {
@@ -90,13 +120,10 @@ inFull("autopilot frees a quota that deleted keys fill", async () => {
   await eventually("the keys are gone", () => write().then(() => store().indexSize.size === 1));
 });
 
-test("a quota that deleted keys fill admits one revision, after which they can be compacted", async () => {
+inFull("a quota that deleted keys fill admits one revision, after which they can be compacted", async () => {
   await start();
   // With the mean key length, the deleted keys would seem small.
-  await server.client
-    .txn()
-    .do(...Array.from({ length: 100 }, (_, i) => op.put(`short/${i}`, "")))
-    .commit();
+  await addShortKeys();
   await fill("old/");
   await server.client.delete("old/", { prefix: true });
   await compact();

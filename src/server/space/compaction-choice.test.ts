@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { chooseForMemory, chooseForQuota } from "./compaction-choice.ts";
 
 /** Each revision frees one row of one byte. */
-const history = (bytes: number) => Array.from({ length: bytes }, (_, i) => ({ revision: i + 1, rows: i + 1, bytes: i + 1 }));
+const history = (bytes: number) => Array.from({ length: bytes }, (_, i) => ({ revision: i + 1, rows: i + 1, bytes: i + 1, keyBytes: 0 }));
 
 it.each([
   ["little live data: down to 60 %", 100, 650, 150],
@@ -16,5 +16,6 @@ it.each([
 });
 
 it("removes half of the old rows for memory's sake, unless they are few", () => {
-  expect([chooseForMemory(history(400), 1000)?.rows, chooseForMemory(history(50), 1000)]).toEqual([200, undefined]);
+  const index = { rows: 1000, keyBytes: 10_000 };
+  expect([chooseForMemory(history(400), index)?.rows, chooseForMemory(history(50), index)]).toEqual([200, undefined]);
 });

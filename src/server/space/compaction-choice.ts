@@ -5,8 +5,12 @@ import type { HistorySize } from "../../mvcc/index.ts";
 const TARGET_SHARE = 0.6;
 /** Above this share of the quota, keeping some history matters less than accepting writes. */
 const CRITICAL_SHARE = 0.95;
-/** Fewer rows are not worth a compaction for memory's sake. */
-const ROWS_SHARE_MIN = 0.1;
+/** Less of the index is not worth a compaction for memory's sake. */
+const INDEX_SHARE_MIN = 0.1;
+/** Each row takes the same memory, whatever its value. */
+const ROW_MEMORY_BYTES = 64;
+
+type IndexSize = Pick<HistorySize, "rows" | "keyBytes">;
 
 /**
  * The oldest revision that frees enough of the quota, or undefined if compacting is not worthwhile
@@ -23,9 +27,14 @@ export function chooseForQuota(history: readonly HistorySize[], neededBytes: num
   return wanted < (quotaBytes - neededBytes) / 2 ? undefined : history.find(({ bytes }) => bytes >= wanted);
 }
 
-/** Each row takes the same memory, whatever its value. This removes the older half of them. */
-export function chooseForMemory(history: readonly HistorySize[], rowCount: number): HistorySize | undefined {
+/** Removes the older half of the history, measured by the memory that it takes. */
+export function chooseForMemory(history: readonly HistorySize[], index: IndexSize): HistorySize | undefined {
   const all = history.at(-1);
-  if (all === undefined || all.rows < rowCount * ROWS_SHARE_MIN) return undefined;
-  return history.find(({ rows }) => rows >= all.rows / 2);
+  if (all === undefined) return undefined;
+  if (all.rows < index.rows * INDEX_SHARE_MIN && memoryOf(all) < memoryOf(index) * INDEX_SHARE_MIN) return undefined;
+  return history.find((size) => memoryOf(size) >= memoryOf(all) / 2);
+}
+
+function memoryOf({ rows, keyBytes }: IndexSize): number {
+  return rows * ROW_MEMORY_BYTES + keyBytes;
 }

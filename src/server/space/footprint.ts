@@ -32,13 +32,12 @@ export interface Footprint {
 
 export function footprintOf({ store, lessor, writer }: State, inMemory: boolean): Footprint {
   const { size, live, keyBytes, columnBytes } = store.indexSize;
-  const meanKeyBytes = Math.ceil(keyBytes / Math.max(1, size));
   const records = writer.smallRowCount;
   const authRecords = Math.max(0, records - lessor.size);
   const deleted = store.retainedDeletions;
   return {
     held: {
-      heapBytes: records * RECORD_BYTES + lessor.attachedCount * (ATTACHMENT_BYTES + meanKeyBytes) + size * KEY_HEAP_BYTES,
+      heapBytes: records * RECORD_BYTES + lessor.attachedCount * (ATTACHMENT_BYTES + meanKeyBytes(store)) + size * KEY_HEAP_BYTES,
       bufferBytes: keyBytes + columnBytes + store.rowCount * ROW_BYTES + (inMemory ? store.bytesInUse : 0),
     },
     retained: {
@@ -53,6 +52,11 @@ export function footprintOf({ store, lessor, writer }: State, inMemory: boolean)
   };
 }
 
-export function deletionBytes({ indexSize }: State["store"], keys: number): number {
-  return keys * (DELETION_BYTES + Math.ceil(indexSize.keyBytes / Math.max(1, indexSize.size)));
+export function deletionBytes(store: State["store"], keys: number): number {
+  return keys * (DELETION_BYTES + meanKeyBytes(store));
+}
+
+/** Of the live keys, so that deleting long keys releases their whole reserve. */
+function meanKeyBytes({ indexSize }: State["store"]): number {
+  return Math.ceil(indexSize.liveKeyBytes / Math.max(1, indexSize.live));
 }

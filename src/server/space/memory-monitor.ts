@@ -28,11 +28,13 @@ const RELIEF_SHARE = 0.9;
 const STORE_SHARE_MIN = 0.1;
 /** A program may keep its own heap nearly full for good, and that must not stop the cluster. */
 const SHARED_STORE_SHARE_MIN = 0.25;
+/** With spare capacity, separators and prefixes, long keys take up to this multiple of their size. */
+const RETAINED_FACTOR = 4;
 /**
- * Retained deletions count as free up to this share of the limit. Leases and users do not advance
- * the revision, so they could otherwise take all of that memory a second time.
+ * At most this share of the limit counts as free for retained deletions, which is within the
+ * gauge's headroom. Leases and users do not advance the revision, so they can use all of it.
  */
-const OVERDRAFT_SHARE = 1.125;
+const CREDIT_SHARE_MAX = 0.2;
 
 export interface MemoryMonitorOptions {
   readonly clock: Pick<Clock, "monotonicMs">;
@@ -87,7 +89,9 @@ export class MemoryMonitor {
   #sample(): boolean {
     const reading = this.#read();
     this.#reading = this.#concernsStore(reading) ? reading : undefined;
-    if (this.#reading !== undefined && shareOf(reading) >= (this.verdict === "short" ? RELIEF_SHARE : 1)) return true;
+    // Waiting for more relief would be in vain while only a write can bring it.
+    const awaitsRelief = this.verdict === "short" && this.#options.footprint().retained.bufferBytes === 0;
+    if (this.#reading !== undefined && shareOf(reading) >= (awaitsRelief ? RELIEF_SHARE : 1)) return true;
     this.verdict = "enough";
     this.#retryMs = 0;
     return false;
@@ -106,11 +110,10 @@ export class MemoryMonitor {
   }
 
   #read(): MemoryReading {
-    const { gauge } = this.#options;
     const { reserve, retained } = this.#options.footprint();
-    const reading = gauge.read(reserve);
-    if (retained.bufferBytes === 0 || shareOf(reading) >= OVERDRAFT_SHARE) return reading;
-    return gauge.read({ heapBytes: reserve.heapBytes - retained.heapBytes, bufferBytes: reserve.bufferBytes - retained.bufferBytes });
+    const reading = this.#options.gauge.read(reserve);
+    const creditBytes = Math.min(RETAINED_FACTOR * (retained.heapBytes + retained.bufferBytes), reading.limitBytes * CREDIT_SHARE_MAX);
+    return { ...reading, usedBytes: Math.max(0, Math.round(reading.usedBytes - creditBytes)) };
   }
 
   #concernsStore({ kind, limitBytes }: MemoryReading): boolean {

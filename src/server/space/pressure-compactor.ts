@@ -165,7 +165,7 @@ export class PressureCompactor {
     const forQuota = neededBytes >= limitBytes * this.#share ? chooseForQuota(history, neededBytes, limitBytes) : undefined;
     if (forQuota !== undefined)
       return { size: forQuota, reason: `the store used ${usageText({ usedBytes: sizeInUse, limitBytes })} of its quota` };
-    const size = chooseForMemory(history, store.rowCount);
+    const size = chooseForMemory(history, { rows: store.rowCount, keyBytes: store.indexSize.keyBytes });
     if (size === undefined) return undefined;
     if (memory !== undefined && shareOf(memory) >= this.#share)
       return { size, reason: `the member used ${usageText(memory)} of its memory limit` };

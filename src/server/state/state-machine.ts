@@ -13,7 +13,7 @@ import { atOnce, inSlices, type Steps } from "../../base/async/steps.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { type LeaseId, type LogIndex, type MemberId, NO_LEASE, type Revision, type Term } from "../../base/ids.ts";
 import { encodeLeaseRow, leaseRowKey } from "../../lease/index.ts";
-import { BYTES_PER_KEY, type ExecutedEvent, type ManyEvents, type MvccEvent, type Prepared } from "../../mvcc/index.ts";
+import { BYTES_PER_KEY, type ExecutedEvent, type ManyEvents, type MvccEvent, type Prepared, weightOfKeys } from "../../mvcc/index.ts";
 import {
   type ConfChange,
   ConfChangeDecodeError,
@@ -480,10 +480,17 @@ function weightOf(state: State, request: RaftRequest): number {
     case "txn":
       return state.store.weightOf(request.body, ITERATION_WEIGHT) + uncheckedKeys(state, request);
     case "lease-revoke":
-      return 1 + state.lessor.keyCountOf(request.body.id as LeaseId) + uncheckedKeys(state, request);
+      return 1 + weightOfLease(state, request.body.id as LeaseId) + uncheckedKeys(state, request);
     default:
       return 1;
   }
+}
+
+function weightOfLease({ lessor }: State, id: LeaseId): number {
+  const count = lessor.keyCountOf(id);
+  let bytes = 0;
+  if (count <= ITERATION_WEIGHT) for (const key of lessor.attachedKeys(id)) bytes += key.length;
+  return weightOfKeys(count, bytes);
 }
 
 /** The number of lease-attached keys that the permission check must visit. */
