@@ -1,8 +1,11 @@
 /**
- * The IDs of deadline leases, which end at a wall-clock time. The ID holds that time, so every log,
- * snapshot and backup keeps it, also when etcd or an earlier release handles them. The layout is in
- * docs/internals/formats.md.
+ * The lease IDs with which a client requests a deadline lease, and those that hold a fixed deadline.
+ * Every log, snapshot and backup keeps an ID, also when etcd or an earlier release handles them. The
+ * layout is in docs/internals/formats.md.
  */
+
+/** From this TTL on, puts may share a deadline lease, and keep-alives do not extend it. */
+export const FIXED_DEADLINE_FROM_SECONDS = 100;
 
 /** etcd has a timestamp in these bits of its IDs, which does not reach this range before 2047. */
 const FIRST_ID = 0x7474_3800_0000_0000n;
@@ -29,7 +32,7 @@ export function deadlineLeaseId(deadlineMs: number): bigint | undefined {
   return offset >= DEADLINE_REQUEST_IDS && offset < IDS ? FIRST_ID + BigInt(offset) : undefined;
 }
 
-/** In Unix milliseconds. Undefined for an ordinary lease. */
+/** In Unix milliseconds. Undefined if the ID holds no deadline. */
 export function deadlineOf(id: bigint): number | undefined {
   return id >= FIRST_DEADLINE_ID && id < END_ID ? EPOCH_MS + Number(id - FIRST_ID) : undefined;
 }

@@ -15,6 +15,8 @@ export const RowSpace = {
   revision: 0x6b, // "k"
   /** Leases: src/lease. */
   lease: 0x6c, // "l"
+  /** Deadlines of leases: src/server/state/deadline-rows.ts. */
+  deadline: 0x74, // "t"
   /** Members, removed members: src/server/state/membership.ts. */
   member: 0x50, // "P", peers
   /** Alarms: src/server/state/alarms.ts. */

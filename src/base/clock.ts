@@ -16,11 +16,10 @@ export interface Clock {
    * SIGSTOP and stalls.
    */
   monotonicMs(): number;
-  /**
-   * Milliseconds since the Unix epoch; may jump. Only for ids, logs and metrics, never for
-   * deadlines.
-   */
+  /** Milliseconds since the Unix epoch. It may jump, so timeouts and locks must not use it. */
   wallMs(): number;
+  /** @internal How far a test's fake `Date` has moved `wallMs`. */
+  fakedMs?(): number;
   /**
    * Calls `fn` once, `ms` from now or later. `ms` up to 2^31-1; longer waits are cut to that, so
    * re-check on wake-up.

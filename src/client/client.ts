@@ -431,7 +431,7 @@ export function clientOver(
     credentials: options.credentials,
   });
   const coding = new Coding(utf8, utf8);
-  const ttlWriter = new TtlWriter(new LeaseClient(caller, coding), clock);
+  const ttlWriter = new TtlWriter(new LeaseClient(caller, coding), caller);
   const failure = new Ending();
   void transport.embedding?.failed.then((error) => failure.end(error));
   const hub = new WatchHub(caller, options.watchSilenceMs ?? WATCH_SILENCE_MS, failure);

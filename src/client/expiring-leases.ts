@@ -1,12 +1,12 @@
 /**
- * Leases that are never kept alive. They give keys a time to live.
+ * Leases that the client does not keep alive. They give keys a time to live.
  *
  * Writes share a lease if their keys expire at about the same time. A lease is granted for a little
  * longer than needed, so that later writes can use it too. This slack grows with the number of
  * leases that are still running: rare writes expire exactly, and frequent ones leave few leases.
  */
 
-import { DEADLINE_REQUEST_IDS, deadlineRequestId, isRpcError } from "../api/index.ts";
+import { DEADLINE_REQUEST_IDS, deadlineRequestId, FIXED_DEADLINE_FROM_SECONDS, isRpcError } from "../api/index.ts";
 import { unlessAborted } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import type { CallOptions } from "./deadline.ts";
@@ -42,14 +42,18 @@ export interface Lifetime {
 }
 
 export class ExpiringLeases {
-  readonly #leases: Pick<LeaseClient<unknown>, "grant">;
+  readonly #leases: Pick<LeaseClient<unknown>, "grant" | "revoke">;
   readonly #clock: Clock;
   readonly #countsDowntime: boolean;
   /** Oldest first. */
   #running: SharedLease[] = [];
 
   /** With `countsDowntime`, it requests deadline leases, which end by the servers' wall clocks. */
-  constructor(leases: Pick<LeaseClient<unknown>, "grant">, clock: Clock, { countsDowntime = false }: { countsDowntime?: boolean } = {}) {
+  constructor(
+    leases: Pick<LeaseClient<unknown>, "grant" | "revoke">,
+    clock: Clock,
+    { countsDowntime = false }: { countsDowntime?: boolean } = {},
+  ) {
     this.#leases = leases;
     this.#clock = clock;
     this.#countsDowntime = countsDowntime;
@@ -125,9 +129,13 @@ export class ExpiringLeases {
     for (let attempt = 1; ; attempt++) {
       const id = this.#countsDowntime ? deadlineRequestId(randomUint32() % DEADLINE_REQUEST_IDS) : 0n;
       try {
-        return (await this.#leases.grant({ ...options, retry, id, ttlSeconds })).id;
+        const granted = (await this.#leases.grant({ ...options, retry, id, ttlSeconds })).id;
+        if (granted !== id || ttlSeconds < FIXED_DEADLINE_FROM_SECONDS) return granted;
+        // This server has no deadline leases. One that has them would replace the ID when a program
+        // copies the lease to it, so an ordinary ID is better.
+        await this.#leases.revoke(id, { ...options, retry }).catch(() => undefined);
+        return (await this.#leases.grant({ ...options, retry, ttlSeconds })).id;
       } catch (error) {
-        // etcd takes the ID literally.
         if (!isRpcError(error, "lease-exists") || attempt === GRANT_ATTEMPTS) throw error;
       }
     }

@@ -116,7 +116,7 @@ export class Lease {
     this.#safeUntilMs = 0;
     this.#confirmedMs = facts.sentMs;
     stringifiable(this);
-    this.#confirmed(facts.sentMs);
+    this.#confirmed(facts.sentMs, facts.ttlSeconds);
     if (facts.keepAlive) this.#scheduleRenewal(this.#dueInMs);
     this.#releaseClient = caller.closing.onEnd(() => this.abandon());
     if (caller.closed) this.abandon();
@@ -160,7 +160,7 @@ export class Lease {
       this.#lose("expired");
       throw this.lost.reason;
     }
-    this.#confirmed(sentMs);
+    this.#confirmed(sentMs, response.ttl);
     this.onKeepAlive?.(response);
   }
 
@@ -197,15 +197,13 @@ export class Lease {
     }
   }
 
-  #confirmed(sentMs: number): void {
+  #confirmed(sentMs: number, ttlSeconds: number): void {
     if (this.lost.aborted) return;
-    const ttlMs = this.ttlSeconds * 1000;
-    const safeUntilMs = sentMs + ttlMs - Math.max(MARGIN_MIN_MS, ttlMs / MARGIN_PARTS);
-    if (safeUntilMs <= this.#safeUntilMs) return;
     this.#confirmedMs = Math.max(this.#confirmedMs, sentMs);
-    // A keep-alive does not extend a deadline lease, so its first end is final.
-    if (this.#ending !== undefined && api.deadlineOf(this.id) !== undefined) return;
-    this.#safeUntilMs = safeUntilMs;
+    // A lease with a fixed deadline reports what is left of it, but at least one second.
+    if (this.#ending !== undefined && ttlSeconds <= 1 && api.deadlineOf(this.id) !== undefined) return;
+    const ttlMs = Math.min(ttlSeconds, this.ttlSeconds) * 1000;
+    this.#safeUntilMs = Math.max(this.#safeUntilMs, sentMs + ttlMs - Math.max(MARGIN_MIN_MS, ttlMs / MARGIN_PARTS));
     if (this.#ending === undefined) this.#scheduleEnd();
   }
 

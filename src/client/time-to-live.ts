@@ -1,22 +1,20 @@
 /** The `ttlSeconds` option of puts. It is replaced by a lease before the request is sent. */
 
-import { keyStringOf } from "../base/bytes/bytes.ts";
+import { FIXED_DEADLINE_FROM_SECONDS } from "../api/index.ts";
 import type { Clock } from "../base/clock.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 import { ExpiringLeases, type Lifetime } from "./expiring-leases.ts";
 import { leaseId } from "./ids.ts";
 import type { LeaseClient } from "./lease.ts";
-import { RecentKeys } from "./recent-keys.ts";
+import { ReplacedLeases } from "./replaced-leases.ts";
 import type { PutOptions } from "./requests.ts";
+import type { Caller } from "./retrying-caller.ts";
 import type { Op, PutOp } from "./txn.ts";
 import { warnOnce } from "./warning.ts";
 
-/** A key may outlive its TTL by a hundredth, or by a second, so that puts can share leases. */
+/** A key with a long TTL may outlive it by a hundredth, so that puts can share leases. */
 const SLACK_PARTS = 100;
-/** Released programs may revoke the lease of a shorter TTL, so only rapid rewrites share those. */
-const SHARED_FROM_SECONDS = 100;
-const REWRITE_MS = 1000;
 
 export interface TtlPut<K = Uint8Array> {
   readonly key: K;
@@ -52,12 +50,12 @@ export function withLeases<V, K>(ops: readonly Op<V, K>[], leaseFor: (ttlSeconds
 export class TtlWriter {
   readonly #leases: ExpiringLeases;
   readonly #clock: Clock;
-  readonly #recent: RecentKeys;
+  readonly #replaced: ReplacedLeases;
 
-  constructor(leases: Pick<LeaseClient<unknown>, "grant">, clock: Clock) {
-    this.#leases = new ExpiringLeases(leases, clock, { countsDowntime: true });
-    this.#clock = clock;
-    this.#recent = new RecentKeys(clock, REWRITE_MS);
+  constructor(leases: Pick<LeaseClient<unknown>, "grant" | "revoke">, caller: Caller) {
+    this.#leases = new ExpiringLeases(leases, caller.clock, { countsDowntime: true });
+    this.#clock = caller.clock;
+    this.#replaced = new ReplacedLeases(caller);
   }
 
   /** Obtains a lease for each TTL and calls `write`. The caller's timeout covers both steps. */
@@ -67,13 +65,18 @@ export class TtlWriter {
     write: (leaseFor: (ttlSeconds: number) => bigint, options: CallOptions) => Promise<T>,
   ): Promise<T> {
     const ttls = [...new Set(puts.map(({ ttlSeconds }) => ttlSeconds))];
-    const unshared = puts.filter(({ key, ttlSeconds }) => ttlSeconds < SHARED_FROM_SECONDS && !this.#recent.add(keyStringOf(key)));
-    const lifetimes = ttls.map((ttl) => ({ ...lifetimeOf(ttl), isPrivate: unshared.some(({ ttlSeconds }) => ttlSeconds === ttl) }));
+    const lifetimes = ttls.map(lifetimeOf);
     const { signal, timeoutMs, retry, requireLeader } = options ?? {};
     const deadline = new Deadline(this.#clock, timeoutMs ?? 0, signal);
     const call = { signal: deadline.signal, timeoutMs, retry, requireLeader };
     try {
-      return await this.#leases.use(lifetimes, call, (ids) => write((ttlSeconds) => ids[ttls.indexOf(ttlSeconds)] as bigint, call));
+      return await this.#leases.use(lifetimes, call, async (ids) => {
+        const leaseFor = (ttlSeconds: number): bigint => ids[ttls.indexOf(ttlSeconds)] as bigint;
+        const result = await write(leaseFor, call);
+        for (const ttl of ttls.filter((_, at) => lifetimes[at]?.isPrivate))
+          this.#replaced.onWritten((puts.find(({ ttlSeconds }) => ttlSeconds === ttl) as TtlPut).key, leaseFor(ttl), ttl);
+        return result;
+      });
     } catch (error) {
       throw deadline.error ?? error;
     } finally {
@@ -85,5 +88,5 @@ export class TtlWriter {
 function lifetimeOf(seconds: number): Lifetime {
   if (!Number.isFinite(seconds) || seconds <= 0) throw new InvalidUseError(`ttlSeconds must be a number greater than 0, not ${seconds}`);
   const ttlSeconds = Math.ceil(seconds);
-  return { ttlSeconds, slackSeconds: Math.max(1, Math.floor(ttlSeconds / SLACK_PARTS)) };
+  return { ttlSeconds, slackSeconds: Math.floor(ttlSeconds / SLACK_PARTS), isPrivate: ttlSeconds < FIXED_DEADLINE_FROM_SECONDS };
 }

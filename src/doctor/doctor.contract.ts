@@ -68,6 +68,8 @@ export interface Vitals {
   readonly isComplete?: true | undefined;
   /** The version of holdfast. */
   readonly release?: string | undefined;
+  /** The highest format level that it understands. */
+  readonly formatLevel?: number | undefined;
   /** Random for each start. It distinguishes processes that have the same member ID. */
   readonly instance?: string | undefined;
   /** It joined automatically, so the leader decides whether it votes. */

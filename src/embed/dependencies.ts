@@ -21,6 +21,7 @@ export function serverDependencies(context: EmbedContext, lockTimeoutMs: number,
   return {
     clock: context.clock,
     realMs: () => realClock.monotonicMs(),
+    realWallMs: context.ownsHeap ? undefined : () => context.clock.wallMs() - (context.clock.fakedMs?.() ?? 0),
     random: context.random,
     disk: context.disk,
     logger: context.logger,

@@ -1,5 +1,4 @@
 /** Decides when the leader replicates the remaining TTL of a lease. */
-import { deadlineOf } from "../api/index.ts";
 import type { Lease } from "./lease-clocks.ts";
 
 /** The leader's view of one lease. */
@@ -29,7 +28,7 @@ export const periodicCheckpoints: CheckpointPolicy = (lease, { leftMs }) =>
  * for half of its TTL, because no leader may last that long.
  */
 export const idleCheckpoints: CheckpointPolicy = (lease, { leftMs, isInherited, ledMs }) => {
-  if (deadlineOf(lease.id) !== undefined) return undefined;
+  if (lease.deadlineMs !== undefined) return undefined;
   const seconds = Math.min(secondsOf(leftMs), lease.ttlSeconds);
   const unstoredMs = lease.storedMs - seconds * 1000;
   const isDue =

@@ -10,5 +10,5 @@ export {
   type LeaseRow,
   leaseRowKey,
 } from "./lease-row.ts";
-export type { LeaseCheckpointItem, LessorInterface } from "./lessor.contract.ts";
+export type { KeySpan, LeaseCheckpointItem, LessorInterface } from "./lessor.contract.ts";
 export { Lessor, type LessorOptions, minimumTtlSeconds } from "./lessor.ts";

@@ -19,6 +19,8 @@ export class Lease {
   checkpointEndMs: number | undefined = undefined;
   /** This member has already postponed `checkpointEndMs` once. */
   wasPostponed = false;
+  /** The deadline in the lease's own row, which keep-alives move. In Unix milliseconds. */
+  storedDeadlineMs: number | undefined = undefined;
   /** Attached keys. Most leases hold one key, and a set costs more than the whole lease. */
   keys: KeyString | LargeMap<KeyString, undefined> | undefined = undefined;
   /** Created on first use. */
@@ -30,6 +32,11 @@ export class Lease {
     this.id = id;
     this.ttlSeconds = ttlSeconds;
     this.remainingTtlSeconds = remainingTtlSeconds;
+  }
+
+  /** Undefined for an ordinary lease. */
+  get deadlineMs(): number | undefined {
+    return this.storedDeadlineMs ?? deadlineOf(this.id);
   }
 
   /** The remaining time according to the replicated state. */
@@ -119,8 +126,13 @@ export class LeaseClocks {
     }
     const graceMs = Math.max(GRACE * this.#electionMs, this.#electionMs + this.stalledMs - this.#get(slot, STALLED_AT_GRACE_START));
     const dueMs = Math.min(expiryMs + owedMs, this.#get(slot, GRACE_START) + graceMs);
-    if (dueMs <= nowMs) this.#set(slot, STALLED_AT_START, Number.POSITIVE_INFINITY);
+    if (dueMs <= nowMs) this.denyGrace(slot);
     return dueMs;
+  }
+
+  /** Stalls no longer extend this countdown. */
+  denyGrace(slot: number): void {
+    this.#set(slot, STALLED_AT_START, Number.POSITIVE_INFINITY);
   }
 
   countdown(slot: number, nowMs: number): Countdown {
@@ -166,7 +178,7 @@ export class LeaseClocks {
   #start(slot: number, endMs: number, expiryMs: number): void {
     this.#set(slot, END, endMs);
     this.#set(slot, EXPIRY, expiryMs);
-    this.#set(slot, STALLED_AT_START, deadlineOf(this.at(slot).id) === undefined ? this.stalledMs : Number.POSITIVE_INFINITY);
+    this.#set(slot, STALLED_AT_START, this.at(slot).deadlineMs === undefined ? this.stalledMs : Number.POSITIVE_INFINITY);
     this.#set(slot, GRACE_START, Number.NaN);
   }
 

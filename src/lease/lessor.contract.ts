@@ -15,6 +15,12 @@ export interface LeaseCheckpointItem {
   readonly remainingTtlSeconds: number;
 }
 
+export interface KeySpan {
+  readonly from: KeyString;
+  /** Exclusive. Undefined for the single key `from`. */
+  readonly to: KeyString | undefined;
+}
+
 export interface LessorInterface {
   // -- replicated state: changed by the applier only, equal on every member --
   /**
@@ -60,6 +66,20 @@ export interface LessorInterface {
   approvalsOf(id: LeaseId): Approvals | undefined;
   readonly size: number;
 
+  // -- deadlines, in Unix milliseconds: replicated too --
+  readonly deadlineCount: number;
+  /** The stored deadline, or else the one in the ID. Undefined for an ordinary or unknown lease. */
+  deadlineMs(id: LeaseId): number | undefined;
+  storedDeadlineMs(id: LeaseId): number | undefined;
+  /** Throws lease-not-found. */
+  storeDeadline(id: LeaseId, deadlineMs: number | undefined): void;
+  /** Returns the leases that had one. */
+  dropStoredDeadlines(): LeaseId[];
+  /** False if `overdueIn` would find nothing. It takes constant time. */
+  mayHaveOverdue(wallMs: number): boolean;
+  /** Up to `limit` leases with a key in these ranges whose deadline is at or before that time. */
+  overdueIn(ranges: Iterable<KeySpan>, wallMs: number, limit: number): Steps<LeaseId[]>;
+
   // -- the leader's clock --
   readonly primary: boolean;
   /**
@@ -71,16 +91,15 @@ export interface LessorInterface {
   demote(): void;
   /** The leader could not serve keep-alives for this much of the time up to the next `nowMs`. */
   stalled(milliseconds: number): void;
-  /** The number of deadline leases. */
-  readonly deadlineCount: number;
-  /** The deadline leases that are over at that Unix time. Also works on a follower. */
-  pastDeadline(wallMs: number): LeaseId[];
-  /** Shortens the countdown of deadline leases to what is left at that Unix time. */
-  applyDeadlines(wallMs: number, nowMs: number): void;
+  /**
+   * Shortens the countdown of deadline leases to what is left at that Unix time, except where a
+   * keep-alive is about to move the deadline.
+   */
+  applyDeadlines(wallMs: number, nowMs: number, isRenewing: (id: LeaseId) => boolean): void;
   /**
    * `expired`: past its deadline, not yet revoked: the caller waits for the revoke and returns TTL
-   * 0. `checkpointed`: a checkpoint must be cleared through the log first. A deadline lease is not
-   * extended, and reports its remaining TTL.
+   * 0. `checkpointed`: a checkpoint must be cleared through the log first. A lease whose ID
+   * holds its deadline is not extended, and reports its remaining TTL.
    */
   renew(
     id: LeaseId,

@@ -10,7 +10,7 @@
  * - Stalls, checkpoints and deadline leases follow ADR 7.
  * - A grant attaches the keys that already name its id (see `#missing`).
  */
-import { deadlineOf, LeaseExistsError, LeaseNotFoundError, rpcError } from "../api/index.ts";
+import { LeaseExistsError, LeaseNotFoundError, rpcError } from "../api/index.ts";
 import { assert, verify } from "../base/assert.ts";
 import type { Slicer } from "../base/async/slicer.ts";
 import { atOnce, mapInSteps, STEP_ITEMS, type Steps, sortedInSteps } from "../base/async/steps.ts";
@@ -19,9 +19,10 @@ import { hashOfId, hashOfText, LargeMap } from "../base/collections/large-map.ts
 import { type LeaseId, NO_LEASE } from "../base/ids.ts";
 import { Approvals } from "./approvals.ts";
 import type { CheckpointPolicy } from "./checkpoint.ts";
+import { DeadlineIndex } from "./deadline-index.ts";
 import { Lease, LeaseClocks } from "./lease-clocks.ts";
 import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "./lease-row.ts";
-import type { LeaseCheckpointItem, LessorInterface } from "./lessor.contract.ts";
+import type { KeySpan, LeaseCheckpointItem, LessorInterface } from "./lessor.contract.ts";
 
 /** With at least this many leases, a new leader spreads out their expiries. */
 const SPREAD_FROM_LEASES = 1000;
@@ -70,7 +71,7 @@ export class Lessor implements LessorInterface {
    */
   readonly #missing = new LargeMap<LeaseId, Lease>(hashOfId);
   /** The deadline leases among `#leases`. */
-  readonly #withDeadline = new LargeMap<LeaseId, Lease>(hashOfId);
+  readonly #deadlines = new DeadlineIndex();
   /** Set during `detachGone`. Keys for which it is true already count as detached. */
   #isGone: ((key: KeyString) => boolean) | undefined;
   #detaching: Promise<void> | undefined;
@@ -112,7 +113,7 @@ export class Lessor implements LessorInterface {
 
   #add(lease: Lease): void {
     this.#leases.set(lease.id, lease);
-    if (deadlineOf(lease.id) !== undefined) this.#withDeadline.set(lease.id, lease);
+    this.#deadlines.add(lease);
   }
 
   #attachKeysOfMissing(id: LeaseId): void {
@@ -161,7 +162,7 @@ export class Lessor implements LessorInterface {
   drop(id: LeaseId): void {
     const lease = this.#find(id);
     this.#leases.delete(id);
-    this.#withDeadline.delete(id);
+    this.#deadlines.delete(lease);
     if (this.#clocks?.has(lease)) this.#clocks.remove(lease);
   }
 
@@ -207,6 +208,7 @@ export class Lessor implements LessorInterface {
     if (before !== undefined) removeKey(before, key);
     addKey(lease, key);
     lease.approvals?.added(key);
+    this.#deadlines.onAttached(lease);
     this.#leaseOf.set(key, lease);
   }
 
@@ -229,6 +231,56 @@ export class Lessor implements LessorInterface {
     }
     // No keep-alive was acknowledged since the previous checkpoint, so that one still holds.
     lease.checkpointEndMs = Math.min(lease.checkpointEndMs ?? Number.POSITIVE_INFINITY, Math.ceil(nowMs + lease.storedMs));
+  }
+
+  get deadlineCount(): number {
+    return this.#deadlines.size;
+  }
+
+  get storedDeadlineCount(): number {
+    return this.#deadlines.storedCount;
+  }
+
+  deadlineMs(id: LeaseId): number | undefined {
+    return this.#deadlines.size === 0 ? undefined : this.#leases.get(id)?.deadlineMs;
+  }
+
+  storedDeadlineMs(id: LeaseId): number | undefined {
+    return this.#deadlines.storedCount === 0 ? undefined : this.#leases.get(id)?.storedDeadlineMs;
+  }
+
+  storeDeadline(id: LeaseId, deadlineMs: number | undefined): void {
+    const lease = this.#find(id);
+    this.#deadlines.delete(lease);
+    lease.storedDeadlineMs = deadlineMs;
+    this.#deadlines.add(lease);
+    if (deadlineMs !== undefined && this.#clocks?.has(lease)) this.#clocks.denyGrace(lease.slot);
+  }
+
+  dropStoredDeadlines(): LeaseId[] {
+    if (this.#deadlines.storedCount === 0) return [];
+    const ids = [...this.#deadlines.leases()].filter((lease) => lease.storedDeadlineMs !== undefined).map(({ id }) => id);
+    for (const id of ids) this.storeDeadline(id, undefined);
+    return ids;
+  }
+
+  mayHaveOverdue(wallMs: number): boolean {
+    return this.#deadlines.mayHaveOverdue(wallMs);
+  }
+
+  *overdueIn(ranges: Iterable<KeySpan>, wallMs: number, limit: number): Steps<LeaseId[]> {
+    const found = new Set<LeaseId>();
+    const visit = (key: KeyString): boolean => {
+      const id = this.leaseOf(key);
+      if ((this.deadlineMs(id) ?? Number.POSITIVE_INFINITY) <= wallMs) found.add(id);
+      return found.size < limit;
+    };
+    for (const { from, to } of ranges) {
+      if (to === undefined) visit(from);
+      else yield* this.#deadlines.search(from, to, wallMs, visit);
+      if (found.size >= limit) break;
+    }
+    return [...found];
   }
 
   grantedTtl(id: LeaseId): number | undefined {
@@ -286,7 +338,7 @@ export class Lessor implements LessorInterface {
     const stored = [...rows];
     this.demote();
     this.#leases.clear();
-    this.#withDeadline.clear();
+    this.#deadlines.clear();
     this.#leaseOf.clear();
     this.#missing.clear();
     for (const row of stored) {
@@ -352,21 +404,13 @@ export class Lessor implements LessorInterface {
     if (this.#clocks !== undefined) this.#clocks.stalledMs += milliseconds;
   }
 
-  get deadlineCount(): number {
-    return this.#withDeadline.size;
-  }
-
-  pastDeadline(wallMs: number): LeaseId[] {
-    return this.#withDeadline.allKeys().filter((id) => (deadlineOf(id) as number) <= wallMs);
-  }
-
-  applyDeadlines(wallMs: number, nowMs: number): void {
+  applyDeadlines(wallMs: number, nowMs: number, isRenewing: (id: LeaseId) => boolean): void {
     const clocks = this.#clocks;
     if (clocks === undefined) return;
     const now = this.#advance(nowMs);
-    for (const { id, slot } of this.#withDeadline.values()) {
-      const endMs = now + ((deadlineOf(id) as number) - wallMs);
-      if (endMs < clocks.expiryMs(slot)) clocks.restart(slot, endMs);
+    for (const { id, slot, deadlineMs } of this.#deadlines.leases()) {
+      const endMs = now + ((deadlineMs as number) - wallMs);
+      if (endMs < clocks.expiryMs(slot) && !isRenewing(id)) clocks.restart(slot, endMs);
     }
   }
 
@@ -387,7 +431,8 @@ export class Lessor implements LessorInterface {
     const { slot } = lease;
     const now = this.#advance(nowMs);
     if (clocks.dueMs(slot, now) <= now) return EXPIRED;
-    if (deadlineOf(id) !== undefined) {
+    if (lease.deadlineMs !== lease.storedDeadlineMs) {
+      // Its ID fixes the deadline.
       return { outcome: "renewed", ttlSeconds: Math.max(this.remainingTtl(id, now) ?? 0, 1), checkpointed: false };
     }
     clocks.restart(slot, now + lease.ttlSeconds * 1000);

@@ -24,6 +24,7 @@ import { type ClusterMetadata, type NewStoreOptions, writeStore } from "../serve
 import { advertisedUrlsMismatch } from "../server/start/advertised-urls.ts";
 import { clusterIdOf, memberIdOf } from "../server/start/identity.ts";
 import { RestoreMarker } from "../server/start/restore-marker.ts";
+import { FORMAT_LEVEL } from "../server/state/format-level.ts";
 import { EMPTY_CONF_STATE } from "../server/state/state.ts";
 import { Wal } from "../wal/index.ts";
 import { checkDigest } from "./backup-file.ts";
@@ -154,6 +155,7 @@ async function write({ source, restoredFrom }: BackupInput, founders: Founders, 
     confState,
     clusterVersion,
     restoredFrom,
+    formatLevel: FORMAT_LEVEL,
     position: { index: members.length, term: TERM },
   };
   const store = { ...options, directory: `${snapshotDirectory(options)}/db` };

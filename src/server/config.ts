@@ -140,6 +140,8 @@ export interface ServerDependencies {
    * `clock`.
    */
   readonly realMs?: (() => number) | undefined;
+  /** The wall clock for deadline leases, if the embedding program may fake `clock.wallMs`. */
+  readonly realWallMs?: (() => number) | undefined;
   readonly random: Random;
   readonly disk: Disk;
   readonly logger: Logger;

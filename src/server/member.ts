@@ -10,8 +10,8 @@ import type { AutoCompactor } from "./background/auto-compactor.ts";
 import type { ClusterVersionDecider } from "./background/cluster-version.ts";
 import type { CompactionRunner } from "./background/compactor.ts";
 import type { CorruptionChecker } from "./background/corruption-checker.ts";
+import type { FormatRaiser } from "./background/format-raiser.ts";
 import type { IndexSaver } from "./background/index-saver.ts";
-import type { LeaseDeadlines } from "./background/lease-deadlines.ts";
 import type { LeaseKeeper } from "./background/lease-keeper.ts";
 import type { QuorumClock } from "./background/quorum-clock.ts";
 import type { RevisionAges } from "./background/revision-ages.ts";
@@ -30,7 +30,7 @@ import type { Quarantine } from "./start/quarantine.ts";
 export interface Background {
   readonly leases: LeaseKeeper;
   readonly quorumClock: QuorumClock;
-  readonly deadlines: LeaseDeadlines;
+  readonly formatRaiser: FormatRaiser;
   readonly index: IndexSaver;
   readonly scrubber: Scrubber;
   readonly compaction: CompactionRunner;

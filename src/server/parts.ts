@@ -90,6 +90,11 @@ export interface CoreParts {
 
 export type Parts<Name extends keyof CoreParts = never> = MemberBase & Pick<CoreParts, Name>;
 
+/** This member's time for deadline leases. */
+export function realWallMs({ deps }: Pick<MemberBase, "deps">): number {
+  return deps.realWallMs?.() ?? deps.clock.wallMs();
+}
+
 export function isLearner({ state, memberId }: MemberBase): boolean {
   return state.membership.get(memberId)?.isLearner === true;
 }

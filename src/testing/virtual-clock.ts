@@ -34,6 +34,11 @@ export class VirtualClock implements Clock {
     return this.#real.wallMs() + this.#aheadMs;
   }
 
+  /** @internal */
+  fakedMs(): number {
+    return this.#real.fakedMs?.() ?? 0;
+  }
+
   timer(ms: number, fn: () => void): Timer {
     const alarm: Alarm = { dueMs: this.monotonicMs() + Math.max(0, ms), fn, real: undefined };
     this.#alarms.add(alarm);

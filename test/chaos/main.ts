@@ -22,6 +22,7 @@ import { SECURE_SCENARIOS } from "./scenarios/secure.ts";
 import { SLOW_DISK_SCENARIOS } from "./scenarios/slow-disk.ts";
 import { THROUGHPUT_SCENARIOS } from "./scenarios/throughput.ts";
 import { UPGRADE_SCENARIOS } from "./scenarios/upgrade.ts";
+import { UPGRADE_TTL_SCENARIO } from "./scenarios/upgrade-ttl.ts";
 
 /** The last ones are left out first when time runs short. */
 const SCENARIOS: readonly Scenario[] = [
@@ -35,6 +36,7 @@ const SCENARIOS: readonly Scenario[] = [
   ...MISTAKE_SCENARIOS,
   ...SECURE_SCENARIOS,
   ...UPGRADE_SCENARIOS,
+  UPGRADE_TTL_SCENARIO,
   ...REPLACE_SCENARIOS,
   ...AUTOPILOT_SCENARIOS,
   ...MIXED_REQUESTS_SCENARIOS,

@@ -1,10 +1,11 @@
-/** Keys with `ttlSeconds`: shared leases, downtime and wrong clocks. */
+/** Keys with `ttlSeconds`: downtime, wrong clocks and backups. */
 import { expect, onTestFinished, test } from "vitest";
-import { deadlineOf } from "../../src/api/index.ts";
-import { op } from "../../src/client/index.ts";
+import * as api from "../../src/api/index.ts";
+import { compare, op } from "../../src/client/index.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
-import { startTestEtcd } from "../../src/testing/index.ts";
+import { raftRequest } from "../../src/server/consensus/raft-request.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { archived, backup, Site } from "../continuous-backup/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { startCluster } from "../support/cluster.ts";
 import { eventually } from "../support/waiting.ts";
@@ -33,10 +34,15 @@ async function existing({ client }: Pick<EtcdServer, "client">, ...keys: string[
   return (await Promise.all(keys.map((key) => client.get(key)))).flatMap((kv) => kv?.key ?? []);
 }
 
+async function leaseOf({ client }: Pick<EtcdServer, "client">, key: string): Promise<bigint> {
+  return (await client.get(key))?.lease ?? 0n;
+}
+
 async function checkDowntime(...names: string[]): Promise<void> {
   const { cluster, setClocks } = await start(...names);
   const { client } = cluster.member("a");
   await client.put("code", "", { ttlSeconds: 600 });
+  await client.put("short", "", { ttlSeconds: 90 });
   await client
     .txn()
     .do(op.put("txn", "", { ttlSeconds: 900 }), op.put("session", "", { ttlSeconds: 7200 }))
@@ -47,7 +53,7 @@ async function checkDowntime(...names: string[]): Promise<void> {
   const firstReads = names.map(async (name) => {
     const member = await cluster.start(name);
     await member.ready;
-    return existing(member, "code", "txn", "session", "lock");
+    return existing(member, "code", "short", "txn", "session", "lock");
   });
   expect(await Promise.all(firstReads)).toEqual(names.map(() => ["session", "lock"]));
 
@@ -82,71 +88,126 @@ inFull("one wrong clock of three neither sets nor passes a deadline", async () =
   expect(await existing(leader, "code")).toEqual(["code"]);
 });
 
-test.each([
-  ["a short TTL", () => 60, 250],
-  ["a week", () => 604_800, 10],
-  ["different TTLs", (n: number) => 86_400 + ((n * 7919) % 3600), 200],
-])("concurrent rewrites with %s leave few leases", async (_name, ttlOf, leasesMax) => {
-  await using etcd = await startTestEtcd();
-  const rewrite = async (key: number): Promise<void> => {
-    for (let round = 0; round < 10; round++) {
-      const ttlSeconds = ttlOf(10 * key + round);
-      const earliestMs = Date.now() + 1000 * ttlSeconds;
-      await etcd.client.put(`${key}`, "", { ttlSeconds });
-      // The wall clock has whole milliseconds.
-      expect(deadlineOf((await etcd.client.get(`${key}`))?.lease ?? 0n)).toBeGreaterThan(earliestMs - 2);
-    }
-  };
-  await Promise.all(Array.from({ length: 50 }, (_, key) => rewrite(key)));
-  expect((await etcd.client.leases.list()).length).toBeLessThan(leasesMax);
-});
-
-test("revoking the lease of a key with a short TTL deletes no other key", async () => {
-  await using etcd = await startTestEtcd();
-  const keys = Array.from({ length: 20 }, (_, at) => `${at}`);
-  for (const key of keys) await etcd.client.put(key, "", { ttlSeconds: 30 });
-  await etcd.client.leases.revoke((await etcd.client.get("19"))?.lease ?? 0n);
-  expect(await existing(etcd, ...keys)).toEqual(keys.slice(0, -1));
-});
-
-test("a lease is shared only while it covers the TTL and exists", async () => {
-  await using etcd = await startTestEtcd();
-  const { client } = etcd;
-  const leaseOfPut = async (): Promise<bigint> => {
-    await client.put("k", "", { ttlSeconds: 10_000 });
-    return (await client.get("k"))?.lease ?? 0n;
-  };
-  expect((await client.leases.timeToLive(await leaseOfPut()))?.grantedTtlSeconds).toBe(10_000);
-  await eventually("puts share a lease", async () => (await client.get("k"))?.lease === (await leaseOfPut()));
-  const first = await leaseOfPut();
-  await etcd.advance(10_000);
-  const second = await leaseOfPut();
-  await client.leases.revoke(second);
-  expect(new Set([first, second, await leaseOfPut()]).size).toBe(3);
-});
-
-test("a deadline lease is not extended, and its ID cannot be chosen", async () => {
+test("L9: a keep-alive moves the deadline of a short TTL, and downtime still counts", async () => {
   const { cluster, setClocks } = await start("a");
-  const { client, services } = cluster.member("a");
-  await client.put("k", "", { ttlSeconds: 7200 });
-  const id = (await client.get("k"))?.lease ?? 0n;
-  setClocks(HOUR_MS);
-  await eventually("a keep-alive reports what is left", async () => (await services.lease.leaseKeepAlive({ id }, {})).ttl <= 3600);
-  await expect(client.leases.grant({ id: id + 1n, ttlSeconds: 5 })).rejects.toThrow("is reserved");
-  await client.put("forever", "", { ttlSeconds: 8_000_000_000 });
-  expect(deadlineOf((await client.get("forever"))?.lease ?? id)).toBeUndefined();
+  const restartAt = async (offsetMs: number): Promise<EtcdServer> => {
+    await cluster.stop("a");
+    setClocks(offsetMs);
+    const member = await cluster.start("a");
+    await member.ready;
+    return member;
+  };
+  await cluster.member("a").client.put("session", "", { ttlSeconds: 90 });
+  const id = await leaseOf(cluster.member("a"), "session");
+  expect(await (await restartAt(50_000)).client.leases.keepAliveOnce(id)).toBe(90);
+  expect(await existing(await restartAt(100_000), "session")).toEqual(["session"]);
+  const member = await restartAt(HOUR_MS);
+  expect(await member.client.leases.keepAliveOnce(id)).toBe(0);
+  expect(await existing(member, "session")).toEqual([]);
 });
 
-test("an adopted deadline lease is reported lost before its key expires", async () => {
-  await using etcd = await startTestEtcd();
-  const { client } = etcd;
-  await client.put("k", "", { ttlSeconds: 600 });
-  const adopted = await client.leases.adopt((await client.get("k"))?.lease ?? 0n);
-  const ordinary = await client.lease({ ttlSeconds: 600 });
-  await etcd.advance(100_000);
-  await Promise.all([adopted.renew(), ordinary.renew()]);
-  expect(adopted.lost.aborted).toBe(false);
-  expect(adopted.safeForMs).toBeLessThan(500_000);
-  await etcd.advance(499_000);
-  expect([adopted.lost.aborted, ordinary.lost.aborted]).toEqual([true, false]);
+test("a keep-alive does not extend a long TTL", async () => {
+  const { cluster, setClocks } = await start("a");
+  const { client } = cluster.member("a");
+  await client.put("k", "", { ttlSeconds: 7200 });
+  const id = await leaseOf({ client }, "k");
+  setClocks(HOUR_MS);
+  expect(await client.leases.keepAliveOnce(id)).toBeLessThanOrEqual(3600);
+});
+
+const REQUESTS_THAT_SEE_A_KEY: Readonly<Record<string, (client: EtcdServer["client"]) => Promise<boolean>>> = {
+  get: async (client) => (await client.get("code/1")) !== undefined,
+  "serializable get": async (client) => (await client.get("code/1", { serializable: true })) !== undefined,
+  count: async (client) => (await client.count("code/", { prefix: true })) > 0,
+  put: async (client) => (await client.put("code/1", "", { previous: true })).previous !== undefined,
+  delete: async (client) => (await client.delete("code/1")).deleted > 0,
+  comparison: async (client) =>
+    (
+      await client
+        .txn()
+        .if(compare.value("code/1", "=", "4711"))
+        .do(op.put("password", ""))
+        .commit()
+    ).succeeded,
+  "read-only transaction": async (client) => (await client.txn().do(op.get("code/1")).commit()).results[0] !== undefined,
+};
+
+test.each(Object.entries(REQUESTS_THAT_SEE_A_KEY))("L10: the first %s after a suspension does not see an expired key", async (_, sees) => {
+  const { cluster, setClocks } = await start("a");
+  const { client } = cluster.member("a");
+  await client.put("code/1", "4711", { ttlSeconds: 60 });
+  expect(await sees(client)).toBe(true);
+  await client.put("code/1", "4711", { ttlSeconds: 60 });
+  setClocks(HOUR_MS);
+  expect(await sees(client)).toBe(false);
+});
+
+test("L10: a follower does not redeem an expired code, and its wrong clock expires nothing", async () => {
+  const { cluster, setClocks } = await start("a", "b", "c");
+  const leader = await cluster.leader();
+  const follower = [...cluster.members.values()].find((member) => member !== leader) as EtcdServer;
+  const redeems = REQUESTS_THAT_SEE_A_KEY.comparison as (client: EtcdServer["client"]) => Promise<boolean>;
+  await follower.client.put("code/1", "4711", { ttlSeconds: 90 });
+  setClocks(HOUR_MS, [follower.name]);
+  expect([await redeems(follower.client), await follower.client.count("code/", { prefix: true })]).toEqual([true, 1]);
+  const other = [...cluster.members.values()].find((member) => member !== leader && member !== follower) as EtcdServer;
+  await other.client.get("code/1");
+  setClocks(HOUR_MS);
+  expect(await redeems(other.client)).toBe(false);
+});
+
+test("a mass expiry holds back only the requests for expired keys", async () => {
+  const { cluster, setClocks } = await start("a");
+  const { client, server } = cluster.member("a");
+  const putCodes = (prefix: string) => Array.from({ length: 1500 }, (_, at) => client.put(`${prefix}/${at}`, "", { ttlSeconds: 90 }));
+  await Promise.all([client.put("live/1", ""), ...putCodes("code")]);
+  await Promise.all(putCodes("session"));
+  setClocks(HOUR_MS);
+  expect([await client.count("live/", { prefix: true }), await existing({ client }, "live/1")]).toEqual([1, ["live/1"]]);
+  await client.put("live/2", "");
+  expect(await client.get("session/1499")).toBeUndefined();
+  expect(server.state.lessor.size).toBeGreaterThan(0);
+  expect(await client.count("", { prefix: true })).toBe(2);
+});
+
+test("a restore from a continuous backup keeps the deadlines", async () => {
+  await using site = new Site();
+  const old = await site.start("old");
+  await old.client.put("short", "", { ttlSeconds: 90 });
+  await old.client.put("long", "", { ttlSeconds: 600 });
+  await old.client.put("week", "", { ttlSeconds: 604_800 });
+  await archived(old);
+  await old.close();
+  expect(await backup("restore", site.url, "--data-dir", site.path("new"))).toMatchObject({ status: 0 });
+  const clock = new SettableClock();
+  clock.offsetMs = HOUR_MS;
+  expect(await existing(await site.start("new", { clock }), "short", "long", "week")).toEqual(["week"]);
+});
+
+test("L11: the start of an earlier release drops the stored deadlines, until all members understand them again", async () => {
+  const { cluster, setClocks } = await start("a", "b", "c");
+  const leader = await cluster.leader();
+  const follower = [...cluster.members.values()].find((member) => member !== leader) as EtcdServer;
+  const levels = (): string => [...cluster.members.values()].map(({ server }) => server.state.membership.formatLevel).join();
+  await leader.client.put("before", "", { ttlSeconds: 90 });
+  await leader.client.put("long", "", { ttlSeconds: 600 });
+  const longId = await leaseOf(leader, "long");
+
+  await cluster.stop(follower.name);
+  const memberAttributes = api.MemberAttributes.create({ name: follower.name });
+  const withoutLevel = raftRequest("member-attributes-set", { memberId: follower.server.memberId, memberAttributes });
+  await leader.server.serviceCore.propose(withoutLevel, {});
+  await eventually("the level is lowered", () => levels() === "0,0");
+  await leader.client.put("during", "", { ttlSeconds: 90 });
+  await expect(leader.client.leases.grant({ id: longId + 1n, ttlSeconds: 5 })).rejects.toThrow("is reserved until all members");
+
+  await (await cluster.start(follower.name)).ready;
+  await eventually("the level is raised", () => levels() === "1,1,1");
+  await (await cluster.leader()).client.put("after", "", { ttlSeconds: 90 });
+  for (const name of cluster.names) await cluster.stop(name);
+  setClocks(HOUR_MS);
+  for (const member of await Promise.all(cluster.names.map((name) => cluster.start(name)))) {
+    await member.ready;
+    expect(await existing(member, "before", "long", "during", "after")).toEqual(["before", "during"]);
+  }
 });

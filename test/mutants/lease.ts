@@ -3,6 +3,7 @@ import type { Edit, Mutant } from "./mutant.ts";
 const LESSOR = "src/lease/lessor.ts";
 const CLOCKS = "src/lease/lease-clocks.ts";
 const KEEPER = "src/server/background/lease-keeper.ts";
+const DEADLINES = "src/server/background/lease-deadlines.ts";
 
 const COUNT_DURING_STALLS: Edit = { file: KEEPER, from: "lessor.stalled(ms);", to: "" };
 const NEVER_TRANSFER: Edit = {
@@ -98,7 +99,11 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: "stalled-leader-expires-leases",
     breaks: "a lease that its client keeps alive survives a hung disk on the leader",
     edits: [
-      { file: KEEPER, from: "options.lessor().renew(id, this.nowMs());\n    const current", to: "const current" },
+      {
+        file: KEEPER,
+        from: "if (this.#deadlines.catchingUp(id) === undefined) options.lessor().renew(id, this.nowMs());\n    const current",
+        to: "const current",
+      },
       { file: KEEPER, from: "this.#unapplied.lastChange(id);\n    if (index <=", to: "this.#lastIndex;\n    if (index <=" },
       COUNT_DURING_STALLS,
       NEVER_TRANSFER,
@@ -132,18 +137,23 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: "lease-deadline-ignored",
     breaks: "a deadline lease ends on time across restarts",
-    edits: [{ file: KEEPER, from: "this.#options.lessor().applyDeadlines(wallMs, this.nowMs());", to: "" }],
+    edits: [{ file: DEADLINES, from: "options.lessor().applyDeadlines(wallMs, options.nowMs(), (id) => this.#moving.has(id));", to: "" }],
   },
   {
     name: "lease-deadline-by-own-clock",
     breaks: "one wrong wall clock does not end a deadline lease early",
     edits: [
       {
-        file: "src/server/background/lease-deadlines.ts",
+        file: DEADLINES,
         from: "const { wallMs } = time;",
         to: "const wallMs = options.clock.wallMs();",
       },
     ],
+  },
+  {
+    name: "lease-deadline-not-moved",
+    breaks: "a new leader does not end a key with a TTL at a deadline that is older than a keep-alive",
+    edits: [{ file: KEEPER, from: "checkpoints.clear(id, { ending }, deadlineMs)", to: "checkpoints.clear(id, { ending })" }],
   },
   {
     name: "slow-leaders-flap",

@@ -1,4 +1,5 @@
 import { performance } from "node:perf_hooks";
+import { runInNewContext } from "node:vm";
 import { type Clock, TIMER_MS_MAX } from "../clock.ts";
 import { realTimers } from "./timers.ts";
 
@@ -8,6 +9,7 @@ export function systemClock(options: { unref?: boolean } = {}): Clock {
     isSystem: true,
     monotonicMs: () => performance.now(),
     wallMs: () => Date.now(),
+    fakedMs,
     timer(ms, fn) {
       // Node fires a timer of more than 2^31-1 ms after 1 ms, so cap it here, once.
       const handle = realTimers.setTimeout(fn, Math.min(Math.max(ms, 0), TIMER_MS_MAX));
@@ -15,4 +17,12 @@ export function systemClock(options: { unref?: boolean } = {}): Clock {
       return { cancel: () => realTimers.clearTimeout(handle) };
     },
   };
+}
+
+let realNow: (() => number) | undefined;
+
+function fakedMs(): number {
+  // A test may have replaced `Date` before this module was loaded. A new context has the real one.
+  realNow ??= /^function now\(\) \{\s*\[native code\]/.test(String(Date.now)) ? Date.now : (runInNewContext("Date.now") as () => number);
+  return Date.now === realNow ? 0 : Date.now() - realNow();
 }

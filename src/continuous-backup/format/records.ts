@@ -39,7 +39,9 @@ const META_KEYS = [compactionMarks.askedKey, bumpMark.key, CLUSTER_VERSION_KEY];
 export function isArchived(key: Uint8Array): boolean {
   const space = key[0];
   if (space === RowSpace.revision) return !isLinkKey(key);
-  return space === RowSpace.lease || space === RowSpace.auth || META_KEYS.some((one) => equalBytes(one, key));
+  return (
+    space === RowSpace.lease || space === RowSpace.deadline || space === RowSpace.auth || META_KEYS.some((one) => equalBytes(one, key))
+  );
 }
 
 /** A block that is being filled. Written bytes never change. */

@@ -56,16 +56,17 @@ async function stateOf({ mark, rows }: Replayed, spool: Spool, { bumpTo, onProgr
     .allKeys()
     .sort()
     .map((key): BackendRow => [bytesOfKey(key), rows.get(key) as Uint8Array]);
-  const leases = small.filter(([key]) => key[0] === RowSpace.lease);
+  const rowsIn = (space: number): BackendRow[] => small.filter(([key]) => key[0] === space);
   return {
     position: { index: mark.index, term: 1 },
     confState: EMPTY_CONF_STATE,
-    leaseCount: leases.length,
+    leaseCount: rowsIn(RowSpace.lease).length,
+    deadlineCount: rowsIn(RowSpace.deadline).length,
     few: ({ gte, lt = EMPTY_BYTES }) => small.filter(([key]) => compareBytes(key, gte) >= 0 && compareBytes(key, lt) < 0),
     measureRevisions: async () => ({ rows: spool.rows - garbage.rows, bytes: spool.bytes - garbage.bytes }),
     async *slices({ space }) {
-      if (space === RowSpace.lease) {
-        yield leases;
+      if (space !== RowSpace.revision) {
+        yield rowsIn(space);
         return;
       }
       let row = 0;

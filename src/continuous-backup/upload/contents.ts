@@ -68,7 +68,7 @@ export async function* bridgeBlocks(
   for (const [key, value] of copy.few({ gte: Uint8Array.of(0), lt: REVISION_ROWS.gte })) {
     if (isArchived(key)) writer.add(RecordKind.put, key, value);
   }
-  for await (const rows of copy.slices({ space: RowSpace.lease, verify: false })) {
+  for await (const rows of copy.slices({ from: REVISION_ROWS.lt, verify: false })) {
     for (const [key, value] of rows) writer.add(RecordKind.put, key, value);
     yield* writer.takeFull();
     await new Promise<void>(defer);

@@ -20,6 +20,10 @@ export const ETCD_RULES_FIELD = 20_001;
  * writes.
  */
 export const OLD_FORM_FIELD = 20_002;
+/** See `RaftRequestOf.formatLevel`. */
+export const FORMAT_LEVEL_FIELD = 20_003;
+/** See `RaftRequestOf.deadlineMs`. */
+export const DEADLINE_FIELD = 20_004;
 
 const COMPACTION_FIELD = 7;
 
@@ -47,7 +51,7 @@ export function readOwnFields(data: Uint8Array): OwnFields {
     const from = reader.pos;
     const tag = reader.tag(end);
     const field = tag >>> 3;
-    if (field < LEADER_TERM_FIELD || field > OLD_FORM_FIELD) {
+    if (field < LEADER_TERM_FIELD || field > DEADLINE_FIELD) {
       if (field === COMPACTION_FIELD) isCompaction = true;
       reader.skip(tag, end);
       continue;
@@ -55,7 +59,8 @@ export function readOwnFields(data: Uint8Array): OwnFields {
     if (field === OLD_FORM_FIELD) oldForm = reader.view(end);
     else if ((tag & 7) !== 0) throw new ProtoDecodeError("invalid-wire-format");
     else if (field === LEADER_TERM_FIELD) leaderTerm = reader.counterUnsigned(end);
-    else etcdRules = reader.bool(end);
+    else if (field === ETCD_RULES_FIELD) etcdRules = reader.bool(end);
+    else reader.skip(tag, end);
     if (from > keptFrom) kept.push(data.subarray(keptFrom, from));
     keptFrom = reader.pos;
   }

@@ -68,10 +68,11 @@ export class LeaseCheckpoints {
     }
   }
 
-  clear(id: LeaseId, context: CallContext): Promise<unknown> {
+  /** With `deadlineMs`, the entry also moves the lease's stored deadline. */
+  clear(id: LeaseId, context: CallContext, deadlineMs = 0): Promise<unknown> {
     // A batch that was queued during a failed leadership transfer must enter the log first.
     if (this.#pending.has(id)) this.#options.proposals.retryWaiting();
-    return this.#submit([{ id, remainingTtlSeconds: 0 }], context);
+    return this.#submit([{ id, remainingTtlSeconds: 0 }], context, deadlineMs);
   }
 
   /**
@@ -85,9 +86,9 @@ export class LeaseCheckpoints {
   }
 
   /** Urgent, because an overload of writes must not fail keep-alives. */
-  #submit(items: readonly LeaseCheckpointItem[], context: CallContext): Promise<unknown> {
+  #submit(items: readonly LeaseCheckpointItem[], context: CallContext, deadlineMs = 0): Promise<unknown> {
     const { proposals, term } = this.#options;
     const checkpoints = items.map(({ id, remainingTtlSeconds }) => ({ id, remainingTtl: remainingTtlSeconds }));
-    return proposals.submit(raftRequest("lease-checkpoint", { checkpoints }, { leaderTerm: term }), context, "urgent");
+    return proposals.submit(raftRequest("lease-checkpoint", { checkpoints }, { leaderTerm: term, deadlineMs }), context, "urgent");
   }
 }

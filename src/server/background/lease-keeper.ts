@@ -20,7 +20,9 @@ import { CallDeadline } from "../services/call-deadline.ts";
 import { LeaderBound } from "../services/leader-bound.ts";
 import { ExpiryQueue } from "./expiry-queue.ts";
 import { LeaseCheckpoints } from "./lease-checkpoints.ts";
+import { LeaseDeadlines } from "./lease-deadlines.ts";
 import { LeaseTime, type StallCause } from "./lease-time.ts";
+import type { QuorumClock } from "./quorum-clock.ts";
 import { UnappliedLeases } from "./unapplied-leases.ts";
 
 export interface LeaseKeeperOptions {
@@ -29,6 +31,7 @@ export interface LeaseKeeperOptions {
   realMs(): number;
   readonly logger: Logger;
   readonly proposals: Proposals;
+  readonly quorumClock: QuorumClock;
   lessor(): Lessor;
   isLeader(): boolean;
   hasLeader(): boolean;
@@ -62,12 +65,15 @@ const SCAN_MS = 500;
 const EXPIRED_PER_STEP = 4096;
 /** They share fsyncs, and delay a client's write by a few milliseconds. */
 const REVOKES_IN_FLIGHT = 256;
+/** The limit including the revocations that requests wait for. */
+const AWAITED_REVOKES_IN_FLIGHT = 1024;
 
 export class LeaseKeeper {
   readonly #options: LeaseKeeperOptions;
   #timer: Timer | undefined;
   #stopped = false;
-  #inFlight = 0;
+  /** The promises never reject. */
+  readonly #revoking = new Map<LeaseId, Promise<void>>();
   #due = new ExpiryQueue();
   /** A revocation has failed since the last scan, so the others would fail too. */
   #isFailing = false;
@@ -76,6 +82,7 @@ export class LeaseKeeper {
   /** When this leader appended the first entry of its term. */
   #electedMs = 0;
   readonly #time: LeaseTime;
+  readonly #deadlines: LeaseDeadlines;
   readonly #unapplied = new UnappliedLeases();
   /** The last entry that this member appended as the leader; 0 while it does not lead. */
   #lastIndex: LogIndex = 0;
@@ -92,6 +99,7 @@ export class LeaseKeeper {
     this.#options = options;
     const { clock, realMs, heartbeatMs, electionMs, hasLeader } = options;
     this.#time = new LeaseTime({ clock, realMs, heartbeatMs, electionMs, hasLeader, onStalled: (ms, cause) => this.#onStalled(ms, cause) });
+    this.#deadlines = new LeaseDeadlines({ ...options, nowMs: () => this.nowMs(), onShortened: () => this.#scanAfter(0) });
   }
 
   /** The time for every call to the lessor: see {@link LeaseTime}. */
@@ -115,6 +123,7 @@ export class LeaseKeeper {
     this.#appliedIndex = applied;
     this.#unapplied.forgetUpTo(applied);
     this.#logPause();
+    this.#deadlines.tick();
   }
 
   /** Raft has appended these entries to this member's log. */
@@ -133,13 +142,8 @@ export class LeaseKeeper {
     const commitMs = clock.monotonicMs() - this.#electedMs;
     this.#checkpoints = new LeaseCheckpoints({ clock, logger, proposals, term: options.term(), lessor: options.lessor(), commitMs });
     options.lessor().promote(this.nowMs(), electionMs, { resumes: options.checkpointPolicy() === idleCheckpoints });
+    this.#deadlines.catchUp();
     // This leader may not last until the next regular scan.
-    this.#scanAfter(0);
-  }
-
-  /** A quorum has reached this Unix time. Revokes the deadline leases that are over. */
-  applyDeadlines(wallMs: number): void {
-    this.#options.lessor().applyDeadlines(wallMs, this.nowMs());
     this.#scanAfter(0);
   }
 
@@ -168,7 +172,7 @@ export class LeaseKeeper {
   async renew(id: LeaseId, signal: Ending | undefined): Promise<number> {
     const options = this.#options;
     // A keep-alive counts on arrival. Extending a lease is always safe; only the response waits.
-    options.lessor().renew(id, this.nowMs());
+    if (this.#deadlines.catchingUp(id) === undefined) options.lessor().renew(id, this.nowMs());
     const current = this.awaitCurrent(id, signal);
     if (current !== undefined) await current;
     for (;;) {
@@ -177,12 +181,16 @@ export class LeaseKeeper {
       if (checkpoints === undefined) throw rpcError("not-primary-lessor");
       switch (keepAlive.outcome) {
         case "renewed":
-          if (keepAlive.checkpointed || checkpoints.isPending(id)) {
+          if (options.lessor().storedDeadlineMs(id) !== undefined) {
+            await this.#waitForLog(signal, (ending) =>
+              this.#deadlines.move(id, keepAlive.ttlSeconds, (deadlineMs) => checkpoints.clear(id, { ending }, deadlineMs)),
+            );
+          } else if (keepAlive.checkpointed || checkpoints.isPending(id)) {
             await this.#waitForLog(signal, (ending) => checkpoints.clear(id, { ending }));
-            // Revoked while the checkpoint was being cleared: the keep-alive came too late
-            // (docs/internals/failure-catalogue.md: BL2).
-            if (!options.lessor().exists(id)) return 0;
           }
+          // Revoked while it waited for the log: the keep-alive came too late
+          // (docs/internals/failure-catalogue.md: BL2).
+          if (!options.lessor().exists(id)) return 0;
           options.onRenewed?.();
           return keepAlive.ttlSeconds;
         case "unknown":
@@ -208,6 +216,7 @@ export class LeaseKeeper {
    *    all clocks stop in a suspended machine (docs/internals/failure-catalogue.md: BL1).
    * 2. The lessor is primary, so the entries of earlier terms are applied.
    * 3. The entries of this term that grant or revoke `id` are applied.
+   * 4. The countdown of a deadline lease includes any downtime.
    *
    * @throws not-primary-lessor or leader-changed when the caller should retry with the next leader
    */
@@ -215,6 +224,16 @@ export class LeaseKeeper {
     const options = this.#options;
     if (!options.isLeader()) throw rpcError("not-primary-lessor");
     return options.leadsAlone() ? this.#awaitChanges(id, signal) : this.#confirm(signal).then(() => this.#awaitChanges(id, signal));
+  }
+
+  /**
+   * Revokes an expired deadline lease before the others that are due, because a request waits for
+   * it. Does nothing for any other lease. The lease remains if the revocation fails.
+   */
+  async revokeIfOverdue(id: LeaseId, signal: AbortSignal): Promise<void> {
+    const lessor = this.#options.lessor();
+    if (lessor.deadlineMs(id) === undefined || lessor.remainingMs(id, this.nowMs()) !== 0) return;
+    if (this.#revoking.size < AWAITED_REVOKES_IN_FLIGHT) await unlessAborted(this.#startRevoking(id), signal);
   }
 
   /** Ends with the leadership: with a hung disk, a former leader cannot send in a new term. */
@@ -230,6 +249,9 @@ export class LeaseKeeper {
   #awaitChanges(id: LeaseId, signal: Ending | undefined): Promise<void> | undefined {
     const options = this.#options;
     if (!options.lessor().primary) throw rpcError("not-primary-lessor");
+    const catchingUp = this.#deadlines.catchingUp(id);
+    if (catchingUp !== undefined)
+      return this.#waitForLog(signal, (ending) => unlessAborted(catchingUp, ending.signal)).then(() => this.#awaitChanges(id, signal));
     const index = this.#unapplied.lastChange(id);
     if (index <= options.appliedIndex()) return undefined;
     return this.#waitForLog(signal, (ending) => options.waitApplied(index, ending));
@@ -317,23 +339,30 @@ export class LeaseKeeper {
   }
 
   #revokeDue(): void {
-    while (this.#inFlight < REVOKES_IN_FLIGHT && !this.#isFailing && !this.#stopped) {
+    while (this.#revoking.size < REVOKES_IN_FLIGHT && !this.#isFailing && !this.#stopped) {
       const id = this.#due.take();
       if (id === undefined) return;
-      this.#inFlight++;
+      void this.#startRevoking(id);
+    }
+  }
+
+  #startRevoking(id: LeaseId): Promise<void> {
+    const revoking =
+      this.#revoking.get(id) ??
       this.#revoke(id).then(
         () => {
-          this.#inFlight--;
+          this.#revoking.delete(id);
           this.#revokeDue();
         },
         (error: unknown) => {
-          this.#inFlight--;
+          this.#revoking.delete(id);
           // The lessor offers it again after the request timeout.
           if (!this.#isFailing) this.#options.logger.warn({ lease: id.toString(16), error: String(error) }, "failed to revoke lease");
           this.#isFailing = true;
         },
       );
-    }
+    this.#revoking.set(id, revoking);
+    return revoking;
   }
 
   /**

@@ -10,6 +10,8 @@ import { CallDeadline } from "../services/call-deadline.ts";
 
 export interface QuorumClockOptions {
   readonly clock: Clock;
+  /** This member's wall clock. */
+  wallMs(): number;
   /** How long a grant waits for the voters. */
   readonly grantTimeoutMs: number;
   /** Longer, so that a member with a busy event loop still learns the time. */
@@ -31,11 +33,6 @@ export const CLOCK_TOLERANCE_MS = 1000;
 /** How long grants share one measurement. */
 const REUSE_MS = 10_000;
 
-/** Changes when the wall clock is set, or when the machine was suspended. */
-export function wallOffsetMs(clock: Clock): number {
-  return clock.wallMs() - clock.monotonicMs();
-}
-
 export class QuorumClock {
   readonly #options: QuorumClockOptions;
   #last: { readonly atMs: number; readonly ownMs: number; readonly offsets: Promise<Offsets | undefined> } | undefined;
@@ -50,16 +47,21 @@ export class QuorumClock {
     return offsets && { wallMs: this.#options.clock.monotonicMs() + offsets.reachedMs, isAgreed: offsets.isAgreed };
   }
 
-  /** A time that a quorum has not passed. This member's own time if no quorum responds. */
-  async notPassedMs(): Promise<number> {
+  /** Changes when this member's wall clock is set, or when the machine was suspended. */
+  ownOffsetMs(): number {
+    return this.#options.wallMs() - this.#options.clock.monotonicMs();
+  }
+
+  /** Counts from a time that a quorum has not passed, or from its own if no quorum responds. */
+  async deadlineAfter(ttlSeconds: number): Promise<number> {
     const { clock } = this.#options;
     const atMs = clock.monotonicMs();
-    const ownMs = wallOffsetMs(clock);
+    const ownMs = this.ownOffsetMs();
     if (this.#last === undefined || atMs - this.#last.atMs > REUSE_MS || Math.abs(ownMs - this.#last.ownMs) > CLOCK_TOLERANCE_MS)
       this.#last = { atMs, ownMs, offsets: this.#measure(this.#options.grantTimeoutMs) };
     const offsets = await this.#last.offsets;
     if (offsets === undefined) this.#last = undefined;
-    return clock.monotonicMs() + (offsets?.notPassedMs ?? ownMs);
+    return Math.max(Math.ceil(clock.monotonicMs() + (offsets?.notPassedMs ?? ownMs)), 0) + ttlSeconds * 1000;
   }
 
   /** Does not wait for the other voters once a quorum agrees. */

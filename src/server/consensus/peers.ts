@@ -29,8 +29,12 @@ export class Peers {
   }
 
   tick(): void {
+    this.#anyEtcd = this.hasEtcdPeer();
+  }
+
+  hasEtcdPeer(): boolean {
     const { transport } = this.#member;
-    if (transport.kindOf !== undefined) this.#anyEtcd = this.ids().some((id) => transport.kindOf?.(id) === "etcd");
+    return transport.kindOf !== undefined && this.ids().some((id) => transport.kindOf?.(id) === "etcd");
   }
 
   /** Works even before any entry is applied. */

@@ -7,7 +7,7 @@ import * as api from "../../api/index.ts";
 import { Reader } from "../../api/wire/reader.ts";
 import { Writer } from "../../api/wire/writer.ts";
 import type { LeaseId, Term } from "../../base/ids.ts";
-import { ETCD_RULES_FIELD, LEADER_TERM_FIELD } from "../../etcd-compat/raft/index.ts";
+import { DEADLINE_FIELD, ETCD_RULES_FIELD, FORMAT_LEVEL_FIELD, LEADER_TERM_FIELD } from "../../etcd-compat/raft/index.ts";
 
 interface Bodies {
   put: api.PutRequest;
@@ -65,14 +65,21 @@ export interface RaftRequestOf<Kind extends RaftRequestKind> {
   readonly leaderTerm: Term;
   /** True if etcd members also apply this request. Where behaviour differs, etcd's is used. */
   etcdRules: boolean;
+  /**
+   * In a member's attributes, the highest format level that it understands. In a checkpoint, the
+   * cluster's new level. Otherwise 0. See `state/format-level.ts`.
+   */
+  readonly formatLevel: number;
+  /** In a grant or a checkpoint, the lease's new deadline in Unix milliseconds. Otherwise 0. */
+  readonly deadlineMs: number;
 }
 
 export function raftRequest<Kind extends RaftRequestKind>(
   kind: Kind,
   body: Bodies[Kind],
-  more: { leaderTerm?: Term } = {},
+  { leaderTerm = 0, formatLevel = 0, deadlineMs = 0 }: { leaderTerm?: Term; formatLevel?: number; deadlineMs?: number } = {},
 ): RaftRequestOf<Kind> {
-  return { kind, body, id: 0n, username: "", authRevision: 0, leaderTerm: more.leaderTerm ?? 0, etcdRules: false };
+  return { kind, body, id: 0n, username: "", authRevision: 0, leaderTerm, etcdRules: false, formatLevel, deadlineMs };
 }
 
 interface KindCodec {
@@ -131,6 +138,8 @@ export function encodeRaftRequest(request: RaftRequest): Uint8Array {
   scratch.reset();
   if (request.etcdRules) scratch.number(ETCD_RULES_FIELD * 8, 1);
   else if (request.leaderTerm !== 0) scratch.number(LEADER_TERM_FIELD * 8, request.leaderTerm);
+  if (request.formatLevel !== 0) scratch.number(FORMAT_LEVEL_FIELD * 8, request.formatLevel);
+  if (request.deadlineMs !== 0) scratch.number(DEADLINE_FIELD * 8, request.deadlineMs);
   const headerEnd = scratch.length;
   if (request.authRevision !== 0) scratch.number(3 * 8, request.authRevision);
   if (request.username !== "") scratch.string(2 * 8 + LENGTH_DELIMITED, request.username);
@@ -151,6 +160,8 @@ export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
   let authRevision = 0;
   let leaderTerm = 0;
   let etcdRules = false;
+  let formatLevel = 0;
+  let deadlineMs = 0;
   let kind: RaftRequestKind | undefined;
   let body: object | undefined;
   while (reader.pos < end) {
@@ -169,12 +180,16 @@ export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
       leaderTerm = reader.counterUnsigned(end);
     } else if (tag === ETCD_RULES_FIELD * 8) {
       etcdRules = reader.bool(end);
+    } else if (tag === FORMAT_LEVEL_FIELD * 8) {
+      formatLevel = reader.counterUnsigned(end);
+    } else if (tag === DEADLINE_FIELD * 8) {
+      deadlineMs = reader.counterUnsigned(end);
     } else {
       reader.skip(tag, end);
     }
   }
   if (kind === undefined || body === undefined) throw new api.ProtoDecodeError("invalid-wire-format");
-  return { kind, body, id, username, authRevision, leaderTerm, etcdRules } as RaftRequest;
+  return { kind, body, id, username, authRevision, leaderTerm, etcdRules, formatLevel, deadlineMs } as RaftRequest;
 }
 
 /** The lease that an encoded request grants or revokes. Skips the body of every other request. */

@@ -21,8 +21,6 @@ export interface ReadBarrierOptions {
   readonly waitersMax: number;
   requestReadIndex(context: bigint): void;
   appliedIndex(): LogIndex;
-  /** While true, no read finishes. `onApplied` must be called when it becomes false. */
-  holdsReads?: () => boolean;
   onSlow?: () => void;
   onFailed?: () => void;
 }
@@ -120,7 +118,7 @@ export class ReadBarrier {
 
   /** The applier has moved on. */
   onApplied(): void {
-    if (this.#confirmed.length === 0 || this.#options.holdsReads?.() === true) return;
+    if (this.#confirmed.length === 0) return;
     const applied = this.#options.appliedIndex();
     this.#confirmed = this.#confirmed.filter((round) => {
       if ((round.index as LogIndex) > applied) return true;

@@ -94,16 +94,16 @@ export class Reporter {
   }
 
   async #vitalsOf(id: MemberId, deadline: CallDeadline): Promise<Vitals | undefined> {
-    const { requests, deps } = this.#member;
-    const sent = deps.clock.wallMs();
+    const { requests } = this.#member;
+    const sent = requests.core.realWallMs();
     try {
       const vitals = JSON.parse(utf8Text(await requests.core.requestPeer(id, "vitals", EMPTY_BYTES, deadline))) as Vitals;
       // The peer read its clock while the request was pending. Only the excess is a certain offset.
       const { now = sent } = vitals;
-      return { ...vitals, clockOffsetMs: now < sent ? now - sent : Math.max(0, now - deps.clock.wallMs()) };
+      return { ...vitals, clockOffsetMs: now < sent ? now - sent : Math.max(0, now - requests.core.realWallMs()) };
     } catch (error) {
       // Earlier releases do not know this request.
-      deps.logger.debug({ error: String(error) }, "failed to get the vitals of a member");
+      this.#member.deps.logger.debug({ error: String(error) }, "failed to get the vitals of a member");
       return undefined;
     }
   }

@@ -3,8 +3,9 @@
 import type { AutoCompaction, Vitals } from "../../doctor/doctor.contract.ts";
 import type { ServerConfig } from "../config.ts";
 import type { Peers } from "../consensus/peers.ts";
-import type { Parts } from "../parts.ts";
+import { type Parts, realWallMs } from "../parts.ts";
 import type { Pressure } from "../space/pressure.ts";
+import { FORMAT_LEVEL } from "../state/format-level.ts";
 
 export interface VitalsParts extends Parts<"backup" | "consensus"> {
   readonly peers: Peers;
@@ -22,7 +23,8 @@ export async function vitalsHere(member: VitalsParts): Promise<Vitals> {
     ...ofProcess,
     isComplete: true,
     isReplica: config.replica !== undefined && config.standby !== true,
-    now: deps.clock.wallMs(),
+    formatLevel: FORMAT_LEVEL,
+    now: realWallMs(member),
     connected: peers.ids().flatMap((id) => (transport.activeSince(id) === undefined ? [] : String(id))),
     foreignFounders: member.consensus.secondCluster.foreignFounders.map(String),
     memory: member.background.space.pressure.memory,

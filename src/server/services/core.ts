@@ -36,6 +36,8 @@ export interface ServiceCore {
   readonly hub: WatchHub;
   readonly leases: LeaseKeeper;
   readonly quorumClock: QuorumClock;
+  /** See `ServerDependencies.realWallMs`. */
+  realWallMs(): number;
   readonly compaction: CompactionRunner;
   readonly space: Pick<SpaceGuard, "admit" | "admitRecord" | "deletions" | "jobs">;
   readonly pressure: Pressure;

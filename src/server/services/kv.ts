@@ -9,6 +9,7 @@ import { requireSameEverywhere } from "./among-etcd.ts";
 import { CompareAndSwap, swappedKey } from "./compare-and-swap.ts";
 import type { ServiceCore } from "./core.ts";
 import { requireCurrentRoot } from "./current-state.ts";
+import { type OverdueCore, OverdueKeys } from "./overdue-keys.ts";
 import { plainDeletion, plainRange, plainTxn } from "./plain-key-values.ts";
 import type { CallContext, KvService } from "./services.contract.ts";
 
@@ -30,7 +31,8 @@ export type KvCore = Pick<
   | "header"
   | "space"
   | "onRead"
->;
+> &
+  OverdueCore;
 
 /** Space a put is expected to take besides its key and value. */
 const PUT_COST_BYTES = 256;
@@ -39,6 +41,7 @@ const STREAM_FIRST_KEYS = 10;
 /** The KV service. Its rules: docs/reference/semantics.md. */
 export function createKvService(core: KvCore): KvService {
   const { config } = core;
+  const overdue = new OverdueKeys(core);
 
   async function range(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
     const started = core.clock.monotonicMs();
@@ -50,6 +53,8 @@ export function createKvService(core: KvCore): KvService {
         const barrier = core.linearizable(endingOf(context));
         if (barrier !== undefined) await barrier;
       }
+      const expiring = overdue.beforeRead(request, request.serializable, context);
+      if (expiring !== undefined) await expiring;
       const checking = readerOf(request, context);
       const caller = checking === undefined ? undefined : await checking;
       response = core.state.store.rangeNow(request, context.takesWire) ?? (await rangeLater(core, request, context, context.takesWire));
@@ -96,6 +101,7 @@ export function createKvService(core: KvCore): KvService {
       const barrier = core.linearizable(endingOf(context));
       if (barrier !== undefined) await barrier;
     }
+    await overdue.beforeRead(request, request.serializable, context);
     yield* streamRange(core, request, context, await readerOf(request, context));
   }
 
@@ -112,6 +118,11 @@ export function createKvService(core: KvCore): KvService {
 
   function admittedPut(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
     core.state.store.checkPut(request);
+    const expiring = overdue.gone(request, context);
+    return expiring === undefined ? replicatePut(request, context) : later(expiring, replicatePut, request, context);
+  }
+
+  function replicatePut(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
     return core.propose<Applied<api.PutResponse>>(raftRequest("put", request), context).then(withHeader);
   }
 
@@ -123,6 +134,8 @@ export function createKvService(core: KvCore): KvService {
   async function deleteRange(request: api.DeleteRangeRequest, context: CallContext): Promise<api.DeleteRangeResponse> {
     core.admit(context);
     core.state.store.checkDeleteRange(request);
+    const expiring = overdue.gone(request, context);
+    if (expiring !== undefined) await expiring;
     const { response, revision } = await core.space.deletions.run(request, () =>
       core.propose<Applied<api.DeleteRangeResponse>>(raftRequest("delete-range", request), context),
     );
@@ -156,6 +169,11 @@ export function createKvService(core: KvCore): KvService {
     core.state.store.checkTxn(request, config.maxTxnOps, core.byEtcdRules);
     if (isReadOnly(request)) return timedReadTxn(request, context);
     if (core.byEtcdRules) requireSameEverywhere(request, core.state.clusterVersion);
+    const expiring = overdue.gone(request, context);
+    return expiring === undefined ? writeTxn(request, context) : later(expiring, writeTxn, request, context);
+  }
+
+  function writeTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
     // With an active alarm, even a transaction whose comparison fails may have to be rejected.
     const key = core.state.alarms.any ? undefined : swappedKey(request);
     return core.space.deletions.run(request, () => (key === undefined ? replicateTxn(request, context) : swaps.run(key, request, context)));
@@ -195,10 +213,13 @@ export function createKvService(core: KvCore): KvService {
   });
 
   async function readTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
-    if (!isSerializable(request)) {
+    const serializable = isSerializable(request);
+    if (!serializable) {
       const barrier = core.linearizable(endingOf(context));
       if (barrier !== undefined) await barrier;
     }
+    const expiring = overdue.beforeRead(request, serializable, context);
+    if (expiring !== undefined) await expiring;
     return readTxnHere(request, context, request);
   }
 
@@ -235,12 +256,12 @@ export function createKvService(core: KvCore): KvService {
 
 /** A function of its own, because a closure would make V8 allocate a context for every write. */
 async function later<Request, Response>(
-  space: Promise<void>,
+  wait: Promise<void>,
   write: (request: Request, context: CallContext) => Promise<Response>,
   request: Request,
   context: CallContext,
 ): Promise<Response> {
-  await space;
+  await wait;
   return write(request, context);
 }
 

@@ -11,7 +11,7 @@ import { raftRequest } from "../consensus/raft-request.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import { forwardToLeader, type LeaderCall, mayRetryOnNextLeader, onLeader } from "./forward-to-leader.ts";
-import { withLeaseId } from "./lease-ids.ts";
+import { withLeaseTerms } from "./lease-grants.ts";
 import type { CallContext, LeaseService } from "./services.contract.ts";
 
 /** The parts of the member that this service uses. */
@@ -53,9 +53,10 @@ export function createLeaseService(core: LeaseCore): LeaseService {
     if (space !== undefined) await space;
     await core.access.requireUser(context);
     const ttl = Math.max(request.ttl, ttlMin);
-    const { response, revision } = await withLeaseId(core, { id: request.id, ttl }, (id) =>
-      core.propose<Applied<{ id: LeaseId; ttl: number }>>(raftRequest("lease-grant", api.LeaseGrantRequest.create({ id, ttl })), context),
-    );
+    const { response, revision } = await withLeaseTerms(core, { id: request.id, ttl }, (id, deadlineMs) => {
+      const grant = raftRequest("lease-grant", api.LeaseGrantRequest.create({ id, ttl }), { deadlineMs });
+      return core.propose<Applied<{ id: LeaseId; ttl: number }>>(grant, context);
+    });
     return api.LeaseGrantResponse.create({ header: core.header(revision), id: response.id, ttl: response.ttl });
   }
 
@@ -193,6 +194,7 @@ export const LEASE_TIME_TO_LIVE: LeaderCall<api.LeaseTimeToLiveRequest, api.Leas
   async handle(core, request, { signal }) {
     const id = request.id as LeaseId;
     await core.leases.awaitCurrent(id, signal);
+    await core.leases.revokeIfOverdue(id, signal);
     // Any entry can attach or detach a key.
     if (request.keys) await core.caughtUp(signal);
     const { lessor } = core.state;

@@ -25,8 +25,6 @@ export interface ReadsOptions {
   readonly applyLoop: Pick<ApplyLoop, "waitFor">;
   readonly requestTimeoutMs: number;
   state(): State;
-  /** See `LeaseDeadlines.settled`. */
-  holdsReads(): boolean;
   /** Why the member ended, once it has. */
   stopped(): EtcdError | undefined;
 }
@@ -41,7 +39,7 @@ export class Reads {
 
   /** Resolves when a local read is linearizable. Undefined if it already is. */
   linearizable(signal: Ending | undefined): Promise<void> | undefined {
-    return this.leadsAlone && !this.#options.holdsReads() ? undefined : this.#options.barrier.wait(signal);
+    return this.leadsAlone ? undefined : this.#options.barrier.wait(signal);
   }
 
   /** See `Raft.readsLocally`. */

@@ -13,6 +13,8 @@ import { BoltWriter } from "../../etcd-compat/bolt/writer.ts";
 import { decodeLeaseRow } from "../../lease/index.ts";
 import { bumpMark, compactionMarks, EtcdRows, NO_BUMP, revisionKey } from "../../mvcc/index.ts";
 import { ALARM_ROWS, Alarms } from "../state/alarms.ts";
+import { decodeDeadlineRow } from "../state/deadline-rows.ts";
+import { STORED_DEADLINES } from "../state/format-level.ts";
 import { MEMBER_ROWS, Membership } from "../state/membership.ts";
 import { CLUSTER_VERSION_KEY, DOWNGRADE_KEY } from "../state/meta-rows.ts";
 import { decodeClusterVersion, decodeDowngrade } from "../state/state.ts";
@@ -32,13 +34,14 @@ import {
 import type { StateCopy } from "./state-copy.ts";
 
 /** The part of a `StateCopy` from which a backup is written. */
-export interface CopiedState extends Pick<StateCopy, "confState" | "few" | "leaseCount" | "measureRevisions"> {
+export interface CopiedState extends Pick<StateCopy, "confState" | "few" | "leaseCount" | "deadlineCount" | "measureRevisions"> {
   readonly position: Pick<StateCopy["position"], "index" | "term">;
   slices(options: { space: number; verify: false }): AsyncIterable<readonly BackendRow[]>;
 }
 
 const META_ROWS: BackendRange = { gte: Uint8Array.of(RowSpace.meta), lt: Uint8Array.of(RowSpace.meta + 1) };
 
+const DEADLINE_PAIR_BYTES = LEAF_ELEMENT_BYTES + 8 + 8;
 const LEASE_PAIR_BYTES_MAX = LEAF_ELEMENT_BYTES + 8 + 40;
 /** A record has an element and a key of up to 18 bytes, and lacks the row's checksum. */
 const REVISION_OVERHEAD_BYTES = LEAF_ELEMENT_BYTES + 18 - 4;
@@ -50,6 +53,16 @@ const BUMP_PAIR_BYTES = LEAF_ELEMENT_BYTES + 17;
 function bumpRecordOf(copy: CopiedState): Uint8Array | undefined {
   const bump = bumpMark.decode(copy.few(META_ROWS).find(([key]) => equalBytes(key, bumpMark.key))?.[1]);
   return bump === NO_BUMP ? undefined : revisionKey(bump, 0, false);
+}
+
+function membershipOf(copy: CopiedState): Membership {
+  const membership = new Membership({ learnersMax: Number.POSITIVE_INFINITY });
+  membership.load(copy.few(MEMBER_ROWS));
+  return membership;
+}
+
+function hasDeadlines(copy: CopiedState): boolean {
+  return copy.deadlineCount > 0 && membershipOf(copy).formatLevel >= STORED_DEADLINES;
 }
 
 /** At least the size of all revision records. */
@@ -96,8 +109,7 @@ export async function beginContents(copy: CopiedState, asVersion?: string): Prom
   if (downgrade !== undefined) cluster.push([CLUSTER_KEYS.downgrade, downgradeJson(decodeDowngrade(downgrade))]);
   bucket("cluster", cluster);
 
-  const membership = new Membership({ learnersMax: Number.POSITIVE_INFINITY });
-  membership.load(copy.few(MEMBER_ROWS));
+  const membership = membershipOf(copy);
   bucket(
     "members",
     membership.list().map((member) => [memberKey(member.id), utf8Bytes(memberJson(member))]),
@@ -124,6 +136,7 @@ export async function beginContents(copy: CopiedState, asVersion?: string): Prom
   return new BoltWriter(buckets, [
     { name: "key", bytesMax: await revisionBytes(copy) },
     { name: "lease", bytesMax: copy.leaseCount * LEASE_PAIR_BYTES_MAX },
+    ...(hasDeadlines(copy) ? [{ name: "holdfastDeadlines", bytesMax: copy.deadlineCount * DEADLINE_PAIR_BYTES }] : []),
   ]);
 }
 
@@ -154,6 +167,13 @@ export async function* writeContents(copy: CopiedState, writer: BoltWriter): Asy
       const row = decodeLeaseRow(key, value);
       writer.put(uint64Bytes(row.id), encodeLease(row));
     }
+    yield;
+  }
+  writer.endBucket();
+  if (!hasDeadlines(copy)) return;
+  writer.beginBucket("holdfastDeadlines");
+  for await (const slice of copy.slices({ space: RowSpace.deadline, verify: false })) {
+    for (const { id, deadlineMs } of slice.map(decodeDeadlineRow)) writer.put(uint64Bytes(id), uint64Bytes(deadlineMs));
     yield;
   }
   writer.endBucket();

@@ -11,9 +11,10 @@ import type { Logger } from "../../base/logger.ts";
 import type { BoltBuckets, BoltLeaf } from "../../etcd-compat/bolt/reader.ts";
 import type { LeaseRow } from "../../lease/index.ts";
 import { EtcdRows, NO_BUMP, parseRevisionKey } from "../../mvcc/index.ts";
-import { BUCKETS, type BucketName, decodeLease, META_KEYS, type Pair, readAuthBuckets } from "./etcd-records.ts";
+import type { StoredDeadline } from "../state/deadline-rows.ts";
+import { BUCKETS, type BucketName, decodeDeadline, decodeLease, META_KEYS, type Pair, readAuthBuckets } from "./etcd-records.ts";
 
-/** The limit for every bucket except keys and leases. Real clusters need a few kilobytes. */
+/** The limit for every bucket except keys, leases and deadlines. Real clusters need a few kilobytes. */
 export const SMALL_BUCKET_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The backup file is damaged or cannot be verified. */
@@ -27,6 +28,7 @@ export class BackupRefusedError extends EtcdError {
 /** Everything in a database except its revision records and its cluster metadata. */
 export interface SmallBuckets {
   readonly leases: readonly LeaseRow[];
+  readonly deadlines: readonly StoredDeadline[];
   readonly alarms: readonly AlarmMember[];
   readonly auth: AuthImage;
   /** -1 for never. */
@@ -154,7 +156,11 @@ export async function readSmallBuckets(file: BoltBuckets, options: ReadingOption
   for await (const { keys, values } of slicesOf(file, "lease", options)) {
     for (let i = 0; i < keys.length; i += 1) leases.push(decodeLease(keys[i] as Uint8Array, values[i] as Uint8Array));
   }
-  return { leases, alarms, auth, compactAsked: asked, compactFinished: finished };
+  const deadlines: StoredDeadline[] = [];
+  for await (const { keys, values } of slicesOf(file, "holdfastDeadlines", options)) {
+    for (let i = 0; i < keys.length; i += 1) deadlines.push(decodeDeadline(keys[i] as Uint8Array, values[i] as Uint8Array));
+  }
+  return { leases, deadlines, alarms, auth, compactAsked: asked, compactFinished: finished };
 }
 
 /** etcd's restore writes a record without any content at the bumped revision. */

@@ -5,11 +5,13 @@
 import { Role, User, Writer } from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
 import { type AuthImage, FIRST_AUTH_REVISION } from "../../auth/index.ts";
+import { readUint64 } from "../../base/bytes/big-endian.ts";
 import { equalBytes, utf8Bytes, utf8Text, utf8TextStrict } from "../../base/bytes/bytes.ts";
 import { hexId, type LeaseId, type MemberId } from "../../base/ids.ts";
 import { BoltCorruptError } from "../../etcd-compat/bolt/format.ts";
 import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "../../lease/index.ts";
 import type { ConfState } from "../../raft/index.ts";
+import type { StoredDeadline } from "../state/deadline-rows.ts";
 
 /** Buckets, in the order of their names. */
 export const BUCKETS = [
@@ -18,6 +20,8 @@ export const BUCKETS = [
   "authRoles",
   "authUsers",
   "cluster",
+  // Only holdfast writes it, and only if it is not empty. etcd and earlier releases ignore it.
+  "holdfastDeadlines",
   "key",
   "lease",
   "members",
@@ -144,6 +148,13 @@ export function downgradeJson(info: { enabled: boolean; targetVersion: string })
 export function readDowngrade(bytes: Uint8Array): { enabled: boolean; targetVersion: string } {
   const info = parseJson<{ "target-version"?: string; enabled?: boolean }>(bytes);
   return { enabled: info.enabled === true, targetVersion: info["target-version"] ?? "" };
+}
+
+/** @throws BoltCorruptError */
+export function decodeDeadline(key: Uint8Array, value: Uint8Array): StoredDeadline {
+  if (key.length !== 8 || value.length !== 8 || readUint64(value, 0) > Number.MAX_SAFE_INTEGER)
+    throw new BoltCorruptError("the deadline of a lease is malformed");
+  return { id: new DataView(key.buffer, key.byteOffset, 8).getBigInt64(0) as LeaseId, deadlineMs: readUint64(value, 0) };
 }
 
 /** The message `leasepb.Lease`: id 1, TTL 2, remaining TTL 3. */

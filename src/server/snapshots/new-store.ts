@@ -2,7 +2,7 @@
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import { authImageRows } from "../../auth/index.ts";
-import { type Backend, type BackendBatch, createBatch } from "../../backend/index.ts";
+import { type Backend, type BackendBatch, type BackendRow, createBatch } from "../../backend/index.ts";
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
@@ -13,6 +13,8 @@ import type { ConfState } from "../../raft/index.ts";
 import { Alarms } from "../state/alarms.ts";
 import { putFirstLink } from "../state/backend-writer.ts";
 import { sealRow } from "../state/checked-row.ts";
+import { deadlineRow } from "../state/deadline-rows.ts";
+import { STORED_DEADLINES } from "../state/format-level.ts";
 import { Membership } from "../state/membership.ts";
 import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY, RESTORED_FROM_KEY } from "../state/meta-rows.ts";
 import { type DowngradeInfo, ETCD_RULES_ROW, encodeConfState } from "../state/state.ts";
@@ -29,6 +31,8 @@ export interface ClusterMetadata {
   readonly clusterVersion?: string | undefined;
   readonly restoredFrom?: string | undefined;
   readonly downgrade?: DowngradeInfo | undefined;
+  /** Default 0, because etcd may have written the database. See `state/format-level.ts`. */
+  readonly formatLevel?: number | undefined;
   /** Its cluster has etcd members. */
   readonly etcdRules?: boolean | undefined;
 }
@@ -122,8 +126,9 @@ async function* batchesOf(
   }
   if (counter.rows !== (contents.rows ?? counter.rows)) throw new BackupRefusedError("the file changed while it was read");
 
-  for (const lease of contents.leases) {
-    batch.put(leaseRowKey(lease.id), encodeLeaseRow(lease));
+  const { formatLevel = 0 } = metadata;
+  for (const [key, value] of leaseRowsOf(contents, formatLevel)) {
+    batch.put(key, value);
     if (batch.operations.length < BATCH_ROWS) continue;
     yield batch;
     batch = createBatch();
@@ -131,7 +136,7 @@ async function* batchesOf(
   const alarms = new Alarms();
   for (const alarm of contents.alarms) alarms.activate(alarm, batch);
   for (const [key, value] of authImageRows(contents.auth)) batch.put(key, value);
-  const membership = new Membership({ learnersMax: 0 });
+  const membership = new Membership({ learnersMax: 0, formatLevel });
   for (const member of metadata.members) membership.apply({ action: "add", member, requestId: 0n }, batch);
   for (const id of metadata.removed ?? []) membership.apply({ action: "remove", member: { ...UNNAMED, id }, requestId: 0n }, batch);
   const { askedKey, finishedKey, encode } = compactionMarks;
@@ -147,6 +152,11 @@ async function* batchesOf(
   if (metadata.etcdRules === true) batch.put(...ETCD_RULES_ROW);
   putFirstLink(batch, metadata.position.index, metadata.position.term);
   yield batch;
+}
+
+function* leaseRowsOf({ leases, deadlines }: SmallBuckets, formatLevel: number): Generator<BackendRow, void, undefined> {
+  for (const lease of leases) yield [leaseRowKey(lease.id), encodeLeaseRow(lease)];
+  if (formatLevel >= STORED_DEADLINES) for (const deadline of deadlines) yield deadlineRow(deadline);
 }
 
 const UNNAMED: Omit<MemberRecord, "id"> = { name: "", peerUrls: [], clientUrls: [], isLearner: false };

@@ -22,12 +22,13 @@ const SLICE_BYTES = 64 * 1024;
 export class StateCopy {
   readonly position: BackendPosition;
   readonly confState: ConfState;
+  readonly deadlineCount: number;
   readonly #state: State;
   readonly #isCompacting: boolean;
   readonly #history: HistoryView;
   /** Rows that sort before the revisions: marks, members, users and alarms. */
   readonly #front: PackedRows;
-  /** Rows that sort after the revisions: leases. */
+  /** Rows that sort after the revisions: leases and their deadlines. */
   readonly #back: PackedRows;
   /** Verifies the checksums of revisions. */
   readonly #revisions = new EtcdRows();
@@ -44,16 +45,18 @@ export class StateCopy {
         const front = new PackedRows();
         const back = new PackedRows();
         let compacted = -1;
+        let deadlines = 0;
         await writer.readSmallRows(([key, value]) => {
           // A copy omits compacted rows, so its compaction counts as finished.
           if (equalBytes(key, compactionMarks.finishedKey)) return;
           ((key[0] as number) < RowSpace.revision ? front : back).push(key, value);
+          if (key[0] === RowSpace.deadline) deadlines += 1;
           if (!equalBytes(key, compactionMarks.askedKey)) return;
           compacted = compactionMarks.decode(value);
           front.push(compactionMarks.finishedKey, value);
         });
         history.settle(compacted, store.compactionPending);
-        return new StateCopy(state, position, history, front, back);
+        return new StateCopy(state, position, history, front, back, deadlines);
       });
     } catch (error) {
       history.close();
@@ -61,7 +64,15 @@ export class StateCopy {
     }
   }
 
-  private constructor(state: State, position: BackendPosition, history: HistoryView, front: PackedRows, back: PackedRows) {
+  private constructor(
+    state: State,
+    position: BackendPosition,
+    history: HistoryView,
+    front: PackedRows,
+    back: PackedRows,
+    deadlineCount: number,
+  ) {
+    this.deadlineCount = deadlineCount;
     this.#state = state;
     this.#isCompacting = state.store.compactionPending;
     this.position = position;
@@ -99,10 +110,10 @@ export class StateCopy {
   }
 
   get leaseCount(): number {
-    return this.#back.count;
+    return this.#back.count - this.deadlineCount;
   }
 
-  /** Rows of a space other than that of revisions and leases, which are few. */
+  /** Rows of a space other than that of revisions, leases and deadlines, which are few. */
   few({ gte, lt = EMPTY_BYTES }: BackendRange): BackendRow[] {
     const rows: BackendRow[] = [];
     for (const slice of this.#front.slices()) {

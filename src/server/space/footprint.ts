@@ -9,6 +9,8 @@ import type { State } from "../state/state.ts";
 
 /** A lease, user or role: its objects, map entries and row hash. */
 const RECORD_BYTES = 700;
+/** A lease's deadline row counts as this part of a record. */
+const DEADLINE_SHARE = 0.25;
 /** A start and a backup hold each record's row, in several forms, beside the record. */
 const RECORD_COPY: MemoryAmount = { heapBytes: 600, bufferBytes: 1000 };
 /** A backup streams the leases, but decodes and encodes all users and roles together. */
@@ -32,8 +34,9 @@ export interface Footprint {
 
 export function footprintOf({ store, lessor, writer }: State, inMemory: boolean): Footprint {
   const { size, live, keyBytes, columnBytes } = store.indexSize;
-  const records = writer.smallRowCount;
-  const authRecords = Math.max(0, records - lessor.size);
+  const deadlines = lessor.storedDeadlineCount;
+  const authRecords = Math.max(0, writer.smallRowCount - lessor.size - deadlines);
+  const records = writer.smallRowCount - Math.floor(deadlines * (1 - DEADLINE_SHARE));
   const deleted = store.retainedDeletions;
   return {
     held: {

@@ -15,6 +15,7 @@ import type { RaftDriver } from "../consensus/raft-driver.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import { FOUNDING_TERM } from "../history-identity/history-identity.ts";
 import type { ApplyLoop } from "../state/apply-loop.ts";
+import { FORMAT_LEVEL } from "../state/format-level.ts";
 import type { State } from "../state/state.ts";
 import type { Booted } from "./booted.ts";
 
@@ -38,6 +39,7 @@ export interface JoiningOptions {
   readonly transport: Pick<PeerTransport, "activeSince">;
   state(): State;
   leader(): MemberId;
+  hasEtcdPeer(): boolean;
   /** Why the member ended, once it has. */
   stopped(): EtcdError | undefined;
 }
@@ -145,7 +147,9 @@ export class Joining {
     const memberAttributes = api.MemberAttributes.create({ name: config.name, clientUrls: [...config.advertiseClientUrls] });
     for (;;) {
       this.#throwIfStopped();
-      const request = raftRequest("member-attributes-set", api.ClusterMemberAttrSetRequest.create({ memberId, memberAttributes }));
+      const body = api.ClusterMemberAttrSetRequest.create({ memberId, memberAttributes });
+      // etcd's protocol drops the level, and all members must apply the same one.
+      const request = raftRequest("member-attributes-set", body, { formatLevel: this.#options.hasEtcdPeer() ? 0 : FORMAT_LEVEL });
       try {
         const response = proposals.submit(request, {});
         if (request.id !== 0n) this.#requestIds.add(request.id);

@@ -131,8 +131,6 @@ export class Startup {
         // Decide the cluster version before the first client is served, unless that requires
         // querying the peers.
         if (!member.peers.amongEtcd) await member.clusterVersion.deciding;
-        // Keys whose TTL ended during the downtime must be gone before the first request.
-        await member.background.deadlines.settled;
         // A member that entered quarantine meanwhile comes here again when it is healed.
         if (member.quarantine.healer === undefined) this.#settle.resolve();
       },

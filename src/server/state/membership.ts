@@ -13,6 +13,7 @@ import type { EtcdError } from "../../base/errors.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import type { ConfState } from "../../raft/index.ts";
 import { openRow, sealRow } from "./checked-row.ts";
+import { FORMAT_LEVEL, formatLevelOf, withFormatLevel } from "./format-level.ts";
 
 const ACTIVE = 0x61; // "a"
 const REMOVED = 0x72; // "r"
@@ -32,9 +33,12 @@ export class Membership {
   readonly #removed = new Set<MemberId>();
   readonly #learnersMax: number;
   #confState: Pick<ConfState, "voters" | "learners"> = { voters: [], learners: [] };
+  #formatLevel: number;
 
-  constructor(options: { learnersMax: number }) {
+  /** A new cluster starts at the highest format level, because none of its members has started. */
+  constructor(options: { learnersMax: number; formatLevel?: number | undefined }) {
     this.#learnersMax = options.learnersMax;
+    this.#formatLevel = options.formatLevel ?? FORMAT_LEVEL;
   }
 
   /**
@@ -48,18 +52,30 @@ export class Membership {
         openRow(key, value, `the row of the removed member ${hexId(id)}`);
       } else {
         assert(key[1] === ACTIVE, "a member row is neither active nor removed", { kind: key[1] });
-        this.#members.set(id, decodeMember(openRow(key, value, `the row of member ${hexId(id)}`)));
+        const member = openRow(key, value, `the row of member ${hexId(id)}`);
+        this.#members.set(id, decodeMember(member));
+        this.#formatLevel = Math.min(this.#formatLevel, formatLevelOf(member));
       }
     }
   }
 
   /** Independent of this one. */
   copy(): Membership {
-    const copy = new Membership({ learnersMax: this.#learnersMax });
+    const copy = new Membership({ learnersMax: this.#learnersMax, formatLevel: this.#formatLevel });
     for (const [id, member] of this.#members) copy.#members.set(id, member);
     for (const id of this.#removed) copy.#removed.add(id);
     copy.#confState = this.#confState;
     return copy;
+  }
+
+  /** See `format-level.ts`. */
+  get formatLevel(): number {
+    return this.#formatLevel;
+  }
+
+  setFormatLevel(level: number, batch: BackendBatch): void {
+    this.#formatLevel = Math.min(level, FORMAT_LEVEL);
+    for (const member of [...this.#members.values()]) this.#put(member, batch);
   }
 
   /** Raft's configuration decides who votes. A stored record does not show a demotion. */
@@ -160,6 +176,8 @@ export class Membership {
         this.#removed.add(id);
         batch.delete(rowKey(ACTIVE, id));
         batch.put(rowKey(REMOVED, id), sealRow(rowKey(REMOVED, id), EMPTY_BYTES));
+        // The removed row may have been the only one with the lower level.
+        if (this.#formatLevel < FORMAT_LEVEL) this.setFormatLevel(this.#formatLevel, batch);
         return;
       default:
         change.action satisfies never;
@@ -181,7 +199,7 @@ export class Membership {
   #put(record: MemberRecord, batch: BackendBatch): void {
     this.#members.set(record.id, record);
     const key = rowKey(ACTIVE, record.id);
-    batch.put(key, sealRow(key, encodeMember(record)));
+    batch.put(key, sealRow(key, withFormatLevel(encodeMember(record), this.#formatLevel)));
   }
 
   #urlTaken(candidate: MemberRecord): boolean {

@@ -217,8 +217,8 @@ export class StateMachine {
     writer.seal();
     const { response, refusal, events, revision } = prepared.commit();
     if (request.kind === "lease-revoke") {
+      state.deleteLeaseRows(request.body.id as LeaseId, prepared.batch);
       lessor.drop(request.body.id as LeaseId);
-      prepared.batch.delete(leaseRowKey(request.body.id as LeaseId));
     }
     for (const event of events.single) lessor.attach(event.key, event.lease as LeaseId);
     const detached = lessor.detachGone(events.deletedKeys, (key) => !store.has(key), state.slicer(signal));
@@ -325,6 +325,7 @@ export class StateMachine {
         const requested = request.etcdRules ? Math.max(request.body.ttl, this.#options.leaseTtlMin ?? 1) : request.body.ttl;
         const ttl = state.lessor.grant(id, requested, (this.#options.leaseNowMs ?? this.#options.nowMs)(), request.etcdRules);
         batch.put(leaseRowKey(id), encodeLeaseRow({ id, ttlSeconds: ttl, remainingTtlSeconds: 0 }));
+        if (request.deadlineMs !== 0) state.storeDeadline(id, request.deadlineMs);
         this.#options.onLeaseGranted?.(ttl);
         this.#checkQuota(state);
         return { response: { id, ttl }, revision: state.store.revision } satisfies Applied<{ id: LeaseId; ttl: number }>;
@@ -333,8 +334,8 @@ export class StateMachine {
         const id = request.body.id as LeaseId;
         const outcome = state.store.deleteKeys(state.lessor.keysOf(id), batch);
         this.#events(state, outcome.revision, outcome.events);
+        state.deleteLeaseRows(id, batch);
         state.lessor.revoke(id);
-        batch.delete(leaseRowKey(id));
         this.#options.sinks.onLeaseRevoked(id);
         return { response: undefined, revision: state.store.revision } satisfies Applied<undefined>;
       }
@@ -346,7 +347,10 @@ export class StateMachine {
           if (ttlSeconds === undefined) continue;
           state.lessor.checkpoint({ id, remainingTtlSeconds: one.remainingTtl }, nowMs);
           batch.put(leaseRowKey(id), encodeLeaseRow({ id, ttlSeconds, remainingTtlSeconds: one.remainingTtl }));
+          if (request.deadlineMs > (state.lessor.storedDeadlineMs(id) ?? Number.POSITIVE_INFINITY))
+            state.storeDeadline(id, request.deadlineMs);
         }
+        if (request.formatLevel > state.membership.formatLevel) state.setFormatLevel(request.formatLevel);
         return undefined;
       }
       case "alarm":
@@ -362,6 +366,7 @@ export class StateMachine {
           { name: memberAttributes?.name ?? "", clientUrls: memberAttributes?.clientUrls ?? [] },
           batch,
         );
+        state.setFormatLevel(Math.min(state.membership.formatLevel, request.formatLevel));
         this.#options.sinks.onMemberAttributes(memberId as MemberId, request.id);
         return undefined;
       }

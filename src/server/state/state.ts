@@ -3,19 +3,21 @@
  * backend and closed with it. A snapshot from the leader replaces the whole object.
  */
 import { AUTH_ROWS, AuthStore, CorruptAuthRowError } from "../../auth/index.ts";
-import { type Backend, type BackendRange, type BackendRow, sequenceOfLink } from "../../backend/index.ts";
+import { type Backend, type BackendBatch, type BackendRange, type BackendRow, sequenceOfLink } from "../../backend/index.ts";
 import { type CancelSignal, Slicer } from "../../base/async/slicer.ts";
-import { inSlices } from "../../base/async/steps.ts";
+import { inSlices, STEP_ITEMS, type Steps } from "../../base/async/steps.ts";
 import { readUint64 } from "../../base/bytes/big-endian.ts";
 import { compareBytes, copyBytes, EMPTY_BYTES, equalBytes, type KeyString, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LeaseId, LogIndex, MemberId, Term } from "../../base/ids.ts";
-import { CorruptLeaseRowError, decodeLeaseRow, LEASE_ROWS, type LeaseRow, Lessor } from "../../lease/index.ts";
+import { CorruptLeaseRowError, decodeLeaseRow, LEASE_ROWS, type LeaseRow, Lessor, leaseRowKey } from "../../lease/index.ts";
 import { type MvccOptions, MvccStore, type RowTotals } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";
 import { ALARM_ROWS, Alarms } from "./alarms.ts";
 import { type BackendPosition, BackendWriter, ChainReader } from "./backend-writer.ts";
 import { BackendBrokenError, openRow, sealRow } from "./checked-row.ts";
+import { DEADLINE_ROWS, deadlineRow, deadlineRowKey, decodeDeadlineRow } from "./deadline-rows.ts";
+import { STORED_DEADLINES } from "./format-level.ts";
 import { type FoundIndex, findIndex, type IndexPlace, removeIndex } from "./index-file.ts";
 import { LinkList } from "./link-list.ts";
 import { MEMBER_ROWS, Membership } from "./membership.ts";
@@ -93,6 +95,8 @@ export class State {
   /** The link of the index that is being saved. */
   savingSequence: number | undefined;
   readonly #turns: Pick<StateOptions, "nowMs" | "yieldNow">;
+  /** Deadline rows that an earlier release has left behind. Opening a store must not write to it. */
+  #staleDeadlines: LeaseId[] = [];
 
   private constructor(
     backend: Backend,
@@ -186,7 +190,17 @@ export class State {
       etcdRules: rowAt(ETCD_RULES_KEY) !== undefined,
     });
     links.isKept = (sequence) => state.#keepsLink(sequence);
+    await inSlices(state.#loadDeadlines(rowsIn(rows, DEADLINE_ROWS)), state.slicer());
     return state;
+  }
+
+  *#loadDeadlines(rows: readonly BackendRow[]): Steps<void> {
+    for (const [at, row] of rows.entries()) {
+      const { id, deadlineMs } = decodeDeadlineRow(row);
+      if (this.storesDeadlines && this.lessor.exists(id)) this.lessor.storeDeadline(id, deadlineMs);
+      else this.#staleDeadlines.push(id);
+      if (at % STEP_ITEMS === STEP_ITEMS - 1) yield;
+    }
   }
 
   /** A saved index needs both links of its batch. */
@@ -213,6 +227,32 @@ export class State {
   setDowngrade(info: DowngradeInfo): void {
     this.downgrade = info;
     this.writer.batch.put(DOWNGRADE_KEY, sealRow(DOWNGRADE_KEY, utf8Bytes(JSON.stringify(info))));
+  }
+
+  get storesDeadlines(): boolean {
+    return this.membership.formatLevel >= STORED_DEADLINES;
+  }
+
+  /** Also deletes the deadline rows that do not count at that level. */
+  setFormatLevel(level: number): void {
+    const { batch } = this.writer;
+    if (level !== this.membership.formatLevel) this.membership.setFormatLevel(level, batch);
+    for (const id of this.#staleDeadlines) if (this.lessor.storedDeadlineMs(id) === undefined) batch.delete(deadlineRowKey(id));
+    this.#staleDeadlines = [];
+    if (!this.storesDeadlines) for (const id of this.lessor.dropStoredDeadlines()) batch.delete(deadlineRowKey(id));
+  }
+
+  /** The lease must exist. Does nothing if the level was lowered after the entry was proposed. */
+  storeDeadline(id: LeaseId, deadlineMs: number): void {
+    if (!this.storesDeadlines) return;
+    this.lessor.storeDeadline(id, deadlineMs);
+    this.writer.batch.put(...deadlineRow({ id, deadlineMs }));
+  }
+
+  /** Call it before the lessor drops the lease. */
+  deleteLeaseRows(id: LeaseId, batch: BackendBatch): void {
+    batch.delete(leaseRowKey(id));
+    if (this.lessor.storedDeadlineMs(id) !== undefined) batch.delete(deadlineRowKey(id));
   }
 
   /** Sets {@link etcdRules} permanently. */

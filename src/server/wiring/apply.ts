@@ -60,7 +60,7 @@ function onApplied(member: Earlier, index: LogIndex): void {
 
 function sinksOf(member: Earlier, assembled: Assembled): ApplySinks {
   const { driver, proposals } = member.consensus;
-  const { leases, deadlines, compaction, space } = member.background;
+  const { leases, formatRaiser, compaction, space } = member.background;
   const { hub } = member.watches;
   const { logger } = member.deps;
   return {
@@ -72,13 +72,11 @@ function sinksOf(member: Earlier, assembled: Assembled): ApplySinks {
     onMembersChanged: (change) => {
       assembled().autopilot?.admissions.onMembersChanged(change);
       member.peers.onMembersChanged(change);
+      formatRaiser.restart();
     },
     onTermStart: (term) => onTermStart(member, term),
     onCompacted: () => compaction.kick(),
-    onLeaseRevoked: (id: LeaseId) => {
-      leases.onRevoked(id);
-      deadlines.forget(id);
-    },
+    onLeaseRevoked: (id: LeaseId) => leases.onRevoked(id),
     onAlarmsChanged: (change) => {
       space.alarm.onChanged(change.action, change.alarms);
       for (const one of change.alarms) {
@@ -100,6 +98,7 @@ function sinksOf(member: Earlier, assembled: Assembled): ApplySinks {
     onTokensVoid: (username) =>
       username === undefined ? assembled().requests.tokens.forgetAll() : assembled().requests.tokens.forgetUser(username),
     onMemberAttributes: (id, request) => {
+      formatRaiser.restart();
       if (id !== member.memberId || member.joining.published) return;
       logger.info({ "local-member-id": hexId(id) }, "published local member to cluster through raft");
       member.joining.onAttributes(request);
@@ -115,10 +114,8 @@ function onTermStart(member: Earlier, term: Term): void {
   member.consensus.proposals.proposeLostAgain(term, member.peers.amongEtcd || member.transport.takesLateProposals?.());
   // ReadIndex requests could not be confirmed before this point.
   member.consensus.barrier.retryNow();
-  if (member.consensus.driver.term !== term) return;
-  if (member.consensus.driver.isLeader) {
-    member.background.leases.promote();
-    member.clusterVersion.decideIfUnset();
-  }
-  member.background.deadlines.catchUp();
+  if (member.consensus.driver.term !== term || !member.consensus.driver.isLeader) return;
+  member.background.leases.promote();
+  member.clusterVersion.decideIfUnset();
+  member.background.formatRaiser.restart();
 }

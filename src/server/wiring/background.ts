@@ -8,14 +8,15 @@ import { type CheckpointPolicy, clearedCheckpoints, idleCheckpoints, periodicChe
 import { AutoCompactor } from "../background/auto-compactor.ts";
 import { CompactionRunner } from "../background/compactor.ts";
 import { CorruptionChecker } from "../background/corruption-checker.ts";
+import { FormatRaiser, type VitalsOf } from "../background/format-raiser.ts";
 import { IndexSaver } from "../background/index-saver.ts";
-import { LeaseDeadlines } from "../background/lease-deadlines.ts";
 import { LeaseKeeper } from "../background/lease-keeper.ts";
 import { QuorumClock } from "../background/quorum-clock.ts";
 import { RevisionAges } from "../background/revision-ages.ts";
 import { Scrubber } from "../background/scrubber.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { Assembled, Background, Built } from "../member.ts";
+import { realWallMs } from "../parts.ts";
 import { hashKvHere } from "../services/maintenance.ts";
 import { SpaceGuard } from "../space/space-guard.ts";
 import { indexPlace, memberDirectory } from "../start/directories.ts";
@@ -26,17 +27,10 @@ export function createBackground(member: Earlier, assembled: Assembled): Backgro
   const { config, deps, observer } = member;
   const { clock, logger } = deps;
   const { driver, proposals } = member.consensus;
-  const leases = createLeaseKeeper(member, assembled);
-  const quorumClock = createQuorumClock(member, assembled);
-  const deadlines = new LeaseDeadlines({
-    clock,
-    realMs: deps.realMs ?? (() => clock.monotonicMs()),
-    quorumClock,
-    electionMs: config.electionMs,
-    lessor: () => member.state.lessor,
-    applyDeadlines: (wallMs) => leases.applyDeadlines(wallMs),
-    onSettled: () => member.consensus.barrier.onApplied(),
-  });
+  const vitalsOf: VitalsOf = async (id, deadline) =>
+    JSON.parse(utf8Text(await assembled().requests.core.requestPeer(id, "vitals", EMPTY_BYTES, deadline))) as Vitals;
+  const quorumClock = createQuorumClock(member, vitalsOf);
+  const leases = createLeaseKeeper(member, assembled, quorumClock);
   const index = new IndexSaver({
     clock,
     logger,
@@ -90,7 +84,7 @@ export function createBackground(member: Earlier, assembled: Assembled): Backgro
   return {
     leases,
     quorumClock,
-    deadlines,
+    formatRaiser: new FormatRaiser(member, vitalsOf),
     index,
     scrubber,
     compaction,
@@ -101,7 +95,7 @@ export function createBackground(member: Earlier, assembled: Assembled): Backgro
   };
 }
 
-function createLeaseKeeper(member: Earlier, assembled: Assembled): LeaseKeeper {
+function createLeaseKeeper(member: Earlier, assembled: Assembled, quorumClock: QuorumClock): LeaseKeeper {
   const { config, deps, observer, requestTimeoutMs } = member;
   const { clock, logger } = deps;
   const { driver, proposals, barrier, leadership } = member.consensus;
@@ -110,6 +104,7 @@ function createLeaseKeeper(member: Earlier, assembled: Assembled): LeaseKeeper {
     realMs: deps.realMs ?? (() => clock.monotonicMs()),
     logger,
     proposals,
+    quorumClock,
     lessor: () => member.state.lessor,
     isLeader: () => driver.isLeader,
     hasLeader: () => leadership.leader !== NO_MEMBER,
@@ -139,17 +134,15 @@ function checkpointPolicyOf({ config, peers }: Earlier): CheckpointPolicy | unde
   return config.autopilot === true ? clearedCheckpoints : undefined;
 }
 
-function createQuorumClock(member: Earlier, assembled: Assembled): QuorumClock {
+function createQuorumClock(member: Earlier, vitalsOf: VitalsOf): QuorumClock {
   const { clock } = member.deps;
   return new QuorumClock({
     clock,
+    wallMs: () => realWallMs(member),
     grantTimeoutMs: 2 * member.config.electionMs,
     expiryTimeoutMs: member.requestTimeoutMs,
     voters: () => member.state.confState.voters,
-    wallMsOf: async (id, deadline) => {
-      if (id === member.memberId) return clock.wallMs();
-      return (JSON.parse(utf8Text(await assembled().requests.core.requestPeer(id, "vitals", EMPTY_BYTES, deadline))) as Vitals).now;
-    },
+    wallMsOf: async (id, deadline) => (id === member.memberId ? realWallMs(member) : (await vitalsOf(id, deadline)).now),
   });
 }
 

@@ -109,7 +109,6 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     waitersMax: PENDING_READS_MAX,
     requestReadIndex: (context) => driver.readIndex(context),
     appliedIndex: () => member.state.appliedIndex,
-    holdsReads: () => assembled().background.deadlines.settled !== undefined,
     onSlow: () => observer.onSlowRead?.(),
     onFailed: () => observer.onReadFailed?.(),
   });
@@ -174,7 +173,7 @@ function createDriver(member: Earlier, assembled: Assembled, raft: RawNode): Raf
         // locally.
         booted.lock.confirm();
         assembled().background.leases.tick();
-        assembled().background.deadlines.tick();
+        assembled().background.formatRaiser.tick();
         assembled().consensus.guard.tick();
         assembled().consensus.watchdog.tick();
         assembled().peers.tick();

@@ -21,6 +21,7 @@ export function createJoining(member: Earlier, assembled: Assembled): Joining {
     transport,
     state: () => member.state,
     leader: () => member.consensus.leadership.leader,
+    hasEtcdPeer: () => assembled().peers.hasEtcdPeer(),
     stopped: () => member.shutdown.stopped,
   });
 }

@@ -21,7 +21,6 @@ export function createRequests(member: Earlier, assembled: Assembled): Requests 
     barrier,
     applyLoop,
     requestTimeoutMs,
-    holdsReads: () => member.background.deadlines.settled !== undefined,
     state: () => member.state,
     stopped: () => member.shutdown.stopped,
   });

@@ -9,7 +9,7 @@ import { Reporter } from "../diagnostics/reporter.ts";
 import { vitalsHere } from "../diagnostics/vitals.ts";
 import type { Assembled, Built } from "../member.ts";
 import { type Member, rejectsAsLearner } from "../member.ts";
-import { isLearner } from "../parts.ts";
+import { isLearner, realWallMs } from "../parts.ts";
 import type { Access } from "../services/access.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
 import type { ServiceCore } from "../services/core.ts";
@@ -79,6 +79,7 @@ export function createCore(
     hub: member.watches.hub,
     leases: member.background.leases,
     quorumClock: member.background.quorumClock,
+    realWallMs: () => realWallMs(member),
     compaction: member.background.compaction,
     space: member.background.space,
     autopilotActions: member.autopilotActions,

@@ -177,10 +177,11 @@ export class Application {
   async #keepAlive(): Promise<void> {
     const { world, leases } = this.#service;
     const [key] = this.#dice.shuffled(leases.aliveFor(2000));
-    if (key?.lease === undefined) return;
+    const lease = key && (key.lease ?? (await this.#client.get(key.key))?.lease);
+    if (key === undefined || lease === undefined) return;
     const sentMs = world.now;
     leases.onPossiblyRenewed(key);
-    const ttlSeconds = await this.#client.leases.keepAliveOnce(key.lease).finally(() => leases.onPossiblyRenewed(key));
+    const ttlSeconds = await this.#client.leases.keepAliveOnce(lease).finally(() => leases.onPossiblyRenewed(key));
     if (ttlSeconds > 0) leases.onAcknowledged(key, sentMs);
   }
 

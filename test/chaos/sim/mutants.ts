@@ -69,6 +69,7 @@ const HUNTS: readonly Hunt[] = [
   { name: "lease-checkpoint-not-cleared", deploy: deploying(50, "rolling-update", "evict") },
   { name: "lease-restarts-with-leader", deploy: deploying(50, "rolling-update", "evict") },
   { name: "lease-deadline-ignored", deploy: deploying(15, "rolling-update", "stop-all") },
+  { name: "lease-deadline-not-moved", deploy: deploying(30, "rolling-update", "evict") },
   { name: "wal-skip-vote-sync", plan: { ...three, faults: ["power-loss", "partition"] } },
   { name: "wal-skip-entry-sync", plan: { ...three, faults: ["power-loss"] } },
   { name: "commit-old-term", part: "raft-cluster" },

@@ -13,7 +13,7 @@ const COMMIT_MS = 1500;
 export interface ExpiringKey {
   readonly key: string;
   readonly ttlMs: number;
-  /** Undefined for a key with `ttlSeconds`. */
+  /** Undefined for a key with `ttlSeconds`, whose lease must be read from the key. */
   readonly lease: bigint | undefined;
 }
 
@@ -37,9 +37,9 @@ export class LeaseChecks {
     this.#world = world;
   }
 
-  /** The leases that are certain to exist for another `ms`. */
+  /** The keys that are certain to exist for another `ms`. */
   aliveFor(ms: number): readonly ExpiringKey[] {
-    return [...this.#keys.values()].filter(({ lease, earliestMs }) => lease !== undefined && earliestMs > this.#world.now + ms);
+    return [...this.#keys.values()].filter(({ earliestMs }) => earliestMs > this.#world.now + ms);
   }
 
   onLeaderSample(leader: Container | undefined, passedMs: number): void {

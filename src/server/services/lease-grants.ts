@@ -1,0 +1,47 @@
+/** Chooses the ID and the deadline of a new lease. */
+import { deadlineLeaseId, deadlineOf, FIXED_DEADLINE_FROM_SECONDS, isDeadlineRequest, isRpcError } from "../../api/index.ts";
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import type { LeaseId } from "../../base/ids.ts";
+import { LEASE_TTL_SECONDS_MAX } from "../../lease/index.ts";
+import type { ServiceCore } from "./core.ts";
+
+type GrantCore = Pick<ServiceCore, "ids" | "quorumClock" | "state">;
+
+/** `deadlineMs` is the deadline to store beside the ID, or 0. */
+type Grant<T> = (id: bigint, deadlineMs: number) => Promise<T>;
+
+/** Leases with the same fixed deadline need different IDs, so it is up to this many ms later. */
+const SPREAD_MS = 256n;
+
+/**
+ * Calls `grant` for a request. The kinds of IDs are listed in docs/internals/formats.md.
+ * @throws reserved-lease-id, because a member of 0.4.0 would end that lease at the time in its ID
+ */
+export async function withLeaseTerms<T>(core: GrantCore, { id, ttl }: { id: bigint; ttl: number }, grant: Grant<T>): Promise<T> {
+  if (id === 0n) return grant(generatedId(core), 0);
+  const holdsDeadline = deadlineOf(id) !== undefined;
+  if (!(holdsDeadline || isDeadlineRequest(id)) || ttl > LEASE_TTL_SECONDS_MAX) return grant(id, 0);
+  const deadlineMs = await core.quorumClock.deadlineAfter(ttl);
+  const { storesDeadlines, lessor } = core.state;
+  const storedMs = storesDeadlines ? deadlineMs : 0;
+  if (holdsDeadline && !storesDeadlines) {
+    const message = `etcdserver: lease ID ${id.toString(16)} is reserved until all members run holdfast 0.5.0 or later; choose another ID, or 0 for a generated one`;
+    throw new EtcdError("reserved-lease-id", GrpcCode.InvalidArgument, message);
+  }
+  if (holdsDeadline || ttl < FIXED_DEADLINE_FROM_SECONDS) return grant(id, storedMs);
+  const fixed = deadlineLeaseId(deadlineMs + Number(core.ids.next() % SPREAD_MS));
+  if (fixed !== undefined && !lessor.exists(fixed as LeaseId)) {
+    try {
+      return await grant(fixed, 0);
+    } catch (error) {
+      if (!isRpcError(error, "lease-exists")) throw error;
+    }
+  }
+  return grant(generatedId(core), storedMs);
+}
+
+function generatedId({ ids }: GrantCore): bigint {
+  const generated = ids.nextPositive() || ids.nextPositive();
+  // Without its highest bit, an ID is outside the reserved range.
+  return deadlineOf(generated) === undefined ? generated : BigInt.asUintN(62, generated);
+}
