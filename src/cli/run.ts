@@ -198,7 +198,8 @@ function fromFile(
   } catch (error) {
     throw new ConfigError([{ setting: "config-file", message: systemText(error, path) }]);
   }
-  const { config, unknownKeys, outdatedKeys } = parseConfigFile(text);
+  const { config, unknownKeys, outdatedKeys, shortDurations } = parseConfigFile(text);
+  for (const { key, advice } of shortDurations) early.warn({ path, key, advice }, "duration in the configuration file has no unit");
   for (const { key, successor } of outdatedKeys)
     early.warn({ path, key, successor }, "key in the configuration file is outdated and was treated as its successor");
   for (const key of unknownKeys) early.warn({ path, key }, "ignored unknown key in the configuration file");

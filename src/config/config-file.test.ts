@@ -172,10 +172,25 @@ describe("handwritten files", () => {
     expect(config).toMatchObject({ backupRetention: 72 * 3_600_000, corruptCheckTime: 5000 });
   });
 
-  it.each(["backup-retention: 72", "backup-retention: 259200000", 'backup-retention: "72"', "grpc-keepalive-timeout: 20000"])(
-    "rejects %s by name",
-    (line) => {
-      expect(() => parseConfigFile(line)).toThrow(new RegExp(`${line.split(":")[0]}: .* unit`));
-    },
-  );
+  it("rejects a quoted duration without a unit by name", () => {
+    expect(() => parseConfigFile('backup-retention: "72"')).toThrow(/backup-retention: .* unit/);
+  });
+
+  it.each([
+    ["grpc-keepalive-min-time: 5", { grpcKeepaliveMinTime: 5e-6 }, "5 nanoseconds"],
+    ["discovery-config: {client: {dial-timeout: 2}}", { discoveryDialTimeout: 2e-6 }, "2 nanoseconds"],
+    ["autopilot-min-history: 600000", { autopilotMinHistory: 0.6 }, "600000 nanoseconds"],
+    ["backup-retention: 72", { backupRetention: 0 }, "deletes nothing"],
+    ["backup-retention: 259200000", { backupRetention: 0 }, "deletes nothing"],
+  ])("accepts %s with a warning", (line, config, advice) => {
+    expect(parseConfigFile(line)).toMatchObject({ config, shortDurations: [{ advice: expect.stringContaining(advice) }] });
+  });
+
+  it.each([
+    ["backup-retention: 500ms", 500],
+    ["backup-retention: 60000000000", 60_000],
+    ["backup-retention: 0", 0],
+  ])("takes %s as it is", (line, backupRetention) => {
+    expect(parseConfigFile(line)).toMatchObject({ config: { backupRetention }, shortDurations: [] });
+  });
 });

@@ -28,6 +28,13 @@ export interface ConfigFile {
   readonly unknownKeys: readonly string[];
   /** Keys of etcd before 3.7 that were taken for their successors. */
   readonly outdatedKeys: readonly { readonly key: string; readonly successor: string }[];
+  /** Durations without a unit that are implausibly short as nanoseconds. */
+  readonly shortDurations: readonly { readonly key: string; readonly advice: string }[];
+}
+
+/** A duration without a unit, until {@link resolveNanoseconds} has converted it. */
+interface Nanoseconds {
+  readonly nanoseconds: number;
 }
 
 /**
@@ -58,7 +65,7 @@ const WITHOUT_FLAG: ReadonlySet<string> = new Set([
  */
 export function parseConfigFile(text: string): ConfigFile {
   const root = readYaml(text);
-  if (root === null || root === undefined) return { config: {}, unknownKeys: [], outdatedKeys: [] };
+  if (root === null || root === undefined) return { config: {}, unknownKeys: [], outdatedKeys: [], shortDurations: [] };
   if (typeof root !== "object" || Array.isArray(root)) {
     throw fileError(`${UNMARSHAL}cannot unmarshal ${jsonType(root)} into Go value of type embed.configYAML`);
   }
@@ -77,7 +84,8 @@ export function parseConfigFile(text: string): ConfigFile {
   }
   const outdatedKeys = readOldKeys(old, values, problems, unknownKeys);
   if (problems.length > 0) throw new ConfigError(problems);
-  return { config: withEtcdAdvertiseDefaults(toConfig(values)), unknownKeys, outdatedKeys };
+  const shortDurations = resolveNanoseconds(values);
+  return { config: withEtcdAdvertiseDefaults(toConfig(values)), unknownKeys, outdatedKeys, shortDurations };
 }
 
 /** Reads keys of older etcd versions. If the file has both names, the current one wins. */
@@ -273,7 +281,7 @@ function mismatch(spec: SettingSpec, value: unknown): { found: string; wanted: s
 function convert(name: SettingName, spec: SettingSpec, value: unknown): unknown {
   switch (spec.kind) {
     case "duration":
-      return durationMs(spec, value as number | string);
+      return typeof value === "string" ? durationMs(value) : ({ nanoseconds: value as number } satisfies Nanoseconds);
     case "choice":
       // `v2-deprecation` is ignored whatever it says; the state's text comes from resolveConfig.
       return name === "v2-deprecation" ? spec.default : value === "" ? spec.default : value;
@@ -289,22 +297,34 @@ function convert(name: SettingName, spec: SettingSpec, value: unknown): unknown 
 }
 
 /** @throws ValueError */
-function durationMs({ section, default: usualMs }: SettingSpec, value: number | string): number {
-  if (typeof value === "string") {
-    try {
-      return parseDurationMs(value.trim());
-    } catch (error) {
-      throw new ValueError(`${JSON.stringify(value)} is not a duration; write a number with a unit, such as 500ms, 30s or 72h`, {
-        cause: error,
-      });
-    }
+function durationMs(text: string): number {
+  try {
+    return parseDurationMs(text.trim());
+  } catch (error) {
+    throw new ValueError(`${JSON.stringify(text)} is not a duration; write a number with a unit, such as 500ms, 30s or 72h`, {
+      cause: error,
+    });
   }
-  // Our settings for minutes and hours also catch a number that was meant as milliseconds.
-  const isLong = section === "Holdfast's own" && (usualMs === 0 || (usualMs as number) >= 60_000);
-  const leastNs = isLong ? 1e9 : (usualMs as number) >= 1000 ? 1e6 : 1e4;
-  if (value > 0 && value < leastNs)
-    throw new ValueError(`${value} without a unit means ${value} nanoseconds; write a unit, such as ${value}s or ${value}h`);
-  return value / 1e6;
+}
+
+/** etcd starts with any number, so a forgotten unit is only reported. */
+function resolveNanoseconds(values: Map<SettingName, unknown>): ConfigFile["shortDurations"] {
+  const short: { key: string; advice: string }[] = [];
+  for (const [key, value] of values) {
+    const { kind, section, default: usualMs } = settingSpec(key);
+    if (kind !== "duration" || typeof value === "number") continue;
+    const { nanoseconds } = value as Nanoseconds;
+    // Our settings for minutes and hours also catch a number that was meant as milliseconds.
+    const isLong = section === "Holdfast's own" && (usualMs === 0 || (usualMs as number) >= 60_000);
+    const isShort = nanoseconds > 0 && nanoseconds < (isLong ? 1e9 : (usualMs as number) >= 1000 ? 1e6 : 1e4);
+    // Any guess at the unit could delete history that the user wants to keep.
+    const keepsAll = isShort && key === "backup-retention";
+    values.set(key, keepsAll ? 0 : nanoseconds / 1e6);
+    if (!isShort) continue;
+    const advice = `${nanoseconds} means ${nanoseconds} nanoseconds; write a unit, such as ${nanoseconds}s or ${nanoseconds}h`;
+    short.push({ key, advice: keepsAll ? `${advice}. Until then, the backup deletes nothing` : advice });
+  }
+  return short;
 }
 
 function ownerOf(name: SettingName): string {
