@@ -342,6 +342,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         maxTxnOps: values["max-txn-ops"],
         autoCompactionMode: values["auto-compaction-mode"] === "revision" ? ("revision" as const) : ("periodic" as const),
         autoCompactionRetention: retention,
+        isRetentionSet: isGiven("auto-compaction-retention") && values["auto-compaction-retention"] !== "",
         compactionBatchLimit: values["compaction-batch-limit"] === 0 ? 1000 : values["compaction-batch-limit"],
         compactionSleepMs: values["compaction-sleep-interval"] === 0 ? 10 : values["compaction-sleep-interval"],
         watchProgressNotifyMs:

@@ -116,7 +116,8 @@ export interface StartOptions {
   readonly onStatus?: ((status: string) => void) | undefined;
   /**
    * Called when the member approaches its quota (code `HOLDFAST_QUOTA`) or its memory limit
-   * (`HOLDFAST_MEMORY`). Default: emits a process warning of type `HoldfastWarning`.
+   * (`HOLDFAST_MEMORY`), and when that shortens its retention (`HOLDFAST_RETENTION`). Default: emits
+   * a process warning of type `HoldfastWarning`.
    */
   readonly onWarning?: ((code: string, text: string) => void) | undefined;
 }

@@ -63,6 +63,8 @@ export interface ServerConfig {
   readonly autoCompactionMode: "periodic" | "revision";
   /** Periodic: milliseconds; revision: number of revisions; 0 = off. */
   readonly autoCompactionRetention: number;
+  /** The user has set the retention, if only to 0. Autopilot then compacts only under pressure. */
+  readonly isRetentionSet?: boolean | undefined;
   readonly compactionBatchLimit: number;
   readonly compactionSleepMs: number;
   readonly watchProgressNotifyMs: number;

@@ -161,6 +161,49 @@ it("rejects concurrent producers before the quota, and accepts them again after 
   await eventually("a job is accepted", () => queue.add(value));
 });
 
+describe("a store whose other data takes 88 % of the quota", { timeout: 90_000 }, () => {
+  async function nearlyFull(): ReturnType<typeof startTestEtcd> {
+    const etcd = await startTestEtcd({ config: { quotaBackendBytes: 1 << 20, autopilot: true } });
+    for (let at = 0; at < 10; at++) await etcd.client.put(`document/${at}`, "x".repeat(92_000));
+    return etcd;
+  }
+
+  it("accepts the jobs of a queue that keeps up, also a large one", async () => {
+    await using etcd = await nearlyFull();
+    const queue = new WorkQueue(etcd.client.namespace("app/"), "q");
+    const done: string[] = [];
+    await using _worker = queue.work(({ value }) => done.push(value));
+    await queue.add("x".repeat(80_000));
+    await eventually(() => done.length === 1);
+    for (let at = 0; at < 20; at++) await queue.add("small");
+    await eventually(() => done.length === 21);
+  });
+
+  it("rejects a backlog before the alarm, but not the jobs of another queue", async () => {
+    await using etcd = await nearlyFull();
+    const { client } = etcd;
+    const results = await Promise.allSettled(Array.from({ length: 40 }, () => new WorkQueue(client, "q").add("x".repeat(10_000))));
+    expect(results.find(({ status }) => status === "rejected")).toMatchObject({ reason: expect.any(QueueFullError) });
+    expect(await stored(client)).toBe(5);
+    await new WorkQueue(client, "other").add("small");
+    await using _worker = new WorkQueue(client, "q").work(() => undefined);
+    await eventually("the queue is drained", async () => (await stored(client)) === 0);
+  });
+
+  it("leaves space for the workers of many short queues", async () => {
+    await using etcd = await nearlyFull();
+    const queues = Array.from({ length: 40 }, (_, at) => new WorkQueue(etcd.client, `q${at}`));
+    const results = await Promise.allSettled(queues.map((queue) => queue.add("x".repeat(4000))));
+    const accepted = queues.filter((_, at) => results[at]?.status === "fulfilled");
+    expect(accepted.length).toBeGreaterThan(15);
+    expect(accepted.length).toBeLessThan(40);
+    let done = 0;
+    const workers = accepted.map((queue) => queue.work(() => done++));
+    await eventually("all jobs have run", () => done >= accepted.length);
+    await Promise.all(workers.map((worker) => worker.close()));
+  });
+});
+
 it("accepts a large job if only history is in its way", async () => {
   await using etcd = await startTestEtcd({ config: { quotaBackendBytes: 1 << 20, autopilot: true } });
   for (let left = 14; left > 0; left--) await etcd.client.put("rewritten", "x".repeat(50_000));

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import * as api from "../../src/api/index.ts";
+import { type LogFields, type Logger, silentLogger } from "../../src/base/logger.ts";
 import { SystemMemoryGauge } from "../../src/base/system/memory-gauge.ts";
 import { op } from "../../src/client/index.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
@@ -16,6 +17,11 @@ import { eventually } from "../support/waiting.ts";
 
 const MIB = 1024 ** 2;
 const VALUE = "x".repeat(20_000);
+const RETENTIONS = new Map<EtcdConfig, string>([
+  [{ autoCompactionRetention: "24h" }, "24h0m0s"],
+  [{ autoCompactionMode: "revision", autoCompactionRetention: 5000 }, "5000 revisions"],
+  [{ autoCompactionRetention: "0" }, "all history"],
+]);
 
 let root: string;
 let warnings: string[];
@@ -188,20 +194,56 @@ describe("with autopilot", () => {
   });
 });
 
-inFull(
-  "an embedded member with autopilot compacts a long history of few keys, far below its quota",
-  async () => {
-    const { client, server } = await start({ autopilot: true, quotaBackendBytes: 0, maxTxnOps: 1000 });
+describe("a long history of few keys, far below the quota", { timeout: 120_000 }, () => {
+  /** Returns after `rounds` thousand changes, or once history is compacted. */
+  async function rewritten(config: EtcdConfig, rounds: number): Promise<EtcdServer> {
+    const member = await start({ autopilot: true, quotaBackendBytes: 0, maxTxnOps: 1000, ...config });
     const puts = Array.from({ length: 1000 }, (_, i) => op.put(`${i}`, ""));
-    for (let round = 0; round < 210; round++) {
-      if (round === 190) expect(server.store.compactRevision).toBe(-1);
-      await client
+    for (let round = 0; round < rounds && member.server.store.compactRevision < 0; round++) {
+      await member.client
         .txn()
         .do(...puts)
         .commit();
+      await member.server.state.writer.flushed();
     }
-    await eventually(() => server.store.compactRevision > 0);
+    return member;
+  }
+
+  test("is halved by an embedded member without a retention", async () => {
+    const { server } = await rewritten({}, 260);
+    expect(server.store.revision).toBeGreaterThan(200);
+    expect(server.store.compactRevision).toBeGreaterThan(0);
     expect(server.store.compactRevision).toBeLessThan(120);
-  },
-  120_000,
-);
+    expect(warnings).toEqual([]);
+  });
+
+  test.each([...RETENTIONS.keys()])("is kept with %j", async (config) => {
+    const { client } = await rewritten(config, 260);
+    expect(await client.count("", { prefix: true, revision: 2 })).toBe(1000);
+  });
+});
+
+describe("a compaction under pressure", () => {
+  /** Returns the log. */
+  async function compacted(config: EtcdConfig): Promise<string> {
+    const lines: string[] = [];
+    const log = (level: string) => (fields: LogFields, message: string) => lines.push(`${level}: ${message}: ${fields.summary}`);
+    const logger: Logger = { ...silentLogger, info: log("info"), warn: log("warn"), child: () => logger };
+    const { client, server } = await start({ autopilot: true, logger, ...config });
+    for (let i = 0; i < 100; i++) await client.put("key", VALUE);
+    expect(server.store.compactRevision).toBeGreaterThan(0);
+    return lines.join("\n");
+  }
+
+  test.each([...RETENTIONS])("reports that it cuts into %j", async (config, kept) => {
+    const log = await compacted(config);
+    expect(log).toMatch(new RegExp(`info: autopilot action: .*although the retention keeps ${kept}`));
+    expect(log).toContain("warn: autopilot compacted history within the retention");
+    expect(warnings).toEqual([expect.stringMatching(new RegExp(`^HOLDFAST_RETENTION: .*${kept}.* of its quota.*autopilotMinHistory`))]);
+  });
+
+  test.each<EtcdConfig>([{}, { autoCompactionMode: "revision", autoCompactionRetention: 2 }])("does not warn with %j", async (config) => {
+    expect(await compacted(config)).not.toContain("retention");
+    expect(warnings).toEqual([]);
+  });
+});

@@ -1,13 +1,16 @@
 /**
  * Autopilot's compaction of the oldest history when the quota or the memory runs short.
  *
- * A member inside a program does not wait for that, because the memory is the program's. It also
- * compacts when its history has many times more rows than its live keys.
+ * A member inside a program does not wait for that, because the memory is the program's. Unless the
+ * user has set a retention, it also compacts when its history has many times more rows than its
+ * live keys.
  *
  * The leader starts first. A follower starts a little later, in case its limits are lower or the
  * leader has no autopilot. Either proposes an ordinary compaction, so all members apply the same.
  *
  * Invariant: no revision that was current within `--autopilot-min-history` is compacted here.
+ *
+ * Invariant: only pressure shortens a retention that the user has set, and the member then warns.
  */
 
 import * as api from "../../api/index.ts";
@@ -22,6 +25,8 @@ import { raftRequest } from "../consensus/raft-request.ts";
 import type { Parts } from "../parts.ts";
 import { chooseForMemory, chooseForQuota } from "./compaction-choice.ts";
 import { shareOf, usageText } from "./pressure.ts";
+import { retentionOf } from "./retention.ts";
+import type { PressureWarnings } from "./warnings.ts";
 
 type CompactorParts = Parts<"shutdown" | "installer" | "consensus" | "watches">;
 
@@ -49,6 +54,7 @@ export class PressureCompactor {
   readonly #member: CompactorParts;
   readonly #tasks: CompactionTasks;
   readonly #quotaBytes: number;
+  readonly #warnings: PressureWarnings;
   #isRunning = false;
   /** The last round, if it found nothing. */
   #fruitless: { readonly upTo: Revision; readonly sizeInUse: number; readonly retryAtMs: number } | undefined;
@@ -56,7 +62,8 @@ export class PressureCompactor {
   /** Memory readings up to this collection do not reflect the last compaction. */
   #staleCollections = -1;
 
-  constructor(member: CompactorParts, tasks: CompactionTasks, quotaBytes: number) {
+  constructor(member: CompactorParts, tasks: CompactionTasks, quotaBytes: number, warnings: PressureWarnings) {
+    this.#warnings = warnings;
     this.#tasks = tasks;
     this.#member = member;
     this.#quotaBytes = quotaBytes;
@@ -94,6 +101,7 @@ export class PressureCompactor {
 
   get #hasExcessHistory(): boolean {
     const { config, deps, state, consensus, watches } = this.#member;
+    if (config.isRetentionSet === true) return false;
     const { rowCount, keyCount } = state.store;
     if (rowCount - keyCount < Math.max(GUEST_ROWS, GUEST_ROWS_PER_KEY * keyCount)) return false;
     const isGuest = config.replica !== undefined || deps.memory?.isShared === true;
@@ -141,7 +149,11 @@ export class PressureCompactor {
     await member.consensus.proposals.submit(raftRequest("compaction", api.CompactionRequest.create({ revision })), {}, "urgent");
     this.#staleCollections = memory?.collections ?? this.#staleCollections;
     const fields = { revision, "freed-bytes": bytes, "kept-revisions": store.revision - revision };
-    member.autopilotActions.record("compact", `compacted the history before revision ${revision}`, choice.reason, fields);
+    const retention = retentionOf(member.config, this.#tasks.ages, store.revision);
+    const cut = retention !== undefined && revision > retention.from ? retention.text : undefined;
+    const despite = cut === undefined ? "" : `, although the retention keeps ${cut}`;
+    member.autopilotActions.record("compact", `compacted the history before revision ${revision}${despite}`, choice.reason, fields);
+    if (cut !== undefined) this.#warnings.retentionCut(cut, choice.reason, revision);
     return "compacted";
   }
 

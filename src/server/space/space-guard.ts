@@ -22,7 +22,7 @@ import { DeletionGuard } from "./deletion-guard.ts";
 import { JobAdmission } from "./job-admission.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 import { NoSpaceAlarm } from "./nospace-alarm.ts";
-import { type Pressure, quotaBytes, shareOf, type Usage, usageOf } from "./pressure.ts";
+import { type Pressure, quotaBytes, type Usage, usageOf } from "./pressure.ts";
 import { type CompactionTasks, PressureCompactor } from "./pressure-compactor.ts";
 import { ReserveExemption } from "./reserve-exemption.ts";
 import { PressureWarnings } from "./warnings.ts";
@@ -74,12 +74,13 @@ export class SpaceGuard {
         onCollected: () => this.check(),
       });
     this.#warnings = new PressureWarnings({ logger: deps.logger, autopilot, onWarning: (code, text) => observer.onWarning?.(code, text) });
-    this.#compactor = autopilot ? new PressureCompactor(member, tasks, this.#quotaBytes) : undefined;
+    this.#compactor = autopilot ? new PressureCompactor(member, tasks, this.#quotaBytes, this.#warnings) : undefined;
     this.jobs = new JobAdmission({
       clock: deps.clock,
       quotaBytes: this.#quotaBytes,
       usedBytes: () => this.#chargedBytes,
-      memoryShare: () => (this.#memory?.reading === undefined ? 0 : shareOf(this.#memory.reading)),
+      memory: () => this.#memory?.reading,
+      store: () => member.state.store,
       mayBeFreed: (costBytes) => this.#compactForJobs(costBytes),
     });
   }

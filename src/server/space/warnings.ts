@@ -1,4 +1,5 @@
-/** Warns once each time that usage approaches the quota or the memory limit. */
+/** Warns when usage approaches the quota or the memory limit, and when that shortens the retention. */
+import type { Revision } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { MemoryReading } from "../../base/memory-gauge.ts";
 import { shareOf, type Usage, usageText, WARNING_SHARE } from "./pressure.ts";
@@ -15,7 +16,7 @@ export interface WarningsOptions {
 
 export class PressureWarnings {
   readonly #options: WarningsOptions;
-  readonly #given = { quota: false, memory: false };
+  readonly #given = { quota: false, memory: false, retention: false };
 
   constructor(options: WarningsOptions) {
     this.#options = options;
@@ -51,6 +52,23 @@ export class PressureWarnings {
     onWarning(
       "HOLDFAST_MEMORY",
       `The member uses ${usage} of its memory limit, and rejects writes at 100 %. To prevent that, ${advice("`autopilot: true`")}.`,
+    );
+  }
+
+  /** The log reports each such compaction. The program hears of the first. */
+  retentionCut(retention: string, reason: string, revision: Revision): void {
+    const { logger, onWarning } = this.#options;
+    const advice = (minHistoryName: string): string =>
+      `raise that limit, shorten the retention, or set ${minHistoryName} to reject writes instead`;
+    logger.warn(
+      { retention, reason, revision, advice: advice("--autopilot-min-history") },
+      "autopilot compacted history within the retention",
+    );
+    if (this.#given.retention) return;
+    this.#given.retention = true;
+    onWarning(
+      "HOLDFAST_RETENTION",
+      `The retention keeps ${retention}, but autopilot compacted the history before revision ${revision}, because ${reason}. To prevent that, ${advice("`autopilotMinHistory`")}.`,
     );
   }
 
