@@ -49,6 +49,8 @@ export function restoredKey(key: string): string {
 
 /** Tells the jobs that were deleted by mistake from those that their workers have finished. */
 export class JobFates {
+  /** True once all deletions up to the present are known. A job without one has then not finished. */
+  isComplete = false;
   readonly #deletedAt = new Map<string, number>();
   /** These three are by the key of the payload. */
   readonly #lastClaims = new Map<string, { readonly worker: string; readonly endedAt: number }>();
@@ -76,7 +78,8 @@ export class JobFates {
     const [hasPayload, hasState] = [this.#withPayload.has(job.payload), this.#withState.has(job.payload)];
     if (hasPayload || hasState) return (job.folder === "jobs" ? hasPayload : hasState) ? "queued" : undefined;
     const endedAt = this.#deletedAt.get(job.payload);
-    if (endedAt === undefined || endedAt !== (deletedAt ?? endedAt)) return "finished";
+    if (endedAt === undefined) return this.isComplete ? undefined : "finished";
+    if (endedAt !== (deletedAt ?? endedAt)) return "finished";
     // A worker deletes the payload with its claim. A deletion of the queue takes the worker's key too.
     const claim = this.#lastClaims.get(job.payload);
     return claim?.endedAt === endedAt && this.#deletedAt.get(claim.worker) !== endedAt ? "finished" : undefined;

@@ -25,6 +25,10 @@ export function archiveOptions({ flags, context }: Invocation<ToolIo>, url: stri
   return {
     url,
     identityFile: identity || undefined,
+    pluginUser: {
+      show: (message) => context.stderr(`${message}\n`),
+      readSecret: async (prompt) => (context.stdin.isTerminal ? context.stdin.readSecret(prompt) : undefined),
+    },
     onWarning: (message) => context.stderr(`Warning: ${message}\n`),
     onProgress(status) {
       if (performance.now() - reportedMs < PROGRESS_MS) return;

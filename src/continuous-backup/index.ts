@@ -15,6 +15,8 @@ import type { Cipher } from "./format/object.ts";
 import { DEFAULT_LIMITS } from "./upload/context.ts";
 import { Uploader } from "./upload/uploader.ts";
 
+const HARDWARE_KEY = /^age1tag(pq)?1[^1]+$/;
+
 /**
  * Prepares the backup of one server instance. It sends no request, so a member starts while its
  * bucket is down. @throws ArchiveError for an invalid recipient
@@ -30,6 +32,10 @@ export async function prepareBackup(config: BackupConfig, signal: AbortSignal): 
       if (keyProblem !== undefined) {
         member.deps.logger.warn({ reason: keyProblem }, "an automatic restore would fail");
         member.observer.onWarning?.("HOLDFAST_BACKUP_FAILING", `an automatic restore would fail: ${keyProblem}`);
+      }
+      if (cipher !== undefined && recipients.every((recipient) => HARDWARE_KEY.test(recipient))) {
+        const advice = "a restore needs the device and its age plugin for each object; add a key from `holdfastutl backup keygen`";
+        member.deps.logger.warn({ advice }, "--backup-recipient has only hardware keys");
       }
       const bucket = new TimedBucket(opened, address.url, member.deps.clock);
       return new Uploader({ member, config, limits, bucket, coding: { codec: threadedCodec, cipher } });

@@ -418,7 +418,8 @@ class EmbeddedMember implements EtcdServer {
   }
 
   #follow(instance: Server): void {
-    bindMetrics(this.metrics, instance);
+    const { peer, client } = this.#context.config.tls;
+    bindMetrics(this.metrics, instance, (peer?.secrets ?? client?.secrets) !== undefined);
     instance.onLeaderChanged((leader) => this.#leaderChanges.changed(hexId(leader)));
     if (this.#status !== "waiting") return;
     // A restarted instance has found its leader already.

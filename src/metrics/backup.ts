@@ -19,25 +19,57 @@ const NUMBERS: readonly (readonly [name: string, help: string, read: (status: Ba
   ["holdfast_backup_failures_total", "Failed uploads, checks and deletions of the backup.", ({ failures }) => failures],
 ];
 
-export class BackupMetrics {
-  readonly #numbers: readonly (readonly [Family<Gauge>, (status: BackupStatus) => number])[];
-  readonly #error: InfoFamily;
+/** One series, whose label changes when authentication is enabled or disabled. */
+class BackupFamily extends Family<Gauge> {
+  readonly #status: () => BackupStatus | undefined;
+  readonly #read: (status: BackupStatus) => number;
+  #url = "";
 
-  constructor(register: <F extends MetricFamily>(family: F) => F) {
-    this.#numbers = NUMBERS.map(([name, help, read]) => {
-      const type = name.endsWith("_total") ? "counter" : "gauge";
-      return [register(new Family({ name, help, type, labels: ["url"] }, () => new Gauge())), read];
-    });
-    const help = "Present while the backup is failing. The log and doctor have the error.";
-    this.#error = register(new InfoFamily({ name: "holdfast_backup_error", help, label: "message" }, () => undefined));
+  constructor([name, help, read]: (typeof NUMBERS)[number], status: () => BackupStatus | undefined) {
+    super({ name, help, type: name.endsWith("_total") ? "counter" : "gauge", labels: ["url"] }, () => new Gauge());
+    this.#status = status;
+    this.#read = read;
   }
 
-  bind(status: () => BackupStatus | undefined): void {
-    const first = status();
-    if (first === undefined) return;
-    // Metrics need no user, so the labels reveal neither the destination nor its responses.
-    const scheme = first.url.replace(/\/\/.*/s, "//");
-    for (const [family, read] of this.#numbers) family.series(scheme).readFrom(() => read(status() ?? first));
-    this.#error.readFrom(() => (status()?.failing === true ? "see the log or holdfastctl doctor" : undefined));
+  override write(lines: string[]): void {
+    this.#update();
+    super.write(lines);
+  }
+
+  override get(): ReturnType<MetricFamily["get"]> {
+    this.#update();
+    return super.get();
+  }
+
+  #update(): void {
+    const status = this.#status();
+    if (status === undefined) return;
+    this.remove(this.#url);
+    this.#url = status.url;
+    this.series(status.url).set(this.#read(status));
+  }
+}
+
+export class BackupMetrics {
+  #status: () => BackupStatus | undefined = () => undefined;
+
+  constructor(register: <F extends MetricFamily>(family: F) => F) {
+    for (const definition of NUMBERS) register(new BackupFamily(definition, () => this.#status()));
+    const help = "Present while the backup is failing. The label has the error, unless it is for root only.";
+    register(
+      new InfoFamily({ name: "holdfast_backup_error", help, label: "message" }, () => {
+        const status = this.#status();
+        return status?.failing === true ? status.lastError?.message : undefined;
+      }),
+    );
+  }
+
+  /** Metrics need no user. So unless `isPublic`, they reveal neither the destination nor its responses. */
+  bind(read: () => BackupStatus | undefined, isPublic: () => boolean): void {
+    this.#status = () => {
+      const status = read();
+      if (status === undefined || isPublic()) return status;
+      return { ...status, url: status.url.replace(/\/\/.*/s, "//"), lastError: { atMs: 0, message: "see the log or holdfastctl doctor" } };
+    };
   }
 }

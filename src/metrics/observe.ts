@@ -158,9 +158,13 @@ function observeWork(metrics: ServerMetrics, work: TimedWork, ms: number, clock:
 const JOB_CENSUS_MS = 1000;
 
 /** Lets scrapes read the gauges of a running member. */
-export function bindMetrics(metrics: ServerMetrics, server: Server): void {
+export function bindMetrics(metrics: ServerMetrics, server: Server, hasClusterSecret: boolean): void {
   const quota = server.config.quotaBackendBytes;
-  metrics.backup.bind(() => server.backupStatus);
+  // A member that is still catching up does not know whether authentication is enabled.
+  metrics.backup.bind(
+    () => server.backupStatus,
+    () => !hasClusterSecret && !server.state.auth.enabled && server.notReadyReason === undefined,
+  );
   metrics.jobs.bind(async () => {
     const folders = await server.jobs.read(JOB_CENSUS_MS);
     // Metrics need no user, and these names are parts of keys.

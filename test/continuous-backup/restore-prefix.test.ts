@@ -1,8 +1,9 @@
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { runTool } from "../../src/cli/cobra/command.ts";
 import { ctlTool } from "../../src/cli/ctl/tool.ts";
 import { openSession, WorkQueue } from "../../src/client/concurrency/index.ts";
+import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { get, put, text } from "../support/cluster.ts";
@@ -118,4 +119,47 @@ inFull("restore-prefix brings back waiting and running jobs, but no finished job
   await eventually("both have run", () => ran.length === 2);
   await second.close();
   expect(ran).toEqual(["running", "waiting"]);
+});
+
+describe("restore-prefix of jobs whose end the backup lacks", () => {
+  const UNSAVED = { backupUrl: "", listenClientUrls: ["http://127.0.0.1:0"] };
+
+  /** The backup ends with two waiting jobs. Returns its last revision. */
+  async function saveJobs(site: Site): Promise<number> {
+    const member = await site.start("data");
+    for (const id of ["finished", "waiting"]) await new WorkQueue(member.client, "q").add("", { id });
+    await archived(member);
+    await member.close();
+    return member.server.store.revision;
+  }
+
+  async function restoredJobs(site: Site, { client, clientUrls }: EtcdServer, revision: number): Promise<string[]> {
+    const { io } = recordingIo();
+    const words = [`--endpoints=${clientUrls}`, "--command-timeout=60s", "restore-prefix", "holdfast/queues/q/", "--from", site.url];
+    expect(await runTool(ctlTool, [...words, `--to-revision=${revision}`, "--yes"], io, io)).toBe(0);
+    return (await client.keys("holdfast/queues/q/jobs/", { prefix: true })).keys.map(({ key }) => key.split("/").at(-1) as string);
+  }
+
+  it.each([
+    ["restores those that the cluster's history shows as unfinished", false, ["waiting"]],
+    ["restores none if that history is compacted", true, []],
+  ])("%s", async (_, compacts, expected) => {
+    await using site = new Site();
+    const revision = await saveJobs(site);
+    const member = await site.start("data", UNSAVED);
+    const queue = new WorkQueue(member.client, "q");
+    await queue.reschedule("waiting", { delayMs: 3_600_000 });
+    const worker = queue.work(() => undefined);
+    await eventually("one has finished", async () => (await queue.get("finished")) === undefined);
+    await worker.close();
+    await member.client.delete("holdfast/", { prefix: true });
+    if (compacts) await member.client.compact(member.server.store.revision);
+    expect(await restoredJobs(site, member, revision)).toEqual(expected);
+  });
+
+  it("restores all into a new cluster", async () => {
+    await using site = new Site();
+    const revision = await saveJobs(site);
+    expect(await restoredJobs(site, await site.start("other", UNSAVED), revision)).toEqual(["finished", "waiting"]);
+  });
 });

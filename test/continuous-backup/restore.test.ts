@@ -262,6 +262,27 @@ describe("the uploader", () => {
     }
   });
 
+  it("names its URL and error in the metrics, unless there are users or a cluster secret", async () => {
+    await using site = new Site();
+    writeFileSync(site.bucket, "");
+    const failing = async (name: string, config = {}): Promise<EtcdServer> => {
+      const member = await site.start(name, config);
+      await eventually("the failure is reported", () => member.server.backupStatus?.failing);
+      return member;
+    };
+    const open = await failing("open");
+    expect(await open.metrics.text()).toContain(`holdfast_backup_lag_seconds{url="${site.url}"}`);
+    await open.client.auth.addUser("root", "password");
+    await open.client.auth.grantRole("root", "root");
+    await open.client.auth.enable();
+    for (const member of [open, await failing("secret", { clusterSecret: "0123456789abcdefghijklmnopqrstuvwxyzABCD" })]) {
+      const metrics = await member.metrics.text();
+      expect(metrics).toContain('holdfast_backup_lag_seconds{url="file://"}');
+      expect(metrics).toContain('holdfast_backup_error{message="see the log');
+      expect(metrics).not.toContain(site.directory);
+    }
+  });
+
   it("reports an outage, does not delay writes, and shows a gap only if the history is lost", async () => {
     await using site = new Site();
     let member = await site.start("old");
@@ -271,7 +292,7 @@ describe("the uploader", () => {
       writeFileSync(site.bucket, "");
       await work();
       await eventually("the failure is reported", () => member.server.backupStatus?.failing);
-      expect(await member.metrics.text()).toMatch(/holdfast_backup_error\{message="see the log/);
+      expect(await member.metrics.text()).toMatch(/holdfast_backup_error\{message=".*cannot/);
       await member.close();
       rmSync(site.bucket);
       renameSync(site.path("away"), site.bucket);

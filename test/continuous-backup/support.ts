@@ -41,6 +41,10 @@ export async function rangesOf(url: string): Promise<ListedRange[]> {
   return (JSON.parse(stdout) as { ranges: ListedRange[] }).ranges;
 }
 
+export async function timelinesOf(url: string): Promise<{ readonly timeline: string; readonly state: string }[]> {
+  return JSON.parse((await backup("list", url, "-w", "json")).stdout).timelines;
+}
+
 /** The keys of one revision, and their HashKV. */
 export interface KeyState {
   readonly revision: number;

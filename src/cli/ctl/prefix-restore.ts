@@ -7,6 +7,7 @@
 
 import * as api from "../../api/index.ts";
 import { bytesOfKey, concatBytes, copyBytes, equalBytes, type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
+import { EtcdError } from "../../base/errors.ts";
 import { jobKeyOf, type LeftOut, ownedAs, restoredKey, scopeOf } from "../../base/undo-rule.ts";
 import type { ArchivedPrefix } from "../../continuous-backup/tools/read-prefix.ts";
 import { ExitError } from "../cobra/command.ts";
@@ -30,6 +31,7 @@ export interface Difference {
 
 const PAGE_KEYS = 200;
 const CONCURRENT_WRITES = 32;
+const PROGRESS_MS = 100;
 
 export class PrefixRestore {
   readonly #client: Client;
@@ -52,7 +54,8 @@ export class PrefixRestore {
   }
 
   /** The differences are in key order. */
-  async compare({ kvs, jobs }: ArchivedPrefix): Promise<{ readonly differences: Difference[]; readonly equal: number }> {
+  async compare(point: ArchivedPrefix): Promise<{ readonly differences: Difference[]; readonly equal: number }> {
+    const { kvs, jobs } = point;
     const left = new Map(kvs.filter(({ key }) => this.#matches(key)).map((kv) => [keyStringOf(kv.key), kv]));
     const alive = new Map([[0n, true]]);
     for (const { lease } of left.values()) if (!alive.has(lease)) alive.set(lease, await this.#isAlive(lease));
@@ -68,6 +71,7 @@ export class PrefixRestore {
       if (archived?.lease === lease && equalBytes(archived.value, value)) equal += 1;
       else differences.push({ kind, key: copyBytes(key), archived, modRevision, leftOut: ownedAs(name, lease) ?? jobs.leftOut(name) });
     }
+    if ([...left.keys()].some((name) => jobs.leftOut(name) === "finished")) jobs.isComplete = await this.#readDeletions(point);
     for (const [name, archived] of left) {
       const [key, leftOut] = [bytesOfKey(restoredKey(name) as KeyString), ownedAs(name, archived.lease) ?? jobs.leftOut(name)];
       differences.push({ kind: alive.get(archived.lease) === true ? "deleted" : "expired", key, archived, modRevision: 0, leftOut });
@@ -110,6 +114,33 @@ export class PrefixRestore {
       if (!more) return;
       key = concatBytes([(kvs.at(-1) as api.KeyValue).key, Uint8Array.of(0)]);
     }
+  }
+
+  /**
+   * The backup may lack the last deletions, or belong to another cluster. False if the cluster's
+   * history since the point is compacted, or takes longer than the timeout to read.
+   */
+  async #readDeletions({ revision, onDeleted }: ArchivedPrefix): Promise<boolean> {
+    const request = api.RangeRequest.create({ ...this.#range, limit: 1, keysOnly: true });
+    const present = (await this.#client.call(api.KvService.range, request, this.#options)).header?.revision ?? 0;
+    const watch = this.#client.watch(this.#range, {
+      startRevision: present > revision ? revision + 1 : 1,
+      filters: [api.FilterType.NOPUT],
+      signal: AbortSignal.timeout(this.#options.timeoutMs),
+    });
+    // A member ignores a progress request while the watcher is catching up.
+    const polling = setInterval(() => watch.requestProgress(), PROGRESS_MS);
+    try {
+      for await (const batch of watch) {
+        for (const { kv } of batch.events) if (kv !== undefined) onDeleted(keyStringOf(kv.key), kv.modRevision);
+        if (batch.revision >= present) return true;
+      }
+    } catch (error) {
+      if (!EtcdError.is(error)) throw error;
+    } finally {
+      clearInterval(polling);
+    }
+    return false;
   }
 
   async #isAlive(id: bigint): Promise<boolean> {

@@ -1,6 +1,7 @@
-/** backup list, verify, restore and keygen: the commands for a continuous backup. */
+/** backup list, verify, restore, delete and keygen: the commands for a continuous backup. */
 import { writeFile } from "node:fs/promises";
 import { shellWord } from "../../base/text/shell-word.ts";
+import { deleteFromArchive } from "../../continuous-backup/tools/delete.ts";
 import { generateKeys, type ListedTimeline, listArchive, verifyArchive } from "../../continuous-backup/tools/inspect.ts";
 import { type RestoredPoint, restoreToDirectory, restoreToFile } from "../../continuous-backup/tools/restore.ts";
 import { archiveOptions, IDENTITY_FLAG, POINT_FLAGS, pointOptions, TIMELINE_FLAG, timeText } from "../backup-flags.ts";
@@ -13,9 +14,11 @@ const HEADINGS = ["TIMELINE", "FROM REVISION", "FROM TIME", "TO REVISION", "TO T
 
 function rangesAnswer(timelines: readonly ListedTimeline[]): Answer {
   const lines: string[] = [];
-  for (const { name, parent, ranges, isRestorableToEnd } of timelines) {
+  for (const { name, parent, state, ranges, isRestorableToEnd } of timelines) {
     lines.push(`timeline ${name}`);
     if (parent !== undefined) lines.push(`  continues ${parent}`);
+    if (state === "expiring") lines.push("  expires with the retention, because a later timeline has all its changes");
+    if (state === "kept") lines.push("  is kept until you delete it, and may have changes that no other timeline has");
     for (const [at, { from, to }] of ranges.entries()) {
       const before = ranges[at - 1]?.to;
       if (before !== undefined && before.index < from.index)
@@ -36,7 +39,7 @@ function rangesAnswer(timelines: readonly ListedTimeline[]): Answer {
   );
   return {
     simple: lines.join("\n"),
-    json: { ranges },
+    json: { ranges, timelines: timelines.map(({ name, parent, state }) => ({ timeline: name, continues: parent, state })) },
     fields: ranges.flatMap((range) => Object.entries(range).map(([name, value]) => [name, String(value)] as const)),
     table: { headings: HEADINGS, rows: ranges.map((range) => Object.values(range).map(String)) },
   };
@@ -131,6 +134,19 @@ function showRestored(call: Call, { timeline, revision, timeMs, bump }: Restored
   });
 }
 
+const remove: Command<ToolIo> = {
+  use: "delete <url> --timeline <name>",
+  short: "Deletes an older timeline of a continuous backup",
+  flags: [TIMELINE_FLAG],
+  required: ["timeline"],
+  checkArgs: exactly(1),
+  run: async (call) => {
+    const name = call.flags.string("timeline");
+    const objects = await orFail("open", () => deleteFromArchive(name, archiveOptions(call, call.args[0] as string, "")));
+    call.context.stdout(`Deleted timeline ${name}, with ${objects} objects.\n`);
+  },
+};
+
 const keygen: Command<ToolIo> = {
   use: "keygen <file>",
   short: "Writes a new age secret key to a file, and prints its public key for --backup-recipient",
@@ -147,5 +163,5 @@ const keygen: Command<ToolIo> = {
 export const backup: Command<ToolIo> = {
   use: "backup",
   short: "Lists, verifies and restores a continuous backup (--backup-url)",
-  commands: [keygen, list, restore, verify],
+  commands: [remove, keygen, list, restore, verify],
 };

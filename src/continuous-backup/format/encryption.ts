@@ -2,15 +2,11 @@
 import { readFile } from "node:fs/promises";
 import { Decrypter, Encrypter, generateX25519Identity, identityToRecipient } from "age-encryption";
 import { ArchiveError, messageOf } from "../errors.ts";
+import { isPluginIdentity, PluginIdentity, type PluginUser } from "./age-plugin.ts";
 import type { Cipher } from "./object.ts";
 
 /** @throws ArchiveError for an invalid key */
 export function encryptTo(recipients: readonly string[]): Cipher {
-  if (recipients.every((recipient) => /^age1tag(pq)?1[^1]+$/.test(recipient))) {
-    throw new ArchiveError(
-      "--backup-recipient has only hardware keys, which a restore cannot use: add a key from `holdfastutl backup keygen`",
-    );
-  }
   const encrypter = new Encrypter();
   for (const recipient of recipients) {
     try {
@@ -24,14 +20,19 @@ export function encryptTo(recipients: readonly string[]): Cipher {
   };
 }
 
-/** `file` is an identity file, as `age-keygen` writes it. @throws ArchiveError if it is none */
-export async function decryptWith(file: string): Promise<Cipher> {
+/**
+ * `file` is an identity file, as `age-keygen` writes it. The identities of plugins are used only with
+ * a `user`, and after the ordinary keys. @throws ArchiveError if it is no such file
+ */
+export async function decryptWith(file: string, user?: PluginUser): Promise<Cipher> {
   const text = await readFile(file, "utf8");
   const decrypter = new Decrypter();
   const lines = text.split("\n").map((line) => line.trim());
   const identities = lines.filter((line) => line !== "" && !/^(#|AGE-PLUGIN-)/.test(line));
+  const plugins = user === undefined ? [] : lines.filter(isPluginIdentity).map((line) => new PluginIdentity(line, user));
+  const all = [...identities, ...plugins];
   try {
-    for (const identity of identities.length === 0 ? [""] : identities) decrypter.addIdentity(identity);
+    for (const identity of all.length === 0 ? [""] : all) decrypter.addIdentity(identity);
   } catch {
     // The library's message may quote the key.
     throw new ArchiveError(`${file} is not an age identity file: it must hold lines that start with AGE-SECRET-KEY-`);

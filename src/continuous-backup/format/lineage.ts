@@ -4,6 +4,8 @@
  * Invariant: a timeline is replaced only by one that continues this archive's data, and only while
  * it still ends where that successor found it. So neither an empty redeployment nor a drill beside
  * a running cluster replaces anything.
+ *
+ * Invariant: the retention deletes no change that exists only in an older timeline.
  */
 import type { Revision } from "../../base/ids.ts";
 import type { Bucket } from "../bucket/bucket.ts";
@@ -58,12 +60,30 @@ export function replaces(successor: Summary, { name, newest }: Summary): boolean
   return end !== undefined && (newest.sequence <= end || (newest.sequence === end + 1 && newest.timeMs < createdMs));
 }
 
+/** True if the retention of `successor` may delete `timeline`. Release 0.3.0 promised to keep its own. */
+export function absorbs({ origin }: Pick<Summary, "origin">, timeline: Summary): boolean {
+  if (origin?.parent === undefined || timeline.origin === undefined) return false;
+  return origin.ancestors.includes(timeline.name) && timeline.newest.sequence <= (origin.replaces[timeline.name] ?? -1);
+}
+
 /** The timelines that may have the newest state. If there are several, an operator must choose. */
 export function currentTimelines(all: readonly Summary[]): readonly Summary[] {
   const withKeys = all.filter(({ newest }) => newest.revision > 1);
   const usable = withKeys.filter((one) => one.snapshots.length > 0 || one.prunedUpTo >= 0 || !endsUnfinished(one));
   const candidates = [usable, withKeys].find((some) => some.length > 0) ?? all.slice(-1);
   return candidates.filter((one) => !candidates.some((other) => replaces(other, one)));
+}
+
+/**
+ * The timelines among which `backup restore` cannot choose. Of unrelated ones that followed each
+ * other, it takes the last, unless that may be an empty redeployment after a disaster. An operator's
+ * recovery is none, and neither is a cluster that has run for longer than its retention.
+ */
+export function defaultTimelines(all: readonly Summary[]): readonly Summary[] {
+  const current = currentTimelines(all);
+  const last = current.at(-1);
+  if (last === undefined || (last.origin?.isRecovered !== true && last.prunedUpTo < 0)) return current;
+  return current.every((one) => one === last || one.newest.timeMs <= creationTimeOf(last.name)) ? [last] : current;
 }
 
 export function timelinesText(timelines: readonly Summary[]): string {

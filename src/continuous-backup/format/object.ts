@@ -41,8 +41,15 @@ export interface Header {
 
 /** See `lineage.ts`. */
 export interface Origin {
-  /** The timelines whose data this one continues, beginning with its parent. */
+  /** The timeline whose data this one continues. Release 0.4.0 has it in `ancestors` instead. */
+  readonly parent?: string | undefined;
+  /**
+   * The earlier timelines of which this one has all changes. Release 0.4.0 deletes all that are
+   * listed here, and itself also lists those that were restored only in part.
+   */
   readonly ancestors: readonly string[];
+  /** It has no parent, but began with a snapshot file or with `--force-new-cluster`. */
+  readonly isRecovered?: boolean | undefined;
   /** The timelines in whose place it began, each with its last sequence at that time. */
   readonly replaces: Readonly<Record<string, number>>;
 }

@@ -13,6 +13,7 @@ import { ArchiveError } from "../errors.ts";
 import { currentTimelines, endsUnfinished, readSummaries, replaces, type Summary, timelinesText } from "../format/lineage.ts";
 import { clusterDigest, reservationPath } from "../format/names.ts";
 import { encodeObject } from "../format/object.ts";
+import { restoredFromText } from "../format/restored-from.ts";
 import type { Archive } from "./archive.ts";
 import { planRestore, pointText, type Target } from "./plan.ts";
 import { openTemporaryFile, sourceOf } from "./spool.ts";
@@ -51,7 +52,8 @@ export async function restoreFounder(archive: Archive, config: BackupConfig, sit
   try {
     const point = await writePoint(archive, choice, file, await openTemporaryFile(disk, `${scratch}/revisions`));
     const onRows = (rows: number): void => archive.onProgress(`writing the store, ${rows} rows so far`);
-    await writeFounder({ source: await sourceOf(file), restoredFrom: timeline.name }, { ...site.config, ...site.deps, onRows });
+    const restoredFrom = restoredFromText({ timeline: timeline.name, wholeUpTo: point.wholeUpTo });
+    await writeFounder({ source: await sourceOf(file), restoredFrom }, { ...site.config, ...site.deps, onRows });
     await rejectIfGrown(archive, timelines);
     // This cluster may serve and be lost before its first upload. The next one must not repeat its
     // revisions. Several founders reserve nothing, because they must all get the same bump.

@@ -1,7 +1,7 @@
 /** Chooses the timeline and the objects for a restore. */
 import type { LogIndex, Revision } from "../../base/ids.ts";
 import { ArchiveError } from "../errors.ts";
-import { currentTimelines, type Summary, timelinesText } from "../format/lineage.ts";
+import { defaultTimelines, type Summary, timelinesText } from "../format/lineage.ts";
 import { type ArchiveObject, compareAge, type Point } from "../format/names.ts";
 import type { Range, Timeline } from "./timeline.ts";
 
@@ -36,7 +36,7 @@ export function chooseTimeline(timelines: readonly Summary[], target: Target, na
   const holding = revision === undefined ? [] : begun.filter(({ newest }) => newest.revision >= Math.max(2, revision));
   if (holding.length > 1)
     throw new ArchiveError(`several timelines have revision ${revision}: choose one of ${names(holding)} with --timeline`);
-  const candidates = holding.length > 0 ? holding : currentTimelines(begun);
+  const candidates = holding.length > 0 ? holding : defaultTimelines(begun);
   if (candidates.length <= 1) return candidates[0] ?? (timelines[0] as Summary);
   throw new ArchiveError(
     "several clusters have written to this backup concurrently, or without being restored from it: " +

@@ -4,6 +4,7 @@ import type { Revision } from "../../base/ids.ts";
 import { ArchiveError } from "../errors.ts";
 import { BUMP_MARGIN, type Summary } from "../format/lineage.ts";
 import { reservedRevisionOf } from "../format/names.ts";
+import type { RestoredFrom } from "../format/restored-from.ts";
 import type { Archive } from "./archive.ts";
 import type { Target } from "./plan.ts";
 import { replayFrom } from "./replay.ts";
@@ -18,10 +19,7 @@ export interface Choice {
   readonly bump: number | "safe";
 }
 
-export interface RestoredPoint {
-  readonly timeline: string;
-  /** The newest revision of that timeline. */
-  readonly endedAt: Revision;
+export interface RestoredPoint extends RestoredFrom {
   /** Before the bump. */
   readonly revision: Revision;
   readonly timeMs: number;
@@ -42,7 +40,9 @@ export async function writePoint(archive: Archive, choice: Choice, file: DiskFil
     const bump = choice.bump === "safe" ? safeBump : choice.bump;
     if (!Number.isSafeInteger(revision + bump)) throw new ArchiveError(`revision ${revision + bump} is too large`);
     await writeSnapshotFile(file, replayed, spool, { bumpTo: bump === 0 ? undefined : revision + bump, onProgress: archive.onProgress });
-    return { timeline: timeline.name, endedAt: timeline.newest.revision, revision, timeMs, bump, safeBump };
+    const { newest } = timeline;
+    const wholeUpTo = replayed.mark.index >= newest.index && revision >= newest.revision ? newest.index : undefined;
+    return { timeline: timeline.name, endedAt: newest.revision, wholeUpTo, revision, timeMs, bump, safeBump };
   } finally {
     await scratch.close();
   }

@@ -1,6 +1,6 @@
 /** `backup list`, `verify` and `keygen`. */
 
-import type { Summary } from "../format/lineage.ts";
+import { absorbs, defaultTimelines, type Summary } from "../format/lineage.ts";
 import { chooseTimeline } from "../restore/plan.ts";
 import { type Range, readTimeline, type Timeline } from "../restore/timeline.ts";
 import { type Verified, verifyTimeline } from "../restore/verify.ts";
@@ -10,6 +10,8 @@ export interface ListedTimeline {
   readonly name: string;
   /** The timeline whose data it continues. */
   readonly parent: string | undefined;
+  /** "expiring": a current timeline has all its changes. "kept": only an operator deletes it. */
+  readonly state: "current" | "expiring" | "kept";
   /** Oldest first. Between two ranges is a gap. */
   readonly ranges: readonly Range[];
   readonly objects: number;
@@ -25,11 +27,13 @@ export interface Verification {
   readonly undecrypted: number;
 }
 
-function listed(timeline: Timeline, { origin }: Summary): ListedTimeline {
+function listed(timeline: Timeline, summary: Summary, all: readonly Summary[]): ListedTimeline {
+  const current = defaultTimelines(all);
   const ranges = timeline.ranges();
   return {
     name: timeline.name,
-    parent: origin?.ancestors[0],
+    parent: summary.origin?.parent ?? summary.origin?.ancestors[0],
+    state: current.includes(summary) ? "current" : current.some((one) => absorbs(one, summary)) ? "expiring" : "kept",
     ranges,
     objects: timeline.objects.length,
     isRestorableToEnd: ranges.at(-1)?.to.index === timeline.newest.index,
@@ -42,7 +46,7 @@ export function listArchive(options: ArchiveOptions & { readonly latest?: boolea
     const timelines: ListedTimeline[] = [];
     for (const summary of summaries) {
       const timeline = await readTimeline(archive, summary.name, options.latest === true ? summary.snapshots.at(-1)?.sequence : 0);
-      if (timeline !== undefined) timelines.push(listed(timeline, summary));
+      if (timeline !== undefined) timelines.push(listed(timeline, summary, summaries));
     }
     return timelines;
   });
@@ -56,7 +60,7 @@ export function verifyArchive(options: ArchiveOptions & { readonly timeline?: st
       const timeline = await readTimeline(archive, summary.name);
       if (timeline === undefined) continue;
       results.push(await verifyTimeline(archive, timeline));
-      timelines.push(listed(timeline, summary));
+      timelines.push(listed(timeline, summary, all));
     }
     const undecrypted = results.reduce((sum, result) => sum + result.undecrypted, 0);
     return { timelines, problems: results.flatMap(({ problems }) => problems), undecrypted };

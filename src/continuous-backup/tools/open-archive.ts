@@ -7,6 +7,7 @@ import { openBucket } from "../bucket/open-bucket.ts";
 import { patientBucket } from "../bucket/patient-bucket.ts";
 import { TimedBucket } from "../bucket/timed-bucket.ts";
 import { ArchiveError, messageOf } from "../errors.ts";
+import type { PluginUser } from "../format/age-plugin.ts";
 import { readSummaries, type Summary } from "../format/lineage.ts";
 import type { Archive } from "../restore/archive.ts";
 import { chooseTimeline, type Target } from "../restore/plan.ts";
@@ -14,6 +15,8 @@ import { chooseTimeline, type Target } from "../restore/plan.ts";
 export interface ArchiveOptions extends Pick<Archive, "url" | "onProgress" | "onWarning"> {
   /** A file with age secret keys. */
   readonly identityFile?: string | undefined;
+  /** Without one, the identities of age plugins in that file are ignored. */
+  readonly pluginUser?: PluginUser | undefined;
 }
 
 export interface PointOptions extends ArchiveOptions {
@@ -27,9 +30,10 @@ export async function withArchive<T>(
   options: ArchiveOptions,
   work: (archive: Archive, timelines: readonly Summary[]) => Promise<T>,
 ): Promise<T> {
-  const { url, identityFile, onProgress, onWarning } = options;
+  const { url, identityFile, pluginUser, onProgress, onWarning } = options;
   const address = addressOf(url);
-  const cipher = identityFile === undefined ? undefined : await (await import("../format/encryption.ts")).decryptWith(identityFile);
+  const cipher =
+    identityFile === undefined ? undefined : await (await import("../format/encryption.ts")).decryptWith(identityFile, pluginUser);
   const bucket = patientBucket(new TimedBucket(await openBucket(address, "tool"), url, systemClock()), systemClock(), onProgress);
   const abort = new AbortController();
   const { signal } = abort;

@@ -27,6 +27,8 @@ export interface ArchivedPrefix {
   readonly kvs: readonly KeyValue[];
   /** Has seen the later deletions of the jobs in `kvs`. */
   readonly jobs: JobFates;
+  /** Passes a deletion to `jobs`, if it concerns them. */
+  onDeleted(key: string, revision: Revision): void;
   /** In seconds. Undefined if the lease did not exist at that point. */
   ttlOf(lease: bigint): number | undefined;
 }
@@ -53,14 +55,14 @@ export function readPrefix(prefix: Uint8Array, options: PointOptions): Promise<A
     });
     const jobs = new JobFates();
     const payloads = new Set(live.allKeys().flatMap((key) => jobKeyOf(key)?.payload ?? []));
-    if (payloads.size > 0) {
-      await readDeletions(archive, timeline.name, mark.revision, (key, revision) => {
-        const job = jobKeyOf(key);
-        if (job === undefined || payloads.has(job.payload)) jobs.onDeleted(key, revision);
-      });
-    }
+    const onDeleted = (key: string, revision: Revision): void => {
+      const job = jobKeyOf(key);
+      if (job === undefined || payloads.has(job.payload)) jobs.onDeleted(key, revision);
+    };
+    if (payloads.size > 0) await readDeletions(archive, timeline.name, mark.revision, onDeleted);
     return {
       jobs,
+      onDeleted,
       revision: mark.revision,
       timeMs: mark.timeMs,
       mayBeEarlier,

@@ -5,6 +5,7 @@ import type { DiskFile } from "../../base/disk.ts";
 import { systemDisk } from "../../base/system/disk.ts";
 import type { BackupInput, Restored } from "../../offline/index.ts";
 import { type Patience, type RestoreSettings, restoreGenerated } from "../../offline/tools/store-tools.ts";
+import { restoredFromText } from "../format/restored-from.ts";
 import { openTemporaryFile, sourceOf } from "../restore/spool.ts";
 import { type Choice, type RestoredPoint, writePoint } from "../restore/write-point.ts";
 import { type PointOptions, timelineFor, withArchive } from "./open-archive.ts";
@@ -41,7 +42,7 @@ export async function restoreToDirectory(
     const file = await openTemporaryFile(systemDisk(), `${scratch}/snapshot`);
     try {
       point = await download(file, `${scratch}/revisions`, options);
-      return { source: await sourceOf(file), restoredFrom: `${point.timeline} ${point.endedAt}`, close: () => file.close() };
+      return { source: await sourceOf(file), restoredFrom: restoredFromText(point), close: () => file.close() };
     } catch (error) {
       await file.close();
       throw error;

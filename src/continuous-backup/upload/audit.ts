@@ -1,6 +1,6 @@
 /** The uploader's periodic checks that a restore would reach its tail, and would choose it. */
 import { ArchiveError, DamagedObjectError } from "../errors.ts";
-import { currentTimelines, readSummaries, replaces, timelinesText } from "../format/lineage.ts";
+import { currentTimelines, defaultTimelines, readSummaries, replaces, timelinesText } from "../format/lineage.ts";
 import { listTimelines } from "../format/listing.ts";
 import { timelineOf } from "../format/names.ts";
 import { ChainCheck } from "./chain-check.ts";
@@ -51,14 +51,16 @@ export class Audit {
     const all = await readSummaries(bucket, signal);
     const own = all.find(({ name }) => name === timelineOf(tail));
     // A drill looks like this cluster's successor until this timeline grows.
-    if (own !== undefined && all.some((other) => other.origin !== undefined && replaces(other, own))) this.#writer.requestMark();
-    const rivals = currentTimelines(all).filter((one) => one !== own && one.newest.revision > 1);
+    const [current, byDefault] = [currentTimelines(all), defaultTimelines(all)];
+    const isReplaced = own !== undefined && all.some((other) => other.origin !== undefined && replaces(other, own));
+    if (isReplaced || (own !== undefined && current.includes(own) && !byDefault.includes(own))) this.#writer.requestMark();
+    const rivals = (config.restores ? current : byDefault).filter((one) => one !== own && one.newest.revision > 1);
     this.#harmless = rivals.length === 0 ? names.join() : undefined;
     if (rivals.length === 0) return;
     throw new ArchiveError(
       `${config.address.url} also has data that this cluster was not restored from: timeline ${timelinesText(rivals)}. ` +
         "If this cluster should have that data, restore it with `holdfastutl backup restore --timeline`, and set --backup-restore auto " +
-        "for the future. Otherwise move that folder away, because a restore does not choose between the two",
+        "for the future. Otherwise move that folder away or run `holdfastutl backup delete`, because a restore does not choose between the two",
     );
   }
 }

@@ -4,15 +4,17 @@ import { utf8Text } from "../../base/bytes/bytes.ts";
 import { EMPTY_ORIGIN, entryAt, fingerprintOf, sameFingerprint } from "../../server/history-identity/history-identity.ts";
 import { openRow } from "../../server/state/checked-row.ts";
 import { RESTORED_FROM_KEY } from "../../server/state/meta-rows.ts";
-import { BUMP_MARGIN, replaces, type Summary } from "../format/lineage.ts";
+import { absorbs, BUMP_MARGIN, replaces, type Summary } from "../format/lineage.ts";
 import { historyIdentityOfTimeline } from "../format/names.ts";
 import type { Origin } from "../format/object.ts";
+import { parseRestoredFrom } from "../format/restored-from.ts";
 import type { UploaderParts } from "./context.ts";
 import { historyIdentityDigest } from "./evidence.ts";
 
 export async function originOf(member: UploaderParts, timelines: readonly Summary[]): Promise<Origin> {
   const row = await member.state.backend.get(RESTORED_FROM_KEY);
-  const [restoredFrom, endedAt] = row === undefined ? [] : utf8Text(openRow(RESTORED_FROM_KEY, row, "restored timeline")).split(" ");
+  const text = row === undefined ? "" : utf8Text(openRow(RESTORED_FROM_KEY, row, "restored timeline"));
+  const { timeline: restoredFrom, endedAt, wholeUpTo = -1 } = parseRestoredFrom(text);
   const { historyIdentity } = member.consensus.guard;
   const fork = timelines.findLast(
     ({ name }) => historyIdentity !== undefined && historyIdentityOfTimeline(name) === historyIdentityDigest(member),
@@ -27,10 +29,14 @@ export async function originOf(member: UploaderParts, timelines: readonly Summar
   const former = parent ?? (fork !== undefined && member.state.store.revision >= fork.newest.revision ? fork : undefined);
   const replaced = timelines.filter((one) => isRestored || one === former || (former !== undefined && replaces(former, one)));
   // A parent that has grown since the restore belongs to a cluster that kept running.
-  const isDrill = isFirst && parent !== undefined && endedAt !== undefined && parent.newest.revision > Number(endedAt);
-  const earlier = parent?.origin?.ancestors.filter((ancestor) => timelines.some(({ name }) => name === ancestor)) ?? [];
+  const isDrill = isFirst && parent !== undefined && endedAt !== undefined && parent.newest.revision > endedAt;
+  const isWhole = parent !== undefined && (!isFirst || parent.newest.index <= wholeUpTo);
+  const earlier = parent === undefined ? [] : timelines.filter((one) => absorbs(parent, one));
+  const beganWithData = historyIdentity !== undefined && historyIdentity.origin !== EMPTY_ORIGIN;
   return {
-    ancestors: parent === undefined ? [] : [parent.name, ...earlier],
+    parent: parent?.name,
+    ancestors: [...(isWhole && parent.origin !== undefined ? [parent] : []), ...earlier].map(({ name }) => name),
+    isRecovered: beganWithData && parent === undefined && fork === undefined,
     replaces: isDrill ? {} : Object.fromEntries(replaced.map(({ name, newest }) => [name, newest.sequence])),
   };
 }

@@ -4,18 +4,15 @@
  * Invariant: every point within the retention stays restorable. The new oldest snapshot is older
  * than the retention, is an ancestor of the tail, and has passed its checksum. A marker then hides
  * everything before it in one step, so an interrupted deletion leaves no broken range. Another
- * timeline is deleted only if it is a replaced ancestor, and this one covers the whole retention.
+ * timeline is deleted only if this one has all its changes, and covers the whole retention.
  */
-import { readSummaries, replaces } from "../format/lineage.ts";
-import { listChangesFolders, listObjects, listSnapshots, listTimelines } from "../format/listing.ts";
-import { type ArchiveObject, changesFolder, objectAt, originPath, snapshotsFolder, timelineOf } from "../format/names.ts";
-import { encodeObject } from "../format/object.ts";
+import { deleteHidden, deleteTimeline, hideBefore } from "../format/deletion.ts";
+import { absorbs, readSummaries } from "../format/lineage.ts";
+import { listObjects, listSnapshots, listTimelines } from "../format/listing.ts";
+import { type ArchiveObject, changesFolder, timelineOf } from "../format/names.ts";
 import type { UploadContext } from "./context.ts";
 import type { Expiry } from "./expiry.ts";
 import { readHeader } from "./locate.ts";
-
-const CONCURRENT_DELETIONS = 8;
-const SEQUENCE_MAX = 10 ** 12 - 1;
 
 /** Returns the number of deleted objects. */
 export async function prune(context: UploadContext, tail: ArchiveObject, expiry: Expiry): Promise<number> {
@@ -26,6 +23,7 @@ export async function prune(context: UploadContext, tail: ArchiveObject, expiry:
   let upTo = prunedUpTo;
   const oldest = expired.length < 2 ? undefined : await newestAncestor(context, tail, expired.slice(1));
   if (oldest !== undefined && (await readHeader(context, oldest)) !== undefined) {
+    await confirmQuorum(context);
     await hideBefore(context, oldest);
     upTo = oldest.sequence;
   }
@@ -33,11 +31,9 @@ export async function prune(context: UploadContext, tail: ArchiveObject, expiry:
   return deleted + (expired.length === 0 ? 0 : await deleteAncestors(context, snapshots.at(-1) as ArchiveObject));
 }
 
-async function hideBefore({ member, bucket, coding, signal }: UploadContext, oldest: ArchiveObject): Promise<void> {
-  // A member that is cut off from the cluster may have an outdated tail.
+/** A member that is cut off from the cluster may have an outdated tail. */
+async function confirmQuorum({ member, signal }: UploadContext): Promise<void> {
   await member.consensus.barrier.wait(signal);
-  const { path } = objectAt(timelineOf(oldest), oldest, "oldest");
-  await bucket.put(path, encodeObject({ path }, [], { codec: coding.codec }), signal);
 }
 
 async function deleteAncestors(context: UploadContext, snapshot: ArchiveObject): Promise<number> {
@@ -51,22 +47,12 @@ async function deleteAncestors(context: UploadContext, snapshot: ArchiveObject):
     // It has no summary if an earlier deletion was interrupted.
     const ancestor = all.find((one) => one.name === name);
     if (ancestor !== undefined) {
-      if (!replaces(own, ancestor) || (await readHeader(context, snapshot)) === undefined) continue;
-      await hideBefore(context, { ...ancestor.newest, sequence: SEQUENCE_MAX });
+      if (!absorbs(own, ancestor) || (await readHeader(context, snapshot)) === undefined) continue;
+      await confirmQuorum(context);
     }
-    await bucket.remove(originPath(name), signal);
-    deleted += (await deleteHidden(context, name, SEQUENCE_MAX)) + (await deleteBefore(context, snapshotsFolder(name), SEQUENCE_MAX + 1));
+    deleted += await deleteTimeline(context, name, ancestor?.newest);
   }
   return deleted;
-}
-
-async function deleteHidden(context: UploadContext, timeline: string, upTo: number): Promise<number> {
-  const { bucket, signal } = context;
-  let deleted = 0;
-  for (const folder of await listChangesFolders(bucket, timeline, signal)) {
-    if (folder <= changesFolder(timeline, upTo)) deleted += await deleteBefore(context, folder, upTo + 1);
-  }
-  return deleted + (await deleteBefore(context, snapshotsFolder(timeline), upTo));
 }
 
 /** Follows the parents from `tail`, with one folder in memory at a time. */
@@ -92,13 +78,4 @@ async function newestAncestor(
     id = parent;
   }
   return undefined;
-}
-
-/** Includes the temporary files that a crash has left. */
-async function deleteBefore({ bucket, signal }: UploadContext, folder: string, sequence: number): Promise<number> {
-  const names = (await bucket.list(folder, signal)).filter((name) => Number(/^(\d{12})-i\d/.exec(name)?.[1]) < sequence);
-  for (let at = 0; at < names.length; at += CONCURRENT_DELETIONS) {
-    await Promise.all(names.slice(at, at + CONCURRENT_DELETIONS).map((name) => bucket.remove(folder + name, signal)));
-  }
-  return names.length;
 }
