@@ -97,6 +97,8 @@ class EmbeddedMember implements EtcdServer {
   #status: EtcdStatus = "starting";
   /** Only the first instance may found a cluster, or force a new one and remove its members. */
   #hasStarted = false;
+  /** The last outages in a row that a failed read has caused. */
+  #readFaults = 0;
   #options: InternalStartOptions = {};
   #client: EtcdClient | undefined;
   readonly #leaderChanges = new LeaderChanges(() => this.leader);
@@ -137,7 +139,8 @@ class EmbeddedMember implements EtcdServer {
       logger: this.#context.logger,
       startInstance: async () => this.#whenReplayed(await this.#startInstance()),
       onStarted: (instance) => this.#follow(instance),
-      onOutage: () => {
+      onOutage: (outage) => {
+        this.#readFaults = outage instanceof UnreadableDiskError ? this.#readFaults + 1 : 0;
         this.#setStatus("waiting");
         this.#clientListeners.accept();
       },
@@ -348,6 +351,7 @@ class EmbeddedMember implements EtcdServer {
         fetchMembers: this.#transports.membersFetcher(transport),
         joinNetwork: this.#transports.joinNetwork(joining?.access),
         discoverCluster: this.#discovery(),
+        suspectsDisk: this.#readFaults > 1,
         ...backupOptions,
         observer: {
           ...metricsObserver(this.metrics, () => this.#memberId, clock),

@@ -63,6 +63,8 @@ export interface ServerOptions {
     | undefined;
   /** Default: a new cluster starts empty. */
   readonly restorer?: BackupRestorer | undefined;
+  /** Failed reads have stopped this member repeatedly, so the start looks for a bad sector. */
+  readonly suspectsDisk?: boolean | undefined;
   /** Called once, when the IDs are known and before any peer is contacted. */
   readonly onIdentity?: ((identity: { memberId: MemberId; clusterId: ClusterId }) => void) | undefined;
 }
@@ -151,6 +153,7 @@ export class Server {
       joinClient,
       transport: options.transport,
       restorer: options.restorer,
+      suspectsDisk: options.suspectsDisk,
       discoverCluster: options.discoverCluster,
       walHooks: {
         // In a cluster, a hung fsync must leave the event loop free to hand over and to forward

@@ -2,12 +2,14 @@
 import { existsSync, readFileSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { BackendCorruptError, BackendReadError } from "../../src/backend/index.ts";
 import type { Clock } from "../../src/base/clock.ts";
+import type { Disk, DiskFile } from "../../src/base/disk.ts";
 import type { EtcdError } from "../../src/base/errors.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
+import { systemDisk } from "../../src/base/system/disk.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { RowCorruptError } from "../../src/mvcc/index.ts";
 import { overwrite } from "../chaos/sweep/files/damage-file.ts";
@@ -60,6 +62,49 @@ test.for([
   for (const server of before) server.fail(error);
   await eventually("all serve again", () => members.every(({ server, status }) => !before.includes(server) && status === "ready"));
   for (const member of members) expect(await get(member, "key/29")).toBe("value 29");
+});
+
+describe("a read that keeps failing", () => {
+  const FAULT = Object.assign(new Error("EIO"), { code: "EIO", syscall: "read" });
+
+  /** Stops the members twice. The start's search fails `failures` times in each. Returns who was healed. */
+  async function healedAfter(names: readonly string[], failures: number): Promise<string[]> {
+    const left = new Map<string, number>();
+    const real = systemDisk();
+    const open: Disk["open"] = async (path, options) => {
+      const file = await real.open(path, options);
+      const directory = [...left.keys()].find((one) => path.startsWith(`${one}/member/snap/db/`));
+      if (directory === undefined || options?.readOnly !== true || !path.includes("MANIFEST")) return file;
+      const read: DiskFile["read"] = (position, length) => {
+        if (length < 2 ** 20 || (left.get(directory) as number) <= 0) return file.read(position, length);
+        left.set(directory, (left.get(directory) as number) - 1);
+        return Promise.reject(FAULT);
+      };
+      return Object.assign(Object.create(null), { read, close: () => file.close(), sizeBytes: () => file.sizeBytes() });
+    };
+    const cluster = await filled(["a", "b", "c"], { disk: { ...real, open } });
+    for (const name of names) left.set(cluster.directory(name), failures);
+    const members = names.map((name) => cluster.member(name));
+    for (const _ of ["first", "second"]) {
+      const before = members.map(({ server }) => server);
+      for (const server of before) server.fail(new BackendReadError(FAULT));
+      await eventually("they serve again", () => members.every(({ server, status }) => !before.includes(server) && status === "ready"));
+    }
+    for (const member of members) expect(await get(member, "key/29")).toBe("value 29");
+    return names.filter((name) => existsSync(join(cluster.directory(name), "member/damaged-1")));
+  }
+
+  test("is healed by the other members", async () => {
+    expect(await healedAfter(["a"], Number.POSITIVE_INFINITY)).toEqual(["a"]);
+  });
+
+  test("changes nothing if the disk recovers", async () => {
+    expect(await healedAfter(["a"], 5)).toEqual([]);
+  });
+
+  test("makes no majority set its data aside", async () => {
+    expect((await healedAfter(["a", "b", "c"], Number.POSITIVE_INFINITY)).length).toBeLessThanOrEqual(1);
+  });
 });
 
 test("a member that rebuilds its store does not serve the earlier states that it replays", async () => {

@@ -26,6 +26,8 @@ export interface BootstrapOptions {
   /** Finds the members of a new cluster that the configuration does not name. */
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
   readonly restorer?: BackupRestorer | undefined;
+  /** See `ServerOptions.suspectsDisk`. */
+  readonly suspectsDisk?: boolean | undefined;
   readonly walHooks: Partial<Pick<WalOptions, "onSyncMs" | "onWriteMs" | "mayBlock">>;
 }
 

@@ -4,11 +4,12 @@
  * validated.
  */
 
-import type { DirectoryLock } from "../../backend/index.ts";
+import { type DirectoryLock, isReadFault } from "../../backend/index.ts";
 import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import { Wal } from "../../wal/index.ts";
 import { readRecord } from "../joining/replica-record.ts";
 import { forgetIfAddedAgain } from "./added-again.ts";
+import { findBadSector } from "./bad-sector.ts";
 import type { Booted, BootstrapOptions, MemberData } from "./booted.ts";
 import { BootstrapError, DataDamagedError, isDamage } from "./bootstrap-error.ts";
 import { resumeHealing, startDamaged } from "./damaged-start.ts";
@@ -82,9 +83,15 @@ async function bootFromDirectory(options: BootstrapOptions): Promise<MemberData>
   }
   try {
     if (!hasLog) throw new DataDamagedError(`the write-ahead log is missing in ${config.walDirectory} (if it is elsewhere, set --wal-dir)`);
+    const badSector = options.suspectsDisk === true ? await findBadSector(options, known) : undefined;
+    if (badSector !== undefined) throw badSector;
     return await restart(options, known);
   } catch (error) {
-    if (!isDamage(error)) throw error;
-    return startDamaged(options, known, error);
+    const damage = isDamage(error) ? error : isReadFault(error) ? await findBadSector(options, known) : undefined;
+    if (damage === undefined) throw error;
+    return startDamaged(options, known, damage).catch((failure: unknown) => {
+      // A disk that fails writes too has more than a bad sector, and the restart is retried.
+      throw isReadFault(damage) && (failure as NodeJS.ErrnoException).code === "EIO" ? damage.cause : failure;
+    });
   }
 }
