@@ -1,11 +1,16 @@
 # Three members on one host: docker compose -f deploy/compose.yaml up -d
 # Clients on the host reach them at 127.0.0.1:2379, :22379 and :32379. A member whose volume was removed joins again by itself.
+# Set ETCD_CLUSTER_SECRET to the output of `holdfastutl secret generate`. Without it, the ports have no TLS.
 x-secret: &secret
-  ETCD_CLUSTER_SECRET: ${ETCD_CLUSTER_SECRET:?set it to the output of holdfastutl secret generate}
+  ETCD_CLUSTER_SECRET:
 
 x-member: &member
   image: ${HOLDFAST_IMAGE:-holdfast:0.4.0}
-  entrypoint: [/usr/local/bin/etcd, join, "https://n1:2380,https://n2:2380,https://n3:2380"]
+  entrypoint:
+    - /usr/local/bin/etcd
+    - join
+    - http${ETCD_CLUSTER_SECRET:+s}://n1:2380,http${ETCD_CLUSTER_SECRET:+s}://n2:2380,http${ETCD_CLUSTER_SECRET:+s}://n3:2380
+    - --shrink-on-close=false
   # For a continuous backup: ETCD_BACKUP_URL, ETCD_BACKUP_RESTORE=auto and the bucket's credentials.
   env_file: [{ path: backup.env, required: false }]
   cap_drop: [ALL]
@@ -19,13 +24,13 @@ services:
     command: &flags
       - --autopilot
       - --data-dir=/var/lib/etcd/default
-      - --listen-peer-urls=https://0.0.0.0:2380
-      - --listen-client-urls=https://0.0.0.0:2379
+      - --listen-peer-urls=http${ETCD_CLUSTER_SECRET:+s}://0.0.0.0:2380
+      - --listen-client-urls=http${ETCD_CLUSTER_SECRET:+s}://0.0.0.0:2379
     environment:
       <<: *secret
       ETCD_NAME: n1
-      ETCD_INITIAL_ADVERTISE_PEER_URLS: https://n1:2380
-      ETCD_ADVERTISE_CLIENT_URLS: https://n1:2379
+      ETCD_INITIAL_ADVERTISE_PEER_URLS: http${ETCD_CLUSTER_SECRET:+s}://n1:2380
+      ETCD_ADVERTISE_CLIENT_URLS: http${ETCD_CLUSTER_SECRET:+s}://n1:2379
     ports: ["127.0.0.1:2379:2379"]
     volumes: ["n1:/var/lib/etcd"]
   n2:
@@ -34,8 +39,8 @@ services:
     environment:
       <<: *secret
       ETCD_NAME: n2
-      ETCD_INITIAL_ADVERTISE_PEER_URLS: https://n2:2380
-      ETCD_ADVERTISE_CLIENT_URLS: https://n2:2379
+      ETCD_INITIAL_ADVERTISE_PEER_URLS: http${ETCD_CLUSTER_SECRET:+s}://n2:2380
+      ETCD_ADVERTISE_CLIENT_URLS: http${ETCD_CLUSTER_SECRET:+s}://n2:2379
     ports: ["127.0.0.1:22379:2379"]
     volumes: ["n2:/var/lib/etcd"]
   n3:
@@ -44,8 +49,8 @@ services:
     environment:
       <<: *secret
       ETCD_NAME: n3
-      ETCD_INITIAL_ADVERTISE_PEER_URLS: https://n3:2380
-      ETCD_ADVERTISE_CLIENT_URLS: https://n3:2379
+      ETCD_INITIAL_ADVERTISE_PEER_URLS: http${ETCD_CLUSTER_SECRET:+s}://n3:2380
+      ETCD_ADVERTISE_CLIENT_URLS: http${ETCD_CLUSTER_SECRET:+s}://n3:2379
     ports: ["127.0.0.1:32379:2379"]
     volumes: ["n3:/var/lib/etcd"]
 

@@ -63,6 +63,13 @@ describe("failure tolerance", () => {
     expect(found(cluster([{}, {}, {}], { read: { error: "timed out" } }))).toEqual(["critical linearizable-read"]);
   });
 
+  it("reports a cluster that has shrunk to one voter, but not one that always had one", () => {
+    const shrunk = { status: { errors: ["holdfast: the cluster has shrunk to one voter, and tolerates no failure"] } };
+    expect(found(cluster([shrunk, { ...DOWN, isLearner: true }]))).toEqual(["warning single-voter", "warning member-down"]);
+    expect(found(cluster([shrunk]))).toEqual(["note single-voter"]);
+    expect(found(cluster([{}]))).toEqual([]);
+  });
+
   it("takes the leader of the newest term", () => {
     const later = { status: { leader: "2", term: "10" } };
     expect(diagnose(cluster([{}, later, later])).members.map(({ isLeader }) => isLeader)).toEqual([false, true, false]);

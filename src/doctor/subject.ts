@@ -37,9 +37,11 @@ export function namesOf(members: readonly MemberReport[]): string {
   return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
 }
 
-/** The member's own errors. A missing leader and alarms concern the whole cluster. */
+export const SINGLE_VOTER: RegExp = /^holdfast: the cluster has shrunk to one voter/;
+
+/** The member's own errors. A missing leader, alarms and a single voter concern the whole cluster. */
 export function ownErrors({ status }: MemberReport): readonly string[] {
-  return status?.errors.filter((error) => !/^etcdserver: no leader$|\balarm:/.test(error)) ?? [];
+  return status?.errors.filter((error) => !/^etcdserver: no leader$|\balarm:/.test(error) && !SINGLE_VOTER.test(error)) ?? [];
 }
 
 export function isInCrashLoop({ vitals }: MemberReport): boolean {

@@ -14,9 +14,10 @@ import { type EtcdServer, startEtcd } from "./start-etcd.ts";
 export { enableAuthentication, rootPasswordProblem } from "./joining/root-password.ts";
 export { isScaledAway, SERVICE_ACCOUNT } from "./joining/stateful-set.ts";
 
-export interface ClusterToJoin extends Pick<ReplicaConfig, "dns" | "knownCluster"> {
+export interface ClusterToJoin extends Pick<ReplicaConfig, "dns" | "knownCluster" | "impliesMinVoters"> {
   readonly bootstrap?: boolean | undefined;
   readonly maxVoters?: number | undefined;
+  readonly shrinkOnClose?: boolean | undefined;
   readonly isStandalone?: boolean;
   /** The peer URLs of the founders. Empty with `dns`, and for a store that one machine uses. */
   readonly founders: readonly string[];
@@ -34,7 +35,7 @@ export async function startInCluster(config: EtcdConfig, options: InternalStartO
     const message = "a member that joins automatically must keep all of its data in its data directory";
     throw new ConfigError([{ setting: "wal-dir", message }]);
   }
-  const { founders, dns, serviceNames, credentials, knownCluster } = cluster;
+  const { founders, dns, serviceNames, credentials, knownCluster, shrinkOnClose, impliesMinVoters } = cluster;
   const { bootstrap = true, maxVoters = MAX_VOTERS_DEFAULT, isStandalone = false } = cluster;
   const hosts = (dns === undefined ? founders : [dns.url]).map((url) => parseUrl(url).host);
   const service = {
@@ -50,7 +51,7 @@ export async function startInCluster(config: EtcdConfig, options: InternalStartO
     key: config.clientKeyFile || config.keyFile || undefined,
   };
   const join = {
-    replica: { service, dns, bootstrap, maxVoters, knownCluster, isStandalone },
+    replica: { service, dns, bootstrap, maxVoters, knownCluster, isStandalone, keepsVoters: shrinkOnClose === false, impliesMinVoters },
     access: { credentials, tls, port: resolved.tls.client },
   };
   // Root may add the replicas through the member API, which limits the learners.

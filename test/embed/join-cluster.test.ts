@@ -89,6 +89,32 @@ inFull("a store grows from one machine to five replicas, and shrinks to three an
   expect(await read(await deployment.start(1, [1]), "from")).toBe("one");
 });
 
+inFull("with shrinkOnClose: false on two of three replicas, the first two to close can start again", LONG, async () => {
+  const deployment = await Deployment.create();
+  const start = (at: number): Promise<Replica> => deployment.start(at, [0, 1, 2], { shrinkOnClose: at === 2 });
+  const replicas = await Promise.all([start(0), start(1), start(2)]);
+  await deployment.untilVoters(replicas[0], [0, 1, 2]);
+  await replicas[0].client.put("k", "kept");
+  for (const replica of replicas) await replica.close();
+  const [first, second] = await Promise.all([start(0), start(1)]);
+  expect(await read(second, "k")).toBe("kept");
+  await deployment.untilVoters(first, [0, 1, 2]);
+});
+
+inFull("a cluster reports that it has shrunk to one voter, until a second one returns", LONG, async () => {
+  const deployment = await Deployment.create();
+  const errorsOf = async ({ client }: Replica): Promise<readonly string[]> => (await client.maintenance.status()).errors;
+  const first = await deployment.start(0, [0]);
+  expect(await errorsOf(first)).toEqual([]);
+  await (await deployment.start(1, [0, 1])).close();
+  expect(await errorsOf(first)).toEqual([expect.stringContaining("shrunk to one voter")]);
+  const second = await deployment.start(1, [0, 1]);
+  await eventually("both vote", async () => (await errorsOf(first)).length === 0);
+  // Its settings say that one replica is intended.
+  await second.leave();
+  await eventually("it is alone on purpose", async () => (await errorsOf(first)).length === 0);
+});
+
 inFull("a replica returns after it was wiped or removed, and its client survives the removal", LONG, async () => {
   const deployment = await Deployment.create();
   const start = (at: number): Promise<Replica> => deployment.start(at, [0, 1, 2]);

@@ -54,7 +54,17 @@ export const EXPLORER_MUTANTS: readonly Mutant[] = [
   {
     name: "handover-never-shrinks",
     breaks: "the voters shrink when a closing voter has no successor",
-    edits: [{ file: VOTES, from: "closing.some(({ isOverdue }) => isOverdue)", to: "false" }],
+    edits: [{ file: VOTES, from: "mayShrink.some(({ isOverdue }) => isOverdue)", to: "false" }],
+  },
+  {
+    name: "handover-shrinks-against-setting",
+    breaks: "with shrinkOnClose: false, only leaving lowers the number of voters",
+    edits: [{ file: VOTES, from: " && (isEven || !keeps)", to: "" }],
+  },
+  {
+    name: "handover-keeps-without-spare",
+    breaks: "with shrinkOnClose: false, a closing voter waits for a learner that can take its vote",
+    edits: [{ file: VOTES, from: "member.isOverdue && !mayWait", to: "member.isOverdue" }],
   },
   {
     name: "handover-overlooks-pending",

@@ -28,29 +28,34 @@ function withoutFiles(values: ReadonlyMap<SettingName, unknown>): ReadonlyMap<Se
 }
 
 describe("deploy", () => {
-  it("starts the pods of Kubernetes and the services of compose with settings that a server takes", () => {
+  it("starts the pods of Kubernetes with settings that a server takes", () => {
     const [set] = parseAllDocuments(read("kubernetes/three/members.yaml")).map((document) => document.toJS());
     const [{ args }] = set.spec.template.spec.containers as [Container];
-    const [founders = "", kubernetes, ...flags] = args.map((text) =>
+    const [founders = "", kubernetes, shrinks, ...flags] = args.map((text) =>
       text
         .replace(/^(--listen\S+=)https/, "$1http")
         .replaceAll("$(POD_NAME)", "holdfast-1")
         .replaceAll("$(NAMESPACE)", "stores"),
     );
-    expect(kubernetes).toBe("--kubernetes");
+    expect([kubernetes, shrinks]).toEqual(["--kubernetes", "--shrink-on-close=false"]);
     const { server } = resolveConfig(toConfig(withoutFiles(parseCommandLine(flags).values)));
     expect(founders.split(",")).toHaveLength(3);
     expect(founders.split(",")).toContain(server.initialAdvertisePeerUrls[0]);
+  });
 
-    const { services } = parse(read("compose.yaml"), { merge: true });
-    for (const [name, { command, environment, entrypoint }] of Object.entries<ComposeService>(services)) {
-      expect(environment).toHaveProperty("ETCD_CLUSTER_SECRET");
+  it.each([undefined, "as Compose fills it in ".repeat(2)])("starts the services of Compose with the secret %j", (secret) => {
+    const text = read("compose.yaml").replaceAll(/\$\{ETCD_CLUSTER_SECRET:\+s\}/g, secret === undefined ? "" : "s");
+    for (const [name, { command, environment, entrypoint }] of Object.entries<ComposeService>(parse(text, { merge: true }).services)) {
+      // Compose leaves out a variable without a value, unless its own environment has it.
+      const { ETCD_CLUSTER_SECRET: given, ...others } = environment;
+      expect(given).toBeNull();
       const line = parseCommandLine(command);
-      const variables = readEnvironment({ ...environment, ETCD_CLUSTER_SECRET: "as Compose fills it in ".repeat(2) }, line.values);
+      const variables = readEnvironment({ ...others, ...(secret && { ETCD_CLUSTER_SECRET: secret }) }, line.values);
       expect({ ...variables, values: undefined, used: undefined }).toMatchObject({ unknown: [], conflicts: [], problems: [] });
-      const resolved = resolveConfig(toConfig(new Map([...line.values, ...variables.values])));
-      expect(resolved.server.name).toBe(name);
-      expect(entrypoint[2]?.split(",")).toContain(resolved.server.initialAdvertisePeerUrls[0]);
+      const { server } = resolveConfig(toConfig(new Map([...line.values, ...variables.values])));
+      expect(server.initialAdvertisePeerUrls).toEqual([`${secret === undefined ? "http" : "https"}://${name}:2380`]);
+      expect(entrypoint[2]?.split(",")).toContain(server.initialAdvertisePeerUrls[0]);
+      expect(entrypoint[3]).toBe("--shrink-on-close=false");
     }
   });
 

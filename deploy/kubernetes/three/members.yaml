@@ -54,6 +54,7 @@ spec:
             # The founders. Do not add further members to them.
             - https://holdfast-0.holdfast.$(NAMESPACE).svc:2380,https://holdfast-1.holdfast.$(NAMESPACE).svc:2380,https://holdfast-2.holdfast.$(NAMESPACE).svc:2380
             - --kubernetes
+            - --shrink-on-close=false
             - --autopilot
             - --name=$(POD_NAME)
             - --data-dir=/var/lib/etcd/default

@@ -16,7 +16,8 @@ import { type Ending, type ProcessIo, type RunningServer, runCli } from "../run.
 
 const HELP = `Usage:
 
-  holdfast join URL[,URL...] [--kubernetes[=DIRECTORY]] [--max-voters=N] [--no-bootstrap] [flags of the server]
+  holdfast join URL[,URL...] [--kubernetes[=DIRECTORY]] [--max-voters=N] [--no-bootstrap]
+    [--shrink-on-close=false] [flags of the server]
 
 Starts a member that bootstraps or joins a cluster automatically. The URLs are the peer URLs of the
 founding members, and must be the same on every member. The first one bootstraps the cluster.
@@ -31,6 +32,9 @@ data. The leader decides which members vote.
     The most members that vote: 3, 5, 7 or 9. The others serve clients too. Default: 7
   --no-bootstrap
     Never take part in bootstrapping an empty cluster.
+  --shrink-on-close
+    Whether stopping lowers the number of voters if the quorum would be lost otherwise. Set it to
+    false with persistent volumes, so that any majority can start after a full stop. Default: true
 
 HOLDFAST_ROOT_PASSWORD enables authentication with this password for root, before the member serves
 its first client.
@@ -47,6 +51,7 @@ const LEAVE_MS = 45_000;
 interface Wanted {
   readonly bootstrap: boolean;
   readonly maxVoters: number | undefined;
+  readonly shrinkOnClose: boolean;
   readonly founders: readonly string[];
   readonly serviceAccount: string | undefined;
   readonly flags: readonly string[];
@@ -78,9 +83,9 @@ export async function runJoin(words: readonly string[], io: ProcessIo, started: 
   const beforeServing = rootPassword === undefined ? undefined : enableAuthentication(rootPassword);
   return runCli(wanted.flags, io, {
     async startEtcd(config, options) {
-      const { founders, bootstrap, maxVoters, serviceAccount } = wanted;
+      const { founders, bootstrap, maxVoters, shrinkOnClose, serviceAccount } = wanted;
       const credentials = username === "" ? undefined : { username, password: password.join(":") };
-      const cluster = { founders, bootstrap, maxVoters, credentials, isStandalone: true };
+      const cluster = { founders, bootstrap, maxVoters, shrinkOnClose, credentials, isStandalone: true };
       const member = await startInCluster(config, { ...options, beforeServing }, cluster);
       const close = async (): Promise<void> => {
         if (await endsForGood(serviceAccount, member.name, io)) await member.handOver?.("leave", LEAVE_MS);
@@ -119,11 +124,13 @@ function readWords([urls = "", ...rest]: readonly string[]): Wanted {
   let serviceAccount: string | undefined;
   let maxVoters: number | undefined;
   let bootstrap = true;
+  let shrinkOnClose = true;
   const flags: string[] = [];
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     const [, name, value] = /^--?([a-z-]+)(?:=(.*))?$/.exec(word) ?? [];
     if (name === "kubernetes") serviceAccount = value || SERVICE_ACCOUNT;
     else if (name === "no-bootstrap") bootstrap = value === "false";
+    else if (name === "shrink-on-close") shrinkOnClose = readSwitch(name, value ?? "true");
     else if (name === "max-voters") {
       const text = value ?? rest.shift() ?? "";
       maxVoters = Number(text);
@@ -131,5 +138,11 @@ function readWords([urls = "", ...rest]: readonly string[]): Wanted {
       if (problem !== undefined) throw new ValueError(`--max-voters ${problem}`);
     } else flags.push(word);
   }
-  return { founders, serviceAccount, maxVoters, bootstrap, flags };
+  return { founders, serviceAccount, maxVoters, bootstrap, shrinkOnClose, flags };
+}
+
+/** @throws ValueError */
+function readSwitch(name: string, value: string): boolean {
+  if (value !== "true" && value !== "false") throw new ValueError(`--${name} must be true or false, not ${JSON.stringify(value)}`);
+  return value === "true";
 }

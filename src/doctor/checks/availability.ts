@@ -3,7 +3,18 @@ import { count, duration, plural } from "../../base/text/amounts.ts";
 import type { DiagnosedMember } from "../doctor.contract.ts";
 import { adviceForOutage } from "../outages.ts";
 import { isInOtherCluster } from "../split.ts";
-import { type Check, finding, hasAutopilot, hexOf, isInCrashLoop, nameOf, namesOf, ownErrors, type Subject } from "../subject.ts";
+import {
+  type Check,
+  finding,
+  hasAutopilot,
+  hexOf,
+  isInCrashLoop,
+  nameOf,
+  namesOf,
+  ownErrors,
+  SINGLE_VOTER,
+  type Subject,
+} from "../subject.ts";
 
 /** A member that lags by more entries is not keeping up. */
 const BEHIND_MAX = 5000;
@@ -63,6 +74,16 @@ function adviceForDown(member: DiagnosedMember, cluster: Subject): string {
   return `${risk} ${START} If it is gone for good, remove it and add a new member: ${remove}`;
 }
 
+/** A note once the other members are removed, because they may have left on purpose. */
+const singleVoter: Check = ({ members, voters }) => {
+  if (voters.length !== 1 || !members.some(({ status }) => status?.errors.some((error) => SINGLE_VOTER.test(error)))) return [];
+  const summary = `The cluster has shrunk to one voter. Only ${namesOf(voters)} may have the newest writes, and no replica serves without it.`;
+  const advice =
+    "Start the other replicas, which get their votes back. With persistent volumes, set shrinkOnClose: false (--shrink-on-close=false). " +
+    "If one replica is intended, list only it in peers, or set bootstrapExpect: 1.";
+  return [finding("single-voter", members.length > 1 ? "warning" : "note", voters, summary, advice)];
+};
+
 const memberErrors: Check = ({ members }) =>
   members.flatMap((member) =>
     ownErrors(member).map((error) => {
@@ -106,4 +127,13 @@ const elections: Check = ({ members }) => {
   return [finding("leader-changes", "warning", [], `The leader changed ${changes} times in the last 15 minutes.`, advice)];
 };
 
-export const AVAILABILITY_CHECKS: readonly Check[] = [quorum, membersDown, memberErrors, crashLoops, partitions, lag, elections];
+export const AVAILABILITY_CHECKS: readonly Check[] = [
+  quorum,
+  singleVoter,
+  membersDown,
+  memberErrors,
+  crashLoops,
+  partitions,
+  lag,
+  elections,
+];

@@ -55,7 +55,7 @@ type Report = (setting: string, message: string) => void;
 
 /** @throws ConfigError */
 export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinSettings {
-  const { peers: _list, dns: _name, bootstrapExpect: _expect, address: _own, secret, ...others } = input;
+  const { peers: _list, dns: _name, bootstrapExpect: _expect, address: _own, shrinkOnClose: _shrinks, secret, ...others } = input;
   const { leaveOnClose = false, credentials: _root, bootstrap: _may, service: _names, maxVoters: _most, ...rest } = others;
   const problems: ConfigProblem[] = [];
   const report: Report = (setting, message) => void problems.push({ setting, message: withoutCredentials(message) });
@@ -103,19 +103,22 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
   };
 }
 
-function readCluster({ service, bootstrap, maxVoters, credentials }: JoinConfig, peers: Peers | undefined, report: Report): ClusterToJoin {
+function readCluster(input: JoinConfig, peers: Peers | undefined, report: Report): ClusterToJoin {
+  const { service, bootstrap, maxVoters, shrinkOnClose, credentials } = input;
   const serviceNames = service === undefined ? undefined : [service].flat();
   if (serviceNames?.length === 0 || serviceNames?.some((name) => typeof name !== "string" || !/^.{1,253}$/.test(name))) {
     report("service", `service must be a name of up to 253 characters or a list of them, not ${JSON.stringify(service)}`);
   }
-  if (bootstrap !== undefined && typeof bootstrap !== "boolean")
-    report("bootstrap", `bootstrap must be a boolean, not ${JSON.stringify(bootstrap)}`);
+  for (const [name, value] of Object.entries({ bootstrap, shrinkOnClose })) {
+    if (value !== undefined && typeof value !== "boolean") report(name, `${name} must be a boolean, not ${JSON.stringify(value)}`);
+  }
   const problem = maxVoters === undefined ? undefined : maxVotersProblem(maxVoters);
   if (problem !== undefined) report("maxVoters", `maxVoters ${problem}`);
   return {
     founders: peers?.kind === "list" ? peers.urls.map(({ text }) => text) : [],
     dns: peers?.kind === "dns" ? { url: peers.first.text, expect: peers.expect } : undefined,
-    ...{ serviceNames, bootstrap, maxVoters, credentials },
+    impliesMinVoters: input.autopilotMinVoters === undefined,
+    ...{ serviceNames, bootstrap, maxVoters, shrinkOnClose, credentials },
   };
 }
 

@@ -61,6 +61,7 @@ it.each<[object, string]>([
   [{ peers: "https://a" }, "the client port would not"],
   [{ pears: "a" }, "pears"],
   [{ leaveOnClose: "true" }, "leaveOnClose must be"],
+  [{ shrinkOnClose: "false" }, "shrinkOnClose must be a boolean"],
 ])("%j is rejected", async (config, message) => {
   await expect(ownOf(config)).rejects.toThrow(message);
 });

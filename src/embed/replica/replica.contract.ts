@@ -59,6 +59,12 @@ export interface JoinConfig extends Omit<EtcdConfig, DecidedSetting> {
    * pod. Default false.
    */
   readonly leaveOnClose?: boolean | "statefulset" | (() => boolean | Promise<boolean>) | undefined;
+  /**
+   * Whether closing lowers the number of voters if the quorum would be lost otherwise. With
+   * persistent volumes, set it to false and leave on scale-down: any majority of the replicas can
+   * then start again after a full stop. Default true.
+   */
+  readonly shrinkOnClose?: boolean | undefined;
   /** A user with the root role, if authentication is enabled. `client` logs in with it too. */
   readonly credentials?: Credentials | undefined;
 }

@@ -109,6 +109,7 @@ export class Admissions {
       origin: settledHistoryIdentity(consensus.guard.historyIdentity)?.origin,
       peerUrls: [...config.initialAdvertisePeerUrls, ...state.confState.voters.flatMap((id) => (id === memberId ? [] : peers.urlsOf(id)))],
       fromLeader,
+      canKeepVoters: true,
       responder: { id: hexId(memberId), peerUrls: config.replica === undefined ? [] : config.initialAdvertisePeerUrls },
     };
     return { ...this.#decide(request, fromLeader), cluster };

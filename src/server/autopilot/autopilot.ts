@@ -52,6 +52,7 @@ export class Autopilot implements Steering {
       deadAfterMs: config.autopilotDeadAfterMs ?? DEAD_AFTER_MS_DEFAULT,
       stableAfterMs: STABLE_AFTER * config.electionMs,
       minVoters: config.autopilotMinVoters ?? 0,
+      impliesMinVoters: config.replica?.impliesMinVoters,
       maxVoters: config.replica?.maxVoters ?? MAX_VOTERS_DEFAULT,
       maxLearners: config.maxLearners,
     };

@@ -11,7 +11,16 @@
  */
 import type { MemberId } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";
-import { describe, type Observation, type ObservedMember, type Policy, type Step, sharesUrl, takesVotes } from "./observation.ts";
+import {
+  describe,
+  keepsVoters,
+  type Observation,
+  type ObservedMember,
+  type Policy,
+  type Step,
+  sharesUrl,
+  takesVotes,
+} from "./observation.ts";
 import { nextRosterStep } from "./roster.ts";
 import { hasQuorum, nextVote } from "./votes.ts";
 
@@ -51,11 +60,12 @@ function maintain(observation: Observation, policy: Policy): Step | undefined {
 }
 
 function removeDeadVoter(
-  { members, applicants }: Observation,
+  observation: Observation,
   voters: readonly ObservedMember[],
   standby: ObservedMember | undefined,
   policy: Policy,
 ): Step | undefined {
+  const { members, applicants } = observation;
   const dead = voters.filter((member) => isDead(member, policy)).sort((a, b) => b.deadMs - a.deadMs);
   const [longest] = dead;
   if (longest === undefined) return undefined;
@@ -65,6 +75,7 @@ function removeDeadVoter(
   if (succeeded !== undefined && voters.length % 2 === 1 && members.length - voters.length < policy.maxLearners) {
     return removal(succeeded, "a member without data is waiting at its peer URL");
   }
+  if (policy.impliesMinVoters === true && keepsVoters(observation)) return undefined;
   if (policy.minVoters > 0 && voters.length > policy.minVoters) return removal(longest, `${voters.length - 1} voters remain`);
   return undefined;
 }

@@ -122,6 +122,7 @@ export class LeaderView {
       isReady: presence === "up" && (report === undefined || (report.canServe && report.appliedIndex >= this.#health.recentIndex)),
       isReplica: replica !== undefined && !(replica.isStandby && record.isLearner),
       isDemoted: state.membership.isDemoted(id),
+      keepsVoters: replica?.keepsVoters,
       intent: replica?.intent,
       isOverdue: closing !== undefined && deps.clock.monotonicMs() - closing.sinceMs >= TOGETHER_MS,
       movedTo: hasMoved ? replica?.peerUrls : undefined,

@@ -24,6 +24,8 @@ export interface ObservedMember extends Pick<MemberRecord, "id" | "name" | "peer
   readonly isReplica: boolean;
   /** It is a learner whose vote a leader has taken. */
   readonly isDemoted: boolean;
+  /** It runs with `shrinkOnClose: false`. */
+  readonly keepsVoters?: boolean | undefined;
   readonly intent?: Intent | undefined;
   /** It has been closing for so long that the replicas that close with it have said so. */
   readonly isOverdue: boolean;
@@ -51,6 +53,8 @@ export interface Policy {
   readonly stableAfterMs: number;
   /** Dead members are removed without a replacement down to this many voters. 0 means never. */
   readonly minVoters: number;
+  /** `minVoters` is the default of `joinCluster`, which yields to `shrinkOnClose: false`. */
+  readonly impliesMinVoters?: boolean | undefined;
   /** Odd. It applies to clusters with replicas. */
   readonly maxVoters: number;
   /** Replicas do not count. */
@@ -66,6 +70,14 @@ export type Step = { readonly reason: string } & (
 /** Whether votes.ts decides on its vote. Any other learner is a standby, or an operator's. */
 export function takesVotes({ isReplica, isDemoted }: ObservedMember): boolean {
   return isReplica || isDemoted;
+}
+
+/**
+ * Whether only leaving lowers the number of voters. One member's setting suffices, so that the result
+ * does not depend on which member leads during a deploy.
+ */
+export function keepsVoters({ members }: Observation): boolean {
+  return members.some((member) => member.keepsVoters === true);
 }
 
 export function sharesUrl(a: Pick<MemberRecord, "peerUrls">, b: Pick<MemberRecord, "peerUrls">): boolean {

@@ -40,6 +40,8 @@ interface ReplicaReport {
   readonly intent: Intent | undefined;
   /** It no longer waits for a leader's consent. */
   readonly isStopping: boolean;
+  /** See `ReplicaConfig.keepsVoters`. */
+  readonly keepsVoters?: boolean | undefined;
 }
 
 /** "no-report": it is connected, but runs etcd or an earlier release. */
@@ -59,7 +61,8 @@ export function reportOf({ config, state, consensus, joining, memberId, joinLoop
   const { client, intent, isStopping, followsAddress } = joinLoop;
   const peerUrls = followsAddress ? config.initialAdvertisePeerUrls : undefined;
   const { term } = consensus.driver;
-  return { ...report, replica: { instance: client.instance, term, isStandby: config.standby === true, peerUrls, intent, isStopping } };
+  const [isStandby, { keepsVoters }] = [config.standby === true, config.replica];
+  return { ...report, replica: { instance: client.instance, term, isStandby, peerUrls, intent, isStopping, keepsVoters } };
 }
 
 /** Resolves to undefined if the member does not respond in time. Never rejects. */

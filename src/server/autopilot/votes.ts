@@ -4,8 +4,11 @@
  *
  * Invariant: the voters that are up are a quorum after every step and every consent, unless all
  * replicas are closing.
+ *
+ * With `shrinkOnClose: false`, a consent may end the quorum until the replica returns. Instead, only
+ * leaving lowers an odd number of voters: a vote moves by a promotion first, and a demotion then.
  */
-import { describe, type Observation, type ObservedMember, type Policy, type Step, takesVotes } from "./observation.ts";
+import { describe, keepsVoters, type Observation, type ObservedMember, type Policy, type Step, takesVotes } from "./observation.ts";
 
 /** Fewer voters tolerate no failure, so a cluster shrinks further only to keep its quorum. */
 const VOTERS_MIN = 3;
@@ -32,9 +35,13 @@ export function nextVote(observation: Observation, policy: Policy): Step | undef
   if (!hasQuorum(members) || (spare === undefined && !voters.some(stays))) return undefined;
   const up = voters.filter(isUp).length;
   const isEven = voters.length % 2 === 0;
-  const hasSurplus = voters.length > Math.max(VOTERS_MIN, policy.minVoters);
+  const keeps = keepsVoters(observation);
+  const hasSurplus = voters.length > Math.max(VOTERS_MIN, policy.minVoters) && (isEven || !keeps);
   const closing = voters.filter((one) => isUp(one) && !stays(one));
-  const mustShrink = 2 * (up - 1) <= voters.length && closing.some(({ isOverdue }) => isOverdue);
+  const mayShrink = closing.filter(({ intent }) => intent === "leave" || !keeps);
+  const mustShrink = 2 * (up - 1) <= voters.length && mayShrink.some(({ isOverdue }) => isOverdue);
+  // A leader that is stopping leaves its own vote to the next one.
+  const absent = voters.find(({ id, presence, isHealing }) => id !== leader && (presence === "absent" || isHealing));
   // The next leader may run an earlier release, which counts a demoted member as a voter for good.
   const isRollback = closing.some(({ id }) => id === leader) && !members.some((one) => one.isReplica && stays(one));
   const demotion = (member: ObservedMember | undefined, reason: string): Step | undefined => {
@@ -44,16 +51,18 @@ export function nextVote(observation: Observation, policy: Policy): Step | undef
   };
 
   function releaseAbsent(): Step | undefined {
-    // A leader that is stopping leaves its own vote to the next one.
-    const absent = voters.find(({ id, presence, isHealing }) => id !== leader && (presence === "absent" || isHealing));
     if (mustShrink) return demotion(absent ?? voters.find((one) => !isUp(one)), "it is unavailable, and another voter is closing");
-    if (spare !== undefined) return demotion(absent, `it is unavailable, and ${describe(spare)} can take its vote`);
+    if (spare !== undefined && !keeps) return demotion(absent, `it is unavailable, and ${describe(spare)} can take its vote`);
     return hasSurplus ? demotion(absent, `it is unavailable, and ${voters.length - 1} voters remain`) : undefined;
   }
 
   function promote(): Step | undefined {
-    // From an odd number the quorum grows, so it must hold even if the spare has just died.
-    if (spare === undefined || voters.length > policy.maxVoters || (!isEven && up < voters.length)) return undefined;
+    if (spare === undefined || voters.length > policy.maxVoters) return undefined;
+    if (!isEven && up < voters.length) {
+      // The quorum grows, and would not hold if the spare had just died. A demotion first is safer.
+      const giver = keeps && canDemote ? absent : undefined;
+      return giver && { kind: "promote", member: spare, reason: `it takes the vote of ${describe(giver)}, which is unavailable` };
+    }
     if (isEven && hasSurplus && canDemote && closing.length > 0 && !isRollback) return undefined;
     const grows = isEven || voters.length === 1 || (spares.length > 1 && voters.length < policy.maxVoters);
     if (grows) return { kind: "promote", member: spare, reason: `the cluster has ${voters.length} of up to ${policy.maxVoters} voters` };
@@ -75,7 +84,7 @@ export function nextVote(observation: Observation, policy: Policy): Step | undef
       return { kind: "transfer-leadership", member: successor, reason: "this member is closing" };
     }
     // An earlier release would not return the vote, so the last replica keeps one that counts.
-    const givesUp = mustShrink || (hasSurplus && (isEven || successor !== undefined));
+    const givesUp = (mustShrink && !keeps) || (hasSurplus && (isEven || successor !== undefined));
     const leaderLast = [...closing].sort((a, b) => Number(a.id === leader) - Number(b.id === leader));
     return demotion(
       leaderLast.find(({ intent }) => givesUp || intent === "leave"),
@@ -115,7 +124,12 @@ export function whyNeeded(member: ObservedMember, observation: Observation, poli
   if (mustLead(member, observation)) return "the other replicas hand their votes over first";
   // A replica that has only just reported to a new leader, or is about to, may take the vote.
   if (!member.isOverdue && others.some(({ presence }) => presence === "pending")) return "the leader is checking the other members";
-  return hasQuorum([...others, { ...member, presence: "absent" }]) ? undefined : "no other replica is ready to take this member's vote";
+  if (hasQuorum([...others, { ...member, presence: "absent" }])) return undefined;
+  // The quorum returns with this member. Waiting helps only if another member is about to count.
+  const isComing = (one: ObservedMember): boolean => one.presence === "pending" || (one.isLearner && takesVotes(one) && stays(one));
+  const isLeaving = (one: ObservedMember): boolean => isUp(one) && one.intent === "leave";
+  const mayWait = others.some((one) => isComing(one) || isLeaving(one)) || applicants.some(({ isReplica }) => isReplica);
+  return keepsVoters(observation) && member.isOverdue && !mayWait ? undefined : "no other replica is ready to take this member's vote";
 }
 
 /** Why a learner should not serve yet, or undefined if the leader has no vote for it. */

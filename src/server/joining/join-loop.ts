@@ -160,6 +160,9 @@ export class JoinLoop {
         // The leader of a later term may count on this member already.
         if (hasLeft || response.term === consensus.driver.term || response.cluster.unchecked !== undefined) break;
       }
+      // Such a leader would take this member's vote if it waited any longer.
+      const wouldShrink = response?.cluster.fromLeader === true && response.cluster.canKeepVoters !== true;
+      if (wouldShrink && intent === "close" && config.replica?.keepsVoters === true) break;
       const nowMs = deps.clock.monotonicMs();
       if (response !== undefined) heardMs = nowMs;
       // A vote that never returns may cost the quorum for good, so its holder waits as long as it may.

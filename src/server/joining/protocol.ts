@@ -16,6 +16,10 @@ export interface ReplicaConfig {
   /** False: it takes no part in founding an empty cluster. */
   readonly bootstrap: boolean;
   readonly maxVoters: number;
+  /** `shrinkOnClose: false`: only leaving lowers the number of voters. */
+  readonly keepsVoters?: boolean | undefined;
+  /** `autopilotMinVoters` is the default of `joinCluster`, and not the user's setting. */
+  readonly impliesMinVoters?: boolean | undefined;
   /** The cluster that this process has used before. */
   readonly knownCluster?: string | undefined;
   /** An operator runs it as a server, so `member remove` stops it and `member update` holds. */
@@ -81,6 +85,8 @@ export interface ClusterView {
   readonly origin?: string | undefined;
   readonly peerUrls: readonly string[];
   readonly fromLeader: boolean;
+  /** Absent in release 0.4.0, which ignores `shrinkOnClose`. */
+  readonly canKeepVoters?: boolean | undefined;
   readonly responder?: { readonly id: string; readonly peerUrls: readonly string[] } | undefined;
   /** Present if the responder does not speak this protocol, and so has not compared the services. */
   readonly unchecked?: { readonly voterUrls: readonly string[] } | undefined;

@@ -8,6 +8,7 @@ import { NO_MEMBER } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
+import { singleVoterError } from "../joining/single-voter.ts";
 import { QUOTA_DEFAULT_BYTES } from "../space/pressure.ts";
 import type { ActiveAlarm } from "../state/alarms.ts";
 import type { Applied } from "../state/state-machine.ts";
@@ -180,6 +181,8 @@ export function statusHere(core: MaintenanceCore): api.StatusResponse {
   if (core.outage !== undefined) errors.push(core.outage);
   if (core.diskProblem !== undefined) errors.push(core.diskProblem);
   if (raft.leader === NO_MEMBER) errors.push("etcdserver: no leader");
+  const singleVoter = singleVoterError(config, state.membership);
+  if (singleVoter !== undefined) errors.push(singleVoter);
   for (const one of state.alarms.list()) errors.push(`memberID:${one.memberId} alarm:${alarmName(one.alarm)}`);
   return api.StatusResponse.create({
     header: core.header(state.store.revision),

@@ -6,6 +6,7 @@ import { crashDuringUpdate, crashLoop, loseVolumes, partition, reschedule } from
 import { blueGreen, dnsOutage, evict, rollback, rollingUpdate, scale, stopAll } from "./scenarios/graceful.ts";
 import { forcedMinority, forgottenCluster, founding, neighbour, partialDns, restoreEach, wipedFounder } from "./scenarios/identity.ts";
 import { blockingJobs, changingCron, drainingJobs, fullQuota, poisonJob } from "./scenarios/jobs.ts";
+import { keptVoters } from "./scenarios/volumes.ts";
 import { Service } from "./service.ts";
 import { DNS_AGE_MS_MAX } from "./system/dns.ts";
 import type { World } from "./world.ts";
@@ -32,6 +33,7 @@ const SCENARIOS = {
   evict: { weight: 24, run: evict },
   "dns-outage": { weight: 2, run: dnsOutage, fits: hasAtLeast(3) },
   "stop-all": { weight: 10, run: stopAll, fits: hasVolumes },
+  "kept-voters": { weight: 2, run: keptVoters },
   "crash-loop": { weight: 10, run: crashLoop },
   "crash-during-update": { weight: 6, run: crashDuringUpdate, fits: hasAtLeast(2) },
   "lose-volumes": { weight: 10, run: loseVolumes, fits: hasAtLeast(3) },

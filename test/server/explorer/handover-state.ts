@@ -68,14 +68,15 @@ export function codeOf(node: Node): number {
   return code;
 }
 
-export function observe({ nodes, leader = 0 }: State): Observation {
+/** `keeping` has the positions of the members with `shrinkOnClose: false`. */
+export function observe({ nodes, leader = 0 }: State, keeping: readonly number[]): Observation {
   const where = (matches: (node: Node) => boolean): ObservedMember[] =>
-    nodes.flatMap((node, at) => (matches(node) ? observeNode(node, at, at === leader) : []));
+    nodes.flatMap((node, at) => (matches(node) ? observeNode(node, at, at === leader, keeping.includes(at)) : []));
   const applicants = where(({ role, report }) => role === "applicant" && report !== undefined);
   return { leader: BigInt(leader) as MemberId, members: where(isMember), applicants, canDemote: true };
 }
 
-function observeNode(node: Node, at: number, isLeader: boolean): ObservedMember {
+function observeNode(node: Node, at: number, isLeader: boolean, keepsVoters: boolean): ObservedMember {
   const presence = presenceOf(node);
   const isWorking = node.link === "connected" && node.report !== undefined;
   const workingMs = isLeader ? Number.POSITIVE_INFINITY : isWorking ? 2 * STABLE_MS - at : 0;
@@ -96,6 +97,7 @@ function observeNode(node: Node, at: number, isLeader: boolean): ObservedMember 
     isReplica: node.isReplica && node.report !== undefined,
     // Members of an earlier release begin as voters. A replica that is up takes votes either way.
     isDemoted: !node.isReplica && node.role === "learner",
+    keepsVoters: keepsVoters && node.report !== undefined,
     intent: node.report === "stay" ? undefined : node.report,
     isOverdue: node.closing === "overdue",
   };

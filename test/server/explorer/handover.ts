@@ -6,6 +6,9 @@
  * - The leader's steps end. By then each closing replica has stopped, each new one is ready, and
  *   three members vote if that many run.
  *
+ * With `shrinkOnClose: false`, a closing replica may end the quorum. Instead, the number of voters
+ * stays until one leaves, and a replica ends the quorum only if no ready learner could take its vote.
+ *
  * A membership change is one step here. The Raft explorer covers its parts.
  */
 import { decide } from "../../../src/server/autopilot/decide.ts";
@@ -29,6 +32,8 @@ export interface HandoverBounds {
   /** One letter each: `v` votes, `l` is a learner, `o` votes and is no replica. The first leads. */
   readonly members: string;
   readonly maxVoters?: number;
+  /** The positions of the members with `shrinkOnClose: false`. Each quorum must have one. */
+  readonly keeping?: readonly number[];
   readonly budget: Budget;
 }
 
@@ -43,9 +48,11 @@ const isRunningVoter = ({ role, isRunning }: Node): boolean => role === "voter" 
 export class Handover implements Model<State> {
   readonly initial: State;
   readonly #policy: Policy;
+  readonly #keeping: readonly number[];
   readonly #numberOf = numbering();
 
-  constructor({ members, maxVoters = 7, budget }: HandoverBounds) {
+  constructor({ members, maxVoters = 7, keeping = [], budget }: HandoverBounds) {
+    this.#keeping = keeping;
     const nodes = [...members].map(
       (letter): Node => ({
         ...APPLICANT,
@@ -61,6 +68,7 @@ export class Handover implements Model<State> {
       deadAfterMs: DEAD_MS.dead,
       stableAfterMs: STABLE_MS,
       minVoters: VOTERS_MIN,
+      impliesMinVoters: true,
       maxVoters,
       maxLearners: 1,
     };
@@ -72,13 +80,28 @@ export class Handover implements Model<State> {
 
   transitions(state: State): Transition<State>[] {
     const checked = (moves: Iterable<Move>, isFair: boolean): Transition<State>[] =>
-      [...moves].map(([label, next]) => {
-        const breach = next.nodes.some(stays) && !hasQuorum(next) ? "the quorum is lost while a member stays" : undefined;
-        return { label, next, isFair, breach };
-      });
-    // No member stays, and the closing ones stop for lack of a leader.
+      [...moves].map(([label, next]) => ({ label, next, isFair, breach: this.#breach(state, next) }));
+    // The closing members stop for lack of a leader.
     if (!hasQuorum(state)) return [];
     return [...checked(this.#protocol(state), true), ...checked(events(state), false)];
+  }
+
+  #breach(state: State, next: State): string | undefined {
+    if (this.#keeping.length === 0)
+      return next.nodes.some(stays) && !hasQuorum(next) ? "the quorum is lost while a member stays" : undefined;
+    const hasLeft = (next.budget.leave ?? 0) < (this.initial.budget.leave ?? 0);
+    if (!hasLeft && votersIn(next) < votersIn(this.initial)) return "the voters have shrunk, although no replica leaves";
+    if (
+      !hasQuorum(next) &&
+      next.nodes.every(({ isRunning }, at) => isRunning === state.nodes[at]?.isRunning || next.nodes[at]?.role === "removed")
+    )
+      return "a step of the leader has ended the quorum";
+    const isReleased = next.nodes.some(({ closing }, at) => closing === "released" && state.nodes[at]?.closing !== "released");
+    const remaining = next.nodes.filter((node) => isRunningVoter(node) && node.closing !== "released").length;
+    const hasSpare = next.nodes.some((node) => node.role === "learner" && stays(node) && node.report === "stay");
+    return isReleased && hasSpare && 2 * remaining <= votersIn(next)
+      ? "a consent ends the quorum, although a learner could vote"
+      : undefined;
   }
 
   whyUnfinished(state: State): string | undefined {
@@ -96,7 +119,7 @@ export class Handover implements Model<State> {
   *#protocol(state: State): Iterable<Move> {
     for (const [at, node] of state.nodes.entries()) yield* deliveries(state, node, at);
     if (state.leader === undefined) return yield* elections(state);
-    const observation = observe(state);
+    const observation = observe(state, this.#keeping);
     const step = decide(observation, this.#policy);
     if (step !== undefined) yield [`the leader: ${step.kind} ${step.member.name}, because ${step.reason}`, taken(state, step)];
     for (const member of observation.members) yield* this.#requests(state, member, observation);
@@ -202,6 +225,10 @@ function changed({ nodes, leader, budget }: State, at: number, change: Partial<N
   return { nodes: replaced(nodes, at, { ...(nodes[at] as Node), ...change }), leader, budget };
 }
 
-function hasQuorum({ nodes }: State): boolean {
-  return 2 * nodes.filter(isRunningVoter).length > nodes.filter(({ role }) => role === "voter").length;
+function votersIn({ nodes }: State): number {
+  return nodes.filter(({ role }) => role === "voter").length;
+}
+
+function hasQuorum(state: State): boolean {
+  return 2 * state.nodes.filter(isRunningVoter).length > votersIn(state);
 }

@@ -50,6 +50,10 @@ spec:
             # The founders. Do not add further members to them.
             - {{ include "holdfast.founders" . }}
             - --kubernetes
+            {{- /* Two members stay available in a rolling update only by shrinking. */}}
+            {{- if not (has (int .Values.replicas) (list 1 2)) }}
+            - --shrink-on-close=false
+            {{- end }}
             - --autopilot
             - --name=$(POD_NAME)
             - --data-dir=/var/lib/etcd/default
