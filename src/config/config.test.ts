@@ -37,6 +37,7 @@ describe("defaults", () => {
       heartbeatMs: 100,
       electionMs: 1000,
       initialElectionTickAdvance: true,
+      isRetentionSet: false,
       preVote: true,
       strictReconfigCheck: true,
       forceNewCluster: false,
