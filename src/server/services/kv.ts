@@ -157,7 +157,7 @@ export function createKvService(core: KvCore): KvService {
   }
 
   function addJobs(request: api.TxnRequest, context: CallContext, costBytes: number): Promise<api.TxnResponse> {
-    return core.space.jobs.run(costBytes, context.signal, () => growingTxn(request, context, costBytes));
+    return core.space.jobs.run(request, costBytes, context.signal, () => growingTxn(request, context, costBytes));
   }
 
   function growingTxn(request: api.TxnRequest, context: CallContext, costBytes: number): Promise<api.TxnResponse> {

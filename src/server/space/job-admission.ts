@@ -51,27 +51,21 @@ export class JobAdmission {
   readonly #space: JobSpace;
   /** Of the jobs that are admitted but not yet applied. */
   #pendingBytes = 0;
-  /** The prefixes of the queues to which the last inspected request adds. */
-  #queues: ReadonlySet<string> = new Set();
 
   constructor(space: JobSpace) {
     this.#space = space;
   }
 
-  /**
-   * If true, call {@link run} next. A transaction that finishes a job is never limited, even if it
-   * adds others.
-   */
+  /** A transaction that finishes a job is never limited, even if it adds others. */
   concerns(request: api.TxnRequest, costBytes: number): boolean {
     if (costBytes < this.#space.quotaBytes * LARGE_SHARE && this.#fits(costBytes)) return false;
     const ops = opsOf(request);
-    this.#queues = new Set(ops.flatMap((op) => queueOf(op.requestPut, "jobs") ?? []));
-    return this.#queues.size > 0 && !ops.some((op) => queueOf(op.requestDeleteRange, "active") !== undefined);
+    return queuesAddedTo(ops).size > 0 && !ops.some((op) => queueOf(op.requestDeleteRange, "active") !== undefined);
   }
 
   /** @throws no-space, without raising the alarm */
-  async run<T>(costBytes: number, signal: AbortSignal | undefined, propose: () => Promise<T>): Promise<T> {
-    const queues = this.#queues;
+  async run<T>(request: api.TxnRequest, costBytes: number, signal: AbortSignal | undefined, propose: () => Promise<T>): Promise<T> {
+    const queues = queuesAddedTo(opsOf(request));
     for (let polls = 0; !this.#fits(costBytes) && !this.#fits(costBytes, await backlogOf(this.#space.store(), queues)); polls += 1) {
       if (polls === POLLS_MAX || !(this.#pendingBytes > 0 || (await this.#space.mayBeFreed(costBytes)))) throw rpcError("no-space");
       await pause(this.#space.clock, POLL_MS, signal, abortError);
@@ -118,6 +112,10 @@ async function backlogOf(store: MvccStore, queues: ReadonlySet<string>): Promise
 
 function opsOf({ success, failure }: api.TxnRequest): api.RequestOp[] {
   return [...success, ...failure].flatMap((op) => (op.requestTxn === undefined ? op : opsOf(op.requestTxn)));
+}
+
+function queuesAddedTo(ops: readonly api.RequestOp[]): ReadonlySet<string> {
+  return new Set(ops.flatMap((op) => queueOf(op.requestPut, "jobs") ?? []));
 }
 
 function queueOf(request: { readonly key: Uint8Array } | undefined, folder: string): string | undefined {
