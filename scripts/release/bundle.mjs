@@ -9,7 +9,7 @@ const EXECUTABLE = join(ROOT, "src/cli/executable");
 const REPLACED = {
   [join(ROOT, "src/base/system/require.ts")]: join(EXECUTABLE, "require.ts"),
   [join(ROOT, "src/base/system/installed.ts")]: join(EXECUTABLE, "installed.ts"),
-  [join(ROOT, "src/embed/thread/thread-program.ts")]: join(EXECUTABLE, "thread.ts"),
+  [join(ROOT, "src/embed/link/thread-program.ts")]: join(EXECUTABLE, "thread.ts"),
 };
 
 /** fastify needs these only for schemas, `inject` and third-party plugins. They are half its size. */

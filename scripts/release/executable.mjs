@@ -26,7 +26,7 @@ const STARTS_MAX = 9;
 
 const PROGRAMS = { server: "src/cli/etcd.ts", etcdctl: "src/cli/etcdctl.ts", etcdutl: "src/cli/etcdutl.ts" };
 /** Of threads, which compile what they need by themselves. */
-const THREAD_PROGRAMS = { clients: "src/embed/thread/serve-clients.ts" };
+const THREAD_PROGRAMS = { clients: "src/embed/listeners/serve-clients.ts" };
 
 /**
  * Gives the folders of the packages that are inside. @param arch Node's name of the machine, `x64`

@@ -1,6 +1,6 @@
 /** What the server command shows a person, instead of the JSON log that it gives a program. */
 import type { EtcdConfig, ResolvedConfig } from "../config/index.ts";
-import { consoleMode, consoleUrl } from "../embed/console-url.ts";
+import { consoleMode, consoleUrl } from "../embed/listeners/console-url.ts";
 
 /** etcd's warnings about the default settings, which every start without flags would show. */
 const ABOUT_DEFAULTS =

@@ -9,8 +9,8 @@ import { unlessAborted } from "../base/async/waiting.ts";
 import { absolutePath } from "../base/system/paths.ts";
 import type { EtcdConfig } from "../config/config.ts";
 import { DEFAULT_NAME } from "../config/settings.ts";
-import type { EtcdServer, StartOptions } from "./etcd-server.ts";
-import { reword } from "./program-errors.ts";
+import type { EtcdServer, StartOptions } from "./handle/etcd-server.ts";
+import { reword } from "./handle/program-errors.ts";
 
 /** Both maps have the data directory as their key, or the name of a member in memory. */
 interface Members {

@@ -34,29 +34,29 @@ import {
   shortageIn,
   UnreadableDiskError,
 } from "../server/index.ts";
-import { openTokens } from "./auth-tokens.ts";
-import { ClientListeners } from "./client-listeners.ts";
-import type { EmbedContext } from "./context.ts";
-import { diskOf, serverDependencies } from "./dependencies.ts";
 import { discoverCluster, type InitialCluster } from "./discovery/index.ts";
-import { embeddingOf } from "./embedding.ts";
-import type { EtcdServer, EtcdStatus, InternalStartOptions, StartOptions } from "./etcd-server.ts";
-import { exposureWarning, peerExposure } from "./exposure.ts";
-import { LeaderChanges } from "./leader-changes.ts";
-import { MemberConsole } from "./member-console.ts";
-import { MetricsListeners } from "./metrics-listeners.ts";
-import { PeerTransports } from "./peer-transports.ts";
-import { makeFilesPrivate, warnOfOpenDirectories } from "./private-files.ts";
-import { limitExplainer } from "./program-errors.ts";
-import { readyWithin } from "./ready.ts";
-import { Supervisor } from "./supervisor.ts";
-import { rejectingServices, switchingServices } from "./switching-services.ts";
-import { needsTakeover, takeOverEtcd } from "./take-over.ts";
+import { embeddingOf } from "./handle/embedding.ts";
+import type { EtcdServer, EtcdStatus, InternalStartOptions, StartOptions } from "./handle/etcd-server.ts";
+import { LeaderChanges } from "./handle/leader-changes.ts";
+import { limitExplainer } from "./handle/program-errors.ts";
+import { readyWithin } from "./handle/ready.ts";
+import { openTokens } from "./instance/auth-tokens.ts";
+import type { EmbedContext } from "./instance/context.ts";
+import { diskOf, serverDependencies } from "./instance/dependencies.ts";
+import { exposureWarning, peerExposure } from "./instance/exposure.ts";
+import { PeerTransports } from "./instance/peer-transports.ts";
+import { makeFilesPrivate, warnOfOpenDirectories } from "./instance/private-files.ts";
+import { Supervisor } from "./instance/supervisor.ts";
+import { rejectingServices, switchingServices } from "./instance/switching-services.ts";
+import { needsTakeover, takeOverEtcd } from "./instance/take-over.ts";
+import { ClientListeners } from "./listeners/client-listeners.ts";
+import { MemberConsole } from "./listeners/member-console.ts";
+import { MetricsListeners } from "./listeners/metrics-listeners.ts";
+import type { WorkerAccess } from "./listeners/worker-port.ts";
 import { countedKv } from "./vitals/counted-kv.ts";
 import { warn } from "./warning.ts";
-import type { WorkerAccess } from "./worker-port.ts";
 
-export type { EtcdServer, EtcdStatus } from "./etcd-server.ts";
+export type { EtcdServer, EtcdStatus } from "./handle/etcd-server.ts";
 
 const SPACE_RETRY_MS = 1000;
 const SPACE_RETRY_MS_MAX = 10_000;
@@ -65,7 +65,7 @@ const SPACE_RETRY_MS_MAX = 10_000;
 export async function startEtcd(config: EtcdConfig = {}, options: InternalStartOptions = {}): Promise<EtcdServer> {
   const { signal, lockTimeoutMs = 0, readyTimeoutMs = 0, ownsHeap = false } = options;
   signal?.throwIfAborted();
-  if (config.thread === true) return (await import("./thread/thread-member.ts")).startInThread(config, options);
+  if (config.thread === true) return (await import("./transports/thread.ts")).startInThread(config, options);
   const member = new EmbeddedMember(resolveConfig(config), lockTimeoutMs, readyTimeoutMs, ownsHeap);
   const onAbort = (): void => member.abortStart();
   addAbortListener(signal, onAbort);

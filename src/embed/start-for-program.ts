@@ -1,9 +1,9 @@
 /** What the public `startEtcd` adds to the start that the server command uses. */
 import { type OptionNames, warnOfIgnoredOption, warnOfUnknownOptions } from "../base/system/unknown-options.ts";
 import { CONFIG_KEYS, ConfigError, type EtcdConfig } from "../config/config.ts";
-import type { EtcdServer, StartOptions } from "./etcd-server.ts";
+import type { EtcdServer, StartOptions } from "./handle/etcd-server.ts";
+import { nameOptionsIn } from "./handle/program-errors.ts";
 import { startOrReuse } from "./hot-reload.ts";
-import { nameOptionsIn } from "./program-errors.ts";
 import { startEtcd } from "./start-etcd.ts";
 
 const OPTIONS: OptionNames<StartOptions> = {

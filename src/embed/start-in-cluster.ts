@@ -7,7 +7,7 @@ import type { Credentials } from "../client/index.ts";
 import { ConfigError, type EtcdConfig, resolveConfig } from "../config/config.ts";
 import { parseUrl } from "../config/urls.ts";
 import { MAX_VOTERS_DEFAULT, MEMBERS_MAX, type ReplicaConfig, tokenDigest } from "../server/index.ts";
-import type { InternalStartOptions } from "./etcd-server.ts";
+import type { InternalStartOptions } from "./handle/etcd-server.ts";
 import { podNamespace } from "./joining/stateful-set.ts";
 import { type EtcdServer, startEtcd } from "./start-etcd.ts";
 

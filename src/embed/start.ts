@@ -2,7 +2,7 @@
 // Fixes the module's exports before a test can fake them: see `base/system/timers.ts`.
 import "node:timers";
 import type { EtcdConfig } from "../config/config.ts";
-import type { EtcdServer, StartOptions } from "./etcd-server.ts";
+import type { EtcdServer, StartOptions } from "./handle/etcd-server.ts";
 import type { JoinConfig, JoinOptions, Replica } from "./replica/replica.contract.ts";
 
 export { ConfigError } from "../config/config-error.ts";
@@ -40,5 +40,5 @@ export async function joinCluster(config: JoinConfig = {}, options: JoinOptions 
 
 /** Like {@link joinCluster}, but resolves before the member is ready. Calls wait for it. */
 export async function startReplica(config: JoinConfig, options: JoinOptions): Promise<Replica> {
-  return (await import("./replica/replica.ts")).startReplica(config, options);
+  return (await import("./start-replica.ts")).startReplica(config, options);
 }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 // Loaded here, so that transforming the server does not count against the first test.
-import "../../src/embed/replica/replica.ts";
+import "../../src/embed/start-replica.ts";
 import { type JoinConfig, type JoinOptions, joinCluster, type Replica } from "../../src/index.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";

@@ -1,6 +1,6 @@
 /** A thread that sends back every frame, and stands still now and then. */
 import { parentPort, workerData } from "node:worker_threads";
-import { Link, type LinkMemory } from "../../src/embed/thread/link.ts";
+import { Link, type LinkMemory } from "../../src/embed/link/link.ts";
 
 const port = parentPort as NonNullable<typeof parentPort>;
 const standing = new Int32Array(new SharedArrayBuffer(4));

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { createClient } from "../../src/client/index.ts";
 import { inFull } from "../support/amounts.ts";
 // Loaded here, so that transforming the server does not count against the first test.
-import "../../src/embed/replica/replica.ts";
+import "../../src/embed/start-replica.ts";
 import { type HoldfastOptions, holdfast } from "../../src/fastify/index.ts";
 import { startEtcd } from "../../src/index.ts";
 import { prepareBuild } from "../support/built.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { silentLogger } from "../../src/base/logger.ts";
-import type { StartOptions } from "../../src/embed/etcd-server.ts";
+import type { StartOptions } from "../../src/embed/handle/etcd-server.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
 import { freePorts } from "../support/free-ports.ts";
 

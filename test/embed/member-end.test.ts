@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { Barrier, observeLeader, openSession, Queue, runWhileLeader, schedule, WorkQueue } from "../../src/client/concurrency/index.ts";
-import { sharedEmbeddingOf } from "../../src/embed/embedding.ts";
+import { sharedEmbeddingOf } from "../../src/embed/handle/embedding.ts";
 // Loaded here, so that transforming the server does not count against the first test.
-import "../../src/embed/replica/replica.ts";
+import "../../src/embed/start-replica.ts";
 import { type EtcdServer, joinCluster, startEtcd } from "../../src/index.ts";
 import { eventually } from "../support/waiting.ts";
 

@@ -7,8 +7,8 @@ import { Worker } from "node:worker_threads";
 import { describe, expect, it } from "vitest";
 import { RingReader, RingWriter, ringMemory } from "../../src/base/bytes/byte-ring.ts";
 import { seededRandom } from "../../src/base/random.ts";
-import { FrameQueue, FrameReader } from "../../src/embed/thread/frames.ts";
-import { Link, linkMemory } from "../../src/embed/thread/link.ts";
+import { FrameQueue, FrameReader } from "../../src/embed/link/frames.ts";
+import { Link, linkMemory } from "../../src/embed/link/link.ts";
 import { amount } from "../support/amounts.ts";
 import { programOf } from "../support/built.ts";
 

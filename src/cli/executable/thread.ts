@@ -1,5 +1,5 @@
 /**
- * Takes the place of `embed/thread/thread-program.ts` in the executable, whose only threads of that
+ * Takes the place of `embed/link/thread-program.ts` in the executable, whose only threads of that
  * kind serve clients.
  */
 import { Worker } from "node:worker_threads";

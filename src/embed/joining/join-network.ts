@@ -3,7 +3,7 @@ import { NO_HANDSHAKE } from "../../base/net/tls-reasons.ts";
 import { parseUrl } from "../../config/urls.ts";
 import { type FetchOptions, JOIN_PATH, postJson } from "../../peer/index.ts";
 import { type JoinNetwork, type JoinRequest, type JoinResponse, MOVE_TO_TLS, parseResponse } from "../../server/index.ts";
-import type { EmbedContext } from "../context.ts";
+import type { EmbedContext } from "../instance/context.ts";
 import { systemMachine, urlsBehind } from "../replica/own-address.ts";
 import { type MemberApiAccess, UnmanagedCluster } from "./unmanaged-cluster.ts";
 

@@ -9,7 +9,7 @@ import * as api from "../../api/index.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
-import type { EmbedContext } from "../context.ts";
+import type { EmbedContext } from "../instance/context.ts";
 
 const ROOT = "root";
 const RETRY_MS = 1000;

@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 import type { Credentials } from "../../client/index.ts";
 import type { EtcdConfig } from "../../config/config.ts";
-import type { EtcdServer, StartOptions } from "../etcd-server.ts";
+import type { EtcdServer, StartOptions } from "../handle/etcd-server.ts";
 
 /** The settings that `joinCluster` decides by itself, or that do not fit a replica. */
 export type DecidedSetting =

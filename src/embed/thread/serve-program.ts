@@ -4,13 +4,13 @@ import { parentPort, workerData } from "node:worker_threads";
 import { settlesWithin } from "../../base/async/waiting.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import type { EtcdConfig } from "../../config/config.ts";
-import type { InternalStartOptions } from "../etcd-server.ts";
+import type { InternalStartOptions } from "../handle/etcd-server.ts";
+import { factsOf } from "../link/errors.ts";
+import { Link, type LinkMemory } from "../link/link.ts";
+import { LinkServer } from "../link/link-server.ts";
+import { remoteLogger } from "../link/remote-logger.ts";
 import { type EtcdServer, startEtcd } from "../start-etcd.ts";
-import { factsOf } from "./errors.ts";
-import { Link, type LinkMemory } from "./link.ts";
-import { LinkServer } from "./link-server.ts";
-import { BELL, type FromThread, type ToThread } from "./messages.ts";
-import { remoteLogger } from "./remote-logger.ts";
+import { BELL, type FromThread, type ToThread } from "../transports/thread-messages.ts";
 
 export interface ThreadStart {
   readonly memory: LinkMemory;

@@ -1,5 +1,5 @@
 /** The program of all our threads: a member's own, and those that serve its clients. */
 import { workerData } from "node:worker_threads";
 
-if ("serves" in workerData) (await import("./serve-clients.ts")).serveClients();
+if ("serves" in workerData) (await import("../listeners/serve-clients.ts")).serveClients();
 else (await import("./serve-program.ts")).serveProgram();

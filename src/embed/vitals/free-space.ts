@@ -1,6 +1,6 @@
 /** Measures the free disk space. A hung disk gets one request at a time, and delays no report for long. */
 import type { Vitals } from "../../doctor/doctor.contract.ts";
-import type { EmbedContext } from "../context.ts";
+import type { EmbedContext } from "../instance/context.ts";
 
 const WAIT_MS = 200;
 

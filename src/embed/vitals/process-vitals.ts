@@ -6,8 +6,8 @@ import type { ConsoleRecorder } from "../../console-server/index.ts";
 import type { FsyncLatency, Vitals } from "../../doctor/doctor.contract.ts";
 import { p99Of } from "../../doctor/index.ts";
 import type { ServerMetrics } from "../../metrics/index.ts";
-import type { EmbedContext } from "../context.ts";
-import { exposureOf, openClientUrls } from "../exposure.ts";
+import type { EmbedContext } from "../instance/context.ts";
+import { exposureOf, openClientUrls } from "../instance/exposure.ts";
 import { certificateTimes } from "./certificate-times.ts";
 import { meanOfLastMinute, recentFsync, recentLeaderChanges, steadyGrowth } from "./trends.ts";
 

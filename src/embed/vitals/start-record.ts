@@ -4,7 +4,7 @@
  */
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { readSnapshotFile, writeSnapshotFile } from "../../wal/index.ts";
-import type { EmbedContext } from "../context.ts";
+import type { EmbedContext } from "../instance/context.ts";
 
 const FILE = "starts";
 const STARTS_MAX = 100;

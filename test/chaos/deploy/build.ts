@@ -19,10 +19,10 @@ const SEAMS: Readonly<Record<string, readonly Substitute[]>> = {
   "src/base/system/memory-reclaimer.ts": ["reclaimMemory"],
   "src/base/system/random.ts": ["systemRandom"],
   "src/client/grpc/index.ts": ["grpc"],
-  "src/embed/client-listeners.ts": ["ClientListeners"],
-  "src/embed/dependencies.ts": ["diskOf", "serverDependencies"],
-  "src/embed/private-files.ts": ["warnOfOpenDirectories"],
-  "src/embed/replica/host-directory.ts": ["HostDirectory"],
+  "src/embed/listeners/client-listeners.ts": ["ClientListeners"],
+  "src/embed/instance/dependencies.ts": ["diskOf", "serverDependencies"],
+  "src/embed/instance/private-files.ts": ["warnOfOpenDirectories"],
+  "src/embed/transports/host-directory.ts": ["HostDirectory"],
   "src/embed/replica/own-address.ts": ["systemMachine"],
 };
 

@@ -5,7 +5,7 @@ import type { Clock } from "../../../../src/base/clock.ts";
 import type { Disk } from "../../../../src/base/disk.ts";
 import type { Random } from "../../../../src/base/random.ts";
 import type { Bucket } from "../../../../src/continuous-backup/bucket/bucket.ts";
-import type { EmbedContext } from "../../../../src/embed/context.ts";
+import type { EmbedContext } from "../../../../src/embed/instance/context.ts";
 import type { Machine } from "../../../../src/embed/replica/own-address.ts";
 import type { ServerDependencies } from "../../../../src/server/config.ts";
 import { EscapeError } from "../../sim/sandbox.ts";

@@ -1,0 +1,49 @@
+/** State that the parts of an embedded member share. It outlives the server instances. */
+
+import type { Clock } from "../../base/clock.ts";
+import type { Disk } from "../../base/disk.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { Random } from "../../base/random.ts";
+import type { ResolvedConfig } from "../../config/config.ts";
+import type { ServerMetrics } from "../../metrics/index.ts";
+import type { Server, Services } from "../../server/index.ts";
+import type { TlsIdentity } from "../../tls/index.ts";
+import type { EtcdStatus } from "../handle/etcd-server.ts";
+
+export interface EmbedContext {
+  /** Replaced once, when the ports are bound. */
+  config: ResolvedConfig;
+  /** Loaded before any port is bound. */
+  tls: { readonly client?: TlsIdentity | undefined; readonly peer?: TlsIdentity | undefined };
+  readonly logger: Logger;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly disk: Disk;
+  /** The member has a process or a thread to itself. */
+  readonly ownsHeap: boolean;
+  readonly metrics: ServerMetrics;
+  /** They forward to the current server instance. */
+  readonly services: Services;
+  /** Aborted when the start is canceled or the member is closed. */
+  readonly signal: AbortSignal;
+  /** The current server instance. Undefined before the first one has started. */
+  instance(): Server | undefined;
+  /** Like {@link instance}, but throws if there is none. */
+  server(): Server;
+  status(): EtcdStatus;
+}
+
+export function isClosing(context: EmbedContext): boolean {
+  const status = context.status();
+  return status === "closing" || status === "closed";
+}
+
+/** The options that the client and the metrics HTTP servers have in common. */
+export function httpBasics({ metrics, clock, logger, config }: EmbedContext): {
+  metrics: ServerMetrics;
+  clock: Clock;
+  logger: Logger;
+  requestTimeoutMs: number;
+} {
+  return { metrics, clock, logger, requestTimeoutMs: 5000 + 2 * config.server.electionMs };
+}

@@ -1,0 +1,77 @@
+/** Creates the client listeners from the settings. */
+import type { Socket } from "node:net";
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { ListenUrl } from "../../config/config.ts";
+import {
+  ClientPort,
+  type ClientPortOptions,
+  type ConnectionLimit,
+  type GrpcServer,
+  type HttpApp,
+  http2Handler,
+} from "../../serving/index.ts";
+import type { TlsIdentity, TlsRefusal } from "../../tls/index.ts";
+
+export interface ClientPortParts {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly connections: ConnectionLimit;
+  readonly identity: TlsIdentity | undefined;
+  readonly reusePort: boolean;
+  /** The handlers. They may become available after the first connection arrives. */
+  readonly http: (() => HttpApp | undefined) | undefined;
+  readonly grpc: (() => GrpcServer | undefined) | undefined;
+}
+
+/** `more`: other URLs of the same address. */
+export function clientPort([url, ...more]: readonly [ListenUrl, ...ListenUrl[]], parts: ClientPortParts): ClientPort {
+  const { clock, logger, connections, identity, reusePort, http, grpc } = parts;
+  const secure = [url, ...more].some((one) => one.secure);
+  const tls = secure ? portTls(identity, logger) : undefined;
+  return new ClientPort({
+    clock,
+    address: addressOf(url, reusePort),
+    connections,
+    http: http === undefined ? undefined : (socket, peer) => handOver(socket, peer, http()),
+    http2: http2Handler({ http, grpc }),
+    tls: tls === undefined ? undefined : { ...tls, optional: more.length > 0 },
+    onError: (error) => logger.warn({ error: error.message }, "client listener failed"),
+  });
+}
+
+export function addressOf(url: ListenUrl, reusePort: boolean): ClientPortOptions["address"] {
+  return url.kind === "unix" ? url : { ...url, reusePort };
+}
+
+export function portTls(identity: TlsIdentity | undefined, logger: Logger): ClientPortOptions["tls"] {
+  if (identity === undefined) return undefined;
+  return { identity, onRefused: (rejection) => logRejection(logger, "rejected connection on client endpoint", rejection) };
+}
+
+function logRejection(logger: Logger, message: string, { remoteAddress, serverName, reason }: TlsRefusal): void {
+  logger.warn({ "remote-addr": remoteAddress, "server-name": serverName, error: reason }, message);
+}
+
+export function handOver<Peer>(socket: Socket, peer: Peer, app: { handle(socket: Socket, peer: Peer): void } | undefined): void {
+  if (app === undefined) socket.destroy();
+  else app.handle(socket, peer);
+}
+
+/** Groups URLs by address, because `http://` and `https://` may share a port. */
+export function byAddress(urls: readonly ListenUrl[]): [ListenUrl, ...ListenUrl[]][] {
+  const groups = new Map<string, [ListenUrl, ...ListenUrl[]]>();
+  for (const url of urls) {
+    const address = url.url.replace(/^\w+:/, "");
+    const others = groups.get(address);
+    if (others === undefined) groups.set(address, [url]);
+    else others.push(url);
+  }
+  return [...groups.values()];
+}
+
+/** `port`: the one really bound. */
+export function boundUrl(url: ListenUrl, port: number): string {
+  if (url.kind === "unix" || url.port !== 0) return url.url;
+  return url.url.replace(/:0$/, `:${port}`);
+}

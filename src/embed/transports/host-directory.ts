@@ -1,0 +1,96 @@
+/**
+ * Elects one of the processes that share a data directory as the host, which runs the member. The
+ * host holds a file lock, which the operating system releases when the process dies, and publishes
+ * the member's port and key in a private file. There is no timeout, so a paused host is never
+ * replaced.
+ *
+ * The member locks its data as always. Safety therefore does not depend on this election.
+ */
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { DataDirectoryLockedError, type DirectoryLock, lockDirectories, systemFileLocks } from "../../backend/index.ts";
+import type { EtcdStatus } from "../handle/etcd-server.ts";
+import type { WorkerAccess } from "../listeners/worker-port.ts";
+
+/** A member as the other processes see it. */
+export interface MemberFacts {
+  readonly name: string;
+  readonly id: string;
+  readonly clusterId: string;
+  readonly clientUrls: readonly string[];
+  readonly peerUrls: readonly string[];
+  readonly workerAccess: WorkerAccess;
+  readonly leader: string | undefined;
+  readonly status: EtcdStatus;
+}
+
+export interface HostFacts {
+  /** Unique for each start of a member. */
+  readonly instance: string;
+  readonly hostname: string;
+  readonly pid: number;
+  /** The host's `address` option. */
+  readonly address: string | undefined;
+  /** Undefined until the member is ready. */
+  readonly member: MemberFacts | undefined;
+  readonly waitingFor: string | undefined;
+}
+
+export class HostDirectory {
+  readonly #directory: string;
+  readonly #file: string;
+  readonly #locks = systemFileLocks();
+  #lock: DirectoryLock | undefined;
+  #published: string | undefined;
+
+  constructor(dataDirectory: string) {
+    this.#directory = join(dataDirectory, "host");
+    this.#file = join(this.#directory, "host.json");
+  }
+
+  get isHost(): boolean {
+    return this.#lock !== undefined;
+  }
+
+  /** Returns false if another process is the host. @throws the system's error */
+  async tryToHost(): Promise<boolean> {
+    try {
+      this.#lock = await lockDirectories({ data: this.#directory, log: undefined }, this.#locks);
+      return true;
+    } catch (error) {
+      if (error instanceof DataDirectoryLockedError) return false;
+      throw error;
+    }
+  }
+
+  /** The file is not replaced by a rename, which fails on Windows while a reader has it open. */
+  publish(facts: HostFacts): void {
+    // The mode applies only to a new file, and that of a dead host may have another one by now.
+    if (this.#published === undefined && process.platform !== "win32") rmSync(this.#file, { force: true });
+    const text = JSON.stringify(facts);
+    if (text !== this.#published) writeFileSync(this.#file, text, { mode: 0o600 });
+    this.#published = text;
+  }
+
+  /** Undefined if the file is missing or is being written. */
+  read(): HostFacts | undefined {
+    try {
+      return JSON.parse(readFileSync(this.#file, "utf8")) as HostFacts;
+    } catch (error) {
+      if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+      throw error;
+    }
+  }
+
+  async release(): Promise<void> {
+    const lock = this.#lock;
+    if (lock === undefined) return;
+    this.#lock = undefined;
+    this.#published = undefined;
+    try {
+      rmSync(this.#file, { force: true });
+    } finally {
+      await lock.close();
+    }
+  }
+}
