@@ -239,7 +239,19 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
  * needs for TLS; and the version strings, which `--version` prints without anything else.
  */
 const ENTRY_POINT =
-  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|console-url)\.ts$|^src\/((?:continuous-backup|offline)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
+  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|listeners\/console-url)\.ts$|^src\/((?:continuous-backup|offline)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
+
+/**
+ * The folders of a root, from lowest to highest. A file imports only its own and lower folders, and
+ * type imports count. "." is the files directly in the root. A subfolder is part of its folder.
+ */
+const FOLDER_ORDER: Readonly<Record<string, readonly string[]>> = {
+  embed: ["joining", "vitals", "discovery", "link", "handle", "instance", "listeners", "transports", "replica", ".", "thread"],
+};
+
+function folderOf(path: string): string {
+  return /^src\/[^/]+\/([^/]+)\//.exec(path)?.[1] ?? ".";
+}
 
 /** Which part may use which package. */
 const PACKAGES: Readonly<Record<string, RegExp>> = {
@@ -298,6 +310,14 @@ describe("imports", () => {
     });
     expect(wrong.map(describeImport)).toEqual([]);
     expect(new Set(code.map(rootOf).filter((root) => TABLE[root] === undefined))).toEqual(new Set());
+  });
+
+  it.each(Object.entries(FOLDER_ORDER))("go in one direction between the folders of src/%s", (root, order) => {
+    const folders = new Set(code.filter((path) => rootOf(path) === root).map(folderOf));
+    expect([...order].sort()).toEqual([...folders].sort());
+    const levelOf = (path: string): number => order.indexOf(folderOf(path));
+    const inside = imports.filter(({ from, target }) => !isTest(from) && rootOf(from) === root && rootOf(target) === root);
+    expect(inside.filter(({ from, target }) => levelOf(target) > levelOf(from)).map(describeImport)).toEqual([]);
   });
 
   it("form no cycle at run time", () => {

@@ -5,7 +5,6 @@ import { clientOver, type EtcdClient } from "./client.ts";
 import { inProcess, type LocalMember } from "./in-process.ts";
 import { OptionNames } from "./option-names.ts";
 import type { Credentials } from "./tokens.ts";
-import type { Embedding } from "./transport.ts";
 
 export interface LocalClientOptions {
   /** For a started member, pass `{ name, services: () => server.services }`. */
@@ -19,8 +18,6 @@ export interface LocalClientOptions {
    * 5000.
    */
   readonly watchSilenceMs?: number | undefined;
-  /** @internal */
-  readonly embedding?: Embedding | undefined;
 }
 
 const OPTIONS = new OptionNames<LocalClientOptions>({
@@ -28,12 +25,11 @@ const OPTIONS = new OptionNames<LocalClientOptions>({
   clock: true,
   credentials: true,
   watchSilenceMs: true,
-  embedding: true,
 });
 
 /** Creates a client that uses no sockets. With several members, it fails over between them. */
 export function localClient(options: LocalClientOptions): EtcdClient {
   OPTIONS.warn("localClient", options);
-  const { members, embedding, ...rest } = options;
-  return clientOver({ ...rest, endpoints: members.map(({ name }) => name), transport: { ...inProcess(members), embedding } });
+  const { members, ...rest } = options;
+  return clientOver({ ...rest, endpoints: members.map(({ name }) => name), transport: inProcess(members) });
 }

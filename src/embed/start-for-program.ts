@@ -19,16 +19,9 @@ const OPTIONS: OptionNames<StartOptions> = {
 /** See `start.ts`. */
 export async function startForProgram(config: EtcdConfig, options: StartOptions): Promise<EtcdServer> {
   checkOptions(config, options);
-  return startOrReuse(config, options, () => withOptionNames(startEtcd(config, options)));
-}
-
-/** Makes the errors of a start, of `ready` and of `failed` name options instead of flags. */
-export async function withOptionNames(starting: Promise<EtcdServer>): Promise<EtcdServer> {
-  const server = await starting.catch((error: unknown) => Promise.reject(nameOptionsIn(error)));
-  // These handlers are the first, so they run before the program's.
-  server.ready.catch(nameOptionsIn);
-  void server.failed.then(nameOptionsIn);
-  return server;
+  return startOrReuse(config, options, () =>
+    startEtcd(config, options, nameOptionsIn).catch((error: unknown) => Promise.reject(nameOptionsIn(error))),
+  );
 }
 
 function checkOptions(config: EtcdConfig, options: StartOptions): void {

@@ -3,29 +3,17 @@
  * (docs/internals/adr/0017-joining.md). `holdfast join` and `joinCluster` both run on it.
  */
 
-import type { Credentials } from "../client/index.ts";
 import { ConfigError, type EtcdConfig, resolveConfig } from "../config/config.ts";
 import { parseUrl } from "../config/urls.ts";
-import { MAX_VOTERS_DEFAULT, MEMBERS_MAX, type ReplicaConfig, tokenDigest } from "../server/index.ts";
-import type { InternalStartOptions } from "./handle/etcd-server.ts";
+import { MAX_VOTERS_DEFAULT, MEMBERS_MAX, tokenDigest } from "../server/index.ts";
+import type { InternalStartOptions } from "./instance/start-options.ts";
 import { podNamespace } from "./joining/stateful-set.ts";
+import type { ClusterToJoin } from "./replica/cluster-to-join.ts";
 import { type EtcdServer, startEtcd } from "./start-etcd.ts";
 
 export { enableAuthentication, rootPasswordProblem } from "./joining/root-password.ts";
 export { isScaledAway, SERVICE_ACCOUNT } from "./joining/stateful-set.ts";
-
-export interface ClusterToJoin extends Pick<ReplicaConfig, "dns" | "knownCluster" | "impliesMinVoters"> {
-  readonly bootstrap?: boolean | undefined;
-  readonly maxVoters?: number | undefined;
-  readonly shrinkOnClose?: boolean | undefined;
-  readonly isStandalone?: boolean;
-  /** The peer URLs of the founders. Empty with `dns`, and for a store that one machine uses. */
-  readonly founders: readonly string[];
-  /** Default: the DNS name. */
-  readonly serviceNames?: readonly string[] | undefined;
-  /** Root's credentials, for a cluster that admits members only through the member API. */
-  readonly credentials?: Credentials | undefined;
-}
+export { type ClusterToJoin, maxVotersProblem } from "./replica/cluster-to-join.ts";
 
 /** Resolves once the replica has a cluster. @throws what {@link startEtcd} throws */
 export async function startInCluster(config: EtcdConfig, options: InternalStartOptions, cluster: ClusterToJoin): Promise<EtcdServer> {
@@ -56,9 +44,4 @@ export async function startInCluster(config: EtcdConfig, options: InternalStartO
   };
   // Root may add the replicas through the member API, which limits the learners.
   return startEtcd({ ...config, maxLearners: config.maxLearners ?? MEMBERS_MAX }, { ...options, join });
-}
-
-/** What is wrong with a limit for the voters, if anything is. */
-export function maxVotersProblem(value: unknown): string | undefined {
-  return [3, 5, 7, 9].includes(value as number) ? undefined : `must be 3, 5, 7 or 9, not ${JSON.stringify(value)}`;
 }

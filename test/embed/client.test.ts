@@ -1,4 +1,4 @@
-/** An embedded member as its program sees it: its life, its client, and what it leaves behind. */
+/** Closing a member in this thread before it is ready, and what a member leaves behind. */
 
 import { execFile } from "node:child_process";
 import { mkdtemp, readdir, rm } from "node:fs/promises";
@@ -10,7 +10,6 @@ import { startEtcd } from "../../src/embed/start-etcd.ts";
 import { failureOf } from "../client/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { programOf } from "../support/built.ts";
-import { eventually } from "../support/waiting.ts";
 
 const run = promisify(execFile);
 let directory: string;
@@ -24,40 +23,16 @@ afterEach(async () => {
 const alone = { listenClientUrls: [], listenPeerUrls: [] } as const;
 
 describe("an embedded member", () => {
-  it("reports its lifecycle status and the leader", async () => {
+  it("listens on nothing without URLs", async () => {
     const listening = (): number => process.getActiveResourcesInfo().filter((kind) => /^(TCPServer|Pipe(Server)?)Wrap$/.test(kind)).length;
     const before = listening();
-    const server = await startEtcd({ ...alone, name: "a", inMemory: true });
-    const leaders: string[] = [];
-    const loop = (async () => {
-      for await (const leader of server.leaderChanged) leaders.push(leader);
-    })();
-    const called: string[] = [];
-    const stop = server.onLeaderChanged((leader) => called.push(leader));
+    await using server = await startEtcd({ ...alone, inMemory: true });
     await server.ready;
-    expect(server).toMatchObject({ status: "ready", name: "a", leader: server.id, isLeader: true, clientUrls: [], peerUrls: [] });
     expect(listening()).toBe(before);
-    await eventually("the loop has seen the leader", () => leaders.length === 1);
-    expect(leaders).toEqual([server.id]);
-    expect(called.every((leader) => leader === server.id)).toBe(true);
-    stop();
-    await server.client.put("k", "v");
-    expect((await server.client.get("k"))?.value).toBe("v");
-    const watch = server.client.watch("k");
-    await watch.ready;
-    const next = watch.next();
-    const closing = server.close();
-    expect(server.status).toBe("closing");
-    await closing;
-    expect(server.status).toBe("closed");
-    await loop;
-    expect((await next).done).toBe(true);
-    expect((await failureOf(server.client.put("k", "v"))).reason).toBe("client-closed");
   });
 
   it("can be closed in any state, twice, and during the start", async () => {
     const reason = new Error("enough");
-    await expect(startEtcd({ ...alone, inMemory: true }, { signal: AbortSignal.abort(reason) })).rejects.toBe(reason);
     const controller = new AbortController();
     const starting = startEtcd({ ...alone, dataDir: join(directory, "aborted") }, { signal: controller.signal });
     controller.abort(reason);

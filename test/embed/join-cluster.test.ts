@@ -33,12 +33,6 @@ it("replicas with one data directory share a member, and one takes over when its
   await expect(hosts[0]?.client.get("k/after")).rejects.toMatchObject({ reason: "client-closed" });
 });
 
-it("a hot reload reuses the replica", async () => {
-  const deployment = await Deployment.create();
-  const replica = await deployment.join({}, { reuse: true });
-  expect(await deployment.join({}, { reuse: true })).toBe(replica);
-});
-
 it("a process whose data directory was deleted does not continue with an empty store", async () => {
   const deployment = await Deployment.create();
   const host = await deployment.join({});

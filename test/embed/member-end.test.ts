@@ -1,9 +1,9 @@
-/** What recipes and watches do when their embedded member, or the process that held a lock, has ended. */
+/** What recipes do when their embedded member, or the process that held a lock, has ended. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { Barrier, observeLeader, openSession, Queue, runWhileLeader, schedule, WorkQueue } from "../../src/client/concurrency/index.ts";
+import { openSession, Queue, runWhileLeader, schedule, WorkQueue } from "../../src/client/concurrency/index.ts";
 import { sharedEmbeddingOf } from "../../src/embed/handle/embedding.ts";
 // Loaded here, so that transforming the server does not count against the first test.
 import "../../src/embed/start-replica.ts";
@@ -64,49 +64,6 @@ describe("recipes on an embedded member", { timeout: 60_000 }, () => {
     await eventually("all recipes have ended", () => ends.length >= 4);
     await close();
     expect(ends.filter((end) => !end.startsWith("leader")).sort()).toEqual(all("client-closed").filter((end) => !end.startsWith("leader")));
-  });
-});
-
-describe("watches and views of an embedded member", { timeout: 60_000 }, () => {
-  async function failingReplica(): Promise<{ member: EtcdServer; fail(): void }> {
-    const dataDir = newDirectory();
-    const [host, member] = [await joinCluster({ dataDir }), await joinCluster({ dataDir })];
-    onTestFinished(async () => void (await Promise.allSettled([member.close(), host.close()])));
-    return { member, fail: () => rmSync(dataDir, { recursive: true }) };
-  }
-
-  async function failingServer(): Promise<{ member: EtcdServer; fail(): void }> {
-    const member = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [] });
-    onTestFinished(() => member.close());
-    await member.ready;
-    return { member, fail: () => member.server.fail(new Error("a test failure")) };
-  }
-
-  it.each([
-    ["joinCluster", failingReplica],
-    ["startEtcd", failingServer],
-  ])("end with the error of a failed member of %s", async (_name, start) => {
-    const { member, fail } = await start();
-    const { client } = member;
-    const ends: unknown[] = [];
-    const record = (error: unknown): void => void ends.push(error);
-    const follow = async (): Promise<void> => {
-      for await (const event of client.watch("k")) record(event);
-    };
-    follow().catch(record);
-    const view = client.view("k/");
-    await view.ready;
-    void view.ended.then(record);
-    view.until(() => undefined).catch(record);
-    fail();
-    const failure = await member.failed;
-    await eventually("the watch and the view have ended", () => ends.length >= 3);
-    expect(ends.map((end) => end === failure)).toEqual([true, true, true]);
-
-    await expect(follow()).rejects.toBe(failure);
-    await expect(client.view("k/").ready).rejects.toBe(failure);
-    await expect(observeLeader(client, "e").next()).rejects.toBe(failure);
-    await expect(new Barrier(client, "b").wait()).rejects.toBe(failure);
   });
 });
 

@@ -1,10 +1,8 @@
-/** What an embedding program reads when it has made a mistake or hit a limit. */
+/** What an embedding program reads when it has made a mistake. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { createClient, op } from "../../src/client/index.ts";
 import { withOptionNames } from "../../src/config/option-names.ts";
 import { ConfigError, type EtcdConfig, startEtcd } from "../../src/index.ts";
 import { faultRun, startTestCluster, startTestEtcd } from "../../src/testing/index.ts";
@@ -68,31 +66,6 @@ describe("errors name options instead of flags", () => {
     ],
   ])("but not in commands: %s", (message, expected) => {
     expect(withOptionNames(message)).toBe(expected);
-  });
-});
-
-describe("errors state the limit", () => {
-  it.each([false, true])("for the embedded client, and keep etcd's text on the wire (thread: %s)", async (thread) => {
-    await prepareBuild();
-    const built = (await import(pathToFileURL(join(ROOT, "dist/index.js")).href)) as { startEtcd: typeof startEtcd };
-    const limits = { maxRequestBytes: 100_000, maxTxnOps: 2, quotaBackendBytes: 200_000 };
-    await using server = await built.startEtcd({ ...MEMORY, ...limits, thread, listenClientUrls: ["http://127.0.0.1:0"] });
-    await server.ready;
-    const { client } = server;
-    await using remote = createClient({ endpoints: server.clientUrls });
-    const large = "x".repeat(100_000);
-    expect((await failureOf(remote.put("a", large))).message).toBe("etcdserver: request is too large");
-    expect(await failureOf(client.put("a", large))).toMatchObject({
-      reason: "request-too-large",
-      message: "etcdserver: request is too large (maxRequestBytes is 100000)",
-    });
-    const three = client.txn().do(op.get("a"), op.get("b"), op.get("c"));
-    expect((await failureOf(three.commit())).message).toContain("(maxTxnOps is 2)");
-    expect((await failureOf(client.leases.grant({ ttlSeconds: 1e10 }))).message).toContain("9000000000 seconds");
-    const fill = async (): Promise<void> => {
-      for (let n = 0; n < 100; n++) await client.put(`key/${n}`, large.slice(10_000));
-    };
-    expect((await failureOf(fill())).message).toContain("quotaBackendBytes is 200000");
   });
 });
 

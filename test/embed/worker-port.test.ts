@@ -13,7 +13,8 @@ import { parseUrl } from "../../src/config/urls.ts";
 import { memberConfig } from "../../src/embed/replica/join-settings.ts";
 // Loaded here, so that transforming the server does not count against the first test.
 import "../../src/embed/start-replica.ts";
-import { dialWorkerPort, type WorkerAccess } from "../../src/embed/listeners/worker-port.ts";
+import type { WorkerAccess } from "../../src/embed/handle/etcd-server.ts";
+import { dialWorkerPort } from "../../src/embed/listeners/worker-port.ts";
 import { type JoinConfig, joinCluster, type Replica } from "../../src/index.ts";
 import { IS_FULL, inFull } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";

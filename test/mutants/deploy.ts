@@ -34,7 +34,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-closes-without-handover",
     breaks: "graceful shutdowns never cost the quorum",
-    edits: [{ file: "src/embed/transports/shared-worker.ts", from: "await this.#member.handOver?.(intent, HAND_OVER_MS)", to: "false" }],
+    edits: [{ file: "src/embed/replica/replica-hosting.ts", from: "await member.handOver?.(intent, HAND_OVER_MS)", to: "false" }],
   },
   {
     name: "deploy-founder-ignores-members",

@@ -2,11 +2,11 @@
 import { randomUUID } from "node:crypto";
 import { readlinkSync } from "node:fs";
 import { hostname } from "node:os";
-import type { LocalClientOptions } from "../../client/index.ts";
+import type { Transport } from "../../client/index.ts";
 import type { EtcdServer } from "./etcd-server.ts";
 
 /** @internal */
-type Embedding = NonNullable<LocalClientOptions["embedding"]>;
+type Embedding = NonNullable<Transport["embedding"]>;
 type Member = Pick<EtcdServer, "id" | "failed">;
 
 /** Identifies this global object, which has the list of open clients. Each thread has its own. */

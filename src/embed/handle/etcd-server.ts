@@ -2,10 +2,7 @@
 
 import type { EtcdClient } from "../../client/index.ts";
 import type { ServerMetrics } from "../../metrics/index.ts";
-import type { Intent, ReplicaConfig, Server, ServerFailedError, Services } from "../../server/index.ts";
-import type { EmbedContext } from "../instance/context.ts";
-import type { MemberApiAccess } from "../joining/unmanaged-cluster.ts";
-import type { WorkerAccess } from "../listeners/worker-port.ts";
+import type { Intent, Server, ServerFailedError, Services } from "../../server/index.ts";
 
 /**
  * The state of a member. Apart from "ready", "closing" and "closed":
@@ -81,6 +78,13 @@ export interface EtcdServer {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
+/** All that another process needs to connect to the worker port. */
+export interface WorkerAccess {
+  readonly port: number;
+  /** In hex. */
+  readonly key: string;
+}
+
 export interface StartOptions {
   /**
    * Aborting it cancels the start, releases everything and rejects with its reason. It has no
@@ -120,22 +124,4 @@ export interface StartOptions {
    * a process warning of type `HoldfastWarning`.
    */
   readonly onWarning?: ((code: string, text: string) => void) | undefined;
-}
-
-/** The options that only this package passes. */
-export interface InternalStartOptions extends StartOptions {
-  /** The member has a process or a thread to itself. */
-  readonly ownsHeap?: boolean;
-  /** A start on a full disk waits instead of rejecting. Nothing could handle the error. */
-  readonly waitsForSpace?: boolean;
-  /** An exit without `close()` is a crash. That does not hold for many embedding programs. */
-  readonly countsCrashes?: boolean;
-  /** Opens the port for the other processes of `joinCluster`: see `worker-port.ts`. */
-  readonly servesWorkers?: boolean | undefined;
-  /** Runs once the member is ready. Clients' connections wait until it resolves. It must not reject. */
-  readonly beforeServing?: ((context: EmbedContext) => Promise<void>) | undefined;
-  /** Makes the member a replica. */
-  readonly join?: { readonly replica: ReplicaConfig; readonly access: MemberApiAccess } | undefined;
-  /** Receives the reason why a replica cannot serve, and undefined when it can. */
-  readonly onWaiting?: ((reason: string | undefined) => void) | undefined;
 }

@@ -24,7 +24,6 @@ export class LeaderChanges implements AsyncIterable<string> {
     return () => this.#listeners.delete(listener);
   }
 
-  /** For the member. */
   changed(leader: string): void {
     this.#last = leader;
     this.#number += 1;
@@ -32,7 +31,6 @@ export class LeaderChanges implements AsyncIterable<string> {
     for (const listener of [...this.#listeners]) listener(leader);
   }
 
-  /** For the member. */
   end(): void {
     this.#ended = true;
     this.#wake();

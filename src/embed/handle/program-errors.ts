@@ -5,6 +5,7 @@
 
 import { EtcdError } from "../../base/errors.ts";
 import { sourceStack } from "../../base/system/source-stack.ts";
+import type { Channel } from "../../client/index.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import { withOptionNames } from "../../config/option-names.ts";
 import { LEASE_TTL_SECONDS_MAX, quotaBytes, type ServerConfig } from "../../server/index.ts";
@@ -47,5 +48,18 @@ export function limitExplainer(config: ServerConfig): (error: unknown) => never 
     const limit = limits.get(error.reason);
     if (limit !== undefined && !error.message.includes(limit)) reword(error, error.message + limit);
     throw error;
+  };
+}
+
+/** The same channel, but the errors of its unary calls pass through `explain`. */
+export function explainingChannel(channel: Channel, explain: (error: unknown) => never): Channel {
+  return {
+    endpoint: channel.endpoint,
+    fullDuplex: channel.fullDuplex,
+    unary: (method, request, context) => channel.unary(method, request, context).catch(explain),
+    keepAlive: (request, context) => channel.keepAlive(request, context).catch(explain),
+    stream: (method, request, context) => channel.stream(method, request, context),
+    watch: (context) => channel.watch(context),
+    close: () => channel.close(),
   };
 }

@@ -6,15 +6,16 @@ import type { Logger } from "../../base/logger.ts";
 import type { Random } from "../../base/random.ts";
 import type { ResolvedConfig } from "../../config/config.ts";
 import type { ServerMetrics } from "../../metrics/index.ts";
-import type { Server, Services } from "../../server/index.ts";
+import type { Server, ServerDependencies, Services } from "../../server/index.ts";
 import type { TlsIdentity } from "../../tls/index.ts";
-import type { EtcdStatus } from "../handle/etcd-server.ts";
 
 export interface EmbedContext {
   /** Replaced once, when the ports are bound. */
   config: ResolvedConfig;
   /** Loaded before any port is bound. */
   tls: { readonly client?: TlsIdentity | undefined; readonly peer?: TlsIdentity | undefined };
+  /** Loaded with `tls`. */
+  tokens: ServerDependencies["tokens"];
   readonly logger: Logger;
   readonly clock: Clock;
   readonly random: Random;
@@ -30,12 +31,8 @@ export interface EmbedContext {
   instance(): Server | undefined;
   /** Like {@link instance}, but throws if there is none. */
   server(): Server;
-  status(): EtcdStatus;
-}
-
-export function isClosing(context: EmbedContext): boolean {
-  const status = context.status();
-  return status === "closing" || status === "closed";
+  /** True if the member is ready, and has neither failed nor begun to close. */
+  isServing(): boolean;
 }
 
 /** The options that the client and the metrics HTTP servers have in common. */

@@ -14,7 +14,7 @@ import type { ServerDependencies } from "../../server/index.ts";
 import type { EmbedContext } from "./context.ts";
 import { closeFilesToOthers } from "./private-files.ts";
 
-export function serverDependencies(context: EmbedContext, lockTimeoutMs: number, tokens: ServerDependencies["tokens"]): ServerDependencies {
+export function serverDependencies(context: EmbedContext, lockTimeoutMs: number): ServerDependencies {
   const { server: config, injected } = context.config;
   const { passwords } = injected;
   const realClock = systemClock();
@@ -49,7 +49,7 @@ export function serverDependencies(context: EmbedContext, lockTimeoutMs: number,
           },
         }),
     memory: new SystemMemoryGauge({ isShared: !context.ownsHeap }),
-    tokens,
+    tokens: context.tokens,
   };
 }
 

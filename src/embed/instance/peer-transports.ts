@@ -6,8 +6,7 @@ import type { MemberId } from "../../base/ids.ts";
 import { descriptorLimit } from "../../base/system/descriptors.ts";
 import { localAddressOf } from "../../config/addresses.ts";
 import type { FetchOptions, HttpPeerTransport, PeerObserver, PeerTransport } from "../../peer/index.ts";
-import type { JoinNetwork, RemoteMembers, ServerOptions } from "../../server/index.ts";
-import type { MemberApiAccess } from "../joining/unmanaged-cluster.ts";
+import type { RemoteMembers, ServerOptions } from "../../server/index.ts";
 import type { EmbedContext } from "./context.ts";
 import { PeersOnDemand } from "./peers-on-demand.ts";
 
@@ -69,17 +68,6 @@ export class PeerTransports {
       transport.fetchMembers === undefined
         ? fetchMembersOverHttp(url, { clock, timeoutMs, signal: AbortSignal.any([signal, closed]), tls: tls.peer })
         : transport.fetchMembers(member);
-  }
-
-  /** Undefined with an injected transport, whose peer URLs are only names. Loads its code when used. */
-  joinNetwork(access: MemberApiAccess | undefined): JoinNetwork | undefined {
-    if (this.#context.config.injected.transport !== undefined) return undefined;
-    let loading: Promise<JoinNetwork> | undefined;
-    const load = (): Promise<JoinNetwork> => {
-      loading ??= import("../joining/join-network.ts").then(({ httpJoinNetwork }) => httpJoinNetwork(this.#context, access));
-      return loading;
-    };
-    return { request: async (...args) => (await load()).request(...args), resolve: async (url) => (await load()).resolve(url) };
   }
 
   /** Each server instance gets its own transport. */

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { ManualClock, settle } from "../../../test/support/manual-clock.ts";
+import { withResolvers } from "../../base/async/with-resolvers.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { type Instance, Supervisor } from "./supervisor.ts";
@@ -33,6 +34,7 @@ function stage(startInstance?: () => Promise<StubInstance>) {
   const clock = new ManualClock();
   const instances: StubInstance[] = [];
   const outages: EtcdError[] = [];
+  const [ready, failed] = [withResolvers<void>(), withResolvers<Error>()];
   const supervisor = new Supervisor<StubInstance, Error>({
     clock,
     logger: silentLogger,
@@ -43,17 +45,19 @@ function stage(startInstance?: () => Promise<StubInstance>) {
         return Promise.resolve(instances.at(-1) as StubInstance);
       }),
     onStarted: () => undefined,
+    onReady: ready.resolve,
+    onFailed: failed.resolve,
     onOutage: (outage) => outages.push(outage),
     outageOf: (failure) => (failure === SPACE ? SPACE : undefined),
     mayRetry: (error) => error === SPACE,
     toFailure: (error) => error as Error,
   });
-  return { clock, instances, outages, supervisor };
+  return { clock, instances, outages, supervisor, ready: ready.promise, failed: failed.promise };
 }
 
 describe("the supervisor", () => {
   test("restarts the server after a recoverable failure, with a backoff of up to ten seconds", async () => {
-    const { clock, instances, outages, supervisor } = stage();
+    const { clock, instances, outages, supervisor, ready } = stage();
     await supervisor.start();
     const waits: number[] = [];
     for (let i = 0; i < 6; i++) {
@@ -68,7 +72,7 @@ describe("the supervisor", () => {
     expect(waits).toEqual([1000, 2000, 4000, 8000, 10_000, 10_000]);
     expect(outages).toHaveLength(6);
     instances[6]?.becomeReady();
-    await supervisor.ready;
+    await ready;
     // A minute of service, and the next pause is short again.
     clock.nowMs += 60_000;
     instances[6]?.fail(SPACE);
@@ -77,11 +81,10 @@ describe("the supervisor", () => {
   });
 
   test("stops for good after a fatal failure", async () => {
-    const { clock, instances, supervisor } = stage();
+    const { clock, instances, supervisor, failed } = stage();
     await supervisor.start();
     instances[0]?.fail(BROKEN);
-    expect(await supervisor.failed).toBe(BROKEN);
-    await expect(supervisor.ready).rejects.toBe(BROKEN);
+    expect(await failed).toBe(BROKEN);
     expect(clock.pending).toBe(0);
     expect(instances).toHaveLength(1);
     // It is still there to be closed.
@@ -93,7 +96,7 @@ describe("the supervisor", () => {
   test("retries a restart that fails for the same reason, and gives up on another error", async () => {
     const errors: unknown[] = [undefined, SPACE, SPACE, BROKEN];
     const first = new StubInstance();
-    const { clock, supervisor } = stage(() => {
+    const { clock, supervisor, failed } = stage(() => {
       const error = errors.shift();
       return error === undefined ? Promise.resolve(first) : Promise.reject(error);
     });
@@ -104,7 +107,7 @@ describe("the supervisor", () => {
       expect(supervisor.outage).toBe(SPACE);
       await clock.fire();
     }
-    expect(await supervisor.failed).toBe(BROKEN);
+    expect(await failed).toBe(BROKEN);
     expect(errors).toEqual([]);
   });
 
@@ -122,7 +125,6 @@ describe("the supervisor", () => {
     await supervisor.close();
     expect(clock.pending).toBe(0);
     expect(instances).toHaveLength(1);
-    await expect(supervisor.ready).rejects.toMatchObject({ reason: "server-stopped" });
   });
 
   test("closes an instance that was still starting when close was called", async () => {
@@ -164,10 +166,10 @@ describe("the supervisor", () => {
   test("does not restart after an instance fails to close", async () => {
     const instance = new StubInstance();
     instance.close = () => Promise.reject(BROKEN);
-    const { clock, supervisor } = stage(() => Promise.resolve(instance));
+    const { clock, supervisor, failed } = stage(() => Promise.resolve(instance));
     await supervisor.start();
     instance.fail(SPACE);
-    expect(await supervisor.failed).toBe(BROKEN);
+    expect(await failed).toBe(BROKEN);
     expect(clock.pending).toBe(0);
   });
 });

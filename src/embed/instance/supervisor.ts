@@ -4,7 +4,6 @@
  * embedder's handles survive the restart. Any other failure is fatal.
  */
 
-import { rpcError } from "../../api/index.ts";
 import { backoffMs } from "../../base/async/backoff.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
@@ -14,8 +13,6 @@ import type { Logger } from "../../base/logger.ts";
 export interface Instance<Failure extends Error> {
   readonly ready: Promise<void>;
   readonly failed: Promise<Failure>;
-  /** What it waits for before it is ready. */
-  readonly notReadyReason?: string | undefined;
   close(options?: { transfer?: boolean }): Promise<void>;
 }
 
@@ -26,8 +23,12 @@ export interface SupervisorOptions<I extends Instance<Failure>, Failure extends 
   startInstance(): Promise<I>;
   /** An instance has started and receives requests from now on. It may not be ready yet. */
   onStarted(instance: I): void;
+  /** The current instance has become ready. */
+  onReady(): void;
   /** An instance has failed and will be restarted. */
   onOutage(outage: EtcdError): void;
+  /** An instance has failed and will not be restarted. */
+  onFailed(failure: Failure): void;
   /**
    * For a recoverable failure, returns the error that clients get until the restart. Undefined
    * means fatal.
@@ -47,16 +48,7 @@ const PAUSE_MAX_MS = 10_000;
 const STEADY_MS = 60_000;
 
 export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
-  /**
-   * Resolves when an instance is first ready. Rejects if the member stops permanently before that.
-   */
-  readonly ready: Promise<void>;
-  /** Resolves after a fatal failure, and otherwise stays pending. */
-  readonly failed: Promise<Failure>;
-
   readonly #options: SupervisorOptions<I, Failure>;
-  #settleReady: { resolve: () => void; reject: (error: unknown) => void } = { resolve: nothing, reject: nothing };
-  #settleFailed: (failure: Failure) => void = nothing;
   #instance: I | undefined;
   #outage: EtcdError | undefined;
   /** True if an outage has been logged but its end has not. */
@@ -70,14 +62,6 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
 
   constructor(options: SupervisorOptions<I, Failure>) {
     this.#options = options;
-    this.ready = new Promise((resolve, reject) => {
-      this.#settleReady = { resolve, reject };
-    });
-    // Avoid an unhandled rejection if no caller awaits `ready`.
-    this.ready.catch(nothing);
-    this.failed = new Promise((resolve) => {
-      this.#settleFailed = resolve;
-    });
   }
 
   /** The current or most recent instance. Undefined before the first start. */
@@ -108,15 +92,11 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
     await Promise.resolve();
     this.#pause?.wake();
     await this.#restarting;
-    const notReadyReason = this.#instance?.notReadyReason;
     await this.#instance?.close();
-    this.#settleReady.reject(
-      rpcError("server-stopped", notReadyReason === undefined ? {} : { cause: new Error(`it was not ready: ${notReadyReason}`) }),
-    );
   }
 
   #adopt(instance: I): void {
-    const { clock, logger, onStarted } = this.#options;
+    const { clock, logger, onStarted, onReady } = this.#options;
     this.#instance = instance;
     this.#outage = undefined;
     this.#readySinceMs = undefined;
@@ -125,13 +105,13 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
       () => {
         if (instance !== this.#instance || this.#closing !== undefined) return;
         this.#readySinceMs = clock.monotonicMs();
-        this.#settleReady.resolve();
+        onReady();
         if (!this.#outageLogged) return;
         this.#outageLogged = false;
         logger.info({}, "the member has recovered and is serving requests");
       },
       // `failed` says why, and `close` needs no reason.
-      nothing,
+      () => undefined,
     );
     void instance.failed.then((failure) => {
       if (instance === this.#instance && this.#closing === undefined) this.#ended(failure);
@@ -139,10 +119,10 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
   }
 
   #ended(failure: Failure): void {
-    const { clock, logger, onOutage, outageOf } = this.#options;
+    const { clock, logger, onOutage, onFailed, outageOf } = this.#options;
     const outage = outageOf(failure);
     if (outage === undefined) {
-      this.#giveUp(failure);
+      onFailed(failure);
       return;
     }
     if (this.#readySinceMs !== undefined && clock.monotonicMs() - this.#readySinceMs >= STEADY_MS) this.#retries = 0;
@@ -154,12 +134,12 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
   }
 
   async #restart(because: string): Promise<void> {
-    const { logger, startInstance, mayRetry, toFailure } = this.#options;
+    const { logger, startInstance, onFailed, mayRetry, toFailure } = this.#options;
     try {
       await this.#instance?.close({ transfer: false });
     } catch (error) {
       // The old instance may still hold its resources, so a restart is not safe.
-      this.#giveUp(toFailure(error));
+      onFailed(toFailure(error));
       return;
     }
     let lastLogged = because;
@@ -174,7 +154,7 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
       } catch (error) {
         if (this.#closing !== undefined) return;
         if (!mayRetry(error)) {
-          this.#giveUp(toFailure(error));
+          onFailed(toFailure(error));
           return;
         }
         const text = error instanceof Error ? error.message : String(error);
@@ -182,11 +162,6 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
         lastLogged = text;
       }
     }
-  }
-
-  #giveUp(failure: Failure): void {
-    this.#settleReady.reject(failure);
-    this.#settleFailed(failure);
   }
 
   #wait(ms: number): Promise<void> {
@@ -200,8 +175,4 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
       this.#pause = { timer: this.#options.clock.timer(ms, wake), wake };
     });
   }
-}
-
-function nothing(): void {
-  // The error is reported elsewhere.
 }

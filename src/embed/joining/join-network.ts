@@ -1,15 +1,24 @@
 /** Sends a member's join requests over HTTP. */
+import type { Clock } from "../../base/clock.ts";
 import { NO_HANDSHAKE } from "../../base/net/tls-reasons.ts";
-import { parseUrl } from "../../config/urls.ts";
+import { type ParsedUrl, parseUrl } from "../../config/urls.ts";
 import { type FetchOptions, JOIN_PATH, postJson } from "../../peer/index.ts";
 import { type JoinNetwork, type JoinRequest, type JoinResponse, MOVE_TO_TLS, parseResponse } from "../../server/index.ts";
-import type { EmbedContext } from "../instance/context.ts";
-import { systemMachine, urlsBehind } from "../replica/own-address.ts";
 import { type MemberApiAccess, UnmanagedCluster } from "./unmanaged-cluster.ts";
 
-export function httpJoinNetwork({ clock, tls, signal }: EmbedContext, access: MemberApiAccess | undefined): JoinNetwork {
+interface Dependencies {
+  readonly clock: Clock;
+  readonly tls: { readonly peer?: FetchOptions["tls"] };
+  readonly signal: AbortSignal;
+}
+
+/** `urlsBehind` returns the peer URLs that a DNS name resolves to. */
+export function httpJoinNetwork(
+  { clock, tls, signal }: Dependencies,
+  access: MemberApiAccess | undefined,
+  urlsBehind: (url: ParsedUrl) => Promise<readonly string[]>,
+): JoinNetwork {
   const unmanaged = new UnmanagedCluster(access);
-  const machine = systemMachine();
 
   async function send(url: string, request: JoinRequest, options: FetchOptions): Promise<JoinResponse> {
     const json = await postJson(url, JOIN_PATH, JSON.stringify(request), options);
@@ -27,7 +36,7 @@ export function httpJoinNetwork({ clock, tls, signal }: EmbedContext, access: Me
         const ofTls = tlsProblem(reason);
         return { outcome: "silent", reason: ofTls ?? reason, isTls: ofTls !== undefined };
       }),
-    resolve: (url) => urlsBehind(parseUrl(url), machine),
+    resolve: (url) => urlsBehind(parseUrl(url)),
   };
 }
 

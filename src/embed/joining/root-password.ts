@@ -8,8 +8,20 @@
 import * as api from "../../api/index.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
+import type { Clock } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
-import type { EmbedContext } from "../instance/context.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { Server, Services } from "../../server/index.ts";
+
+interface Member {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Aborted when the member closes. */
+  readonly signal: AbortSignal;
+  readonly services: Services;
+  /** The current server instance. */
+  server(): Server;
+}
 
 const ROOT = "root";
 const RETRY_MS = 1000;
@@ -23,7 +35,7 @@ export function rootPasswordProblem(password: string): string | undefined {
 }
 
 /** Returns a step for `beforeServing`. It retries until it succeeds or the member closes. */
-export function enableAuthentication(password: string): (context: EmbedContext) => Promise<void> {
+export function enableAuthentication(password: string): (context: Member) => Promise<void> {
   return async (context) => {
     const { clock, logger, signal } = context;
     const isDone = (): boolean => signal.aborted || context.server().state.auth.enabled;
@@ -41,7 +53,7 @@ export function enableAuthentication(password: string): (context: EmbedContext) 
   };
 }
 
-async function enable({ services: { auth }, signal }: EmbedContext, password: string): Promise<void> {
+async function enable({ services: { auth }, signal }: Member, password: string): Promise<void> {
   await auth.userAdd(api.AuthUserAddRequest.create({ name: ROOT, password }), { signal }).catch((error: unknown) => {
     if (!EtcdError.is(error) || error.reason !== "user-already-exists") throw error;
   });
@@ -50,7 +62,7 @@ async function enable({ services: { auth }, signal }: EmbedContext, password: st
 }
 
 /** A change invalidates root's tokens, so a password that works is left alone. */
-async function updatePassword({ services: { auth }, signal, logger }: EmbedContext, password: string): Promise<void> {
+async function updatePassword({ services: { auth }, signal, logger }: Member, password: string): Promise<void> {
   try {
     await auth.authenticate({ name: ROOT, password }, { signal });
   } catch (error) {

@@ -30,6 +30,9 @@ const FEW_BYTES = 2048;
  */
 const WAITING_BYTES_MAX = { caller: 256 * 1024 * 1024, member: 8 * 1024 * 1024 } as const;
 
+/** The message that wakes the other side of a link. */
+export const BELL = 0;
+
 /** What both sides are given. */
 export interface LinkMemory {
   readonly toMember: SharedArrayBuffer;

@@ -16,11 +16,12 @@ import {
   RequestLog,
   type Tracer,
 } from "../../serving/index.ts";
-import { type EmbedContext, httpBasics, isClosing } from "../instance/context.ts";
+import type { WorkerAccess } from "../handle/etcd-server.ts";
+import { type EmbedContext, httpBasics } from "../instance/context.ts";
 import { boundUrl, byAddress, clientPort, handOver } from "./client-ports.ts";
 import type { ClientThreads } from "./client-threads.ts";
 import type { MetricsListeners } from "./metrics-listeners.ts";
-import type { WorkerAccess, WorkerPort } from "./worker-port.ts";
+import type { WorkerPort } from "./worker-port.ts";
 
 /** How long clients' running calls may take to end when the member closes. */
 const CLOSE_GRACE_MS = 500;
@@ -185,7 +186,7 @@ export class ClientListeners {
 
   /** Starts handling connections, if the servers are built. Idempotent. */
   accept(): void {
-    if (this.isHeld || isClosing(this.#context) || this.#grpc === undefined) return;
+    if (this.isHeld || this.#context.signal.aborted || this.#grpc === undefined) return;
     for (const port of this.#ports) port.serve();
     this.#threads?.serve();
   }

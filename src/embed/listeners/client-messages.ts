@@ -4,9 +4,8 @@ import type { ListenUrl, ResolvedConfig } from "../../config/config.ts";
 import type { ServedCounts } from "../../metrics/index.ts";
 import type { HealthService } from "../../server/index.ts";
 import type { ErrorFacts } from "../link/errors.ts";
-import type { LinkMemory } from "../link/link.ts";
+import type { BELL, LinkMemory } from "../link/link.ts";
 import type { LogLine } from "../link/remote-logger.ts";
-import type { BELL } from "../transports/thread-messages.ts";
 
 /** The thread's `workerData`. */
 export interface ClientThreadStart {

@@ -7,11 +7,10 @@ import type { ServedCounts } from "../../metrics/index.ts";
 import type { Services } from "../../server/index.ts";
 import { type HttpApp, relayedConnection } from "../../serving/index.ts";
 import { errorFrom } from "../link/errors.ts";
-import { Link, linkMemory } from "../link/link.ts";
+import { BELL, Link, linkMemory } from "../link/link.ts";
 import { LinkServer } from "../link/link-server.ts";
 import { Pipe, Pipes } from "../link/pipes.ts";
 import { startThread } from "../link/thread-program.ts";
-import { BELL } from "../transports/thread-messages.ts";
 import type { ClientThreadStart, FromClientThread, MemberState, ToClientThread } from "./client-messages.ts";
 
 /** Extra time to exit, after the clients' grace period. */

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { type ConsoleRecorder, consolePlugin, consoleServiceOf, openRecorder } from "../../console-server/index.ts";
 import type { Vitals } from "../../doctor/doctor.contract.ts";
 import type { HttpAppOptions } from "../../serving/index.ts";
-import { type EmbedContext, isClosing } from "../instance/context.ts";
+import type { EmbedContext } from "../instance/context.ts";
+import { exposureOf, openClientUrls } from "../instance/exposure.ts";
 import { FreeSpace } from "../vitals/free-space.ts";
 import { StartRecord } from "../vitals/start-record.ts";
 import { consoleMode, consoleUrl } from "./console-url.ts";
@@ -50,7 +51,12 @@ export class MemberConsole {
   /** A member without client URLs begins to record at the first of these requests. */
   async vitals(): Promise<Vitals> {
     const [{ processVitals }] = await Promise.all([import("../vitals/process-vitals.ts"), this.openRecorder()]);
-    const [vitals, freeBytes] = await Promise.all([processVitals(this.#context, this.#recorder), this.#freeSpace.read()]);
+    const { config, metrics, tls } = this.#context;
+    const hasAuthentication = this.#context.instance()?.state.auth.enabled === true;
+    // CORS hides responses from a page, but stops neither its writes nor its WebSockets.
+    const openToPages = config.enableGrpcGateway && !hasAuthentication && openClientUrls(this.#context).length > 0;
+    const sources = { metrics, tls, openToPages, exposure: exposureOf(this.#context, hasAuthentication) };
+    const [vitals, freeBytes] = await Promise.all([processVitals(sources, this.#recorder), this.#freeSpace.read()]);
     this.#instance ??= crypto.randomUUID();
     return { ...vitals, freeBytes, instance: this.#instance, crashes: this.#starts?.recentCrashes };
   }
@@ -77,10 +83,10 @@ export class MemberConsole {
       logger,
       metrics,
       startedMs: this.#startedMs,
-      member: () => (this.#context.status() === "ready" ? this.#context.instance() : undefined),
+      member: () => (this.#context.isServing() ? this.#context.instance() : undefined),
       file: keepsTimes ? { disk, directory: join(dataDirectory, "member") } : undefined,
     });
-    if (!isClosing(this.#context)) this.#recorder = recorder;
+    if (!this.#context.signal.aborted) this.#recorder = recorder;
     else await recorder.close();
   }
 

@@ -13,10 +13,9 @@ import type { CallHealth } from "../../server/index.ts";
 import { buildThreadApp, ClientDescriptors, createGrpcServer, createTracer, RequestLog } from "../../serving/index.ts";
 import { linkedServices, ThreadChannel } from "../link/channel.ts";
 import { factsOf } from "../link/errors.ts";
-import { Link } from "../link/link.ts";
+import { BELL, Link } from "../link/link.ts";
 import { Pipe, Pipes } from "../link/pipes.ts";
 import { remoteLogger } from "../link/remote-logger.ts";
-import { BELL } from "../transports/thread-messages.ts";
 import type { ClientThreadStart, FromClientThread, MemberState, ToClientThread } from "./client-messages.ts";
 import { clientPort } from "./client-ports.ts";
 

@@ -12,13 +12,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import type { AddressInfo, Socket } from "node:net";
 import { connect, createServer, type Server, type TLSSocket } from "node:tls";
-
-/** All that a process needs to connect. */
-export interface WorkerAccess {
-  readonly port: number;
-  /** In hex. */
-  readonly key: string;
-}
+import type { WorkerAccess } from "../handle/etcd-server.ts";
 
 const HOST = "127.0.0.1";
 const KEY_BYTES = 32;

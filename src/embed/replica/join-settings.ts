@@ -9,7 +9,7 @@ import { ValueError } from "../../config/go-values.ts";
 import { isSecure, isSocketFile, type ParsedUrl, parseUrl, withAddress } from "../../config/urls.ts";
 import { limitExplainer } from "../handle/program-errors.ts";
 import { isScaledAway, SERVICE_ACCOUNT } from "../joining/stateful-set.ts";
-import { type ClusterToJoin, maxVotersProblem } from "../start-in-cluster.ts";
+import { type ClusterToJoin, maxVotersProblem } from "./cluster-to-join.ts";
 import type { OwnAddress, Peers } from "./own-address.ts";
 import type { DecidedSetting, JoinConfig, JoinOptions } from "./replica.contract.ts";
 

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
+import type { Machine } from "../discovery/machine.ts";
 import { memberConfig, readJoinSettings } from "./join-settings.ts";
-import { findOwnAddress, type Machine, type Peers } from "./own-address.ts";
+import { findOwnAddress, type Peers } from "./own-address.ts";
 import type { JoinConfig } from "./replica.contract.ts";
 
 const NAMES: Readonly<Record<string, readonly string[]>> = {

@@ -1,27 +1,14 @@
-/** What runs in a member's own thread. */
+/** What runs in a member's own thread. It serves the program's `../transports/thread.ts`. */
 
 import { parentPort, workerData } from "node:worker_threads";
 import { settlesWithin } from "../../base/async/waiting.ts";
 import { systemClock } from "../../base/system/clock.ts";
-import type { EtcdConfig } from "../../config/config.ts";
-import type { InternalStartOptions } from "../handle/etcd-server.ts";
 import { factsOf } from "../link/errors.ts";
-import { Link, type LinkMemory } from "../link/link.ts";
+import { BELL, Link } from "../link/link.ts";
 import { LinkServer } from "../link/link-server.ts";
 import { remoteLogger } from "../link/remote-logger.ts";
 import { type EtcdServer, startEtcd } from "../start-etcd.ts";
-import { BELL, type FromThread, type ToThread } from "../transports/thread-messages.ts";
-
-export interface ThreadStart {
-  readonly memory: LinkMemory;
-  readonly config: EtcdConfig;
-  /** The program has a logger. */
-  readonly logs: boolean;
-  readonly lockTimeoutMs: number | undefined;
-  readonly readyTimeoutMs: number | undefined;
-  readonly servesWorkers: boolean | undefined;
-  readonly join: InternalStartOptions["join"];
-}
+import type { FromThread, ThreadStart, ToThread } from "../transports/thread-messages.ts";
 
 /** How often the member's status is sent to the program. */
 const POST_INTERVAL_MS = 100;

@@ -9,16 +9,11 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DataDirectoryLockedError, type DirectoryLock, lockDirectories, systemFileLocks } from "../../backend/index.ts";
-import type { EtcdStatus } from "../handle/etcd-server.ts";
-import type { WorkerAccess } from "../listeners/worker-port.ts";
+import type { EtcdStatus, WorkerAccess } from "../handle/etcd-server.ts";
+import type { MemberIdentity } from "../handle/member-transport.ts";
 
 /** A member as the other processes see it. */
-export interface MemberFacts {
-  readonly name: string;
-  readonly id: string;
-  readonly clusterId: string;
-  readonly clientUrls: readonly string[];
-  readonly peerUrls: readonly string[];
+export interface MemberFacts extends MemberIdentity {
   readonly workerAccess: WorkerAccess;
   readonly leader: string | undefined;
   readonly status: EtcdStatus;
@@ -46,10 +41,6 @@ export class HostDirectory {
   constructor(dataDirectory: string) {
     this.#directory = join(dataDirectory, "host");
     this.#file = join(this.#directory, "host.json");
-  }
-
-  get isHost(): boolean {
-    return this.#lock !== undefined;
   }
 
   /** Returns false if another process is the host. @throws the system's error */

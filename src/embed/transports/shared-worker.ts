@@ -1,230 +1,296 @@
 /**
- * Gives a process access to the member of its data directory, for as long as the process wants it.
- * The process calls the host's member until the host ends, and then tries to become the host.
+ * Reaches the member that the processes of one data directory share. One of them, the host, runs
+ * the member. The others call it through its worker port, and one of them takes over when it ends.
  *
  * Invariant: a process only ever uses one cluster. Once it has seen a cluster it creates no other,
  * and it fails if its data directory turns out to hold another one.
  */
 import { randomUUID } from "node:crypto";
-import { existsSync } from "node:fs";
 import { hostname } from "node:os";
-import { join } from "node:path";
+import { rpcError } from "../../api/index.ts";
 import { assert } from "../../base/assert.ts";
 import { pause, unlessAborted } from "../../base/async/waiting.ts";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { grpc } from "../../client/grpc/index.ts";
 import { type Channel, inProcess } from "../../client/index.ts";
 import { ConfigError } from "../../config/config.ts";
-import { ServerFailedError } from "../../server/index.ts";
-import type { EtcdServer } from "../handle/etcd-server.ts";
-import { dialWorkerPort, type WorkerAccess } from "../listeners/worker-port.ts";
-import { type JoinSettings, memberConfig } from "../replica/join-settings.ts";
-import { findOwnAddress, type OwnAddress, type Peers, systemMachine } from "../replica/own-address.ts";
-import { startInCluster } from "../start-in-cluster.ts";
+import { ServerFailedError, type Services } from "../../server/index.ts";
+import type { EtcdServer, WorkerAccess } from "../handle/etcd-server.ts";
+import type { Connection, MemberEvents, MemberTransport, ServingStatus } from "../handle/member-transport.ts";
+import { explainingChannel } from "../handle/program-errors.ts";
+import { switchingHealth } from "../instance/switching-services.ts";
+import { linkedServices } from "../link/channel.ts";
+import { dialWorkerPort } from "../listeners/worker-port.ts";
 import { HostDirectory, type HostFacts, type MemberFacts } from "./host-directory.ts";
+import { SwitchingChannel } from "./switching-channel.ts";
 
 /** How often the other processes check the host, and the host updates its file. */
 const POLL_MS = 100;
-const RESOLVE_MS = 500;
-/** Kubernetes kills a pod 30 s after it has asked it to stop. */
-const HAND_OVER_MS = 20_000;
+/** A start that takes longer emits a process warning, because most programs pass no logger. */
+const WARN_MS = 20_000;
 
-export interface MemberAccessOptions {
-  readonly settings: JoinSettings;
-  readonly lockTimeoutMs: number;
+export interface SharedWorkerOptions extends Pick<Connection, "credentials" | "explain"> {
+  readonly dataDirectory: string;
+  /** The `address` option. All processes of the directory must have the same one. */
+  readonly address: string | undefined;
+  readonly hosting: Hosting;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Ends the access. */
-  readonly signal: AbortSignal;
-  /** Called when a member becomes usable, and with undefined when it no longer is. */
-  onChannel(channel: Channel | undefined): void;
-  /** Called often while a member is usable. */
-  onFacts(facts: MemberFacts): void;
-  /** Undefined: the member serves. */
-  onWaiting(reason: string | undefined): void;
-  onWarning(code: string, text: string): void;
+  /** Receives the reason for waiting whenever it changes. */
+  readonly onStatus: ((status: string) => void) | undefined;
 }
 
-export class MemberAccess {
-  readonly #options: MemberAccessOptions;
+/** How a process runs the member once it is the host. */
+export interface Hosting {
+  /** Resolves before the member is ready. The member must have a worker port. */
+  start(options: HostingStart): Promise<EtcdServer>;
+  /** Runs before a graceful shutdown. Resolves to true if the member has left the cluster. */
+  handOver(member: EtcdServer, mustLeave: boolean): Promise<boolean>;
+}
+
+export interface HostingStart {
+  readonly signal: AbortSignal;
+  /** The cluster that this process has used, if any. */
+  readonly knownCluster: string | undefined;
+  /** Receives the reason why the member cannot serve, and undefined when it can. */
+  readonly onWaiting: (reason: string | undefined) => void;
+  readonly onWarning: MemberEvents["onWarning"];
+}
+
+export class SharedWorkerTransport implements MemberTransport {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly connection: Connection;
+  readonly services: Services;
+  identity: MemberFacts | undefined;
+  waitingFor: string | undefined;
+  /** Whether the member has left the cluster. Valid after `close`. */
+  hasLeft = false;
+  readonly #options: SharedWorkerOptions;
+  readonly #events: MemberEvents;
   readonly #directory: HostDirectory;
-  readonly #machine = systemMachine();
-  #member: EtcdServer | undefined;
-  /** Why the member, which has been ready, cannot serve now. */
-  #outage: string | undefined;
-  #isServing = false;
+  readonly #channel = new SwitchingChannel(() => this.waitingFor ?? "the member is not ready");
+  readonly #closing = new AbortController();
+  /** Settles when this process has released its member and the host's lock. */
+  #stopped: Promise<void> | undefined;
+  #slowStartWarning: Timer | undefined;
+  #wasReady = false;
+  #mustLeave = false;
   #clusterId: string | undefined;
-  #instance = "";
+  /** The member, if this process is the host. */
+  #member: EtcdServer | undefined;
 
-  constructor(options: MemberAccessOptions) {
+  constructor(options: SharedWorkerOptions, events: MemberEvents) {
+    const { clock, logger, credentials, explain } = options;
+    this.clock = clock;
+    this.logger = logger;
     this.#options = options;
-    this.#directory = new HostDirectory(options.settings.dataDirectory);
+    this.#events = events;
+    this.#directory = new HostDirectory(options.dataDirectory);
+    this.connection = { endpoint: this.#channel.endpoint, channel: this.#channel, isShared: true, credentials, explain };
+    const health = switchingHealth(() => this.#hosted("services.health").services.health);
+    this.services = { ...linkedServices(explainingChannel(this.#channel, explain)), health };
   }
 
-  /** The member, if it runs in this process. */
-  get member(): EtcdServer | undefined {
-    return this.#member;
+  get metrics(): EtcdServer["metrics"] {
+    return this.#hosted("metrics").metrics;
   }
 
-  /** Never resolves. Rejects with a fatal error or the signal's reason. Then call {@link stop}. */
-  async run(): Promise<never> {
-    await this.#followHost();
+  get server(): EtcdServer["server"] {
+    return this.#hosted("server").server;
+  }
+
+  get leader(): string | undefined {
+    return (this.#member ?? this.identity)?.leader;
+  }
+
+  get isLeader(): boolean {
+    return this.#member?.isLeader === true;
+  }
+
+  get isHost(): boolean {
+    return this.#member !== undefined;
+  }
+
+  get status(): ServingStatus {
+    if (!this.#wasReady) return "starting";
+    return this.#channel.hasTarget && this.identity?.status === "ready" ? "ready" : "waiting";
+  }
+
+  /** Resolves immediately, because the member may start in another process. Calls wait for it. */
+  async start(): Promise<void> {
+    const warn = (): void => this.#events.onWarning("HOLDFAST_JOIN_WAITING", `joinCluster is still waiting: ${this.waitingFor}`);
+    this.#slowStartWarning = this.clock.timer(WARN_MS, warn);
+    this.#stopped = this.#run().catch((error: unknown) => this.#stop(error));
+    this.#stopped.catch((error: unknown) => this.logger.error({ error: String(error) }, "failed to close the member"));
+  }
+
+  /** Makes `close` remove the member from the cluster. It has no effect after `close`. */
+  leaveOnClose(): void {
+    if (!this.#closing.signal.aborted) this.#mustLeave = true;
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort(rpcError("server-stopped"));
+    await this.#stopped;
+  }
+
+  /** Rejects with a fatal error, or after `close`. */
+  async #run(): Promise<never> {
+    await this.#followHost(() => this.#directory.tryToHost());
     throw await this.#host();
   }
 
-  /** Returns true if the member has left the cluster. */
-  async stop(how: "close" | "leave" | "failed"): Promise<boolean> {
-    try {
-      if (how === "failed" || this.#member === undefined || this.#options.settings.peers === undefined) return false;
-      const intent = how === "leave" || (await this.#endsForGood()) ? "leave" : "close";
-      return (await this.#member.handOver?.(intent, HAND_OVER_MS)) === true;
-    } finally {
-      await Promise.resolve(this.#member?.close()).finally(() => this.#directory.release());
-    }
-  }
-
-  #endsForGood(): Promise<boolean> {
-    const { settings, logger } = this.#options;
-    return settings.endsForGood().catch((error: unknown) => {
-      logger.warn({ error: String(error) }, "cannot determine whether this replica will return; it stays a member");
-      return false;
-    });
-  }
-
-  /** Returns when this process has become the host. */
-  async #followHost(): Promise<void> {
-    const { settings, clock, signal, onChannel, onFacts, onWaiting } = this.#options;
+  /** Calls the member of another process, until `isElected` makes this process the host. */
+  async #followHost(isElected: () => Promise<boolean>): Promise<void> {
     // The file of a dead host remains until the next host has locked the directory and replaced it.
     let confirmed: string | undefined;
     let connected: string | undefined;
-    while (!(await this.#directory.tryToHost())) {
+    while (!(await isElected())) {
       const host = this.#directory.read();
       const member = host?.instance === confirmed && host !== undefined ? this.#usableMember(host) : undefined;
       confirmed = host?.instance ?? confirmed;
       if (member !== undefined) {
         this.#requireSameCluster(member);
-        onFacts(member);
-        if (connected !== confirmed) onChannel(channelTo(member.workerAccess));
+        this.#setFacts(member);
+        if (connected !== confirmed) this.#connect(channelTo(member.workerAccess));
         connected = confirmed;
-        onWaiting(host?.waitingFor);
+        this.#setWaitingFor(host?.waitingFor);
       } else if (host !== undefined) {
-        if (connected !== undefined) onChannel(undefined);
+        this.#channel.switchTo(undefined);
         connected = undefined;
-        const user = `process ${host.pid} on ${host.hostname} uses ${settings.dataDirectory}`;
-        onWaiting(host.waitingFor === undefined ? user : `${user}: ${host.waitingFor}`);
+        const user = `process ${host.pid} on ${host.hostname} uses ${this.#options.dataDirectory}`;
+        this.#setWaitingFor(host.waitingFor === undefined ? user : `${user}: ${host.waitingFor}`);
       }
-      await pause(clock, POLL_MS, signal);
+      await pause(this.clock, POLL_MS, this.#closing.signal);
     }
-    onChannel(undefined);
+    this.#channel.switchTo(undefined);
   }
 
   #usableMember(host: HostFacts): MemberFacts | undefined {
-    const { peers, dataDirectory } = this.#options.settings;
+    const { address, dataDirectory } = this.#options;
     // Another container on the same volume. Its loopback interface is not this one's.
     if (host.hostname !== hostname()) return undefined;
-    if (host.address === peers?.own?.text) return host.member;
+    if (host.address === address) return host.member;
     const message = `process ${host.pid} uses ${dataDirectory} with another address (${host.address ?? "none"}); give each replica its own dataDir`;
     throw new ConfigError([{ setting: "dataDir", message }]);
   }
 
-  /** Runs the member until it fails. */
+  /** Starts the member and offers it to this process and the others, until it fails. */
   async #host(): Promise<ServerFailedError> {
-    const { settings, lockTimeoutMs, signal, onWarning } = this.#options;
+    const { signal } = this.#closing;
     signal.throwIfAborted();
-    this.#instance = randomUUID();
-    this.#wait("the member is starting");
-    const onWaiting = (reason: string | undefined): void => {
-      this.#outage = reason;
-      if (!this.#isServing && reason !== undefined && !signal.aborted) this.#wait(reason);
+    const instance = randomUUID();
+    let isServing = false;
+    let outage: string | undefined;
+    const report = (facts: MemberFacts | undefined, reason: string | undefined): void => {
+      this.#publish(instance, facts, reason);
+      this.#setWaitingFor(reason);
     };
-    const member = await startInCluster(
-      memberConfig(settings.config, await this.#ownAddress()),
-      { signal, lockTimeoutMs, onWarning, onWaiting, servesWorkers: true },
-      { ...settings.cluster, knownCluster: this.#clusterId },
-    );
+    const onWaiting = (reason: string | undefined): void => {
+      outage = reason;
+      if (!isServing && reason !== undefined && !signal.aborted) report(undefined, reason);
+    };
+    report(undefined, "the member is starting");
+    const { onWarning } = this.#events;
+    const member = await this.#options.hosting.start({ signal, knownCluster: this.#clusterId, onWaiting, onWarning });
     this.#member = member;
     this.#requireSameCluster(member);
     await unlessAborted(member.ready, signal);
-    return this.#serve(member);
-  }
 
-  async #ownAddress(): Promise<OwnAddress | undefined> {
-    const { settings, clock, signal } = this.#options;
-    if (settings.peers === undefined) return undefined;
-    const hasData = existsSync(join(settings.dataDirectory, "member"));
-    for (;;) {
-      const own = await unlessAborted(findOwnAddress(settings.peers, this.#machine, hasData), signal);
-      if (typeof own === "object") {
-        this.#warnOfSinglePeer(settings.peers, own);
-        return own;
-      }
-      this.#wait(own);
-      await pause(clock, RESOLVE_MS, signal);
-    }
-  }
-
-  /** No other founder can keep the only one from creating a second cluster. */
-  #warnOfSinglePeer(peers: Peers, own: OwnAddress): void {
-    if (peers.kind !== "list" || peers.urls.length > 1 || peers.first.text === own.url.text) return;
-    const text = `peers has only ${peers.first.text}, which may create a second cluster if it loses its disk; add the other replicas to peers`;
-    this.#options.onWarning("HOLDFAST_SINGLE_PEER", text);
-  }
-
-  /** Offers the member to this process and the others, until it fails. */
-  async #serve(member: EtcdServer): Promise<ServerFailedError> {
-    const { clock, signal, onChannel, onFacts, onWaiting } = this.#options;
+    isServing = true;
     let failure: ServerFailedError | undefined;
     void member.failed.then((error) => {
       failure = error;
     });
-    const facts = (): MemberFacts => ({ ...factsOf(member), ...(this.#outage === undefined ? {} : { status: "waiting" }) });
-    const unsubscribe = member.onLeaderChanged(() => onFacts(facts()));
-    this.#isServing = true;
+    const refresh = (): void => this.#setFacts(factsOf(member, outage));
+    const unsubscribe = member.onLeaderChanged(refresh);
     try {
-      onFacts(facts());
-      onChannel(inProcess([{ name: member.name, services: () => member.services }]).connect(member.name));
+      refresh();
+      this.#connect(inProcess([{ name: member.name, services: () => member.services }]).connect(member.name));
       while (failure === undefined) {
-        onFacts(facts());
-        onWaiting(this.#outage);
-        this.#publish(facts(), this.#outage);
-        await pause(clock, POLL_MS, signal);
+        refresh();
+        report(this.identity, outage);
+        await pause(this.clock, POLL_MS, signal);
       }
       return failure;
     } finally {
       unsubscribe();
-      onChannel(undefined);
     }
+  }
+
+  #publish(instance: string, member: MemberFacts | undefined, waitingFor: string | undefined): void {
+    try {
+      this.#directory.publish({ instance, hostname: hostname(), pid: process.pid, address: this.#options.address, member, waitingFor });
+    } catch (error) {
+      // The member survives a full disk, and the next call writes the file again.
+      this.logger.debug({ error: String(error) }, "failed to publish the member to the other processes");
+    }
+  }
+
+  /** A failed host stops without `close`, so that another process can take over. */
+  async #stop(error: unknown): Promise<void> {
+    this.#slowStartWarning?.cancel();
+    const member = this.#member;
+    try {
+      if (!this.#closing.signal.aborted) return this.#fail(error);
+      this.#channel.end(rpcError("server-stopped"));
+      if (member !== undefined) this.hasLeft = await this.#options.hosting.handOver(member, this.#mustLeave);
+    } finally {
+      await Promise.resolve(member?.close()).finally(() => this.#directory.release());
+    }
+  }
+
+  #fail(error: unknown): void {
+    // `joinCluster` rejects with the error itself, such as a `ConfigError`.
+    this.#events.onNotReady(error);
+    const message = error instanceof Error ? error.message : String(error);
+    const failure = error instanceof ServerFailedError ? error : new ServerFailedError("storage", message, { cause: error });
+    this.#channel.end(failure);
+    this.#events.onFailed(failure);
+  }
+
+  #connect(channel: Channel): void {
+    this.#channel.switchTo(channel);
+    if (this.#closing.signal.aborted) return;
+    this.#wasReady = true;
+    this.waitingFor = undefined;
+    this.#slowStartWarning?.cancel();
+    this.#events.onReady();
+  }
+
+  #setFacts(facts: MemberFacts): void {
+    const before = this.identity?.leader;
+    this.identity = facts;
+    if (facts.leader !== undefined && facts.leader !== before) this.#events.onLeaderChanged(facts.leader);
+  }
+
+  #setWaitingFor(reason: string | undefined): void {
+    const { onStatus } = this.#options;
+    if (reason !== undefined && reason !== this.waitingFor) onStatus?.(reason);
+    this.waitingFor = reason;
   }
 
   #requireSameCluster({ clusterId }: Pick<MemberFacts, "clusterId">): void {
     this.#clusterId ??= clusterId;
     if (clusterId === this.#clusterId) return;
-    const { dataDirectory } = this.#options.settings;
+    const { dataDirectory } = this.#options;
     const message = `this process has used cluster ${this.#clusterId}, but ${dataDirectory} now belongs to ${clusterId}; restart it to use that one`;
     throw new ServerFailedError("other-history", message);
   }
 
-  #wait(reason: string): void {
-    this.#publish(undefined, reason);
-    this.#options.onWaiting(reason);
-  }
-
-  #publish(member: MemberFacts | undefined, waitingFor: string | undefined): void {
-    const { settings, logger } = this.#options;
-    const host = { instance: this.#instance, hostname: hostname(), pid: process.pid, address: settings.peers?.own?.text };
-    try {
-      this.#directory.publish({ ...host, member, waitingFor });
-    } catch (error) {
-      // The member survives a full disk, and the next call writes the file again.
-      logger.debug({ error: String(error) }, "failed to publish the member to the other processes");
-    }
+  #hosted(what: string): EtcdServer {
+    if (this.#member !== undefined) return this.#member;
+    throw new EtcdError("not-host", GrpcCode.FailedPrecondition, `${what} needs a member that runs in this process; check isHost first`);
   }
 }
 
-function factsOf({ name, id, clusterId, clientUrls, peerUrls, workerAccess, leader, status }: EtcdServer): MemberFacts {
+function factsOf(member: EtcdServer, outage: string | undefined): MemberFacts {
+  const { name, id, clusterId, clientUrls, peerUrls, workerAccess, leader, status } = member;
   assert(workerAccess !== undefined, "the host's member has no port for workers");
-  return { name, id, clusterId, clientUrls, peerUrls, workerAccess, leader, status };
+  return { name, id, clusterId, clientUrls, peerUrls, workerAccess, leader, status: outage === undefined ? status : "waiting" };
 }
 
 function channelTo(access: WorkerAccess): Channel {

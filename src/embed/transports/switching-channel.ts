@@ -11,15 +11,17 @@ export class SwitchingChannel implements Channel {
   readonly endpoint = "replica";
   readonly fullDuplex = true;
   readonly #whyMissing: () => string;
-  readonly #explain: (error: unknown) => never;
   readonly #waiting = new Set<() => void>();
   #target: Channel | undefined;
   /** Why no target will ever come. */
   #end: EtcdError | undefined;
 
-  constructor(whyMissing: () => string, explain: (error: unknown) => never) {
-    this.#explain = explain;
+  constructor(whyMissing: () => string) {
     this.#whyMissing = whyMissing;
+  }
+
+  get hasTarget(): boolean {
+    return this.#target !== undefined;
   }
 
   /** Closes the previous target. */
@@ -62,7 +64,7 @@ export class SwitchingChannel implements Channel {
   }
 
   close(): void {
-    // The replica owns the target, which `services` uses too.
+    // The transport owns the target, which `services` uses too.
   }
 
   async #call<Result>({ signal }: CallContext, call: (target: Channel) => Promise<Result>): Promise<Result> {
@@ -78,7 +80,7 @@ export class SwitchingChannel implements Channel {
       // A member that has joined again rejects calls until it has the data, so the client should retry.
       if (EtcdError.is(error) && (error.reason === "healing" || error.reason === "not-supported-for-learner"))
         throw this.#notSent("the member is catching up");
-      return this.#explain(error);
+      throw error;
     }
   }
 

@@ -1,12 +1,27 @@
-/** Control messages between a program and its member's thread. */
+/**
+ * Control messages between a program and its member's thread. A bundled program may be of another
+ * release than the installed package, which supplies the thread.
+ */
+import type { EtcdConfig } from "../../config/config.ts";
 import type { Intent } from "../../server/index.ts";
 import type { EtcdStatus } from "../handle/etcd-server.ts";
+import type { MemberIdentity } from "../handle/member-transport.ts";
+import type { InternalStartOptions } from "../instance/start-options.ts";
 import type { ErrorFacts } from "../link/errors.ts";
+import type { BELL, LinkMemory } from "../link/link.ts";
 import type { LogLine } from "../link/remote-logger.ts";
-import type { WorkerAccess } from "../listeners/worker-port.ts";
 
-/** Wakes the other side of the link that the two share. */
-export const BELL = 0;
+/** The thread's `workerData`. */
+export interface ThreadStart {
+  readonly memory: LinkMemory;
+  readonly config: EtcdConfig;
+  /** The program has a logger. */
+  readonly logs: boolean;
+  readonly lockTimeoutMs: number | undefined;
+  readonly readyTimeoutMs: number | undefined;
+  readonly servesWorkers: boolean | undefined;
+  readonly join: InternalStartOptions["join"];
+}
 
 export type ToThread =
   | typeof BELL
@@ -16,7 +31,7 @@ export type ToThread =
 
 export type FromThread =
   | typeof BELL
-  | { readonly is: "started"; readonly facts: MemberFacts }
+  | { readonly is: "started"; readonly facts: MemberIdentity }
   | { readonly is: "refused"; readonly error: ErrorFacts }
   | { readonly is: "ready" }
   | { readonly is: "not-ready"; readonly error: ErrorFacts }
@@ -28,13 +43,3 @@ export type FromThread =
   | LogLine
   | { readonly is: "warning"; readonly code: string; readonly text: string }
   | { readonly is: "metrics"; readonly call: number; readonly text: string };
-
-/** Only the id can change, when autopilot replaces the member. */
-export interface MemberFacts {
-  readonly name: string;
-  readonly id: string;
-  readonly clusterId: string;
-  readonly clientUrls: readonly string[];
-  readonly peerUrls: readonly string[];
-  readonly workerAccess: WorkerAccess | undefined;
-}

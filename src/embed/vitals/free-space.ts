@@ -1,15 +1,24 @@
 /** Measures the free disk space. A hung disk gets one request at a time, and delays no report for long. */
+
+import type { Clock } from "../../base/clock.ts";
+import type { Disk } from "../../base/disk.ts";
+import type { ResolvedConfig } from "../../config/config.ts";
 import type { Vitals } from "../../doctor/doctor.contract.ts";
-import type { EmbedContext } from "../instance/context.ts";
 
 const WAIT_MS = 200;
 
+interface Dependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly config: ResolvedConfig;
+}
+
 export class FreeSpace {
-  readonly #context: EmbedContext;
+  readonly #context: Dependencies;
   #last: Vitals["freeBytes"];
   #isMeasuring = false;
 
-  constructor(context: EmbedContext) {
+  constructor(context: Dependencies) {
     this.#context = context;
   }
 

@@ -6,21 +6,26 @@ import type { ConsoleRecorder } from "../../console-server/index.ts";
 import type { FsyncLatency, Vitals } from "../../doctor/doctor.contract.ts";
 import { p99Of } from "../../doctor/index.ts";
 import type { ServerMetrics } from "../../metrics/index.ts";
-import type { EmbedContext } from "../instance/context.ts";
-import { exposureOf, openClientUrls } from "../instance/exposure.ts";
+import type { TlsIdentity } from "../../tls/index.ts";
 import { certificateTimes } from "./certificate-times.ts";
 import { meanOfLastMinute, recentFsync, recentLeaderChanges, steadyGrowth } from "./trends.ts";
 
 /** Read once, because that is slow on systems without `/proc`. */
 let limit: number | undefined;
 
-export async function processVitals(context: EmbedContext, recorder: ConsoleRecorder | undefined): Promise<Vitals> {
-  const { config, metrics, tls } = context;
+interface Sources extends Pick<Vitals, "openToPages" | "exposure"> {
+  readonly metrics: ServerMetrics;
+  readonly tls: { readonly client?: TlsIdentity | undefined; readonly peer?: TlsIdentity | undefined };
+}
+
+export async function processVitals(
+  { metrics, tls, openToPages, exposure }: Sources,
+  recorder: ConsoleRecorder | undefined,
+): Promise<Vitals> {
   const { times = [], series = {} } =
     recorder?.series(0, ["fsync-p99-seconds", "leader-changes", "event-loop-busy", "store-bytes-in-use"]) ?? {};
   const [used] = await Promise.all([openDescriptors().catch(() => undefined), metrics.gather()]);
   limit ??= descriptorLimit();
-  const hasAuthentication = context.instance()?.state.auth.enabled === true;
   return {
     release: HOLDFAST_VERSION,
     fsync: recentFsync(series["fsync-p99-seconds"] ?? []) ?? fsyncSinceStart(metrics),
@@ -29,9 +34,8 @@ export async function processVitals(context: EmbedContext, recorder: ConsoleReco
     certificates: certificateTimes(tls.client, tls.peer),
     openFiles: used === undefined || !Number.isFinite(limit) ? undefined : { used, limit },
     eventLoopBusy: meanOfLastMinute(series["event-loop-busy"] ?? []),
-    // CORS hides responses from a page, but stops neither its writes nor its WebSockets.
-    openToPages: config.enableGrpcGateway && !hasAuthentication && openClientUrls(context).length > 0,
-    exposure: exposureOf(context, hasAuthentication),
+    openToPages,
+    exposure,
     traffic: recorder?.traffic(),
   };
 }

@@ -3,14 +3,20 @@
  * the first followed a crash. Only the health checks depend on it, so its errors are only logged.
  */
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { Disk } from "../../base/disk.ts";
+import type { Logger } from "../../base/logger.ts";
 import { readSnapshotFile, writeSnapshotFile } from "../../wal/index.ts";
-import type { EmbedContext } from "../instance/context.ts";
 
 const FILE = "starts";
 const STARTS_MAX = 100;
 const RECENT_MS = 15 * 60_000;
 
-type Dependencies = Pick<EmbedContext, "disk" | "clock" | "logger">;
+interface Dependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
 
 export class StartRecord {
   readonly #deps: Dependencies;

@@ -23,7 +23,7 @@ const SEAMS: Readonly<Record<string, readonly Substitute[]>> = {
   "src/embed/instance/dependencies.ts": ["diskOf", "serverDependencies"],
   "src/embed/instance/private-files.ts": ["warnOfOpenDirectories"],
   "src/embed/transports/host-directory.ts": ["HostDirectory"],
-  "src/embed/replica/own-address.ts": ["systemMachine"],
+  "src/embed/discovery/machine.ts": ["systemMachine"],
 };
 
 const seams: Plugin = {

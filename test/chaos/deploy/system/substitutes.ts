@@ -5,8 +5,8 @@ import type { Clock } from "../../../../src/base/clock.ts";
 import type { Disk } from "../../../../src/base/disk.ts";
 import type { Random } from "../../../../src/base/random.ts";
 import type { Bucket } from "../../../../src/continuous-backup/bucket/bucket.ts";
+import type { Machine } from "../../../../src/embed/discovery/machine.ts";
 import type { EmbedContext } from "../../../../src/embed/instance/context.ts";
-import type { Machine } from "../../../../src/embed/replica/own-address.ts";
 import type { ServerDependencies } from "../../../../src/server/config.ts";
 import { EscapeError } from "../../sim/sandbox.ts";
 import { currentContainer } from "./current.ts";
@@ -45,11 +45,7 @@ export const brotliCompress = (bytes: Uint8Array, options: BrotliOptions, done: 
 export const brotliDecompress = (bytes: Uint8Array, options: BrotliOptions, done: Done): void =>
   done(null, brotliDecompressSync(bytes, options));
 
-export function serverDependencies(
-  { logger }: EmbedContext,
-  _lockTimeoutMs: number,
-  tokens: ServerDependencies["tokens"],
-): ServerDependencies {
+export function serverDependencies({ logger, tokens }: EmbedContext): ServerDependencies {
   return { ...currentContainer().dependencies(), logger, tokens };
 }
 

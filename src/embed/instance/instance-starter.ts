@@ -1,0 +1,104 @@
+/** Starts the server instances of one member. All options of `Server.start` are built here. */
+
+import { DirectoryLostError } from "../../backend/index.ts";
+import type { MemberId } from "../../base/ids.ts";
+import { metricsObserver } from "../../metrics/index.ts";
+import { holdsMember, type JoinNetwork, Server, type ServerDependencies, type ServerOptions } from "../../server/index.ts";
+import { discoverCluster } from "../discovery/index.ts";
+import type { EmbedContext } from "./context.ts";
+import { serverDependencies } from "./dependencies.ts";
+import { peerExposure } from "./exposure.ts";
+import type { PeerTransports } from "./peer-transports.ts";
+import type { InternalStartOptions } from "./start-options.ts";
+
+export interface InstanceParts {
+  readonly context: EmbedContext;
+  readonly options: InternalStartOptions;
+  readonly peers: PeerTransports;
+  readonly processVitals: NonNullable<ServerDependencies["processVitals"]>;
+  readonly onWarning: (code: string, text: string) => void;
+}
+
+export class InstanceStarter {
+  readonly #parts: InstanceParts;
+  #memberId: MemberId | undefined;
+  /** Only the first instance may found a cluster, or force a new one and remove its members. */
+  #hasStarted = false;
+
+  constructor(parts: InstanceParts) {
+    this.#parts = parts;
+  }
+
+  /** Starts everything except the client-facing listeners. Releases everything if it rejects. */
+  async start({ suspectsDisk }: Pick<ServerOptions, "suspectsDisk">): Promise<Server> {
+    const { context, options, peers, onWarning } = this.#parts;
+    const { clock, logger, disk, metrics, signal } = context;
+    const { server: config, backup, discovery, insecure } = context.config;
+    // Deleted files look like damage, and a full volume may be emptied or unmounted. A restart
+    // without the files would found a new, empty cluster.
+    if (this.#hasStarted && !(await holdsMember(config, { disk, logger }))) {
+      throw new DirectoryLostError(config.dataDirectory, "the member's data was removed while it was running");
+    }
+    const { join, onWaiting } = options;
+    const backupOptions = backup && (await (await import("../../continuous-backup/index.ts")).prepareBackup(backup, signal));
+    const hasOpenPeerPort = !insecure && peerExposure(context) !== undefined;
+    const transport = await peers.take();
+    try {
+      const instance = await Server.start({
+        config: { ...config, replica: join?.replica, hasOpenPeerPort, forceNewCluster: config.forceNewCluster && !this.#hasStarted },
+        deps: this.dependencies(),
+        transport,
+        fetchMembers: peers.membersFetcher(transport),
+        joinNetwork: this.#joinNetwork(),
+        discoverCluster: discovery && (() => discoverCluster({ discovery, config, clock, logger, signal })),
+        suspectsDisk,
+        ...backupOptions,
+        observer: {
+          ...metricsObserver(metrics, () => this.#memberId, clock),
+          // Later, so that an exception in the program's callback cannot stop the member.
+          onWarning: (code, text) => queueMicrotask(() => onWarning(code, text)),
+          onWaiting: (reason) => queueMicrotask(() => onWaiting?.(reason)),
+        },
+        onIdentity: ({ memberId }) => this.#onIdentity(memberId),
+      });
+      this.#hasStarted = true;
+      return instance;
+    } catch (error) {
+      await transport.close();
+      throw error;
+    }
+  }
+
+  /** A takeover of etcd's data uses them too. */
+  dependencies(): ServerDependencies {
+    const { context, options, processVitals } = this.#parts;
+    return { ...serverDependencies(context, options.lockTimeoutMs ?? 0), processVitals };
+  }
+
+  /** Undefined with an injected transport, whose peer URLs are only names. Loads its code when used. */
+  #joinNetwork(): JoinNetwork | undefined {
+    const { context, options } = this.#parts;
+    if (context.config.injected.transport !== undefined) return undefined;
+    let loading: Promise<JoinNetwork> | undefined;
+    const load = (): Promise<JoinNetwork> => {
+      loading ??= Promise.all([import("../joining/join-network.ts"), import("../discovery/machine.ts")]).then(
+        ([{ httpJoinNetwork }, { systemMachine, urlsBehind }]) => {
+          const machine = systemMachine();
+          return httpJoinNetwork(context, options.join?.access, (url) => urlsBehind(url, machine));
+        },
+      );
+      return loading;
+    };
+    return { request: async (...args) => (await load()).request(...args), resolve: async (url) => (await load()).resolve(url) };
+  }
+
+  #onIdentity(memberId: MemberId): void {
+    if (this.#memberId === memberId) return;
+    const { config, logger } = this.#parts.context;
+    // Log this only now, so that a start that fails earlier does not warn about tokens.
+    if (this.#memberId === undefined && config.authTokens.kind === "simple")
+      logger.warn({}, "simple token is not cryptographically signed");
+    this.#memberId = memberId;
+    this.#parts.peers.observe(memberId);
+  }
+}

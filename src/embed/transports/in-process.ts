@@ -1,0 +1,378 @@
+/**
+ * Runs a complete member in this thread, like etcd's embed package for Go. It installs no signal
+ * handlers, never exits the process, keeps no global state, and releases everything on `close()`.
+ * The other two transports lead to a member that runs here.
+ */
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { SERVER_VERSION } from "../../api/versions.ts";
+import { isReadFault } from "../../backend/index.ts";
+import { pause, unlessAborted } from "../../base/async/waiting.ts";
+import { withResolvers } from "../../base/async/with-resolvers.ts";
+import type { Clock } from "../../base/clock.ts";
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import { hexId } from "../../base/ids.ts";
+import { type Logger, silentLogger } from "../../base/logger.ts";
+import { systemClock } from "../../base/system/clock.ts";
+import { reclaimMemory } from "../../base/system/memory-reclaimer.ts";
+import { systemRandom } from "../../base/system/random.ts";
+import { inProcess } from "../../client/index.ts";
+import { type ResolvedConfig, withBoundPorts } from "../../config/config.ts";
+import { listFeatures } from "../../config/feature-gates.ts";
+import { isSecure, parseUrl } from "../../config/urls.ts";
+import { bindMetrics, ServerMetrics } from "../../metrics/index.ts";
+import {
+  damageIn,
+  type Intent,
+  RejoiningError,
+  RestartingError,
+  type Server,
+  ServerFailedError,
+  type Services,
+  shortageError,
+  shortageIn,
+  UnreadableDiskError,
+} from "../../server/index.ts";
+import type { Connection, MemberEvents, MemberIdentity, MemberTransport, ServingStatus } from "../handle/member-transport.ts";
+import { limitExplainer } from "../handle/program-errors.ts";
+import { readyWithin } from "../handle/ready.ts";
+import { openTokens } from "../instance/auth-tokens.ts";
+import type { EmbedContext } from "../instance/context.ts";
+import { diskOf } from "../instance/dependencies.ts";
+import { exposureWarning } from "../instance/exposure.ts";
+import { InstanceStarter } from "../instance/instance-starter.ts";
+import { PeerTransports } from "../instance/peer-transports.ts";
+import { makeFilesPrivate, warnOfOpenDirectories } from "../instance/private-files.ts";
+import type { InternalStartOptions } from "../instance/start-options.ts";
+import { Supervisor } from "../instance/supervisor.ts";
+import { rejectingServices, switchingServices } from "../instance/switching-services.ts";
+import { needsTakeover, takeOverEtcd } from "../instance/take-over.ts";
+import { ClientListeners } from "../listeners/client-listeners.ts";
+import { MemberConsole } from "../listeners/member-console.ts";
+import { MetricsListeners } from "../listeners/metrics-listeners.ts";
+import { countedKv } from "../vitals/counted-kv.ts";
+
+const SPACE_RETRY_MS = 1000;
+const SPACE_RETRY_MS_MAX = 10_000;
+
+export class InProcessTransport implements MemberTransport {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly connection: Connection;
+  readonly services: Services;
+  readonly metrics: ServerMetrics;
+  status: ServingStatus = "starting";
+  readonly #options: InternalStartOptions;
+  readonly #events: MemberEvents;
+  readonly #context: EmbedContext;
+  readonly #peers: PeerTransports;
+  readonly #clientListeners: ClientListeners;
+  readonly #metricsListeners: MetricsListeners;
+  readonly #console: MemberConsole;
+  readonly #starter: InstanceStarter;
+  readonly #supervisor: Supervisor<Server, ServerFailedError>;
+  readonly #closing = new AbortController();
+  readonly #firstReady = withResolvers<void>();
+  #starting: Promise<void> | undefined;
+  #clientUrls: readonly string[] = [];
+  #hasFailed = false;
+  /** The last outages in a row that a failed read has caused. */
+  #readFaults = 0;
+
+  constructor(config: ResolvedConfig, options: InternalStartOptions, events: MemberEvents) {
+    const { injected, server } = config;
+    this.#options = options;
+    this.#events = events;
+    this.clock = injected.clock ?? systemClock();
+    this.logger = injected.logger ?? silentLogger;
+    this.metrics = new ServerMetrics({ extensive: config.extensiveMetrics });
+    for (const { name, stage, on } of listFeatures(config.featureGates)) this.metrics.setFeature(name, stage, on);
+    const services = switchingServices(() => this.#currentServices());
+    this.services = { ...services, kv: countedKv(services.kv, this.metrics.traffic) };
+    const channel = inProcess([{ name: server.name, services: () => this.services }]).connect(server.name);
+    this.connection = { endpoint: server.name, channel, isShared: false, explain: limitExplainer(server) };
+    const context: EmbedContext = {
+      config,
+      tls: {},
+      tokens: undefined,
+      ownsHeap: options.ownsHeap ?? false,
+      logger: this.logger,
+      clock: this.clock,
+      random: injected.random ?? systemRandom(),
+      disk: diskOf(config),
+      metrics: this.metrics,
+      services: this.services,
+      signal: this.#closing.signal,
+      instance: () => this.#supervisor.instance,
+      server: () => this.server,
+      isServing: () => this.status === "ready" && !this.#hasFailed && !this.#closing.signal.aborted,
+    };
+    this.#context = context;
+    this.#peers = new PeerTransports(context);
+    this.#clientListeners = new ClientListeners(context);
+    this.#metricsListeners = new MetricsListeners(context);
+    this.#console = new MemberConsole(context);
+    const processVitals = (): ReturnType<MemberConsole["vitals"]> => this.#console.vitals();
+    this.#starter = new InstanceStarter({ context, options, peers: this.#peers, processVitals, onWarning: events.onWarning });
+    this.#supervisor = this.#createSupervisor();
+  }
+
+  get server(): Server {
+    const { instance } = this.#supervisor;
+    if (instance === undefined) throw new EtcdError("not-started", GrpcCode.FailedPrecondition, "the member is not started");
+    return instance;
+  }
+
+  get identity(): MemberIdentity | undefined {
+    const { instance } = this.#supervisor;
+    if (instance === undefined) return undefined;
+    return {
+      name: this.#context.config.server.name,
+      id: hexId(instance.memberId),
+      clusterId: hexId(instance.clusterId),
+      clientUrls: this.#clientUrls,
+      peerUrls: this.#peers.urls,
+      workerAccess: this.#clientListeners.workerAccess,
+    };
+  }
+
+  get leader(): string | undefined {
+    const { leader } = this.server;
+    return leader === 0n ? undefined : hexId(leader);
+  }
+
+  get isLeader(): boolean {
+    return this.server.isLeader;
+  }
+
+  get waitingFor(): string | undefined {
+    return this.#supervisor.outage?.message ?? this.#supervisor.instance?.notReadyReason;
+  }
+
+  start(): Promise<void> {
+    this.#starting = this.#start();
+    return this.#starting;
+  }
+
+  handOver(intent: Intent, withinMs: number): Promise<boolean> {
+    return this.server.handOver(intent, withinMs);
+  }
+
+  async close(): Promise<void> {
+    const isGraceful = !this.#hasFailed;
+    this.#closing.abort();
+    // A pending start may still bind a port.
+    await Promise.allSettled([this.#starting]);
+    // Close the client side first, so that clients do not see a partly stopped member.
+    await this.#clientListeners.close(this.#metricsListeners);
+    // All calls have ended; their last spans need not wait for the rest.
+    const tracesSent = this.#clientListeners.closeTracer();
+    // Close it while the directory lock is still held.
+    await this.#console.close(isGraceful);
+    await this.#supervisor.close();
+    await this.#peers.release();
+    await this.#context.config.injected.passwords?.close();
+    await tracesSent;
+  }
+
+  async #start(): Promise<void> {
+    const [context, options] = [this.#context, this.#options];
+    const { clock, logger } = context;
+    reclaimMemory(() => this.#supervisor.instance?.state.sizeInUse ?? 0, context.signal);
+    for (const notice of context.config.notices) logger[notice.level](notice.fields, notice.message);
+    context.tokens = await openTokens(context.config.authTokens, clock);
+    if (context.config.tls.client !== undefined || context.config.tls.peer !== undefined) {
+      const { openMemberTls } = await import("../../config/open-tls.ts");
+      context.tls = await openMemberTls(context.config, logger, options.join?.replica.dns?.url);
+    }
+    await this.#peers.bind();
+    await this.#takeOver();
+    this.#clientUrls = await this.#clientListeners.bind();
+    if (options.servesWorkers === true) await this.#clientListeners.bindWorkerPort();
+    await this.#metricsListeners.bind();
+    context.config = withBoundPorts(context.config, { peer: this.#peers.urls, client: this.#clientUrls });
+    this.#logSettings();
+    const { inMemory, dataDirectory } = context.config.server;
+    if (!inMemory) await warnOfOpenDirectories([dataDirectory, join(dataDirectory, "member"), join(dataDirectory, "member/snap")], logger);
+    // Only after binding, so that the umask does not affect the permissions of socket files.
+    if (options.privateFiles === true) makeFilesPrivate();
+    await this.#startFirstInstance();
+    if (options.countsCrashes === true) this.#console.recordStart();
+    this.#metricsListeners.startStatus = undefined;
+    await this.#serve();
+  }
+
+  /**
+   * Runs before the client ports are bound. It may take minutes, and other members serve clients
+   * meanwhile.
+   */
+  async #takeOver(): Promise<void> {
+    const { privateFiles, onStatus } = this.#options;
+    const { disk, signal } = this.#context;
+    if (!(await needsTakeover(this.#context.config.server, disk))) return;
+    const report = (status: string): void => {
+      this.#metricsListeners.startStatus = status;
+      onStatus?.(status);
+    };
+    report("taking over the data of etcd");
+    // The peer ports are known to be free. While they are open, etcd's leader makes a new TLS
+    // connection for every message that is rejected. The first instance binds them again.
+    await this.#peers.release();
+    await this.#metricsListeners.bind();
+    await this.#metricsListeners.serve();
+    const allow = privateFiles === true ? makeFilesPrivate() : undefined;
+    try {
+      await takeOverEtcd(this.#context.config.server, this.#starter.dependencies(), { signal, onStatus: report });
+    } finally {
+      allow?.();
+    }
+    report("took over the data of etcd, opening the store");
+  }
+
+  #logSettings(): void {
+    const { server, shown } = this.#context.config;
+    const fields = {
+      "etcd-version": SERVER_VERSION,
+      "node-version": process.version,
+      "node-os": process.platform,
+      "node-arch": process.arch,
+      "member-initialized": !server.inMemory && existsSync(join(server.dataDirectory, "member")),
+      ...shown,
+      "initial-advertise-peer-urls": server.initialAdvertisePeerUrls,
+      "advertise-client-urls": server.advertiseClientUrls,
+    };
+    this.logger.info(fields, "starting an etcd server");
+  }
+
+  async #startFirstInstance(): Promise<void> {
+    const { waitsForSpace, onStatus } = this.#options;
+    const { clock, logger, signal } = this.#context;
+    const { message } = shortageError("space");
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await this.#supervisor.start();
+      } catch (error) {
+        if (waitsForSpace !== true || this.#peers.spent || shortageIn(error) !== "space") throw error;
+        if (attempt === 1) logger.error({ error: String(error) }, message);
+      }
+      onStatus?.(message);
+      this.#metricsListeners.startStatus = message;
+      await this.#metricsListeners.serve();
+      await pause(clock, Math.min(attempt * SPACE_RETRY_MS, SPACE_RETRY_MS_MAX), signal);
+    }
+  }
+
+  async #serve(): Promise<void> {
+    await this.#metricsListeners.serve();
+    if (!this.#clientListeners.isBound) return;
+    this.#clientListeners.isHeld = this.#options.beforeServing !== undefined;
+    await this.#clientListeners.createServers(this.#console.httpPlugin());
+    // During a lasting outage, respond with errors, also to probes. Otherwise clients wait briefly
+    // until the member is ready.
+    if (this.services.health.outage() !== undefined) this.#clientListeners.accept();
+    void this.#firstReady.promise.then(() => this.#acceptClients());
+  }
+
+  async #acceptClients(): Promise<void> {
+    const { logger, signal, config } = this.#context;
+    const { beforeServing } = this.#options;
+    if (beforeServing !== undefined) await beforeServing(this.#context);
+    this.#clientListeners.isHeld = false;
+    this.#clientListeners.accept();
+    if (signal.aborted) return;
+    logger.info({ name: config.server.name }, "ready to serve client requests");
+    for (const url of this.#clientUrls) {
+      const secure = isSecure(parseUrl(url));
+      logger.info(
+        { address: url },
+        secure ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!",
+      );
+    }
+    this.#warnOfExposure();
+    this.#console.logUrl(this.#clientUrls);
+    void this.#console.openRecorder();
+  }
+
+  /** Other members have etcd's defaults, and `doctor` reports them. */
+  #warnOfExposure(): void {
+    const text = this.#options.join && exposureWarning(this.#context, this.server.state.auth.enabled);
+    if (text === undefined) return;
+    this.logger.warn({ reason: text }, "this replica is insecure");
+    queueMicrotask(() => this.#events.onWarning("HOLDFAST_INSECURE", text));
+  }
+
+  #createSupervisor(): Supervisor<Server, ServerFailedError> {
+    return new Supervisor({
+      clock: this.clock,
+      logger: this.logger,
+      startInstance: async () => this.#whenReplayed(await this.#starter.start({ suspectsDisk: this.#readFaults > 1 })),
+      onStarted: (instance) => this.#follow(instance),
+      onReady: () => {
+        this.status = "ready";
+        this.#firstReady.resolve();
+        this.#events.onReady();
+      },
+      onOutage: (outage) => {
+        this.#readFaults = outage instanceof UnreadableDiskError ? this.#readFaults + 1 : 0;
+        this.status = "waiting";
+        this.#clientListeners.accept();
+      },
+      onFailed: (failure) => {
+        this.#hasFailed = true;
+        this.#events.onFailed(failure);
+      },
+      outageOf: (failure) => this.#outageOf(failure),
+      // Another process may have taken the port temporarily.
+      mayRetry: (error) => shortageIn(error) !== undefined || isReadFault(error) || (error as { code?: unknown }).code === "EADDRINUSE",
+      toFailure,
+    });
+  }
+
+  #outageOf(error: ServerFailedError): EtcdError | undefined {
+    const { failure } = error;
+    if (failure === "replaced") return new RejoiningError({ cause: error });
+    // A restart in memory would begin without the data.
+    if (this.#context.config.server.inMemory || this.#peers.spent) return undefined;
+    if (damageIn(error) !== undefined) return new RestartingError({ cause: error });
+    if (isReadFault(error)) return new UnreadableDiskError({ cause: error });
+    return failure === "space" || failure === "descriptors" ? shortageError(failure, { cause: error }) : undefined;
+  }
+
+  /**
+   * Invariant: clients never see a restarted instance while it replays its log. The store may lag
+   * (after a full disk) or be empty (after damage), so the replay passes through earlier states,
+   * including those without authentication. As at the first start, clients get the instance only
+   * when it is ready, or when it is healing and rejects them itself.
+   */
+  async #whenReplayed(instance: Server): Promise<Server> {
+    if (this.#supervisor.outage === undefined || instance.outage !== undefined) return instance;
+    const { clock, logger, signal } = this.#context;
+    const ready = unlessAborted(instance.ready, signal);
+    // The supervisor handles an instance that has failed, and closes it after an abort.
+    await readyWithin(0, { ready, notReadyReason: () => instance.notReadyReason, clock, logger }).catch(() => undefined);
+    return instance;
+  }
+
+  #follow(instance: Server): void {
+    const { peer, client } = this.#context.config.tls;
+    bindMetrics(this.metrics, instance, (peer?.secrets ?? client?.secrets) !== undefined);
+    instance.onLeaderChanged((leader) => this.#events.onLeaderChanged(hexId(leader)));
+    // A restarted instance has found its leader already.
+    if (this.status === "waiting" && instance.leader !== 0n) this.#events.onLeaderChanged(hexId(instance.leader));
+  }
+
+  #currentServices(): Services {
+    const { outage, instance } = this.#supervisor;
+    if (outage === undefined) return this.server.services;
+    return rejectingServices(outage, () =>
+      instance === undefined ? { server: SERVER_VERSION, cluster: "not_decided", storage: "unknown" } : instance.services.health.versions(),
+    );
+  }
+}
+
+/** Wraps a restart error that cannot be retried. */
+function toFailure(error: unknown): ServerFailedError {
+  const cause = error instanceof Error ? error : new Error(String(error));
+  return new ServerFailedError("storage", cause.message, { cause });
+}
