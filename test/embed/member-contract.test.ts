@@ -302,12 +302,12 @@ describe.each(Object.entries(TRANSPORTS))("a member's handle (%s)", (_name, { st
   });
 
   it("rejects ready if it is closed before the member is ready", async () => {
-    const [place] = await twoPlaces();
-    const ending = new AbortController();
-    onTestFinished(() => ending.abort());
+    const [place, otherPlace] = await twoPlaces();
     // `joinCluster` returns no handle yet, but a hot reload with other settings closes it.
-    const starts = [1, 2].map((maxTxnOps) => start(place, { maxTxnOps }, { reuse: true, signal: ending.signal }));
+    const starts = [1, 2].map((maxTxnOps) => start(place, { maxTxnOps }, { reuse: true }));
     await expect(Promise.race(starts)).rejects.toMatchObject({ reason: "server-stopped" });
+    await start(otherPlace);
+    expect(await Promise.any(starts)).toMatchObject({ status: "ready" });
   });
 
   it("is reused by a hot reload", async () => {

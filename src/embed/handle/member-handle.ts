@@ -169,10 +169,11 @@ export class MemberHandle<Transport extends MemberTransport = MemberTransport> i
 
   #createClient(): EtcdClient {
     const { clock, connection } = this.#transport;
-    const { endpoint, isShared, credentials } = connection;
+    const { isShared, credentials } = connection;
     const channel = explainingChannel(connection.channel, connection.explain);
     const embedding = isShared ? sharedEmbeddingOf(this) : embeddingOf(this);
-    return createClient({ endpoints: [endpoint], transport: { local: !isShared, connect: () => channel, embedding }, credentials, clock });
+    const transport = { local: !isShared, connect: () => channel, embedding };
+    return createClient({ endpoints: [channel.endpoint], transport, credentials, clock });
   }
 
   #closeOnAbort(signal: AbortSignal | undefined, until: Promise<void>): void {

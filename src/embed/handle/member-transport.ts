@@ -64,8 +64,6 @@ export interface MemberIdentity {
 
 /** How the handle's client calls the member. */
 export interface Connection {
-  /** The name in `client.endpoints`. */
-  readonly endpoint: string;
   readonly channel: Channel;
   /** Other processes call the member too, and it may run in one of them. */
   readonly isShared: boolean;

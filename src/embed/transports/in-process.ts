@@ -91,7 +91,7 @@ export class InProcessTransport implements MemberTransport {
     const services = switchingServices(() => this.#currentServices());
     this.services = { ...services, kv: countedKv(services.kv, this.metrics.traffic) };
     const channel = inProcess([{ name: server.name, services: () => this.services }]).connect(server.name);
-    this.connection = { endpoint: server.name, channel, isShared: false, explain: limitExplainer(server) };
+    this.connection = { channel, isShared: false, explain: limitExplainer(server) };
     const context: EmbedContext = {
       config,
       tls: {},

@@ -89,7 +89,7 @@ export class SharedWorkerTransport implements MemberTransport {
     this.#options = options;
     this.#events = events;
     this.#directory = new HostDirectory(options.dataDirectory);
-    this.connection = { endpoint: this.#channel.endpoint, channel: this.#channel, isShared: true, credentials, explain };
+    this.connection = { channel: this.#channel, isShared: true, credentials, explain };
     const health = switchingHealth(() => this.#hosted("services.health").services.health);
     this.services = { ...linkedServices(explainingChannel(this.#channel, explain)), health };
   }

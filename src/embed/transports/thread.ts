@@ -77,7 +77,7 @@ export class ThreadTransport implements MemberTransport {
       (kind, call, _target, body, extra, ms) => this.#channel.onFrame(kind, call, body, extra, ms),
     );
     this.#channel = new ThreadChannel("member", this.#link);
-    this.connection = { endpoint: server.name, channel: this.#channel, isShared: false, explain: limitExplainer(server) };
+    this.connection = { channel: this.#channel, isShared: false, explain: limitExplainer(server) };
     this.services = { ...linkedServices(this.#channel), health: onlyHere("services.health", {}) };
   }
 
