@@ -159,7 +159,11 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     config: "all",
     offline: "entry",
   },
-  metrics: { base: "all", api: "all", peer: "types", server: "all" },
+  joining: { base: "all", api: "all", wal: "entry", tls: "entry", peer: "entry", server: "all", config: "all", client: "entry" },
+  autopilot: { base: "all", api: "all", raft: "entry", server: "all", joining: "all" },
+  diagnostics: { base: "all", api: "all", wal: "entry", tls: "entry", doctor: "entry", server: "all", config: "types", metrics: "types" },
+  "jobs-server": { base: "all", api: "all", mvcc: "entry", server: "all" },
+  metrics: { base: "all", api: "all", peer: "types", server: "all", "jobs-server": "entry" },
   serving: { base: "all", api: "all", grpc: "entry", tls: "entry", metrics: "all", server: "entry" },
   "console-server": {
     base: "all",
@@ -172,6 +176,8 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     doctor: "entry",
     metrics: "entry",
     server: "all",
+    diagnostics: "entry",
+    "jobs-server": "entry",
     serving: "all",
     console: ["src/console/contract.ts"],
   },
@@ -199,6 +205,10 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     server: "entry",
     offline: "entry",
     "continuous-backup": "entry",
+    joining: "entry",
+    autopilot: "entry",
+    diagnostics: "entry",
+    "jobs-server": "entry",
     metrics: "entry",
     serving: "entry",
     client: "entry",
@@ -226,6 +236,9 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     backend: "entry",
     peer: "entry",
     server: "entry",
+    autopilot: "entry",
+    diagnostics: "entry",
+    "jobs-server": "entry",
     client: "entry",
     config: "entry",
     embed: "entry",
@@ -239,14 +252,18 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
  * needs for TLS; and the version strings, which `--version` prints without anything else.
  */
 const ENTRY_POINT =
-  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|listeners\/console-url)\.ts$|^src\/((?:continuous-backup|offline)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
+  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|listeners\/console-url)\.ts$|^src\/((?:continuous-backup|offline)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/joining\/(network\/|member\/stateful-set\.ts$)|^src\/diagnostics\/process\/process-vitals\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
 
 /**
  * The folders of a root, from lowest to highest. A file imports only its own and lower folders, and
  * type imports count. "." is the files directly in the root. A subfolder is part of its folder.
  */
 const FOLDER_ORDER: Readonly<Record<string, readonly string[]>> = {
-  embed: ["joining", "vitals", "discovery", "link", "handle", "instance", "listeners", "transports", "replica", ".", "thread"],
+  server: [
+    ...["config", "failures", "calls", "consensus", "state", "history-identity", "directory", "snapshots"],
+    ...["member", "healing", "background", "space", "services", "start", "wiring", "."],
+  ],
+  embed: ["discovery", "link", "handle", "instance", "listeners", "transports", "replica", ".", "thread"],
 };
 
 function folderOf(path: string): string {
@@ -383,6 +400,10 @@ describe("sources", () => {
           "peer",
           "offline",
           "continuous-backup",
+          "joining",
+          "autopilot",
+          "diagnostics",
+          "jobs-server",
           "etcd-compat",
           "metrics",
           "tls",

@@ -4,7 +4,7 @@
  */
 import { MESSAGE_BYTES_MAX } from "../base/net/message-limits.ts";
 import { usableBytes } from "../base/system/memory.ts";
-import type { ServerConfig } from "../server/config.ts";
+import type { ServerConfig } from "../server/config/config.ts";
 
 const MIB = 1024 ** 2;
 

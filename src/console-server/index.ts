@@ -1,4 +1,5 @@
 /** The web console's server side. The calls, the HTTP handlers and the recorder load on first use. */
+import { censusOf } from "../jobs-server/index.ts";
 import type { Server } from "../server/index.ts";
 import type { ConsoleMemory, ConsoleService } from "./console.contract.ts";
 import type { ConsoleRecorder, RecorderOptions } from "./recorder/recorder.ts";
@@ -13,7 +14,7 @@ export function consoleServiceOf(server: Server, memory?: () => ConsoleMemory | 
   let service = services.get(server);
   if (service === undefined) {
     service = import("./calls/index.ts").then(({ createConsole }) =>
-      createConsole({ member: server.serviceCore, services: server.services, jobs: server.jobs, memory }),
+      createConsole({ member: server.serviceCore, services: server.services, jobs: censusOf(server), memory }),
     );
     services.set(server, service);
   }

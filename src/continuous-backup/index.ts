@@ -5,8 +5,8 @@ import { Readable } from "node:stream";
 import { threadedCodec } from "../backend/segments/codec.ts";
 import { memoryBytes } from "../base/system/memory.ts";
 import type { BackupConfig } from "../config/backup-settings.ts";
-import type { FoundingSite } from "../server/backup.contract.ts";
-import type { ServerOptions } from "../server/index.ts";
+import type { AddOns } from "../server/index.ts";
+import type { FoundingSite } from "../server/member/add-ons.contract.ts";
 import { openBucket } from "./bucket/open-bucket.ts";
 import { patientBucket } from "./bucket/patient-bucket.ts";
 import { TimedBucket } from "./bucket/timed-bucket.ts";
@@ -21,7 +21,7 @@ const HARDWARE_KEY = /^age1tag(pq)?1[^1]+$/;
  * Prepares the backup of one server instance. It sends no request, so a member starts while its
  * bucket is down. @throws ArchiveError for an invalid recipient
  */
-export async function prepareBackup(config: BackupConfig, signal: AbortSignal): Promise<Pick<ServerOptions, "createBackup" | "restorer">> {
+export async function prepareBackup(config: BackupConfig, signal: AbortSignal): Promise<Pick<AddOns, "createBackup" | "restorer">> {
   const { address, recipients } = config;
   const cipher = recipients.length === 0 ? undefined : (await import("./format/encryption.ts")).encryptTo(recipients);
   const keyProblem = cipher !== undefined && config.restores ? await tryKey(cipher, config.identityFile) : undefined;

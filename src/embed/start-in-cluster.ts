@@ -5,15 +5,15 @@
 
 import { ConfigError, type EtcdConfig, resolveConfig } from "../config/config.ts";
 import { parseUrl } from "../config/urls.ts";
-import { MAX_VOTERS_DEFAULT, MEMBERS_MAX, tokenDigest } from "../server/index.ts";
+import { MAX_VOTERS_DEFAULT, MEMBERS_MAX, tokenDigest } from "../joining/index.ts";
+import { podNamespace } from "../joining/member/stateful-set.ts";
 import type { InternalStartOptions } from "./instance/start-options.ts";
-import { podNamespace } from "./joining/stateful-set.ts";
 import type { ClusterToJoin } from "./replica/cluster-to-join.ts";
 import { type EtcdServer, startEtcd } from "./start-etcd.ts";
 
-export { enableAuthentication, rootPasswordProblem } from "./joining/root-password.ts";
-export { isScaledAway, SERVICE_ACCOUNT } from "./joining/stateful-set.ts";
+export { isScaledAway, SERVICE_ACCOUNT } from "../joining/member/stateful-set.ts";
 export { type ClusterToJoin, maxVotersProblem } from "./replica/cluster-to-join.ts";
+export { enableAuthentication, rootPasswordProblem } from "./replica/root-password.ts";
 
 /** Resolves once the replica has a cluster. @throws what {@link startEtcd} throws */
 export async function startInCluster(config: EtcdConfig, options: InternalStartOptions, cluster: ClusterToJoin): Promise<EtcdServer> {

@@ -1,5 +1,5 @@
 /** The metrics of the continuous backup. They have no series without `--backup-url`. */
-import type { BackupStatus } from "../server/backup.contract.ts";
+import type { BackupStatus } from "../server/member/add-ons.contract.ts";
 import { Family, Gauge, InfoFamily, type MetricFamily } from "./text.ts";
 
 const NUMBERS: readonly (readonly [name: string, help: string, read: (status: BackupStatus) => number])[] = [

@@ -1,4 +1,6 @@
 /** Prometheus metrics. */
+
+export { countedKv } from "./counted-kv.ts";
 export { ServerMetrics } from "./metrics.ts";
 export { bindMetrics, metricsObserver } from "./observe.ts";
 export { ProcessReader } from "./process.ts";

@@ -1,5 +1,5 @@
 /** The metrics of work queues and schedules. They are read from the store, so all members agree. */
-import type { JobFolder } from "../server/index.ts";
+import type { JobFolder } from "../jobs-server/index.ts";
 import { Family, Gauge, type MetricFamily } from "./text.ts";
 
 type Definition = readonly [name: string, help: string, read: (folder: JobFolder) => number];

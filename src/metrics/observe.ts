@@ -3,7 +3,8 @@
 import { SERVER_VERSION } from "../api/versions.ts";
 import type { Clock } from "../base/clock.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
-import type { ServerObserver, TimedWork } from "../server/observer.ts";
+import { censusOf } from "../jobs-server/index.ts";
+import type { ServerObserver, TimedWork } from "../server/member/observer.ts";
 import type { Server } from "../server/server.ts";
 import { quotaBytes } from "../server/space/pressure.ts";
 import type { ServerMetrics } from "./metrics.ts";
@@ -166,7 +167,7 @@ export function bindMetrics(metrics: ServerMetrics, server: Server, hasClusterSe
     () => !hasClusterSecret && !server.state.auth.enabled && server.notReadyReason === undefined,
   );
   metrics.jobs.bind(async () => {
-    const folders = await server.jobs.read(JOB_CENSUS_MS);
+    const folders = await censusOf(server).read(JOB_CENSUS_MS);
     // Metrics need no user, and these names are parts of keys.
     return server.state.auth.enabled && !metrics.isExtensive ? folders.map((folder) => ({ ...folder, name: "" })) : folders;
   });

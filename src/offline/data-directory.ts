@@ -15,10 +15,10 @@ import type { BoltSource } from "../etcd-compat/bolt/index.ts";
 import type { RevisionHash } from "../mvcc/index.ts";
 import { decodeConfChange, type Entry } from "../raft/index.ts";
 import { decodeRaftRequest, type RaftRequest } from "../server/consensus/raft-request.ts";
-import { partialStoreText } from "../server/history-identity/mixed-data.ts";
+import type { Identity } from "../server/directory/identity-file.ts";
+import { isPartialStore, partialStoreText } from "../server/directory/mixed-data.ts";
+import { otherHistoryText } from "../server/failures/advice.ts";
 import { SWITCH_MARKER } from "../server/snapshots/swap.ts";
-import type { Identity } from "../server/start/identity-file.ts";
-import { otherHistoryText } from "../server/start/start-checks.ts";
 import { openState } from "../server/state/open-state.ts";
 import type { State } from "../server/state/state.ts";
 import { LOCK_NAME, Wal, type WalContents } from "../wal/index.ts";
@@ -77,7 +77,7 @@ async function openStore(options: OfflineStoreOptions): Promise<Backend> {
 async function withState<T>(options: OfflineStoreOptions, work: (state: State) => Promise<T>): Promise<T> {
   const state = await openState(options, await openStore(options));
   try {
-    rejectWith(partialStoreText(options.directory, state));
+    if (isPartialStore(state)) rejectWith(partialStoreText(options.directory));
     return await work(state);
   } finally {
     await state.close();

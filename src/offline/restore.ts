@@ -16,14 +16,14 @@ import { type ClusterId, compareIds, type MemberId, NO_MEMBER, type Revision } f
 import type { Logger } from "../base/logger.ts";
 import { BoltFile, type BoltSource } from "../etcd-compat/bolt/reader.ts";
 import { type ConfState, type Entry, encodeConfChange } from "../raft/index.ts";
-import type { ServerConfig, ServerDependencies } from "../server/config.ts";
+import { advertisedUrlsMismatch } from "../server/config/advertised-urls.ts";
+import type { ServerConfig, ServerDependencies } from "../server/config/config.ts";
+import { clusterIdOf, memberIdOf } from "../server/config/ids.ts";
+import { RestoreMarker } from "../server/directory/restore-marker.ts";
 import { readBack } from "../server/snapshots/check-new-store.ts";
 import { type DatabaseContents, type ReadingOptions, readContents, SMALL_BUCKET_BYTES_MAX } from "../server/snapshots/database-contents.ts";
 import { CLUSTER_KEYS } from "../server/snapshots/etcd-records.ts";
 import { type ClusterMetadata, type NewStoreOptions, writeStore } from "../server/snapshots/new-store.ts";
-import { advertisedUrlsMismatch } from "../server/start/advertised-urls.ts";
-import { clusterIdOf, memberIdOf } from "../server/start/identity.ts";
-import { RestoreMarker } from "../server/start/restore-marker.ts";
 import { FORMAT_LEVEL } from "../server/state/format-level.ts";
 import { EMPTY_CONF_STATE } from "../server/state/state.ts";
 import { Wal } from "../wal/index.ts";

@@ -1,123 +1,42 @@
-/**
- * Assembles one member from the WAL, the Raft core, the state, the transport and the services.
- * `member.ts` lists its components, `wiring/` builds them, `start/startup.ts` starts them and
- * `shutdown.ts` stops them.
- */
+/** One member. `start/` opens its data, and `wiring/` builds, starts and stops its components. */
 
-import { Timers } from "../base/async/timers.ts";
 import type { ClusterId, LogIndex, MemberId, Term } from "../base/ids.ts";
 import type { MvccStore } from "../mvcc/index.ts";
 import type { PeerTransport } from "../peer/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
 import type { WatchHub } from "../watch/index.ts";
-import { AutopilotActions } from "./autopilot/actions.ts";
-import { Autopilot } from "./autopilot/autopilot.ts";
-import { ClusterVersionDecider } from "./background/cluster-version.ts";
-import type { BackupRestorer, BackupStatus, ContinuousBackup } from "./backup.contract.ts";
-import type { ServerConfig, ServerDependencies } from "./config.ts";
-import { Peers } from "./consensus/peers.ts";
-import { RequestIdGenerator } from "./consensus/request-id.ts";
-import { JobCensus } from "./diagnostics/job-census.ts";
+import type { ServerConfig, ServerDependencies } from "./config/config.ts";
+import { damageIn } from "./failures/damage.ts";
+import type { ServerFailedError } from "./failures/server-failed.ts";
 import type { HistoryIdentity } from "./history-identity/history-identity.ts";
-import { JoinClient } from "./joining/join-client.ts";
-import { JoinLoop } from "./joining/join-loop.ts";
-import type { Intent, JoinNetwork } from "./joining/protocol.ts";
-import type { Assembled, Built, Member } from "./member.ts";
-import type { ServerObserver } from "./observer.ts";
-import { isLearner, type MemberBase } from "./parts.ts";
-import type { ServerFailedError } from "./server-failed.ts";
+import type { BackupStatus, Intent } from "./member/add-ons.contract.ts";
+import type { ServerObserver } from "./member/observer.ts";
+import { isLearner } from "./member/parts.ts";
+import { WaitReporter } from "./member/wait-reporter.ts";
 import type { ServiceCore } from "./services/core.ts";
 import type { ServerServices } from "./services/index.ts";
-import { Shutdown } from "./shutdown.ts";
-import { SnapshotInstaller } from "./snapshots/installer.ts";
 import type { Pressure } from "./space/pressure.ts";
-import type { Booted } from "./start/booted.ts";
 import { bootstrap } from "./start/bootstrap.ts";
-import { indexPlace } from "./start/directories.ts";
-import { Quarantine } from "./start/quarantine.ts";
 import type { FetchMembers } from "./start/running-members.ts";
-import { Startup } from "./start/startup.ts";
-import type { State, StateOptions } from "./state/state.ts";
-import { damageIn } from "./store-damage.ts";
-import { createApplyLoop } from "./wiring/apply.ts";
-import { createBackground } from "./wiring/background.ts";
-import { createConsensus } from "./wiring/consensus.ts";
-import { createJoining } from "./wiring/joining.ts";
-import { createRequests } from "./wiring/requests.ts";
-import { createSnapshots, stateOptionsOf } from "./wiring/storage.ts";
-import { createWatches } from "./wiring/watches.ts";
+import type { State } from "./state/state.ts";
+import type { AddOns } from "./wiring/add-ons.ts";
+import { assemble, type WholeMember } from "./wiring/assemble.ts";
+import { stateOptionsOf } from "./wiring/storage.ts";
 
 export interface ServerOptions {
   readonly config: ServerConfig;
   readonly deps: ServerDependencies;
   readonly transport: PeerTransport;
   readonly fetchMembers: FetchMembers;
-  /** Without it, this member cannot request to join a cluster. */
-  readonly joinNetwork?: JoinNetwork | undefined;
   /** Called only if there is no data yet. Default: the configuration lists the members. */
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
   readonly observer?: ServerObserver | undefined;
-  /** Default: there is no continuous backup. */
-  readonly createBackup?:
-    | ((member: Built<"startup" | "shutdown" | "consensus" | "joining" | "background">) => ContinuousBackup)
-    | undefined;
-  /** Default: a new cluster starts empty. */
-  readonly restorer?: BackupRestorer | undefined;
+  /** Default: none. The member then does what etcd does. */
+  readonly addOns?: AddOns | undefined;
   /** Failed reads have stopped this member repeatedly, so the start looks for a bad sector. */
   readonly suspectsDisk?: boolean | undefined;
   /** Called once, when the IDs are known and before any peer is contacted. */
   readonly onIdentity?: ((identity: { memberId: MemberId; clusterId: ClusterId }) => void) | undefined;
-}
-
-type WholeMember = Member & { readonly startup: Startup; readonly shutdown: Shutdown };
-
-/** Adds components to the one object that all share, and to its type. */
-function add<Earlier extends object, More>(member: Earlier, more: More): asserts member is Earlier & More {
-  // With Object.assign, V8 would turn the member into a hash table.
-  Object.defineProperties(member, Object.getOwnPropertyDescriptors(more));
-}
-
-/** A component that is built before one that it needs does not compile. */
-function assemble(
-  options: ServerOptions,
-  booted: Booted,
-  stateOptions: Omit<StateOptions, "backend">,
-  joinClient: JoinClient,
-): WholeMember {
-  const { config, transport, observer = {} } = options;
-  const { deps, memberId, clusterId } = booted;
-  const assembled: Assembled = () => whole;
-  const member: MemberBase = {
-    config,
-    deps,
-    transport,
-    observer,
-    booted,
-    memberId,
-    clusterId,
-    requestTimeoutMs: 5000 + 2 * config.electionMs,
-    electionTicks: Math.max(1, Math.floor(config.electionMs / config.heartbeatMs)),
-    timers: new Timers(deps.clock),
-    ids: new RequestIdGenerator(memberId, deps.random),
-    state: booted.state,
-    autopilotActions: new AutopilotActions({ ...deps, onAction: (kind) => observer.onAutopilotAction?.(kind) }),
-  };
-  add(member, { startup: new Startup(assembled), shutdown: new Shutdown(assembled) });
-  add(member, { installer: new SnapshotInstaller(assembled, { ...stateOptions, indexPlace: indexPlace(config, deps) }) });
-  add(member, { snapshots: createSnapshots(member, assembled) });
-  add(member, { consensus: createConsensus(member, assembled), watches: createWatches(member) });
-  add(member, { joining: createJoining(member, assembled) });
-  add(member, { peers: new Peers(member) });
-  add(member, { quarantine: new Quarantine(member), clusterVersion: new ClusterVersionDecider(member) });
-  add(member, { background: createBackground(member, assembled) });
-  add(member, { backup: options.createBackup?.(member) });
-  add(member, { applyLoop: createApplyLoop(member, assembled) });
-  add(member, { requests: createRequests(member, assembled) });
-  const isManaged = config.autopilot === true || config.replica !== undefined;
-  add(member, { joinLoop: isManaged ? new JoinLoop(member, joinClient, () => assembled().autopilot?.admissions) : undefined });
-  add(member, { autopilot: isManaged ? new Autopilot(member) : undefined });
-  const whole: WholeMember = member;
-  return whole;
 }
 
 /** One server instance, as the embedder, the transports and the tests use it. */
@@ -135,36 +54,36 @@ export class Server {
   readonly failed: Promise<ServerFailedError>;
 
   readonly #member: WholeMember;
-  #jobs: JobCensus | undefined;
 
   /** Boots from disk and starts. Resolves before the member is ready: see {@link ready}. */
   static async start(options: ServerOptions): Promise<Server> {
-    const { config, deps } = options;
+    const { config, deps, transport, observer = {}, addOns = {} } = options;
     // The store and the WAL are opened first, and call back once the member exists.
     let member: WholeMember | undefined;
-    const stateOptions = stateOptionsOf(config, deps, options.observer, (error) => member?.shutdown.onError(error));
-    const onWaiting = (reason: string | undefined): void => options.observer?.onWaiting?.(reason);
-    const joinClient = new JoinClient({ config, deps, network: options.joinNetwork, onWaiting });
+    const stateOptions = stateOptionsOf(config, deps, observer, (error) => member?.shutdown.onError(error));
+    const waiting = new WaitReporter(deps, (reason) => observer.onWaiting?.(reason));
+    const joining = addOns.createJoining?.({ config, deps, transport, waiting });
     const booted = await bootstrap({
       config,
       deps,
       stateOptions,
+      waiting,
       fetchMembers: options.fetchMembers,
-      joinClient,
-      transport: options.transport,
-      restorer: options.restorer,
-      suspectsDisk: options.suspectsDisk,
       discoverCluster: options.discoverCluster,
+      suspectsDisk: options.suspectsDisk,
+      applicant: joining && ((locked) => joining.applicant(locked)),
+      restorer: addOns.restorer,
+      takeover: addOns.takeover,
       walHooks: {
         // In a cluster, a hung fsync must leave the event loop free to hand over and to forward
         // keep-alives.
         mayBlock: () => member?.state.membership.size === 1,
-        onSyncMs: (ms) => options.observer?.onWalSync?.(ms),
-        ...(options.observer?.onTimed === undefined ? {} : { onWriteMs: (ms: number) => options.observer?.onTimed?.("wal-write", ms) }),
+        onSyncMs: (ms) => observer.onWalSync?.(ms),
+        ...(observer.onTimed === undefined ? {} : { onWriteMs: (ms: number) => observer.onTimed?.("wal-write", ms) }),
       },
     });
     options.onIdentity?.({ memberId: booted.memberId, clusterId: booted.clusterId });
-    member = assemble(options, booted, stateOptions, joinClient);
+    member = assemble({ config, transport, observer, addOns, joining }, booted, stateOptions);
     const server = new Server(member);
     try {
       await member.startup.run();
@@ -262,12 +181,6 @@ export class Server {
     return this.#member.consensus.driver.status();
   }
 
-  /** @internal */
-  get jobs(): JobCensus {
-    this.#jobs ??= new JobCensus(this.#member.requests.core);
-    return this.#jobs;
-  }
-
   /** @internal For services outside the server, such as the console's. */
   get serviceCore(): ServiceCore {
     return this.#member.requests.core;
@@ -286,7 +199,7 @@ export class Server {
    * for at most `withinMs`. Resolves to true if the member has left the cluster.
    */
   async handOver(intent: Intent, withinMs: number): Promise<boolean> {
-    return (await this.#member.joinLoop?.handOver(intent, withinMs)) ?? false;
+    return (await this.#member.manager?.handOver?.(intent, withinMs)) ?? false;
   }
 
   /** Hands leadership over when this member leads others, then stops. Idempotent, in any state. */

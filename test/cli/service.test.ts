@@ -47,7 +47,7 @@ it("keeps its files to its user, warns of a directory that is open to others, an
       'The recommended permission is "-rwx------" to prevent possible unprivileged access to the data',
   });
   expect(line("starting an etcd server")).toMatchObject({
-    caller: expect.stringMatching(/^embed\/start-etcd\.ts:\d+$/),
+    caller: expect.stringMatching(/^embed\/transports\/in-process\.ts:\d+$/),
     "etcd-version": "3.7.1",
     "data-dir": data,
     "heartbeat-interval": "50ms",

@@ -2,7 +2,7 @@
 import type { ConsoleCall, ConsoleCalls } from "../../src/console/contract.ts";
 import { consoleServiceOf } from "../../src/console-server/index.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
-import type { CallContext } from "../../src/server/services/services.contract.ts";
+import type { CallContext } from "../../src/server/calls/services.contract.ts";
 
 export type CallConsole = <Name extends ConsoleCall>(
   name: Name,

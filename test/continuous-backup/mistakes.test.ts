@@ -10,8 +10,8 @@ import { type ArchiveObject, objectAt, parsePath, timelineOf } from "../../src/c
 import { timeDoubt } from "../../src/continuous-backup/restore/time-doubt.ts";
 import { Timeline } from "../../src/continuous-backup/restore/timeline.ts";
 import { holdCopy } from "../../src/continuous-backup/upload/held-copy.ts";
-import type { Member } from "../../src/server/member.ts";
 import { usageOf } from "../../src/server/space/pressure.ts";
+import type { Member } from "../../src/server/wiring/member.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, text } from "../support/cluster.ts";

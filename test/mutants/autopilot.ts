@@ -1,7 +1,7 @@
 import type { Mutant } from "./mutant.ts";
 
-const DECIDE = "src/server/autopilot/decide.ts";
-const HEALTH = "src/server/autopilot/health.ts";
+const DECIDE = "src/autopilot/decide.ts";
+const HEALTH = "src/autopilot/health.ts";
 
 export const AUTOPILOT_MUTANTS: readonly Mutant[] = [
   {
@@ -28,9 +28,7 @@ export const AUTOPILOT_MUTANTS: readonly Mutant[] = [
   {
     name: "autopilot-judges-by-commit",
     breaks: "a majority whose disks hang does not count as a quorum",
-    edits: [
-      { file: "src/server/autopilot/leader-view.ts", from: "endRound(peers, driver.appendedIndex)", to: "endRound(peers, driver.commit)" },
-    ],
+    edits: [{ file: "src/autopilot/leader-view.ts", from: "endRound(peers, driver.appendedIndex)", to: "endRound(peers, driver.commit)" }],
   },
   {
     name: "autopilot-trusts-responses",
@@ -55,9 +53,9 @@ export const AUTOPILOT_MUTANTS: readonly Mutant[] = [
     breaks: "a replaced member keeps its former data",
     edits: [
       {
-        file: "src/server/start/damaged-start.ts",
-        from: "if (isReplaced) deps.logger.info(",
-        to: "if (isReplaced) await removeEarlierReplaced(deps.disk, paths, 0);\n  if (isReplaced) deps.logger.info(",
+        file: "src/server/start/execute.ts",
+        from: 'if (aside === "replaced") logger.info(',
+        to: 'if (aside === "replaced") await removeEarlierReplaced(disk, paths, 0);\n  if (aside === "replaced") logger.info(',
       },
     ],
   },

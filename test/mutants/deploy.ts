@@ -1,7 +1,7 @@
 /** Bugs in joining, leaving and jobs, which the deployment test must detect. */
 import type { Mutant } from "./mutant.ts";
 
-const ADMISSIONS = "src/server/autopilot/admissions.ts";
+const ADMISSIONS = "src/joining/leader/admissions.ts";
 
 export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
@@ -17,7 +17,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-producers-fill-quota",
     breaks: "a backlog leaves space for its workers",
-    edits: [{ file: "src/server/services/kv.ts", from: "core.space.jobs.concerns(request, costBytes)", to: "false" }],
+    edits: [{ file: "src/server/services/kv.ts", from: "admission?.concerns(request, costBytes) === true", to: "false" }],
   },
   {
     name: "deploy-canary-keeps-cron",
@@ -41,7 +41,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     breaks: "a replica that a member has contacted founds no cluster",
     edits: [
       {
-        file: "src/server/joining/applicant.ts",
+        file: "src/joining/applicant/applicant.ts",
         from: "if (serviceMismatch(own, service, peerUrls) === undefined) {",
         to: "if (member === undefined && serviceMismatch(own, service, peerUrls) === undefined) {",
       },
@@ -52,7 +52,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     breaks: "a replica that has seen a cluster founds no other",
     edits: [
       {
-        file: "src/server/joining/applicant-step.ts",
+        file: "src/joining/applicant/applicant-step.ts",
         from: "return record.clusters.length > 0 ? join(",
         to: "return seen.length > 0 ? join(",
       },
@@ -63,7 +63,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     breaks: "the wiped founder of a grown cluster acknowledges no write of its own",
     edits: [
       {
-        file: "src/server/joining/applicant.ts",
+        file: "src/joining/applicant/applicant.ts",
         from: "replica !== undefined && !hasPeers(replica)",
         to: "replica !== undefined && (!hasPeers(replica) || replica.service.peers.join() === config.initialAdvertisePeerUrls.join())",
       },
@@ -72,9 +72,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-each-restore-founds",
     breaks: "replicas that were restored from one backup form one cluster",
-    edits: [
-      { file: "src/server/start/restart.ts", from: "await untilPlaced(options, { restored: history.origin })", to: '{ outcome: "found" }' },
-    ],
+    edits: [{ file: "src/server/start/decide.ts", from: "config.isReplica === true && members.length === 1", to: "false" }],
   },
   {
     name: "deploy-founds-without-backup",

@@ -17,12 +17,15 @@ export const HISTORY_IDENTITY_MUTANTS: readonly Mutant[] = [
   {
     name: "join-reuses-cluster-id",
     breaks: "a cluster that join founds a second time has another id than the first",
-    edits: [{ file: "src/server/start/initial-cluster.ts", from: "{random.bits64().toString(16)}", to: '{"same"}' }],
+    edits: [{ file: "src/joining/applicant/replica-flags.ts", from: "{random.bits64().toString(16)}", to: '{"same"}' }],
   },
   {
     name: "restore-not-noticed",
     breaks: "a member that was restored alone takes no entries from the running cluster",
-    edits: [...NO_COMPARISON, { file: "src/server/start/restart.ts", from: "if (isFounder && !config.forceNewCluster)", to: "if (false)" }],
+    edits: [
+      ...NO_COMPARISON,
+      { file: "src/server/start/decide.ts", from: "if (replacedData !== undefined) return reject(replacedData);", to: "" },
+    ],
   },
   {
     name: "started-only-with-client-urls",

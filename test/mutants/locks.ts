@@ -7,14 +7,14 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: "src/server/start/bootstrap.ts",
-        from: "const lock = await deps.lockDirectories({ data: config.dataDirectory, log: config.walDirectory });",
-        to: "const lock = NO_LOCK;",
+        from: "const lock = config.inMemory ? NO_LOCK :",
+        to: "const lock = true ? NO_LOCK :",
       },
     ],
   },
   {
     name: "write-without-hold",
     breaks: "a member that has lost its directories writes nothing there any more",
-    edits: [{ file: "src/server/start/lock-guarded-io.ts", from: "    lock.confirm();\n    confirmedMs =", to: "    confirmedMs =" }],
+    edits: [{ file: "src/server/directory/lock-guarded-io.ts", from: "    lock.confirm();\n    confirmedMs =", to: "    confirmedMs =" }],
   },
 ];

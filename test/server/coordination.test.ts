@@ -3,8 +3,8 @@ import * as api from "../../src/api/index.ts";
 import { rpcError } from "../../src/api/rpc-errors.ts";
 import { utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../src/base/errors.ts";
+import type { CallContext } from "../../src/server/calls/services.contract.ts";
 import { createCoordination } from "../../src/server/services/coordination.ts";
-import type { CallContext } from "../../src/server/services/services.contract.ts";
 import { FakeMember } from "../support/fake-coordination.ts";
 import { eventually } from "../support/waiting.ts";
 

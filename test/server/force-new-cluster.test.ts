@@ -1,6 +1,6 @@
 /** `--force-new-cluster` where it would remove members that are running. */
 
-import { cpSync, renameSync, rmSync } from "node:fs";
+import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { afterEach, expect } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { inFull } from "../support/amounts.ts";
@@ -11,20 +11,30 @@ import { eventually, sleep } from "../support/waiting.ts";
 let cluster: TestCluster;
 afterEach(() => cluster.close());
 
-inFull("--force-new-cluster leaves a running quorum running, also after a restart", async () => {
-  cluster = await startCluster(["a", "b", "c"]);
-  for (const forceNewCluster of [true, false]) {
-    await cluster.stop("a");
-    const forced = await cluster.start("a", { forceNewCluster });
-    await forced.ready;
-    expect(forced.server.state.membership.list()).toHaveLength(1);
-  }
-  // A member that learns of its removal exits after one second.
-  await sleep(1500);
-  expect(cluster.member("b").status).not.toBe("failed");
-  await eventually("a write without a", () => put(cluster.member("b"), "key", "new"));
-  expect(await get(cluster.member("a"), "key")).toBeUndefined();
-});
+const IDENTITY_FILES: Record<string, (path: string) => void> = {
+  intact: () => undefined,
+  damaged: (path) => writeFileSync(path, "damaged"),
+  missing: (path) => rmSync(path),
+};
+
+inFull.each(Object.keys(IDENTITY_FILES))(
+  "a forced member leaves a quorum running, also after a restart with its identity file %s",
+  async (state) => {
+    cluster = await startCluster(["a", "b", "c"]);
+    for (const forceNewCluster of [true, false, false]) {
+      await cluster.stop("a");
+      if (!forceNewCluster) IDENTITY_FILES[state]?.(`${cluster.directory("a")}/member/identity`);
+      const forced = await cluster.start("a", { forceNewCluster });
+      await forced.ready;
+      expect(forced.server.state.membership.list()).toHaveLength(1);
+    }
+    // A member that learns of its removal exits after one second.
+    await sleep(1500);
+    expect(cluster.member("b").status).not.toBe("failed");
+    await eventually("a write without a", () => put(cluster.member("b"), "key", "new"));
+    expect(await get(cluster.member("a"), "key")).toBeUndefined();
+  },
+);
 
 inFull("a forced member leaves the old quorum running after its new cluster has healed it", async () => {
   cluster = await startCluster(["a", "b", "c"]);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { adviceForOutage } from "../../src/doctor/outages.ts";
-import { NEW_MEMBER } from "../../src/server/joining/admitted-start.ts";
-import { HealingError } from "../../src/server/start/healer.ts";
+import { NEW_MEMBER } from "../../src/server/directory/heal-marker.ts";
+import { HealingError } from "../../src/server/healing/healer.ts";
 
 test("a new member reports no data loss, and gets the same advice as a damaged one", () => {
   const [joined, damaged] = [NEW_MEMBER, "wrong checksum"].map((reason) => new HealingError(reason).message);

@@ -6,7 +6,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { EtcdError } from "../../src/base/errors.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
-import type { Services } from "../../src/server/services/services.contract.ts";
+import type { Services } from "../../src/server/calls/services.contract.ts";
 import { inFull, someOf } from "../support/amounts.ts";
 import { get, hashOf, put, startCluster, type TestCluster, text } from "../support/cluster.ts";
 import { eventually } from "../support/waiting.ts";

@@ -12,7 +12,7 @@ import type { EtcdConfig } from "../../src/config/config.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import { restoreSnapshot } from "../../src/offline/tools/store-tools.ts";
 import { MemoryNetwork } from "../../src/peer/index.ts";
-import { IdentityFile, readIdentity } from "../../src/server/start/identity-file.ts";
+import { IdentityFile, readIdentity } from "../../src/server/directory/identity-file.ts";
 import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";

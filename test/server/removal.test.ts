@@ -13,11 +13,11 @@ import { systemDisk } from "../../src/base/system/disk.ts";
 import { BoltFile } from "../../src/etcd-compat/bolt/index.ts";
 import type { PeerTransport } from "../../src/peer/index.ts";
 import { CompactionRunner } from "../../src/server/background/compactor.ts";
-import type { ServerConfig, ServerDependencies } from "../../src/server/config.ts";
+import type { ServerConfig, ServerDependencies } from "../../src/server/config/config.ts";
 import type { RaftDriver } from "../../src/server/consensus/raft-driver.ts";
 import { ServerStorage } from "../../src/server/consensus/raft-storage.ts";
+import { MemoryWal } from "../../src/server/directory/memory-wal.ts";
 import { Snapshots } from "../../src/server/snapshots/snapshots.ts";
-import { MemoryWal } from "../../src/server/start/memory-wal.ts";
 import { State } from "../../src/server/state/state.ts";
 import { inFull } from "../support/amounts.ts";
 

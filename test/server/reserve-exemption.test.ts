@@ -10,7 +10,7 @@ import { systemDisk } from "../../src/base/system/disk.ts";
 import { SystemMemoryGauge } from "../../src/base/system/memory-gauge.ts";
 import { op } from "../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
-import { type Identity, IdentityFile, readIdentity } from "../../src/server/start/identity-file.ts";
+import { type Identity, IdentityFile, readIdentity } from "../../src/server/directory/identity-file.ts";
 import { eventually } from "../support/waiting.ts";
 
 /** A key reserves about its own size. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
-import { hasMoved } from "../../src/server/start/start-checks.ts";
+import { hasMoved } from "../../src/server/config/advertised-urls.ts";
 import { recordingLogger } from "../peer/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";

@@ -6,8 +6,8 @@ import * as api from "../../src/api/index.ts";
 import { rpcError } from "../../src/api/rpc-errors.ts";
 import { bytesOfKey, type KeyString, keyStringOf, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../src/base/errors.ts";
+import type { CallContext, WatchSession } from "../../src/server/calls/services.contract.ts";
 import type { CoordinationDependencies } from "../../src/server/services/ownership-keys.ts";
-import type { CallContext, WatchSession } from "../../src/server/services/services.contract.ts";
 import { WatchHub } from "../../src/watch/hub.ts";
 import { MemberSource, type Operation, WatchHistory } from "./watch-source.ts";
 

@@ -3,7 +3,7 @@
  * can be replaced.
  */
 import * as api from "../../src/api/index.ts";
-import type { CallContext, Services, WatchSession } from "../../src/server/services/services.contract.ts";
+import type { CallContext, Services, WatchSession } from "../../src/server/calls/services.contract.ts";
 
 export const STUB_HEADER: api.ResponseHeader = api.ResponseHeader.create({
   clusterId: 10144879847569953045n,

@@ -4,9 +4,9 @@ import type { Identity, Permissions } from "../../auth/index.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes/bytes.ts";
 import { endOfPrefix, OPEN_END } from "../../base/bytes/range-end.ts";
 import { EtcdError } from "../../base/errors.ts";
-import type { JobCensus } from "../../server/diagnostics/job-census.ts";
+import type { JobCensus } from "../../jobs-server/index.ts";
+import type { CallContext, Services } from "../../server/calls/services.contract.ts";
 import type { ServiceCore } from "../../server/services/core.ts";
-import type { CallContext, Services } from "../../server/services/services.contract.ts";
 import type { ConsoleContext, ConsoleMemory } from "../console.contract.ts";
 import type { LowPriorityScheduler } from "./scheduler.ts";
 

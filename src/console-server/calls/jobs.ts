@@ -5,8 +5,8 @@
 
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import type { JobsResponse, JobsRow } from "../../console/contract.ts";
+import { countsOf } from "../../jobs-server/index.ts";
 import type { StoreBrowser } from "../../mvcc/index.ts";
-import { countsOf } from "../../server/diagnostics/job-census.ts";
 import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { foldersBelow } from "./folders.ts";

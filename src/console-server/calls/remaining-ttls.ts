@@ -4,7 +4,7 @@ import * as api from "../../api/index.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { LeaseId } from "../../base/ids.ts";
-import { CallDeadline } from "../../server/services/call-deadline.ts";
+import { CallDeadline } from "../../server/calls/call-deadline.ts";
 import type { ConsoleContext } from "../console.contract.ts";
 import type { ConsoleCore } from "./console-core.ts";
 

@@ -2,8 +2,8 @@
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import type { StorageResponse, Usage } from "../../console/contract.ts";
+import { autoCompactionOf } from "../../diagnostics/index.ts";
 import type { KnownChange, StoreBrowser } from "../../mvcc/index.ts";
-import { autoCompactionOf } from "../../server/diagnostics/vitals.ts";
 import { quotaBytes } from "../../server/space/pressure.ts";
 
 import { withReadView } from "./call-budget.ts";

@@ -8,7 +8,7 @@
 import { pause } from "../../base/async/waiting.ts";
 import type { BackupConfig } from "../../config/backup-settings.ts";
 import { writeFounder } from "../../offline/index.ts";
-import type { FoundingSite } from "../../server/backup.contract.ts";
+import type { FoundingSite } from "../../server/member/add-ons.contract.ts";
 import { ArchiveError } from "../errors.ts";
 import { currentTimelines, endsUnfinished, readSummaries, replaces, type Summary, timelinesText } from "../format/lineage.ts";
 import { clusterDigest, reservationPath } from "../format/names.ts";

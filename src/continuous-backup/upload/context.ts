@@ -1,10 +1,10 @@
 import type { BackupConfig } from "../../config/backup-settings.ts";
-import type { Parts } from "../../server/parts.ts";
+import type { Parts } from "../../server/member/parts.ts";
 import type { Pressure } from "../../server/space/pressure.ts";
 import type { Bucket } from "../bucket/bucket.ts";
 import type { Coding } from "../format/object.ts";
 
-export interface UploaderParts extends Parts<"startup" | "shutdown" | "consensus" | "joining"> {
+export interface UploaderParts extends Parts<"startup" | "shutdown" | "consensus" | "publisher"> {
   readonly background: { readonly space: { readonly pressure: Pressure } };
 }
 

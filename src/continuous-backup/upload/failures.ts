@@ -2,7 +2,7 @@
 import { backoffMs } from "../../base/async/backoff.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { BackupStatus } from "../../server/backup.contract.ts";
+import type { BackupStatus } from "../../server/member/add-ons.contract.ts";
 import { ArchiveError, messageOf } from "../errors.ts";
 
 export type Task = "changes" | "snapshot" | "retention" | "check";

@@ -11,8 +11,8 @@ import { InvariantError } from "../../base/assert.ts";
 import { pauseUnlessAborted, settlesWithin, unlessAborted } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LogIndex, Revision, Term } from "../../base/ids.ts";
-import type { BackupStatus, ContinuousBackup } from "../../server/backup.contract.ts";
-import { damageIn } from "../../server/store-damage.ts";
+import { damageIn } from "../../server/failures/damage.ts";
+import type { BackupStatus, ContinuousBackup } from "../../server/member/add-ons.contract.ts";
 import { type ArchiveObject, newestOf, timelineOf } from "../format/names.ts";
 import { Audit } from "./audit.ts";
 import type { UploadContext, UploaderParts } from "./context.ts";
@@ -119,7 +119,7 @@ export class Uploader implements ContinuousBackup {
   }
 
   async flush(): Promise<void> {
-    if (!this.#isResponsible || !this.#member.joining.published) return;
+    if (!this.#isResponsible || !this.#member.publisher.published) return;
     const index = this.#journal.last?.index ?? 0;
     const isDone = (): boolean => this.#writer.snapshot !== undefined && this.#writer.canAppend && (this.#archived?.index ?? 0) >= index;
     await this.#hurry(() => isDone() || this.#failures.count("changes") > 1, FLUSH_MS);

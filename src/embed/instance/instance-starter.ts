@@ -1,9 +1,13 @@
 /** Starts the server instances of one member. All options of `Server.start` are built here. */
 
+import { autopilotAndJoining } from "../../autopilot/index.ts";
 import { DirectoryLostError } from "../../backend/index.ts";
 import type { MemberId } from "../../base/ids.ts";
+import { diagnostics, type ProcessVitals } from "../../diagnostics/index.ts";
+import { jobAdmission } from "../../jobs-server/index.ts";
+import type { JoinNetwork } from "../../joining/index.ts";
 import { metricsObserver } from "../../metrics/index.ts";
-import { holdsMember, type JoinNetwork, Server, type ServerDependencies, type ServerOptions } from "../../server/index.ts";
+import { holdsMember, Server, type ServerOptions, type Takeover } from "../../server/index.ts";
 import { discoverCluster } from "../discovery/index.ts";
 import type { EmbedContext } from "./context.ts";
 import { serverDependencies } from "./dependencies.ts";
@@ -15,7 +19,8 @@ export interface InstanceParts {
   readonly context: EmbedContext;
   readonly options: InternalStartOptions;
   readonly peers: PeerTransports;
-  readonly processVitals: NonNullable<ServerDependencies["processVitals"]>;
+  readonly processVitals: ProcessVitals;
+  readonly takeover: Takeover;
   readonly onWarning: (code: string, text: string) => void;
 }
 
@@ -31,7 +36,7 @@ export class InstanceStarter {
 
   /** Starts everything except the client-facing listeners. Releases everything if it rejects. */
   async start({ suspectsDisk }: Pick<ServerOptions, "suspectsDisk">): Promise<Server> {
-    const { context, options, peers, onWarning } = this.#parts;
+    const { context, options, peers, processVitals, takeover, onWarning } = this.#parts;
     const { clock, logger, disk, metrics, signal } = context;
     const { server: config, backup, discovery, insecure } = context.config;
     // Deleted files look like damage, and a full volume may be emptied or unmounted. A restart
@@ -45,14 +50,19 @@ export class InstanceStarter {
     const transport = await peers.take();
     try {
       const instance = await Server.start({
-        config: { ...config, replica: join?.replica, hasOpenPeerPort, forceNewCluster: config.forceNewCluster && !this.#hasStarted },
-        deps: this.dependencies(),
+        config: { ...config, isReplica: join !== undefined, hasOpenPeerPort, forceNewCluster: config.forceNewCluster && !this.#hasStarted },
+        deps: serverDependencies(context, options.lockTimeoutMs ?? 0),
         transport,
         fetchMembers: peers.membersFetcher(transport),
-        joinNetwork: this.#joinNetwork(),
         discoverCluster: discovery && (() => discoverCluster({ discovery, config, clock, logger, signal })),
         suspectsDisk,
-        ...backupOptions,
+        addOns: {
+          ...autopilotAndJoining({ network: this.#joinNetwork(), replica: join?.replica }),
+          ...diagnostics(processVitals),
+          ...jobAdmission,
+          ...backupOptions,
+          takeover,
+        },
         observer: {
           ...metricsObserver(metrics, () => this.#memberId, clock),
           // Later, so that an exception in the program's callback cannot stop the member.
@@ -69,19 +79,13 @@ export class InstanceStarter {
     }
   }
 
-  /** A takeover of etcd's data uses them too. */
-  dependencies(): ServerDependencies {
-    const { context, options, processVitals } = this.#parts;
-    return { ...serverDependencies(context, options.lockTimeoutMs ?? 0), processVitals };
-  }
-
   /** Undefined with an injected transport, whose peer URLs are only names. Loads its code when used. */
   #joinNetwork(): JoinNetwork | undefined {
     const { context, options } = this.#parts;
     if (context.config.injected.transport !== undefined) return undefined;
     let loading: Promise<JoinNetwork> | undefined;
     const load = (): Promise<JoinNetwork> => {
-      loading ??= Promise.all([import("../joining/join-network.ts"), import("../discovery/machine.ts")]).then(
+      loading ??= Promise.all([import("../../joining/network/join-network.ts"), import("../discovery/machine.ts")]).then(
         ([{ httpJoinNetwork }, { systemMachine, urlsBehind }]) => {
           const machine = systemMachine();
           return httpJoinNetwork(context, options.join?.access, (url) => urlsBehind(url, machine));

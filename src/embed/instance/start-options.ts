@@ -1,6 +1,6 @@
-import type { ReplicaConfig } from "../../server/index.ts";
+import type { ReplicaConfig } from "../../joining/index.ts";
+import type { MemberApiAccess } from "../../joining/network/unmanaged-cluster.ts";
 import type { StartOptions } from "../handle/etcd-server.ts";
-import type { MemberApiAccess } from "../joining/unmanaged-cluster.ts";
 import type { EmbedContext } from "./context.ts";
 
 /** The options that only this package passes. */

@@ -21,7 +21,7 @@ import { inProcess } from "../../client/index.ts";
 import { type ResolvedConfig, withBoundPorts } from "../../config/config.ts";
 import { listFeatures } from "../../config/feature-gates.ts";
 import { isSecure, parseUrl } from "../../config/urls.ts";
-import { bindMetrics, ServerMetrics } from "../../metrics/index.ts";
+import { bindMetrics, countedKv, ServerMetrics } from "../../metrics/index.ts";
 import {
   damageIn,
   type Intent,
@@ -39,7 +39,7 @@ import { limitExplainer } from "../handle/program-errors.ts";
 import { readyWithin } from "../handle/ready.ts";
 import { openTokens } from "../instance/auth-tokens.ts";
 import type { EmbedContext } from "../instance/context.ts";
-import { diskOf } from "../instance/dependencies.ts";
+import { diskOf, serverDependencies } from "../instance/dependencies.ts";
 import { exposureWarning } from "../instance/exposure.ts";
 import { InstanceStarter } from "../instance/instance-starter.ts";
 import { PeerTransports } from "../instance/peer-transports.ts";
@@ -51,7 +51,6 @@ import { needsTakeover, takeOverEtcd } from "../instance/take-over.ts";
 import { ClientListeners } from "../listeners/client-listeners.ts";
 import { MemberConsole } from "../listeners/member-console.ts";
 import { MetricsListeners } from "../listeners/metrics-listeners.ts";
-import { countedKv } from "../vitals/counted-kv.ts";
 
 const SPACE_RETRY_MS = 1000;
 const SPACE_RETRY_MS_MAX = 10_000;
@@ -114,7 +113,8 @@ export class InProcessTransport implements MemberTransport {
     this.#metricsListeners = new MetricsListeners(context);
     this.#console = new MemberConsole(context);
     const processVitals = (): ReturnType<MemberConsole["vitals"]> => this.#console.vitals();
-    this.#starter = new InstanceStarter({ context, options, peers: this.#peers, processVitals, onWarning: events.onWarning });
+    const takeover = { isNeeded: () => needsTakeover(server, context.disk), run: () => this.#takeOver() };
+    this.#starter = new InstanceStarter({ context, options, peers: this.#peers, processVitals, takeover, onWarning: events.onWarning });
     this.#supervisor = this.#createSupervisor();
   }
 
@@ -187,7 +187,16 @@ export class InProcessTransport implements MemberTransport {
       context.tls = await openMemberTls(context.config, logger, options.join?.replica.dns?.url);
     }
     await this.#peers.bind();
-    await this.#takeOver();
+    // A takeover may take minutes, so it runs before the client ports are bound. Other members serve
+    // clients meanwhile.
+    if (await needsTakeover(context.config.server, context.disk)) {
+      // The peer ports are known to be free. While they are open, etcd's leader makes a new TLS
+      // connection for every message that is rejected. The first instance binds them again.
+      await this.#peers.release();
+      await this.#metricsListeners.bind();
+      await this.#metricsListeners.serve();
+      await this.#takeOver();
+    }
     this.#clientUrls = await this.#clientListeners.bind();
     if (options.servesWorkers === true) await this.#clientListeners.bindWorkerPort();
     await this.#metricsListeners.bind();
@@ -203,27 +212,17 @@ export class InProcessTransport implements MemberTransport {
     await this.#serve();
   }
 
-  /**
-   * Runs before the client ports are bound. It may take minutes, and other members serve clients
-   * meanwhile.
-   */
   async #takeOver(): Promise<void> {
-    const { privateFiles, onStatus } = this.#options;
-    const { disk, signal } = this.#context;
-    if (!(await needsTakeover(this.#context.config.server, disk))) return;
+    const { privateFiles, onStatus, lockTimeoutMs = 0 } = this.#options;
+    const { config, signal } = this.#context;
     const report = (status: string): void => {
       this.#metricsListeners.startStatus = status;
       onStatus?.(status);
     };
     report("taking over the data of etcd");
-    // The peer ports are known to be free. While they are open, etcd's leader makes a new TLS
-    // connection for every message that is rejected. The first instance binds them again.
-    await this.#peers.release();
-    await this.#metricsListeners.bind();
-    await this.#metricsListeners.serve();
     const allow = privateFiles === true ? makeFilesPrivate() : undefined;
     try {
-      await takeOverEtcd(this.#context.config.server, this.#starter.dependencies(), { signal, onStatus: report });
+      await takeOverEtcd(config.server, serverDependencies(this.#context, lockTimeoutMs), { signal, onStatus: report });
     } finally {
       allow?.();
     }

@@ -7,9 +7,9 @@ import type { Disk } from "../../base/disk.ts";
 import type { LogIndex, MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import { decodeConfChange } from "../../raft/index.ts";
+import { type Identity, readIdentity } from "../../server/directory/identity-file.ts";
+import { type LogOutline, otherLogText } from "../../server/directory/mixed-data.ts";
 import { FOUNDING_TERM } from "../../server/history-identity/history-identity.ts";
-import { type LogOutline, otherLogText } from "../../server/history-identity/mixed-data.ts";
-import { type Identity, readIdentity } from "../../server/start/identity-file.ts";
 import { type LogHole, type LogPiece, loadEntries, readPieces, Wal } from "../../wal/index.ts";
 import { rejectWith } from "../data-directory.ts";
 

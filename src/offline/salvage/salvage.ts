@@ -8,7 +8,7 @@ import type { Disk } from "../../base/disk.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import { logBeforeRestoreText } from "../../server/history-identity/mixed-data.ts";
+import { logBeforeRestoreText } from "../../server/directory/mixed-data.ts";
 import { openState } from "../../server/state/open-state.ts";
 import type { State } from "../../server/state/state.ts";
 import { loadEntries, type PlacedEntry } from "../../wal/index.ts";

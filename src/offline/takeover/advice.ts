@@ -7,7 +7,7 @@
  * member, and always with a new token.
  */
 import { shellWord } from "../../base/text/shell-word.ts";
-import type { ServerConfig } from "../../server/config.ts";
+import type { ServerConfig } from "../../server/config/config.ts";
 import { hasOwnLogDirectory, takeoverPaths } from "./paths.ts";
 import type { TakeoverRefusedError } from "./rejection.ts";
 

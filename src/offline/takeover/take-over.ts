@@ -10,7 +10,7 @@ import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import { hexId } from "../../base/ids.ts";
 import { BoltFile, type BoltSource } from "../../etcd-compat/bolt/index.ts";
 import { findEtcdFiles, lastSegmentIn } from "../../etcd-compat/files/index.ts";
-import type { ServerConfig, ServerDependencies } from "../../server/config.ts";
+import type { ServerConfig, ServerDependencies } from "../../server/config/config.ts";
 import { readBack } from "../../server/snapshots/check-new-store.ts";
 import { readSmallBuckets, type SmallBuckets } from "../../server/snapshots/database-contents.ts";
 import { writeStore } from "../../server/snapshots/new-store.ts";

@@ -22,8 +22,8 @@ import { absolutePath } from "../../base/system/paths.ts";
 import { parseInitialCluster } from "../../config/addresses.ts";
 import { parseUrls } from "../../config/urls.ts";
 import type { BoltSource } from "../../etcd-compat/bolt/index.ts";
+import { readIdentity } from "../../server/directory/identity-file.ts";
 import { DataDirectoryLockedError } from "../../server/index.ts";
-import { readIdentity } from "../../server/start/identity-file.ts";
 import { rejectForked } from "../data-directory.ts";
 import {
   type BackupStatus,

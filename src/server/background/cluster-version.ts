@@ -2,9 +2,9 @@
 
 import * as api from "../../api/index.ts";
 import { CLUSTER_VERSION } from "../../api/versions.ts";
-import type { Peers } from "../consensus/peers.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
-import type { Parts } from "../parts.ts";
+import type { Parts } from "../member/parts.ts";
+import type { Peers } from "../member/peers.ts";
 import { firstVersion } from "./first-version.ts";
 
 export interface DeciderParts extends Parts<"shutdown" | "consensus"> {

@@ -3,9 +3,9 @@
 import * as api from "../../api/index.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { Vitals } from "../../doctor/doctor.contract.ts";
+import { CallDeadline } from "../calls/call-deadline.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
-import type { Parts } from "../parts.ts";
-import { CallDeadline } from "../services/call-deadline.ts";
+import type { Parts } from "../member/parts.ts";
 import { FORMAT_LEVEL } from "../state/format-level.ts";
 
 export type VitalsOf = (id: MemberId, deadline: CallDeadline) => Promise<Vitals>;

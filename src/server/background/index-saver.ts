@@ -9,7 +9,7 @@ import { hexText } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { RowTotals } from "../../mvcc/index.ts";
-import { isDamage } from "../start/bootstrap-error.ts";
+import { isDamage } from "../failures/damage.ts";
 import { type IndexPlace, writeIndex } from "../state/index-file.ts";
 import type { State } from "../state/state.ts";
 

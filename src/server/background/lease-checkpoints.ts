@@ -9,9 +9,9 @@ import type { Clock } from "../../base/clock.ts";
 import type { LeaseId, Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { LeaseCheckpointItem, Lessor } from "../../lease/index.ts";
+import type { CallContext } from "../calls/services.contract.ts";
 import type { Proposals } from "../consensus/proposals.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
-import type { CallContext } from "../services/services.contract.ts";
 
 export interface LeaseCheckpointsOptions {
   readonly clock: Pick<Clock, "monotonicMs">;

@@ -6,7 +6,7 @@
  */
 import type { Clock } from "../../base/clock.ts";
 import type { MemberId } from "../../base/ids.ts";
-import { CallDeadline } from "../services/call-deadline.ts";
+import { CallDeadline } from "../calls/call-deadline.ts";
 
 export interface QuorumClockOptions {
   readonly clock: Clock;

@@ -6,8 +6,8 @@
 import { pauseUnlessAborted } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
+import { damageIn } from "../failures/damage.ts";
 import type { State } from "../state/state.ts";
-import { damageIn } from "../store-damage.ts";
 
 /** Before each pass, so that a start does not compete with it. */
 const PAUSE_MS = 10 * 60_000;

@@ -11,7 +11,7 @@ import type { Clock } from "../../base/clock.ts";
 import { hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { PeerTransport } from "../../peer/index.ts";
-import { CallDeadline } from "../services/call-deadline.ts";
+import { CallDeadline } from "../calls/call-deadline.ts";
 import { DiskLag } from "./disk-lag.ts";
 import type { Leadership } from "./leadership.ts";
 import type { RaftDriver } from "./raft-driver.ts";

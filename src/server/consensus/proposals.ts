@@ -12,7 +12,7 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { RequestId, Term } from "../../base/ids.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome } from "../../raft/index.ts";
-import type { CallContext } from "../services/services.contract.ts";
+import type { CallContext } from "../calls/services.contract.ts";
 import { encodeRaftRequest, type RaftRequest } from "./raft-request.ts";
 import type { RequestIdGenerator } from "./request-id.ts";
 

@@ -10,8 +10,8 @@ import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, type LogIndex, type MemberId, type Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Message, RawNode } from "../../raft/index.ts";
-import { ServerFailedError } from "../server-failed.ts";
-import { otherHistoryAdvice, otherHistoryText, RESTORED_BESIDE_RUNNING } from "../start/start-checks.ts";
+import { otherHistoryAdvice, otherHistoryText, RESTORED_BESIDE_RUNNING } from "../failures/advice.ts";
+import { ServerFailedError } from "../failures/server-failed.ts";
 import type { State } from "../state/state.ts";
 import { assumesSharedRequest, compareHistories, firstConflict, hasCommitted, type Relation } from "./compare.ts";
 import {

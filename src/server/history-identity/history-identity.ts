@@ -107,3 +107,8 @@ function isObject(value: unknown): value is Record<string, unknown> {
 export function historyIdentityText(history: HistoryIdentity | undefined): string {
   return history === undefined ? "unknown" : `${history.origin}/${history.first?.nonce ?? "new"}`;
 }
+
+/** An identity that is not settled depends on the log, which a healing member does not keep. */
+export function settledHistoryIdentity(identity: HistoryIdentity | undefined): HistoryIdentity | undefined {
+  return identity?.settled === true ? identity : undefined;
+}

@@ -7,8 +7,8 @@
  */
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import { ServerFailedError } from "../server-failed.ts";
-import { clusterIdOf } from "../start/identity.ts";
+import { clusterIdOf } from "../config/ids.ts";
+import { ServerFailedError } from "../failures/server-failed.ts";
 import type { State } from "../state/state.ts";
 import { parseStamp } from "./history-identity.ts";
 import { isEmptyState } from "./new-identity.ts";

@@ -8,7 +8,7 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import type { AuthStore, Identity, Permissions, TokenProvider } from "../../auth/index.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import type { Revision } from "../../base/ids.ts";
-import type { CallContext } from "./services.contract.ts";
+import type { CallContext } from "../calls/services.contract.ts";
 
 export interface AccessOptions {
   /** The current one: a snapshot from the leader replaces it. */

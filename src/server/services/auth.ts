@@ -5,12 +5,12 @@ import type { Ending } from "../../base/async/abort-listeners.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import { base64Text, utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Random } from "../../base/random.ts";
+import { CallDeadline } from "../calls/call-deadline.ts";
+import type { AuthService, CallContext } from "../calls/services.contract.ts";
 import { type RaftRequest, type RaftRequestOf, raftRequest } from "../consensus/raft-request.ts";
 import type { AuthRequestKind, AuthResults } from "../state/apply-auth.ts";
 import type { Applied } from "../state/state-machine.ts";
-import { CallDeadline } from "./call-deadline.ts";
 import type { ServiceCore } from "./core.ts";
-import type { AuthService, CallContext } from "./services.contract.ts";
 
 /** The parts of the member that this service uses. */
 export type AuthCore = Pick<

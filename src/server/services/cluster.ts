@@ -6,14 +6,14 @@ import { pause } from "../../base/async/waiting.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import { memberIdOf } from "../start/identity.ts";
-import { CallDeadline } from "./call-deadline.ts";
+import { CallDeadline } from "../calls/call-deadline.ts";
+import type { CallContext, ClusterService } from "../calls/services.contract.ts";
+import { memberIdOf } from "../config/ids.ts";
+import { checkMemberUrls } from "../config/member-urls.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, requireCurrentRoot } from "./current-state.ts";
 import { type LeaderCall, onLeader } from "./forward-to-leader.ts";
-import { checkMemberUrls } from "./member-urls.ts";
 import { checkAdd, checkPromote, checkRemove } from "./reconfiguration-check.ts";
-import type { CallContext, ClusterService } from "./services.contract.ts";
 
 /** The parts of the member that this service uses. */
 export type ClusterCore = Pick<

@@ -9,8 +9,8 @@ import * as api from "../../api/index.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import { equalBytes, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
+import type { CallContext } from "../calls/services.contract.ts";
 import { ContentionTracker, type KeyQueue } from "./cas-contention.ts";
-import type { CallContext } from "./services.contract.ts";
 
 /** The maximum time in the queue. */
 const WAIT_MS = 1000;

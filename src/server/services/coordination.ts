@@ -1,7 +1,7 @@
+import type { ElectionService, LockService } from "../calls/services.contract.ts";
 import { createElectionService } from "./election.ts";
 import { createLockService } from "./lock.ts";
 import type { CoordinationDependencies } from "./ownership-keys.ts";
-import type { ElectionService, LockService } from "./services.contract.ts";
 
 /** Lock and Election over the ordinary services. */
 export function createCoordination(port: CoordinationDependencies): { readonly lock: LockService; readonly election: ElectionService } {

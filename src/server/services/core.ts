@@ -11,20 +11,19 @@ import type { ClusterReport, Vitals } from "../../doctor/doctor.contract.ts";
 import type { PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { WatchHub } from "../../watch/index.ts";
-import type { AutopilotActions } from "../autopilot/actions.ts";
 import type { CompactionRunner } from "../background/compactor.ts";
 import type { LeaseKeeper } from "../background/lease-keeper.ts";
 import type { QuorumClock } from "../background/quorum-clock.ts";
-import type { ContinuousBackup } from "../backup.contract.ts";
-import type { ServerConfig } from "../config.ts";
+import type { CallContext } from "../calls/services.contract.ts";
+import type { ServerConfig } from "../config/config.ts";
 import type { RaftRequest } from "../consensus/raft-request.ts";
 import type { RequestIdGenerator } from "../consensus/request-id.ts";
-import type { TimedWork } from "../observer.ts";
+import type { ContinuousBackup, TxnAdmission } from "../member/add-ons.contract.ts";
+import type { TimedWork } from "../member/observer.ts";
 import type { Pressure } from "../space/pressure.ts";
 import type { SpaceGuard } from "../space/space-guard.ts";
 import type { State } from "../state/state.ts";
 import type { Access } from "./access.ts";
-import type { CallContext } from "./services.contract.ts";
 
 export interface ServiceCore {
   readonly config: ServerConfig;
@@ -39,9 +38,9 @@ export interface ServiceCore {
   /** See `ServerDependencies.realWallMs`. */
   realWallMs(): number;
   readonly compaction: CompactionRunner;
-  readonly space: Pick<SpaceGuard, "admit" | "admitRecord" | "deletions" | "jobs">;
+  readonly space: Pick<SpaceGuard, "admit" | "admitRecord" | "deletions">;
+  readonly admission: TxnAdmission | undefined;
   readonly pressure: Pressure;
-  readonly autopilotActions: AutopilotActions;
   readonly requestTimeoutMs: number;
   readonly backup: ContinuousBackup | undefined;
   readonly access: Access;
@@ -67,6 +66,8 @@ export interface ServiceCore {
   admit(context: CallContext, options?: { learnerMay?: boolean; healingMay?: boolean }): void;
   /** Why this running member cannot serve clients. Undefined if it can. */
   readonly outage: string | undefined;
+  /** See `ClusterManager.statusError`. */
+  readonly clusterProblem: string | undefined;
   /** Why this member is not ready, although it still serves; undefined while its disk keeps up. */
   readonly diskProblem: string | undefined;
   /** Resolves when a local read is linearizable. Undefined if it already is. */

@@ -3,8 +3,8 @@
  * everything that any member has acknowledged. The local state alone may lag behind that.
  */
 import { isRpcError } from "../../api/rpc-errors.ts";
+import type { CallContext } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
-import type { CallContext } from "./services.contract.ts";
 
 export type CurrentStateCore = Pick<ServiceCore, "access" | "deadline" | "linearizable">;
 

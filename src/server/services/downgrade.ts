@@ -11,10 +11,10 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { CLUSTER_VERSION, compareMinor } from "../../api/versions.ts";
+import type { CallContext } from "../calls/services.contract.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, type CurrentStateCore } from "./current-state.ts";
-import type { CallContext } from "./services.contract.ts";
 
 type DowngradeCore = CurrentStateCore & Pick<ServiceCore, "state" | "propose" | "header">;
 

@@ -2,6 +2,7 @@ import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { equalBytes } from "../../base/bytes/bytes.ts";
 import type { Revision } from "../../base/ids.ts";
+import type { CallContext, ElectionService } from "../calls/services.contract.ts";
 import {
   type CoordinationDependencies,
   coordinate,
@@ -18,7 +19,6 @@ import {
   watchResponses,
   withdraw,
 } from "./ownership-keys.ts";
-import type { CallContext, ElectionService } from "./services.contract.ts";
 
 /**
  * The Election service (v3election). The leader is the creator of the oldest key under `name/`, and

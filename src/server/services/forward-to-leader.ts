@@ -6,9 +6,9 @@ import { pause } from "../../base/async/waiting.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
+import { LeaderBound } from "../calls/leader-bound.ts";
+import type { CallContext } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
-import { LeaderBound } from "./leader-bound.ts";
-import type { CallContext } from "./services.contract.ts";
 
 /** Describes such a request for both sides. `handle` runs on the leader. */
 export interface LeaderCall<Request extends object, Response extends object, Core> {

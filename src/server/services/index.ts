@@ -1,5 +1,6 @@
 import { crc32 } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
+import type { Services } from "../calls/services.contract.ts";
 import { StateCopy } from "../snapshots/state-copy.ts";
 import type { State } from "../state/state.ts";
 import { type AuthDependencies, createAuthService } from "./auth.ts";
@@ -9,7 +10,6 @@ import type { ServiceCore } from "./core.ts";
 import { createKvService } from "./kv.ts";
 import { createLeaseService } from "./lease.ts";
 import { alarmName, createMaintenanceService } from "./maintenance.ts";
-import type { Services } from "./services.contract.ts";
 import { createWatchService } from "./watch.ts";
 
 export interface ServerServices extends Services {

@@ -3,7 +3,9 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import { checkTxn, type Identity, requireRange } from "../../auth/index.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import { inSlices } from "../../base/async/steps.ts";
+import type { CallContext, KvService } from "../calls/services.contract.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
+import type { TxnAdmission } from "../member/add-ons.contract.ts";
 import { type Applied, txnHasPut } from "../state/state-machine.ts";
 import { requireSameEverywhere } from "./among-etcd.ts";
 import { CompareAndSwap, swappedKey } from "./compare-and-swap.ts";
@@ -11,7 +13,6 @@ import type { ServiceCore } from "./core.ts";
 import { requireCurrentRoot } from "./current-state.ts";
 import { type OverdueCore, OverdueKeys } from "./overdue-keys.ts";
 import { plainDeletion, plainRange, plainTxn } from "./plain-key-values.ts";
-import type { CallContext, KvService } from "./services.contract.ts";
 
 /** The parts of the member that this service uses. */
 export type KvCore = Pick<
@@ -23,6 +24,7 @@ export type KvCore = Pick<
   | "state"
   | "byEtcdRules"
   | "backup"
+  | "admission"
   | "admit"
   | "linearizable"
   | "propose"
@@ -40,7 +42,7 @@ const STREAM_FIRST_KEYS = 10;
 
 /** The KV service. Its rules: docs/reference/semantics.md. */
 export function createKvService(core: KvCore): KvService {
-  const { config } = core;
+  const { config, admission } = core;
   const overdue = new OverdueKeys(core);
 
   async function range(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
@@ -150,14 +152,16 @@ export function createKvService(core: KvCore): KvService {
       core.admit(context);
       const costBytes = txnCost(request);
       if (costBytes === 0) return admittedTxn(request, context);
-      return core.space.jobs.concerns(request, costBytes) ? addJobs(request, context, costBytes) : growingTxn(request, context, costBytes);
+      return admission?.concerns(request, costBytes) === true
+        ? limitedTxn(admission, request, context, costBytes)
+        : growingTxn(request, context, costBytes);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  function addJobs(request: api.TxnRequest, context: CallContext, costBytes: number): Promise<api.TxnResponse> {
-    return core.space.jobs.run(request, costBytes, context.signal, () => growingTxn(request, context, costBytes));
+  function limitedTxn(limit: TxnAdmission, request: api.TxnRequest, context: CallContext, costBytes: number): Promise<api.TxnResponse> {
+    return limit.run(request, costBytes, context.signal, () => growingTxn(request, context, costBytes));
   }
 
   function growingTxn(request: api.TxnRequest, context: CallContext, costBytes: number): Promise<api.TxnResponse> {

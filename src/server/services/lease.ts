@@ -7,12 +7,12 @@ import { inSlices, mapInSteps, STEP_ITEMS, type Steps } from "../../base/async/s
 import { bytesOfKey, EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { type LeaseId, NO_MEMBER } from "../../base/ids.ts";
 import { type Lessor, minimumTtlSeconds } from "../../lease/index.ts";
+import type { CallContext, LeaseService } from "../calls/services.contract.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import { forwardToLeader, type LeaderCall, mayRetryOnNextLeader, onLeader } from "./forward-to-leader.ts";
 import { withLeaseTerms } from "./lease-grants.ts";
-import type { CallContext, LeaseService } from "./services.contract.ts";
 
 /** The parts of the member that this service uses. */
 export type LeaseCore = Pick<

@@ -1,6 +1,7 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
+import type { CallContext, LockService } from "../calls/services.contract.ts";
 import {
   type CoordinationDependencies,
   coordinate,
@@ -13,7 +14,6 @@ import {
   waitForPredecessors,
   withdraw,
 } from "./ownership-keys.ts";
-import type { CallContext, LockService } from "./services.contract.ts";
 
 /**
  * The Lock service (v3lock). The owner is the creator of the oldest key under `name/`. Mutual

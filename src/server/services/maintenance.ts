@@ -7,15 +7,14 @@ import type { MemberId, Revision } from "../../base/ids.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
+import type { CallContext, MaintenanceService } from "../calls/services.contract.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
-import { singleVoterError } from "../joining/single-voter.ts";
 import { QUOTA_DEFAULT_BYTES } from "../space/pressure.ts";
 import type { ActiveAlarm } from "../state/alarms.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, requireCurrentRoot } from "./current-state.ts";
 import { changeVersion, type DowngradeDependencies } from "./downgrade.ts";
-import type { CallContext, MaintenanceService } from "./services.contract.ts";
 
 /** The parts of the member that this service uses. */
 export type MaintenanceCore = Pick<
@@ -33,6 +32,7 @@ export type MaintenanceCore = Pick<
   | "admit"
   | "outage"
   | "diskProblem"
+  | "clusterProblem"
   | "linearizable"
   | "propose"
   | "deadline"
@@ -181,8 +181,7 @@ export function statusHere(core: MaintenanceCore): api.StatusResponse {
   if (core.outage !== undefined) errors.push(core.outage);
   if (core.diskProblem !== undefined) errors.push(core.diskProblem);
   if (raft.leader === NO_MEMBER) errors.push("etcdserver: no leader");
-  const singleVoter = singleVoterError(config, state.membership);
-  if (singleVoter !== undefined) errors.push(singleVoter);
+  if (core.clusterProblem !== undefined) errors.push(core.clusterProblem);
   for (const one of state.alarms.list()) errors.push(`memberID:${one.memberId} alarm:${alarmName(one.alarm)}`);
   return api.StatusResponse.create({
     header: core.header(state.store.revision),

@@ -15,12 +15,12 @@ import { endOf } from "../../base/bytes/range-end.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type LeaseId, NO_MEMBER } from "../../base/ids.ts";
 import type { KeySpan } from "../../lease/index.ts";
-import { CallDeadline } from "./call-deadline.ts";
+import { CallDeadline } from "../calls/call-deadline.ts";
+import { LeaderBound } from "../calls/leader-bound.ts";
+import type { CallContext } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
 import { onLeader } from "./forward-to-leader.ts";
-import { LeaderBound } from "./leader-bound.ts";
 import { LEASE_TIME_TO_LIVE, type LeaseCore } from "./lease.ts";
-import type { CallContext } from "./services.contract.ts";
 
 export type OverdueCore = LeaseCore & Pick<ServiceCore, "linearizable" | "realWallMs" | "requestTimeoutMs">;
 

@@ -8,7 +8,7 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import { concatBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, type Revision } from "../../base/ids.ts";
-import type { CallContext, KvService, LeaseService, WatchService } from "./services.contract.ts";
+import type { CallContext, KvService, LeaseService, WatchService } from "../calls/services.contract.ts";
 
 export interface CoordinationDependencies {
   readonly kv: Pick<KvService, "range" | "put" | "deleteRange" | "txn">;

@@ -17,10 +17,10 @@ import { endingOf } from "../../base/async/abort-listeners.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
+import { CallDeadline } from "../calls/call-deadline.ts";
+import type { CallContext } from "../calls/services.contract.ts";
 import { isHungDisk } from "../consensus/disk-watchdog.ts";
-import { CallDeadline } from "./call-deadline.ts";
 import type { ServiceCore } from "./core.ts";
-import type { CallContext } from "./services.contract.ts";
 
 export type ReconfigurationCore = Pick<
   ServiceCore,

@@ -3,7 +3,7 @@ import { HubHarness } from "../../../test/support/watch-harness.ts";
 import { ResponseHeader, WatchCreateRequest, WatchRequest } from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
-import type { WatchSession } from "./services.contract.ts";
+import type { WatchSession } from "../calls/services.contract.ts";
 import { createWatchService, type WatchCore } from "./watch.ts";
 
 /** A session with a watcher on everything, which has been told so. */

@@ -7,8 +7,8 @@ import type { Timer } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import { WatchReader, type WatchStream } from "../../watch/index.ts";
+import type { CallContext, WatchService, WatchSession } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
-import type { CallContext, WatchService, WatchSession } from "./services.contract.ts";
 
 /** The parts of the member that this service uses. */
 export type WatchCore = Pick<ServiceCore, "config" | "clock" | "hub" | "access" | "leader" | "admit" | "header">;

@@ -4,14 +4,14 @@ import { encodeMemberChange, type MemberChange, type MemberRecord } from "../../
 import { hexId, type MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import { type ConfChange, encodeConfChange } from "../../raft/index.ts";
-import type { ServerConfig } from "../config.ts";
+import type { CallContext } from "../calls/services.contract.ts";
+import type { ServerConfig } from "../config/config.ts";
 import type { Proposals } from "../consensus/proposals.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 import { type RaftRequest, raftRequest } from "../consensus/raft-request.ts";
 import type { State } from "../state/state.ts";
 import type { MembersResult } from "../state/state-machine.ts";
 import type { Access } from "./access.ts";
-import type { CallContext } from "./services.contract.ts";
 
 export interface WritesOptions {
   readonly config: Pick<ServerConfig, "urgentRevocations">;

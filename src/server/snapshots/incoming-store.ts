@@ -5,7 +5,7 @@
 import { type Backend, type BackendBatch, createBatch } from "../../backend/index.ts";
 import type { Disk } from "../../base/disk.ts";
 import type { LogIndex } from "../../base/ids.ts";
-import { shortageIn } from "../storage-failure.ts";
+import { shortageIn } from "../failures/storage-failure.ts";
 import { NoRoomError } from "./errors.ts";
 import { dropIncoming, prepareIncoming, prepareSwap } from "./swap.ts";
 

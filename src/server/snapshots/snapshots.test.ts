@@ -9,11 +9,11 @@ import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";
 import type { PeerTransport, SnapshotSource } from "../../peer/index.ts";
 import type { SnapshotMetadata, SnapshotRequest } from "../../raft/index.ts";
-import type { ServerConfig, ServerDependencies } from "../config.ts";
+import type { ServerConfig, ServerDependencies } from "../config/config.ts";
+import { snapshotDirectory } from "../config/directories.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 import { ServerStorage } from "../consensus/raft-storage.ts";
-import { snapshotDirectory } from "../start/directories.ts";
-import { MemoryWal } from "../start/memory-wal.ts";
+import { MemoryWal } from "../directory/memory-wal.ts";
 import { State, type StateOptions } from "../state/state.ts";
 import { Snapshots } from "./snapshots.ts";
 

@@ -15,12 +15,11 @@ import { hexId } from "../../base/ids.ts";
 import type { PeerTransport, SnapshotInfo } from "../../peer/index.ts";
 import type { SnapshotMetadata, SnapshotRequest } from "../../raft/index.ts";
 import type { WriteAheadLog } from "../../wal/index.ts";
-import type { ServerConfig, ServerDependencies } from "../config.ts";
+import type { ServerConfig, ServerDependencies } from "../config/config.ts";
+import { backendDirectory, snapshotDirectory } from "../config/directories.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";
-import type { TimedWork } from "../observer.ts";
-import { isDamage } from "../start/bootstrap-error.ts";
-import { backendDirectory, snapshotDirectory } from "../start/directories.ts";
+import { isDamage } from "../failures/damage.ts";
 import { putFirstLink } from "../state/backend-writer.ts";
 import { decodeConfState, State, type StateOptions } from "../state/state.ts";
 import { beginBackup, sendBackup } from "./backup.ts";
@@ -48,7 +47,7 @@ export interface SnapshotsOptions {
   driver(): RaftDriver;
   onFatal(error: Error): void;
   /** For metrics. */
-  onTimed?(work: TimedWork, milliseconds: number): void;
+  onTimed?(work: "backup" | "checkpoint" | "checkpoint-mark" | "snapshot-receive" | "snapshot-sync", milliseconds: number): void;
 }
 
 /** An unused prepared snapshot is released after this time, because it blocks compactions. */

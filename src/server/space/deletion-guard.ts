@@ -15,7 +15,7 @@
 import type { DeleteRangeRequest, TxnRequest } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { MemoryGauge } from "../../base/memory-gauge.ts";
-import type { MemberBase } from "../parts.ts";
+import type { MemberBase } from "../member/parts.ts";
 import { deletionBytes } from "./footprint.ts";
 import { shareOf } from "./pressure.ts";
 import type { ReserveExemption } from "./reserve-exemption.ts";

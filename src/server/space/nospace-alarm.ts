@@ -11,12 +11,12 @@
 import * as api from "../../api/index.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
-import type { Parts } from "../parts.ts";
+import type { Parts } from "../member/parts.ts";
 import type { ActiveAlarm } from "../state/alarms.ts";
 import { type Usage, usageText } from "./pressure.ts";
 import { memoryFields } from "./warnings.ts";
 
-type AlarmParts = Parts<"consensus" | "joining">;
+type AlarmParts = Parts<"consensus" | "publisher">;
 
 const { NOSPACE } = api.AlarmType;
 /** A member that is unreachable for less may be restarting, and would raise its alarm again. */
@@ -60,12 +60,12 @@ export class NoSpaceAlarm {
   }
 
   onChanged(action: "activated" | "deactivated", alarms: readonly ActiveAlarm[]): void {
-    const { memberId, joining } = this.#member;
+    const { memberId, publisher } = this.#member;
     if (!alarms.some((one) => one.alarm === NOSPACE && one.memberId === memberId)) return;
     if (action === "deactivated") this.#cause = undefined;
     else {
       // Until the member is published, it replays entries that an earlier process may have proposed.
-      this.#cause = this.#proposed ?? this.#cause ?? (joining.published ? "client" : undefined);
+      this.#cause = this.#proposed ?? this.#cause ?? (publisher.published ? "client" : undefined);
       this.#proposed = undefined;
     }
   }

@@ -22,7 +22,7 @@ import type { HistorySize } from "../../mvcc/index.ts";
 import type { CompactionRunner } from "../background/compactor.ts";
 import type { RevisionAges } from "../background/revision-ages.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
-import type { Parts } from "../parts.ts";
+import type { Parts } from "../member/parts.ts";
 import { chooseForMemory, chooseForQuota } from "./compaction-choice.ts";
 import { shareOf, usageText } from "./pressure.ts";
 import { retentionOf } from "./retention.ts";
@@ -104,7 +104,7 @@ export class PressureCompactor {
     if (config.isRetentionSet === true) return false;
     const { rowCount, keyCount } = state.store;
     if (rowCount - keyCount < Math.max(GUEST_ROWS, GUEST_ROWS_PER_KEY * keyCount)) return false;
-    const isGuest = config.replica !== undefined || deps.memory?.isShared === true;
+    const isGuest = config.isReplica === true || deps.memory?.isShared === true;
     return isGuest && consensus.driver.isLeader && watches.hub.stats.slowWatchers === 0;
   }
 

@@ -8,7 +8,7 @@
  * again. Memory that is really in use is never exempt.
  */
 import { type MemoryAmount, type MemoryGauge, NO_MEMORY } from "../../base/memory-gauge.ts";
-import type { MemberBase } from "../parts.ts";
+import type { MemberBase } from "../member/parts.ts";
 import { type Footprint, footprintOf } from "./footprint.ts";
 import { shareOf, usageText, WARNING_SHARE } from "./pressure.ts";
 

@@ -2,7 +2,7 @@
 import type { Revision } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";
 import type { RevisionAges } from "../background/revision-ages.ts";
-import type { ServerConfig } from "../config.ts";
+import type { ServerConfig } from "../config/config.ts";
 
 export interface Retention {
   /** A compaction at a greater revision removes history that the user wants to keep. */

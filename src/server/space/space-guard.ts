@@ -14,12 +14,13 @@
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { addAbortListener, endingOf } from "../../base/async/abort-listeners.ts";
+import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import type { Parts } from "../parts.ts";
-import { CallDeadline } from "../services/call-deadline.ts";
-import type { CallContext } from "../services/services.contract.ts";
+import type { MvccStore } from "../../mvcc/index.ts";
+import { CallDeadline } from "../calls/call-deadline.ts";
+import type { CallContext } from "../calls/services.contract.ts";
+import type { Parts } from "../member/parts.ts";
 import { DeletionGuard } from "./deletion-guard.ts";
-import { JobAdmission } from "./job-admission.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 import { NoSpaceAlarm } from "./nospace-alarm.ts";
 import { type Pressure, quotaBytes, type Usage, usageOf } from "./pressure.ts";
@@ -27,7 +28,7 @@ import { type CompactionTasks, PressureCompactor } from "./pressure-compactor.ts
 import { ReserveExemption } from "./reserve-exemption.ts";
 import { PressureWarnings } from "./warnings.ts";
 
-type SpaceParts = Parts<"shutdown" | "installer" | "consensus" | "watches" | "joining">;
+type SpaceParts = Parts<"shutdown" | "installer" | "consensus" | "watches" | "publisher">;
 
 const RECHECK_MS = 500;
 const WAITING_MAX = 10_000;
@@ -41,9 +42,20 @@ interface WaitingWrite {
   settle(error?: unknown): void;
 }
 
+/** For an add-on that limits writes before the store is full. */
+export interface SpaceView {
+  readonly clock: Clock;
+  readonly quotaBytes: number;
+  usedBytes(): number;
+  memory(): Omit<Usage, "level"> | undefined;
+  store(): MvccStore;
+  /** Starts a compaction if that helps. False if none is running or will start. */
+  mayBeFreed(costBytes: number): Promise<boolean>;
+}
+
 export class SpaceGuard {
   readonly alarm: NoSpaceAlarm;
-  readonly jobs: JobAdmission;
+  readonly view: SpaceView;
   readonly deletions: DeletionGuard;
   readonly #exemption: ReserveExemption;
   readonly #member: SpaceParts;
@@ -75,14 +87,14 @@ export class SpaceGuard {
       });
     this.#warnings = new PressureWarnings({ logger: deps.logger, autopilot, onWarning: (code, text) => observer.onWarning?.(code, text) });
     this.#compactor = autopilot ? new PressureCompactor(member, tasks, this.#quotaBytes, this.#warnings) : undefined;
-    this.jobs = new JobAdmission({
+    this.view = {
       clock: deps.clock,
       quotaBytes: this.#quotaBytes,
       usedBytes: () => this.#chargedBytes,
       memory: () => this.#memory?.reading,
       store: () => member.state.store,
       mayBeFreed: (costBytes) => this.#compactForJobs(costBytes),
-    });
+    };
   }
 
   get pressure(): Pressure {
@@ -115,9 +127,9 @@ export class SpaceGuard {
 
   /** Call this whenever the store has changed. It is cheap while there is no pressure. */
   check(): void {
-    const { deps, joining, shutdown, state } = this.#member;
+    const { deps, publisher, shutdown, state } = this.#member;
     // The sizes during the replay of the log at a start are those of the past.
-    if (shutdown.stopped !== undefined || !joining.published) return;
+    if (shutdown.stopped !== undefined || !publisher.published) return;
     if (deps.memory !== undefined) this.#exemption.update(deps.memory);
     this.#memory?.update();
     const memory = this.#memory?.reading;

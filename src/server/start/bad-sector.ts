@@ -8,20 +8,20 @@
 import type { MemberRecord } from "../../api/member-change.ts";
 import { pause } from "../../base/async/waiting.ts";
 import type { Disk } from "../../base/disk.ts";
-import type { BootstrapOptions } from "./booted.ts";
-import { DataDamagedError } from "./bootstrap-error.ts";
-import { backendDirectory } from "./directories.ts";
-import { runningCluster } from "./first-start.ts";
-import type { Identity } from "./identity-file.ts";
+import { backendDirectory } from "../config/directories.ts";
+import type { Identity } from "../directory/identity-file.ts";
+import { DataDamagedError } from "../failures/bootstrap-error.ts";
+import type { BootstrapOptions } from "./options.ts";
+import { runningCluster } from "./running-members.ts";
 
 const READ_BYTES = 1024 * 1024;
 const RETRIES = 10;
 const RETRY_MS = 1000;
 
 /** Reads the whole store. Undefined if that succeeds, or if the other members cannot heal this one. */
-export async function findBadSector(options: BootstrapOptions, identity: Identity | undefined): Promise<DataDamagedError | undefined> {
+export async function findBadSector(options: BootstrapOptions, identity: Identity): Promise<DataDamagedError | undefined> {
   const { config, deps } = options;
-  if (identity === undefined || config.forceNewCluster || !(await othersHaveQuorum(options, identity))) return undefined;
+  if (!(await othersHaveQuorum(options, identity))) return undefined;
   for await (const path of filesIn(deps.disk, backendDirectory(config))) {
     const cause = await lastingFault(options, path);
     if (cause === undefined) continue;

@@ -12,8 +12,8 @@ import {
   encodeConfChange,
   isProblem,
 } from "../../raft/index.ts";
+import { BootstrapError } from "../failures/bootstrap-error.ts";
 import { Membership } from "../state/membership.ts";
-import { BootstrapError } from "./bootstrap-error.ts";
 import { soleMemberLog } from "./force-new-cluster.ts";
 
 const NOWHERE = { put: () => undefined, delete: () => undefined, operations: [], bytes: 0 };

@@ -18,8 +18,8 @@ import {
   encodeConfChange,
   isProblem,
 } from "../../raft/index.ts";
+import { BootstrapError } from "../failures/bootstrap-error.ts";
 import type { Membership } from "../state/membership.ts";
-import { BootstrapError } from "./bootstrap-error.ts";
 
 export interface SoleMemberInput {
   readonly memberId: MemberId;

@@ -2,15 +2,13 @@
  * Restores the continuous backup for a member that may found a cluster. The result counts only
  * after `commit`, so the member can still join a cluster that appears meanwhile.
  */
-import { InvariantError } from "../../base/assert.ts";
+import { assert, InvariantError } from "../../base/assert.ts";
 import { pause } from "../../base/async/waiting.ts";
-import type { BackupRestorer } from "../backup.contract.ts";
-import type { ServerConfig } from "../config.ts";
-import type { BootstrapOptions } from "./booted.ts";
-import { RestoreMarker } from "./restore-marker.ts";
-import { hasFormed } from "./running-members.ts";
+import { RestoreMarker } from "../directory/restore-marker.ts";
+import type { BackupRestorer } from "../member/add-ons.contract.ts";
+import type { BootstrapOptions } from "./options.ts";
+import { hasFormed, PROBE_MS } from "./running-members.ts";
 
-const PROBE_MS = 1000;
 const RETRY_MS = 1000;
 const RETRY_MS_MAX = 15_000;
 /** After this, another cluster may have written to the backup. */
@@ -23,20 +21,26 @@ export class FoundingRestore {
   #prepared: { readonly atMs: number; readonly isRestored: boolean } | undefined;
   #failures = 0;
 
-  /** `config` describes the cluster to found. */
-  constructor(options: BootstrapOptions, config: ServerConfig, restorer: BackupRestorer) {
-    this.#options = { ...options, config };
-    this.#restorer = restorer;
-    this.#marker = new RestoreMarker(options.deps.disk, config);
+  /** `options.config` describes the cluster to found. */
+  constructor(options: BootstrapOptions) {
+    assert(options.restorer !== undefined, "a restore began without a backup");
+    this.#options = options;
+    this.#restorer = options.restorer;
+    this.#marker = new RestoreMarker(options.deps.disk, options.config);
+  }
+
+  /** After a successful `prepare`. False if the backup had nothing to restore. */
+  get isRestored(): boolean {
+    return this.#prepared?.isRestored === true;
   }
 
   /** True if the member may found. Otherwise it has reported the reason and paused. */
   async prepare(): Promise<boolean> {
-    const { config, deps, joinClient, fetchMembers } = this.#options;
+    const { config, deps, waiting, fetchMembers } = this.#options;
     const { signal, url } = this.#restorer;
     if (this.#prepared !== undefined && deps.clock.monotonicMs() - this.#prepared.atMs < VALID_MS) return true;
     await this.discard();
-    const report = (reason: string): void => joinClient.report(reason, "waiting for the backup before founding a cluster");
+    const report = (reason: string | undefined): void => waiting.report(reason, "waiting for the backup before founding a cluster");
     if (this.#failures === 0) report(`checking the backup at ${url}`);
     try {
       const isRestored = await this.#restorer.restore({
@@ -49,7 +53,7 @@ export class FoundingRestore {
         },
       });
       this.#prepared = { atMs: deps.clock.monotonicMs(), isRestored };
-      joinClient.report(undefined);
+      report(undefined);
       return true;
     } catch (error) {
       await this.discard();
@@ -62,17 +66,13 @@ export class FoundingRestore {
     }
   }
 
-  /** After a successful `prepare`. False if the backup had nothing to restore. */
-  async commit(): Promise<boolean> {
-    if (this.#prepared?.isRestored !== true) return false;
-    await this.#marker.end();
-    return true;
+  commit(): Promise<void> {
+    assert(this.isRestored, "a restore was committed before it was complete");
+    return this.#marker.end();
   }
 
   async discard(): Promise<void> {
     this.#prepared = undefined;
-    if ((await this.#marker.read()) === undefined) return;
-    await this.#marker.discardData();
-    await this.#marker.end();
+    if ((await this.#marker.read()) !== undefined) await this.#marker.discard();
   }
 }

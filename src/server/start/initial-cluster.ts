@@ -1,12 +1,11 @@
 /** Derives the members and their IDs from `--initial-cluster`. */
 
 import type { MemberRecord } from "../../api/member-change.ts";
-import { hexId, type MemberId } from "../../base/ids.ts";
-import type { PeerAddress } from "../../peer/index.ts";
-import type { ServerConfig, ServerDependencies } from "../config.ts";
-import { type AdvertisedUrlsOptions, inOneSpelling, withAddresses } from "./advertised-urls.ts";
-import { BootstrapError } from "./bootstrap-error.ts";
-import { memberIdOf } from "./identity.ts";
+import { hexId } from "../../base/ids.ts";
+import { type AdvertisedUrlsOptions, inOneSpelling, withAddresses } from "../config/advertised-urls.ts";
+import type { ServerConfig } from "../config/config.ts";
+import { memberIdOf } from "../config/ids.ts";
+import { BootstrapError } from "../failures/bootstrap-error.ts";
 import type { RemoteMembers } from "./running-members.ts";
 
 /** Members of `initial-cluster` with the ids they get in a new cluster. */
@@ -77,20 +76,4 @@ export async function matchMembers(
 
 function urlsKey(urls: readonly string[]): string {
   return urls.map(inOneSpelling).sort().join();
-}
-
-export function peersOf(members: readonly MemberRecord[], own: MemberId): PeerAddress[] {
-  return members.filter((member) => member.id !== own).map((member) => ({ id: member.id, urls: member.peerUrls }));
-}
-
-/** A replica ignores the cluster flags. With a token, it founds a cluster as its only member. */
-export function replicaFlags(config: ServerConfig, token: string | undefined): ServerConfig {
-  const initialCluster = [{ name: config.name, urls: config.initialAdvertisePeerUrls }];
-  if (token === undefined) return { ...config, initialCluster, initialClusterState: "existing" };
-  return { ...config, initialCluster, initialClusterState: "new", initialClusterToken: token };
-}
-
-/** A cluster that is founded a second time must not have the ids of the first. */
-export function newClusterToken(config: ServerConfig, { random }: Pick<ServerDependencies, "random">): string {
-  return `${config.initialClusterToken}-${random.bits64().toString(16)}`;
 }

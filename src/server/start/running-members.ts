@@ -7,6 +7,7 @@
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
+import type { ServerConfig } from "../config/config.ts";
 
 export interface RemoteMembers {
   readonly clusterId: ClusterId;
@@ -48,6 +49,42 @@ export interface NewestMembersOptions {
    * all.
    */
   isEnough?(response: RemoteMembers): boolean;
+}
+
+interface Caller {
+  readonly deps: { readonly clock: Clock };
+  readonly fetchMembers: FetchMembers;
+}
+
+/** Timeouts for querying running members when creating and when joining a cluster, as in etcd. */
+export const PROBE_MS = 1000;
+const JOIN_MS = 10_000;
+
+/** The cluster that already runs at these URLs, if there is one. `member` is their one owner. */
+export function runningCluster(
+  { deps, fetchMembers }: Caller,
+  urls: readonly string[],
+  member?: MemberId,
+): Promise<RemoteMembers | undefined> {
+  // A member that never had a quorum may be the misconfigured one, and must not keep the others
+  // from starting.
+  const fetchFrom: FetchMembers = async (url, limits) => {
+    const response = await fetchMembers(url, { ...limits, member });
+    return response !== undefined && hasFormed(response) ? response : undefined;
+  };
+  return newestMembers(urls, { clock: deps.clock, timeoutMs: PROBE_MS, fetchFrom });
+}
+
+/** The member list that the other members of `--initial-cluster` report. */
+export function clusterToJoin({ deps, fetchMembers }: Caller, config: ServerConfig): Promise<RemoteMembers | undefined> {
+  const others = config.initialCluster.filter(({ name }) => name !== config.name).flatMap(({ urls }) => urls);
+  const own = config.initialCluster.find(({ name }) => name === config.name)?.urls ?? [];
+  return newestMembers(others, {
+    clock: deps.clock,
+    timeoutMs: JOIN_MS,
+    fetchFrom: fetchMembers,
+    isEnough: (response) => response.members.some((member) => member.peerUrls.some((url) => own.includes(url))),
+  });
 }
 
 /** That short time, so that a machine that is down does not delay startup. */

@@ -4,14 +4,16 @@ import { hexId, type LeaseId, type LogIndex, type MemberId, type Revision, type 
 import { minimumTtlSeconds } from "../../lease/index.ts";
 import type { MvccEvent } from "../../mvcc/index.ts";
 import type { ConfChange, ConfState } from "../../raft/index.ts";
-import type { Assembled, Built } from "../member.ts";
 import { alarmName } from "../services/maintenance.ts";
 import { quotaBytes } from "../space/pressure.ts";
 import { ApplyLoop } from "../state/apply-loop.ts";
 import { logAuthChange } from "../state/auth-log.ts";
 import { type ApplySinks, StateMachine } from "../state/state-machine.ts";
+import type { Assembled, Built } from "./member.ts";
 
-type Earlier = Built<"shutdown" | "snapshots" | "consensus" | "watches" | "joining" | "peers" | "clusterVersion" | "background" | "backup">;
+type Earlier = Built<
+  "shutdown" | "snapshots" | "consensus" | "watches" | "publisher" | "peers" | "clusterVersion" | "background" | "backup"
+>;
 
 export function createApplyLoop(member: Earlier, assembled: Assembled): ApplyLoop {
   const { config, deps, observer, backup, electionTicks } = member;
@@ -49,7 +51,7 @@ export function createApplyLoop(member: Earlier, assembled: Assembled): ApplyLoo
 function onApplied(member: Earlier, index: LogIndex): void {
   member.consensus.driver.applied(index);
   member.consensus.guard.onApplied(index);
-  member.joining.onApplied();
+  member.publisher.onApplied();
   member.consensus.barrier.onApplied();
   // A founder takes its identity from the beginning of the log, so that must not be compacted yet.
   if (member.consensus.guard.historyIdentity?.settled !== false) member.snapshots.onApplied(index);
@@ -70,7 +72,7 @@ function sinksOf(member: Earlier, assembled: Assembled): ApplySinks {
     onManyEvents: (revision, events) => hub.notifyMany(revision, events),
     onConfChange: (change: ConfChange | undefined): ConfState => driver.applyConfChange(change),
     onMembersChanged: (change) => {
-      assembled().autopilot?.admissions.onMembersChanged(change);
+      assembled().manager?.onMembersChanged?.(change);
       member.peers.onMembersChanged(change);
       formatRaiser.restart();
     },
@@ -82,7 +84,7 @@ function sinksOf(member: Earlier, assembled: Assembled): ApplySinks {
       for (const one of change.alarms) {
         const alarm = alarmName(one.alarm);
         member.observer.onAlarm?.({ action: change.action, alarm });
-        if (!member.joining.published) continue;
+        if (!member.publisher.published) continue;
         const fields = { alarm, from: hexId(one.memberId as MemberId) };
         if (change.action === "activated") logger.warn(fields, "alarm raised");
         else logger.info(fields, "alarm disarmed");
@@ -90,7 +92,7 @@ function sinksOf(member: Earlier, assembled: Assembled): ApplySinks {
     },
     onAuthRequest: (request) => {
       // Entries that a start replays were logged when they were new.
-      if (member.joining.published) logAuthChange(logger, request);
+      if (member.publisher.published) logAuthChange(logger, request);
     },
     onClusterVersion: (version) => logger.info({ "cluster-version": version }, "set cluster version"),
     onQuotaExceeded: () => space.onExceeded(),
@@ -99,9 +101,9 @@ function sinksOf(member: Earlier, assembled: Assembled): ApplySinks {
       username === undefined ? assembled().requests.tokens.forgetAll() : assembled().requests.tokens.forgetUser(username),
     onMemberAttributes: (id, request) => {
       formatRaiser.restart();
-      if (id !== member.memberId || member.joining.published) return;
+      if (id !== member.memberId || member.publisher.published) return;
       logger.info({ "local-member-id": hexId(id) }, "published local member to cluster through raft");
-      member.joining.onAttributes(request);
+      member.publisher.onAttributes(request);
     },
   };
 }

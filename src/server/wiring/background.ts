@@ -14,14 +14,14 @@ import { LeaseKeeper } from "../background/lease-keeper.ts";
 import { QuorumClock } from "../background/quorum-clock.ts";
 import { RevisionAges } from "../background/revision-ages.ts";
 import { Scrubber } from "../background/scrubber.ts";
+import { indexPlace, memberDirectory } from "../config/directories.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
-import type { Assembled, Background, Built } from "../member.ts";
-import { realWallMs } from "../parts.ts";
+import { realWallMs } from "../member/parts.ts";
 import { hashKvHere } from "../services/maintenance.ts";
 import { SpaceGuard } from "../space/space-guard.ts";
-import { indexPlace, memberDirectory } from "../start/directories.ts";
+import type { Assembled, Background, Built } from "./member.ts";
 
-type Earlier = Built<"shutdown" | "installer" | "consensus" | "watches" | "joining" | "peers">;
+type Earlier = Built<"shutdown" | "installer" | "consensus" | "watches" | "publisher" | "peers">;
 
 export function createBackground(member: Earlier, assembled: Assembled): Background {
   const { config, deps, observer } = member;

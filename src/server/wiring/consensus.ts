@@ -10,11 +10,11 @@ import { OwnRemoval } from "../consensus/own-removal.ts";
 import { Proposals } from "../consensus/proposals.ts";
 import { RaftDriver } from "../consensus/raft-driver.ts";
 import { ReadBarrier } from "../consensus/read-barrier.ts";
+import { ServerFailedError } from "../failures/server-failed.ts";
 import { HistoryGuard } from "../history-identity/history-guard.ts";
 import { SecondClusterDetector } from "../history-identity/second-cluster.ts";
-import type { Assembled, Built, Member } from "../member.ts";
-import type { Consensus } from "../parts.ts";
-import { ServerFailedError } from "../server-failed.ts";
+import type { Consensus } from "../member/parts.ts";
+import type { Assembled, Built, Member } from "./member.ts";
 
 type Earlier = Built<"shutdown" | "installer" | "snapshots">;
 
@@ -115,13 +115,13 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
   return { driver, log: raft.log, guard, secondCluster, leadership, watchdog, ownRemoval, proposals, barrier };
 }
 
-function leaveCluster({ deps, shutdown, joinLoop }: Member): void {
+function leaveCluster({ deps, shutdown, manager }: Member): void {
   const stop = (): void => {
     deps.logger.warn({}, "data-dir used by this member must be removed");
     shutdown.fail(new ServerFailedError("removed", "the member has been permanently removed from the cluster"));
   };
-  if (joinLoop === undefined) stop();
-  else joinLoop.onRemoved(stop);
+  if (manager?.onRemoved === undefined) stop();
+  else manager.onRemoved(stop);
 }
 
 function createRaft({ config, deps, booted, electionTicks }: Earlier): RawNode {

@@ -1,18 +1,14 @@
 /** Connects the handlers of the peer port to the member. */
 
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
-import { hexId } from "../../base/ids.ts";
-import type { JoinHandlers, PeerHandlers } from "../../peer/index.ts";
-import { reportOf } from "../autopilot/probe.ts";
-import { createPeerHandlers } from "../consensus/peer-handlers.ts";
-import { type JoinRequest, type JoinResponse, serveJoin } from "../joining/protocol.ts";
-import { serveStandby } from "../joining/standby-request.ts";
-import type { Member } from "../member.ts";
-import { ServerFailedError } from "../server-failed.ts";
-import { duplicateText } from "../start/start-checks.ts";
+import type { PeerHandlers } from "../../peer/index.ts";
+import { duplicateText } from "../failures/advice.ts";
+import { ServerFailedError } from "../failures/server-failed.ts";
+import type { Member } from "./member.ts";
+import { createPeerHandlers } from "./peer-handlers.ts";
 
 export function peerHandlersOf(member: Member): PeerHandlers {
-  const joinHandlers = joinHandlersOf(member);
+  const { manager } = member;
   const handlers = createPeerHandlers({
     core: () => member.requests.core,
     clusterId: member.clusterId,
@@ -32,21 +28,15 @@ export function peerHandlersOf(member: Member): PeerHandlers {
     takesPart: () => member.startup.takesPart,
     byEtcdRules: () => member.peers.amongEtcd,
     healer: () => member.quarantine.healer,
-    onJoinRequest: (body) => utf8Bytes(joinHandlers.onJoinRequest?.(utf8Text(body)) ?? ""),
-    autopilotReport: () => utf8Bytes(JSON.stringify(reportOf(member))),
+    onJoinRequest: (body) => utf8Bytes(manager?.onJoinRequest?.(utf8Text(body)) ?? ""),
+    onProbe: () => manager?.onProbe(),
   });
-  return { ...handlers, ...joinHandlers };
-}
-
-function joinHandlersOf({ autopilot, joinLoop, config, clusterId, peers }: Member): JoinHandlers {
-  const onContact: JoinHandlers["onContact"] = (sender) => {
-    if (sender.clusterId === clusterId) peers.onAnnounced(sender.memberId, sender.peerUrls);
-  };
-  if (autopilot === undefined || joinLoop === undefined) return { onContact };
-  const respond = (request: JoinRequest): JoinResponse => autopilot.admissions.respond(request);
   return {
-    onContact,
-    onJoinRequest: (json) => serveJoin(json, joinLoop.client.instance, respond),
-    onStandbyRequest: config.autopilot === true ? (json) => JSON.stringify(serveStandby(json, hexId(clusterId), respond)) : undefined,
+    ...handlers,
+    onJoinRequest: manager?.onJoinRequest,
+    onStandbyRequest: manager?.onStandbyRequest,
+    onContact: (sender) => {
+      if (sender.clusterId === member.clusterId) member.peers.onAnnounced(sender.memberId, sender.peerUrls);
+    },
   };
 }

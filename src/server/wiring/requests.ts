@@ -2,14 +2,16 @@
 
 import { SERVER_VERSION } from "../../api/versions.ts";
 import { passwordWorker, SimpleTokens } from "../../auth/index.ts";
-import type { Assembled, Built, Requests } from "../member.ts";
 import { Access } from "../services/access.ts";
 import { createServices } from "../services/index.ts";
 import { Reads } from "../services/reads.ts";
 import { Writes } from "../services/writes.ts";
+import type { Assembled, Built, Requests } from "./member.ts";
 import { createCore, probeRead } from "./service-core.ts";
 
-type Earlier = Built<"shutdown" | "snapshots" | "consensus" | "watches" | "peers" | "quarantine" | "background" | "backup" | "applyLoop">;
+type Earlier = Built<
+  "shutdown" | "snapshots" | "consensus" | "watches" | "peers" | "quarantine" | "background" | "backup" | "admission" | "applyLoop"
+>;
 
 export function createRequests(member: Earlier, assembled: Assembled): Requests {
   const { config, deps, transport, applyLoop, requestTimeoutMs } = member;

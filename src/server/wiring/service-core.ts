@@ -5,21 +5,20 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import { isReadFault } from "../../backend/index.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { Reporter } from "../diagnostics/reporter.ts";
-import { vitalsHere } from "../diagnostics/vitals.ts";
-import type { Assembled, Built } from "../member.ts";
-import { type Member, rejectsAsLearner } from "../member.ts";
-import { isLearner, realWallMs } from "../parts.ts";
+import { CallDeadline } from "../calls/call-deadline.ts";
+import type { CallContext } from "../calls/services.contract.ts";
+import { damageIn } from "../failures/damage.ts";
+import { isLearner, realWallMs } from "../member/parts.ts";
 import type { Access } from "../services/access.ts";
-import { CallDeadline } from "../services/call-deadline.ts";
 import type { ServiceCore } from "../services/core.ts";
 import type { Reads } from "../services/reads.ts";
-import type { CallContext } from "../services/services.contract.ts";
 import type { Writes } from "../services/writes.ts";
+import { FORMAT_LEVEL } from "../state/format-level.ts";
 import type { State } from "../state/state.ts";
-import { damageIn } from "../store-damage.ts";
+import type { Assembled, Built } from "./member.ts";
+import { type Member, rejectsAsLearner } from "./member.ts";
 
-type Earlier = Built<"consensus" | "watches" | "peers" | "quarantine" | "background" | "backup">;
+type Earlier = Built<"consensus" | "watches" | "peers" | "quarantine" | "background" | "backup" | "admission">;
 
 export function createCore(
   member: Earlier,
@@ -28,7 +27,6 @@ export function createCore(
 ): ServiceCore {
   const { transport, observer } = member;
   const { driver, leadership, watchdog } = member.consensus;
-  let reporter: Reporter | undefined;
   // V8 keeps an object literal with getters as a hash table, in which every call would look up
   // all that it uses.
   class Getters {
@@ -46,6 +44,9 @@ export function createCore(
     }
     get diskProblem() {
       return watchdog.problem;
+    }
+    get clusterProblem() {
+      return assembled().manager?.statusError?.();
     }
     get leader() {
       return leadership.leader;
@@ -82,7 +83,7 @@ export function createCore(
     realWallMs: () => realWallMs(member),
     compaction: member.background.compaction,
     space: member.background.space,
-    autopilotActions: member.autopilotActions,
+    admission: member.admission,
     backup: member.backup,
     access,
     requestTimeoutMs: member.requestTimeoutMs,
@@ -99,11 +100,9 @@ export function createCore(
     caughtUp: (signal) => reads.caughtUp(signal),
     reading: (signal, read) => readState(assembled(), signal, read),
     header: (revision) => ({ clusterId: member.clusterId, memberId: member.memberId, revision, raftTerm: driver.term }),
-    report: (context) => {
-      reporter ??= new Reporter(assembled());
-      return reporter.report(context);
-    },
-    vitals: () => vitalsHere(assembled()),
+    report: (context) => assembled().diagnostics?.report(context) ?? Promise.reject(rpcError("unknown-method")),
+    // The core itself needs these two of its peers.
+    vitals: async () => ({ ...(await assembled().diagnostics?.vitals()), formatLevel: FORMAT_LEVEL, now: realWallMs(member) }),
     yieldNow: () => new Promise<void>((resolve) => member.deps.defer(resolve)),
     onRead: (kind, ok, milliseconds) => observer.onRead?.(kind, ok, milliseconds),
     onTimed: (work, milliseconds) => observer.onTimed?.(work, milliseconds),

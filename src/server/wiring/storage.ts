@@ -1,10 +1,10 @@
 /** Configures the store and the snapshots of a member. */
 
-import type { ServerConfig, ServerDependencies } from "../config.ts";
-import type { Assembled, Built } from "../member.ts";
-import type { ServerObserver } from "../observer.ts";
+import type { ServerConfig, ServerDependencies } from "../config/config.ts";
+import type { ServerObserver } from "../member/observer.ts";
 import { Snapshots } from "../snapshots/snapshots.ts";
 import type { StateOptions } from "../state/state.ts";
+import type { Assembled, Built } from "./member.ts";
 import { readState } from "./service-core.ts";
 
 type Earlier = Built<"shutdown">;

@@ -3,7 +3,7 @@
 import { MESSAGE_OVERHEAD_BYTES } from "../../base/net/message-limits.ts";
 import { WatchHub } from "../../watch/index.ts";
 import { WatchCatchUp } from "../background/watch-catch-up.ts";
-import type { Parts, Watches } from "../parts.ts";
+import type { Parts, Watches } from "../member/parts.ts";
 
 const WATCH_STREAM_BYTES_MAX = 16 * 1024 * 1024;
 const WATCHERS_PER_STREAM_MAX = 1_000_000;

@@ -3,7 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
-import type { CallServices } from "../../server/services/services.contract.ts";
+import type { CallServices } from "../../server/calls/services.contract.ts";
 import type { Tracer } from "../tracing/tracer.ts";
 import { DeadlineWheel } from "./deadline-wheel.ts";
 import type { SpareSlots } from "./ordered-responses.ts";

@@ -1,7 +1,7 @@
 /** The methods that a client can call, derived from the API's service tables. */
 import { ElectionService, LockService, type MethodDescriptor, type MethodKind, methodKind, SERVICE_METHODS } from "../../api/index.ts";
 import type { RpcSeries, ServerMetrics } from "../../metrics/metrics.ts";
-import type { CallContext, CallServices } from "../../server/services/services.contract.ts";
+import type { CallContext, CallServices } from "../../server/calls/services.contract.ts";
 
 type Descriptor = MethodDescriptor<object, object>;
 type Unary = (request: object, context: CallContext) => Promise<object>;

@@ -6,7 +6,7 @@ import { rpcError } from "../../api/index.ts";
 import type { LightEnding } from "../../base/async/abort-listeners.ts";
 import { latin1Bytes, utf8TextStrict } from "../../base/bytes/bytes.ts";
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
-import type { CallContext } from "../../server/services/services.contract.ts";
+import type { CallContext } from "../../server/calls/services.contract.ts";
 import type { CallSpan } from "../tracing/tracer.ts";
 import type { CallParts } from "./call-parts.ts";
 import type { Timed } from "./deadline-wheel.ts";

@@ -8,7 +8,7 @@ import { silentLogger } from "../../base/logger.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { ServerMetrics } from "../../metrics/metrics.ts";
 import type { RpcSeries } from "../../metrics/rpc.ts";
-import type { CallContext } from "../../server/services/services.contract.ts";
+import type { CallContext } from "../../server/calls/services.contract.ts";
 import { CallParts } from "./call-parts.ts";
 import { methodsOf } from "./methods.ts";
 import { type StreamCarrier, type StreamingCall, streamingCall } from "./streaming-call.ts";

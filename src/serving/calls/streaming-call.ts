@@ -5,7 +5,7 @@
  */
 import { type LeaseKeepAliveRequest, rpcError, type WatchRequest } from "../../api/index.ts";
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
-import type { WatchSession } from "../../server/services/services.contract.ts";
+import type { WatchSession } from "../../server/calls/services.contract.ts";
 import type { CallSpan } from "../tracing/tracer.ts";
 import type { CallParts } from "./call-parts.ts";
 import type { Method } from "./methods.ts";

@@ -6,7 +6,7 @@ import type { EtcdError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { MESSAGE_OVERHEAD_BYTES } from "../../base/net/message-limits.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
-import type { CallServices } from "../../server/services/services.contract.ts";
+import type { CallServices } from "../../server/calls/services.contract.ts";
 import type { Method } from "../calls/methods.ts";
 import type { RequestLog } from "../calls/request-log.ts";
 import { serverAddressOf } from "../tracing/span.ts";

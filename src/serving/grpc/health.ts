@@ -14,7 +14,7 @@ import {
 import { abortError } from "../../api/rpc-errors.ts";
 import { pause } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
-import type { CallContext, CallHealth } from "../../server/services/services.contract.ts";
+import type { CallContext, CallHealth } from "../../server/calls/services.contract.ts";
 
 export interface GrpcHealthService {
   check(request: HealthCheckRequest, context: CallContext): Promise<HealthCheckResponse>;

@@ -3,7 +3,7 @@ import { HealthService, malformedMethod, unknownRpcMethod, unknownRpcService } f
 import { latin1Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
-import type { CallServices } from "../../server/services/services.contract.ts";
+import type { CallServices } from "../../server/calls/services.contract.ts";
 import { type Method, methodsIn, methodsOf } from "../calls/methods.ts";
 import type { GrpcHealthService } from "./health.ts";
 

@@ -6,7 +6,7 @@ import type { FastifyInstance } from "fastify";
 import type { Logger } from "../../base/logger.ts";
 import { shownWords } from "../../base/text/redaction.ts";
 import { METRICS_CONTENT_TYPE, type ServerMetrics } from "../../metrics/metrics.ts";
-import type { HealthService } from "../../server/services/services.contract.ts";
+import type { HealthService } from "../../server/calls/services.contract.ts";
 import { sendError, sendJson } from "./replies.ts";
 
 const compress = promisify(gzip);

@@ -6,7 +6,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
-import type { CallServices } from "../../server/services/services.contract.ts";
+import type { CallServices } from "../../server/calls/services.contract.ts";
 import { type Method, methodsOf } from "../calls/methods.ts";
 import type { RequestLog } from "../calls/request-log.ts";
 import type { Tracer } from "../tracing/tracer.ts";

@@ -4,7 +4,7 @@ import { rpcError } from "../../api/index.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
-import type { HealthService } from "../../server/services/services.contract.ts";
+import type { HealthService } from "../../server/calls/services.contract.ts";
 import { NO_SNIFF, queryOf, sendError } from "./replies.ts";
 import { PLAIN_TEXT } from "./responses.ts";
 

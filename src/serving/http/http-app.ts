@@ -11,7 +11,7 @@ import type { Logger } from "../../base/logger.ts";
 import { withGlobalRequire } from "../../base/system/global-require.ts";
 import { replaceDependency } from "../../base/system/require.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
-import type { Services } from "../../server/services/services.contract.ts";
+import type { Services } from "../../server/calls/services.contract.ts";
 import type { Method } from "../calls/methods.ts";
 import { AccessControl, type AccessOptions } from "./access.ts";
 import type { ConnectionLimits, Serve } from "./connections.ts";

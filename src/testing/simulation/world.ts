@@ -2,6 +2,7 @@
  * A cluster, its clients and their network in simulated time, on one thread, driven by one seed.
  */
 
+import { autopilotAndJoining } from "../../autopilot/index.ts";
 import { DataDirectoryLockedError, type DirectoryLock, MemoryBackend, MemoryStorage } from "../../backend/index.ts";
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -11,6 +12,8 @@ import { silentLogger } from "../../base/logger.ts";
 import { type Random, seededRandom } from "../../base/random.ts";
 import { createClient, type EtcdClient } from "../../client/index.ts";
 import { resolveConfig } from "../../config/index.ts";
+import { diagnostics } from "../../diagnostics/index.ts";
+import { jobAdmission } from "../../jobs-server/index.ts";
 import { MemoryNetwork } from "../../peer/index.ts";
 import { inThreadHasher, Server, type ServerConfig, type ServerOptions } from "../../server/index.ts";
 import { gatedClock } from "../gate.ts";
@@ -194,6 +197,7 @@ export class World {
       },
       transport,
       fetchMembers: async () => transport.fetchMembers?.(),
+      addOns: { ...autopilotAndJoining({ network: undefined, replica: undefined }), ...diagnostics(), ...jobAdmission },
       onIdentity: ({ memberId }) => {
         seat.memberId = memberId;
       },

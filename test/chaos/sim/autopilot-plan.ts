@@ -1,5 +1,5 @@
 /** Turns a plan into one for the autopilot trial (autopilot-trial.ts). No seed draws it by itself. */
-import type { ServerConfig } from "../../../src/server/config.ts";
+import type { ServerConfig } from "../../../src/server/config/config.ts";
 import { Dice, seedFor } from "./dice.ts";
 import type { ClientPlan, Plan, PlanOptions } from "./plan.ts";
 

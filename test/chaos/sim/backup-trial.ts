@@ -21,7 +21,7 @@ import { decodeLeaseRow } from "../../../src/lease/index.ts";
 import { compactionMarks } from "../../../src/mvcc/index.ts";
 import { isTombstoneKey, mainOf } from "../../../src/mvcc/revision.ts";
 import { keyIn } from "../../../src/mvcc/row.ts";
-import type { ServerOptions } from "../../../src/server/server.ts";
+import type { AddOns } from "../../../src/server/index.ts";
 import type { State } from "../../../src/server/state/state.ts";
 import { Dice, seedFor } from "./dice.ts";
 import { FaultyBucket } from "./faulty-bucket.ts";
@@ -67,7 +67,7 @@ export class BackupTrial {
   }
 
   /** Members that play etcd have no backup, so a follower must upload while one of them leads. */
-  creator(machine: Machine): ServerOptions["createBackup"] {
+  creator(machine: Machine): AddOns["createBackup"] {
     if (this.#world.plan.etcd?.includes(machine.index) === true) return undefined;
     return (member) => {
       const bucket = new TimedBucket(this.#bucket.view({ machine, life: machine.life as Life }), ADDRESS.url, member.deps.clock);

@@ -4,7 +4,7 @@
  */
 import * as api from "../../../src/api/index.ts";
 import { concatBytes } from "../../../src/base/bytes/bytes.ts";
-import { memberIdOf } from "../../../src/server/start/identity.ts";
+import { memberIdOf } from "../../../src/server/config/ids.ts";
 import { Dice, seedFor } from "./dice.ts";
 import { CLUSTER_TOKEN, LOG, type Machine } from "./machine.ts";
 import { durableLog } from "./oracle.ts";

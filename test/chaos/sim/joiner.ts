@@ -6,15 +6,9 @@
  * - H3: a founder that a running member has reached while it listened does not serve alone.
  */
 import type { ClusterId } from "../../../src/base/ids.ts";
+import { type JoinNetwork, type JoinRequest, type JoinResponse, parseResponse, type ReplicaConfig } from "../../../src/joining/protocol.ts";
 import type { JoinHandlers, PeerTransport } from "../../../src/peer/index.ts";
-import { LISTEN_MS } from "../../../src/server/joining/applicant.ts";
-import {
-  type JoinNetwork,
-  type JoinRequest,
-  type JoinResponse,
-  parseResponse,
-  type ReplicaConfig,
-} from "../../../src/server/joining/protocol.ts";
+import { LISTEN_MS } from "../../../src/server/member/peers.ts";
 import { CLUSTER_TOKEN, type Life, type Machine } from "./machine.ts";
 import type { World } from "./world.ts";
 

@@ -4,7 +4,7 @@
  */
 import * as api from "../../../src/api/index.ts";
 import { EMPTY_BYTES } from "../../../src/base/bytes/bytes.ts";
-import type { CallContext, Services } from "../../../src/server/services/services.contract.ts";
+import type { CallContext, Services } from "../../../src/server/calls/services.contract.ts";
 import { Dice } from "./dice.ts";
 import { isDefinite, type Op, type OpFor, type OpKind } from "./history.ts";
 import type { Machine } from "./machine.ts";

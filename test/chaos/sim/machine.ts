@@ -1,16 +1,19 @@
 /** A simulated machine: disk, clocks, and at most one process, which is a whole member. */
 
+import { autopilotAndJoining } from "../../../src/autopilot/index.ts";
 import type { MemoryStorage } from "../../../src/backend/memory.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import type { ClusterId, MemberId } from "../../../src/base/ids.ts";
 import type { Logger } from "../../../src/base/logger.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
+import { jobAdmission } from "../../../src/jobs-server/index.ts";
+import type { JoinNetwork, ReplicaConfig } from "../../../src/joining/protocol.ts";
 import { restoreBackup } from "../../../src/offline/restore.ts";
 import type { PeerTransport } from "../../../src/peer/index.ts";
-import type { ServerConfig, ServerDependencies } from "../../../src/server/config.ts";
-import type { ServerObserver } from "../../../src/server/observer.ts";
-import { Server, type ServerOptions } from "../../../src/server/server.ts";
+import type { ServerConfig, ServerDependencies } from "../../../src/server/config/config.ts";
+import { type AddOns, Server } from "../../../src/server/index.ts";
+import type { ServerObserver } from "../../../src/server/member/observer.ts";
 import type { RemoteMembers } from "../../../src/server/start/running-members.ts";
 import { SimLock } from "../../../src/testing/simulation/sim-lock.ts";
 import { DiskDeadError, type DiskEventKind, ModelDisk } from "../../support/model-disk.ts";
@@ -87,10 +90,10 @@ export interface MachineOptions {
 export interface LifePorts {
   readonly transport: (clock: ProcessClock) => PeerTransport;
   fetchMembers(machine: Machine, url: string, timeoutMs: number): Promise<RemoteMembers | undefined>;
-  readonly joinNetwork?: ServerOptions["joinNetwork"];
-  readonly replica?: ServerConfig["replica"];
+  readonly joinNetwork?: JoinNetwork | undefined;
+  readonly replica?: ReplicaConfig | undefined;
   readonly observer: ServerObserver;
-  readonly createBackup?: ServerOptions["createBackup"];
+  readonly createBackup?: AddOns["createBackup"];
   readonly logger: Logger;
   onIdentity(life: Life, identity: { memberId: MemberId; clusterId: ClusterId }): void;
 }
@@ -229,13 +232,16 @@ export class Machine {
     const transport = ports.transport(clock);
     life.transport = transport;
     const server = await Server.start({
-      config: { ...this.#config(settings), replica: ports.replica, listensBeforeFounding: this.listensBeforeFounding },
+      config: { ...this.#config(settings), isReplica: ports.replica !== undefined, listensBeforeFounding: this.listensBeforeFounding },
       deps: serverPorts,
       transport,
       fetchMembers: (url, { timeoutMs }) => ports.fetchMembers(this, url, timeoutMs),
-      joinNetwork: ports.joinNetwork,
       observer: ports.observer,
-      createBackup: ports.createBackup,
+      addOns: {
+        ...autopilotAndJoining({ network: ports.joinNetwork, replica: ports.replica }),
+        ...jobAdmission,
+        createBackup: ports.createBackup,
+      },
       onIdentity: (identity) => {
         if (!life.dead) ports.onIdentity(life, identity);
       },

@@ -4,7 +4,7 @@
  */
 import * as api from "../../../src/api/index.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import type { CallContext, Services } from "../../../src/server/services/services.contract.ts";
+import type { CallContext, Services } from "../../../src/server/calls/services.contract.ts";
 import { Dice, seedFor } from "./dice.ts";
 import type { Machine } from "./machine.ts";
 import { MEMBERS_MAX, type OperatorAction, type Target } from "./plan.ts";

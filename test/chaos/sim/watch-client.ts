@@ -5,7 +5,7 @@
  * watcher the events of all its streams together.
  */
 import * as api from "../../../src/api/index.ts";
-import type { WatchSession } from "../../../src/server/services/services.contract.ts";
+import type { WatchSession } from "../../../src/server/calls/services.contract.ts";
 import { StreamRecord } from "../../support/watch-checker.ts";
 import { Dice, seedFor } from "./dice.ts";
 import type { Life, Machine } from "./machine.ts";

@@ -8,7 +8,7 @@ import type { Logger } from "../../../src/base/logger.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
 import type { MemoryNetwork } from "../../../src/peer/index.ts";
-import type { ServerConfig } from "../../../src/server/config.ts";
+import type { ServerConfig } from "../../../src/server/config/config.ts";
 import { Server } from "../../../src/server/server.ts";
 import { ModelDisk } from "../../support/model-disk.ts";
 import type { Loop } from "./loop.ts";

@@ -5,8 +5,8 @@
 import * as api from "../../../src/api/index.ts";
 import { crc32, utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
+import type { Services } from "../../../src/server/calls/services.contract.ts";
 import type { Server } from "../../../src/server/server.ts";
-import type { Services } from "../../../src/server/services/services.contract.ts";
 
 interface Pair {
   readonly value: string;

@@ -13,7 +13,7 @@ import { utlTool } from "../../../src/cli/utl/tool.ts";
 import type { EtcdConfig } from "../../../src/config/config.ts";
 import { startEtcd } from "../../../src/embed/start-etcd.ts";
 import { ALL_ROWS } from "../../../src/offline/salvage/rows.ts";
-import { IDENTITY_FILE, type Identity, identityToJson, readIdentity } from "../../../src/server/start/identity-file.ts";
+import { IDENTITY_FILE, type Identity, identityToJson, readIdentity } from "../../../src/server/directory/identity-file.ts";
 import { Wal, writeSnapshotFile } from "../../../src/wal/index.ts";
 import { recordingIo } from "../ctl/support.ts";
 import { Bench } from "./support.ts";

@@ -11,7 +11,7 @@ import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
 import type { BoltSource } from "../../../src/etcd-compat/bolt/reader.ts";
 import { type Restored, type RestoreOptions, restoreBackup } from "../../../src/offline/restore.ts";
 import { MemoryNetwork } from "../../../src/peer/index.ts";
-import type { CallContext } from "../../../src/server/services/services.contract.ts";
+import type { CallContext } from "../../../src/server/calls/services.contract.ts";
 
 export const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 

@@ -4,10 +4,10 @@
  * Each round has any DNS view, and loses any of its responses. A replica keeps only its record
  * between rounds, so each round may also be the first after a restart.
  */
-import { type ApplicantStep, applicantStep, founderOf, type Round } from "../../../src/server/joining/applicant-step.ts";
-import type { JoinResponse } from "../../../src/server/joining/protocol.ts";
-import type { ReplicaRecord } from "../../../src/server/joining/replica-record.ts";
-import type { IdentityJson } from "../../../src/server/start/identity-file.ts";
+import { type ApplicantStep, applicantStep, founderOf, type Round } from "../../../src/joining/applicant/applicant-step.ts";
+import type { JoinResponse } from "../../../src/joining/protocol.ts";
+import type { ReplicaRecord } from "../../../src/joining/replica-record.ts";
+import type { IdentityJson } from "../../../src/server/directory/identity-file.ts";
 import { type Model, numbering, replaced, type Transition } from "./search.ts";
 
 export interface FoundingBounds {

@@ -1,7 +1,7 @@
 /** The states of handover.ts, and what the leader observes in them. It mirrors leader-view.ts. */
 import type { MemberId } from "../../../src/base/ids.ts";
-import type { Observation, ObservedMember, Presence } from "../../../src/server/autopilot/observation.ts";
-import type { Intent } from "../../../src/server/joining/protocol.ts";
+import type { Observation, ObservedMember, Presence } from "../../../src/joining/leader/observation.ts";
+import type { Intent } from "../../../src/server/member/add-ons.contract.ts";
 
 export interface Node {
   readonly role: "applicant" | "learner" | "voter" | "removed";

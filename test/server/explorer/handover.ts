@@ -11,9 +11,9 @@
  *
  * A membership change is one step here. The Raft explorer covers its parts.
  */
-import { decide } from "../../../src/server/autopilot/decide.ts";
-import type { Observation, ObservedMember, Policy, Step } from "../../../src/server/autopilot/observation.ts";
-import { whyNeeded, whyUnsettled } from "../../../src/server/autopilot/votes.ts";
+import { decide } from "../../../src/autopilot/decide.ts";
+import type { Observation, ObservedMember, Policy, Step } from "../../../src/joining/leader/observation.ts";
+import { whyNeeded, whyUnsettled } from "../../../src/joining/leader/votes.ts";
 import {
   APPLICANT,
   type Budget,

@@ -1,7 +1,7 @@
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rpcError } from "../../../src/api/index.ts";
-import type { HealthService } from "../../../src/server/services/services.contract.ts";
+import type { HealthService } from "../../../src/server/calls/services.contract.ts";
 import { type Answer, ask, eventually, ManualClock, RawClient, recordingLogger, type TestApp, testApp, testMetricsApp } from "./support.ts";
 
 let t: TestApp;

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { rpcError } from "../../../src/api/index.ts";
 import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
-import type { CallContext } from "../../../src/server/services/services.contract.ts";
+import type { CallContext } from "../../../src/server/calls/services.contract.ts";
 import { STUB_HEADER } from "../../support/stub-services.ts";
 import { ask, eventually, LATE_MS, ManualClock, RawClient, settle, type TestApp, testApp } from "./support.ts";
 

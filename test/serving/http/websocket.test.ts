@@ -4,7 +4,7 @@ import { WebSocket } from "ws";
 import * as api from "../../../src/api/index.ts";
 import { rpcError } from "../../../src/api/index.ts";
 import { GrpcCode } from "../../../src/base/errors.ts";
-import type { CallContext } from "../../../src/server/services/services.contract.ts";
+import type { CallContext } from "../../../src/server/calls/services.contract.ts";
 import { STUB_HEADER, type StubWatch } from "../../support/stub-services.ts";
 import { ask, eventually, RawClient, settle, type TestApp, testApp } from "./support.ts";
 

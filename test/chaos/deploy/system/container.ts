@@ -2,7 +2,7 @@
 import type { Clock } from "../../../../src/base/clock.ts";
 import type { Logger } from "../../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../../src/base/random.ts";
-import type { ServerDependencies } from "../../../../src/server/config.ts";
+import type { ServerDependencies } from "../../../../src/server/config/config.ts";
 import { SimLock } from "../../../../src/testing/simulation/sim-lock.ts";
 import { ModelDisk } from "../../../support/model-disk.ts";
 import { StoreRack } from "../../sim/backend.ts";

@@ -7,7 +7,7 @@ import type { Random } from "../../../../src/base/random.ts";
 import type { Bucket } from "../../../../src/continuous-backup/bucket/bucket.ts";
 import type { Machine } from "../../../../src/embed/discovery/machine.ts";
 import type { EmbedContext } from "../../../../src/embed/instance/context.ts";
-import type { ServerDependencies } from "../../../../src/server/config.ts";
+import type { ServerDependencies } from "../../../../src/server/config/config.ts";
 import { EscapeError } from "../../sim/sandbox.ts";
 import { currentContainer } from "./current.ts";
 

@@ -1,0 +1,37 @@
+/**
+ * Damage that is found while the member runs. The member stops and restarts in process; the start
+ * then rebuilds the store from the log, has it healed by the other members, or says what to do.
+ * A marker file carries the finding to that start, and to all later ones
+ * (docs/internals/adr/0008-store-integrity.md).
+ */
+import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import type { Disk } from "../../base/disk.ts";
+import type { EtcdError } from "../../base/errors.ts";
+import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../wal/index.ts";
+import { BackendBrokenError } from "../state/checked-row.ts";
+
+/** In the store's directory, so that whatever replaces the store also removes the marker. */
+const MARKER = "DAMAGED";
+/** Kinds of damage that say nothing about the store. */
+const ELSEWHERE: ReadonlySet<string> = new Set(["data-damaged", "wal-corrupt", "snapshot-swap"]);
+
+/** Marks the store in `directory`, if it is the store that is damaged. Durable when it resolves. */
+export async function rememberDamage(disk: Disk, directory: string, damage: EtcdError): Promise<void> {
+  if (!ELSEWHERE.has(damage.reason)) await writeSnapshotFile(disk, directory, MARKER, utf8Bytes(damage.message));
+}
+
+/** @throws BackendBrokenError when the store in `directory` is marked as damaged */
+export async function rejectIfMarked(disk: Disk, directory: string): Promise<void> {
+  let finding: string;
+  try {
+    const bytes = await readSnapshotFile(disk, directory, MARKER);
+    if (bytes === undefined) return;
+    finding = utf8Text(bytes);
+    // Release 0.3.0 also marked a store after a failed read.
+    if (finding.endsWith("cannot be read (EIO)")) return;
+  } catch (error) {
+    if (!(error instanceof WalCorruptError)) throw error;
+    finding = `the file ${MARKER} is unreadable`;
+  }
+  throw new BackendBrokenError(`found while the member was running (${finding})`);
+}

@@ -1,0 +1,145 @@
+/**
+ * The interfaces through which add-ons attach to a member. The core imports no add-on, and runs
+ * without any. `wiring/add-ons.ts` lists how they are passed in.
+ */
+import type * as api from "../../api/index.ts";
+import type { MemberChange } from "../../api/member-change.ts";
+import type { BackendBatch } from "../../backend/index.ts";
+import type { ClusterId, Revision } from "../../base/ids.ts";
+import type { ClusterReport, Vitals } from "../../doctor/doctor.contract.ts";
+import type { JoinHandlers } from "../../peer/index.ts";
+import type { CallContext } from "../calls/services.contract.ts";
+import type { ServerConfig, ServerDependencies } from "../config/config.ts";
+import type { Identity } from "../directory/identity-file.ts";
+
+// -- joining (src/joining) and autopilot (src/autopilot) --
+
+/** Finds a place in a cluster for a member that has none. */
+export interface Applicant {
+  /** The settings of the start. A replica replaces the cluster flags. */
+  readonly config: ServerConfig;
+  /** False with a custom transport, whose peer URLs are only names. */
+  readonly canApply: boolean;
+  /** The settings with which it would found a cluster of its own. */
+  asFounder(): ServerConfig;
+  /**
+   * Waits without a time limit, and reports the reason.
+   * @throws BootstrapError if the leader rejects the member; the reason why the start was canceled
+   */
+  place(founding: Founding): Promise<Placement>;
+}
+
+export interface Founding {
+  /** The origin of the backup that an operator has restored into the directory. */
+  readonly restored?: string | undefined;
+  /** Must return true before the member founds. It may take long. */
+  readonly prepare?: (() => Promise<boolean>) | undefined;
+}
+
+export type Placement =
+  /** `config` lists the member as the only founder. */
+  | { readonly outcome: "found"; readonly config: ServerConfig }
+  /** `byLog`: the leader may be etcd, which cannot heal a member. */
+  | { readonly outcome: "join"; readonly identity: Identity; readonly byLog: boolean };
+
+/** "close": the member may return with its data. "leave": it is removed. */
+export type Intent = "close" | "leave";
+
+/** Changes the members of a running cluster. Without a hook, the member behaves as etcd does. */
+export interface ClusterManager extends Pick<JoinHandlers, "onJoinRequest" | "onStandbyRequest"> {
+  /** Serves the peer request `autopilot`. */
+  onProbe(): Uint8Array;
+  /** The member takes part in Raft from now on. Its timers end when it stops. */
+  start?(): void;
+  onMembersChanged?(change: MemberChange): void;
+  /** This member was removed. It joins again, or `stop` is called. */
+  onRemoved?(stop: () => void): void;
+  /** Delays the readiness of a member that has published itself. */
+  untilResumed?(): Promise<void>;
+  /** Whether this learner serves every request. Default: only if it has been a voter. */
+  servesAsLearner?(): boolean;
+  /** An entry for the errors of Status. */
+  statusError?(): string | undefined;
+  /** See `Server.handOver`. */
+  handOver?(intent: Intent, withinMs: number): Promise<boolean>;
+}
+
+// -- job admission (src/jobs-server) --
+
+/** May delay or reject transactions that grow the store, before they are proposed. */
+export interface TxnAdmission {
+  /** Called for each of them, so it must be fast. */
+  concerns(request: api.TxnRequest, costBytes: number): boolean;
+  run<T>(request: api.TxnRequest, costBytes: number, signal: AbortSignal | undefined, propose: () => Promise<T>): Promise<T>;
+}
+
+// -- diagnostics (src/diagnostics) --
+
+export interface Diagnostics {
+  /** This member's measurements. */
+  vitals(): Promise<Vitals>;
+  /** The state of all members. Rejects if the caller is no user. */
+  report(context: CallContext): Promise<ClusterReport>;
+}
+
+// -- takeover of etcd's data (src/offline/takeover) --
+
+export interface Takeover {
+  /** True if there are files of etcd, or an unfinished takeover. */
+  isNeeded(): Promise<boolean>;
+  /** Converts the directories, which it locks itself. @throws BootstrapError, with nothing changed */
+  run(): Promise<void>;
+}
+
+// -- continuous backup (src/continuous-backup) --
+
+export interface BackupStatus {
+  readonly url: string;
+  /** True on the member that uploads, which is normally the leader. */
+  readonly uploading: boolean;
+  /** The age of the oldest change that cannot be restored yet; 0 if there is none. */
+  readonly lagMs: number;
+  /** The newest revision that is known to be restorable, or 0. Only the uploader checks it. */
+  readonly archivedRevision: Revision;
+  /** The time of the newest snapshot, in ms since 1970. Known only on the member that uploads. */
+  readonly lastSnapshotMs: number | undefined;
+  /** Kept after a recovery. `atMs` is in ms since 1970. */
+  readonly lastError: { readonly message: string; readonly atMs: number } | undefined;
+  /** True until the work that caused `lastError` has succeeded. */
+  readonly failing: boolean;
+  readonly failures: number;
+  readonly uploadedBytes: number;
+}
+
+/** No method throws or rejects: a failing backup never stops the member. */
+export interface ContinuousBackup {
+  readonly status: BackupStatus;
+  /** Called after each applied entry. The entry's rows are the newest ones in `batch`. */
+  onEntry(batch: BackendBatch): void;
+  /** Resolves when the archive can be expected to have `revision`, after at most a second. */
+  beforeCompaction(revision: Revision): Promise<void>;
+  /** Uploads the remaining changes before a graceful shutdown, for at most a few seconds. */
+  flush(): Promise<void>;
+  /** Resolves when the backup no longer reads the store. */
+  close(): Promise<void>;
+}
+
+/** A member that is about to found a cluster. Its directories are locked and hold no data. */
+export interface FoundingSite {
+  readonly config: ServerConfig;
+  readonly deps: ServerDependencies;
+  /** Must precede the first write. Returns a directory for temporary files. */
+  begin(): Promise<string>;
+  /** The cluster that runs at a peer URL. */
+  clusterAt(url: string): Promise<ClusterId | undefined>;
+  onProgress(status: string): void;
+}
+
+/** Present with `--backup-restore auto`. */
+export interface BackupRestorer {
+  readonly url: string;
+  /** Aborted when the start is canceled. */
+  readonly signal: AbortSignal;
+  /** Writes the store and the WAL. False if there is no backup. @throws the reason to wait */
+  restore(site: FoundingSite): Promise<boolean>;
+}

@@ -1,0 +1,218 @@
+/** Carries out the plan of a start. Each step can be repeated after a crash. */
+import { encodeMemberChange } from "../../api/member-change.ts";
+import { isReadFault } from "../../backend/index.ts";
+import { assert } from "../../base/assert.ts";
+import { hexId, type LogIndex, NO_MEMBER } from "../../base/ids.ts";
+import { NO_MEMORY } from "../../base/memory-gauge.ts";
+import { type Entry, encodeConfChange } from "../../raft/index.ts";
+import { dataPathsOf, memberDirectory } from "../config/directories.ts";
+import { type HealMarker, removeHealMarker, writeHealMarker } from "../directory/heal-marker.ts";
+import { IDENTITY_FILE, type Identity, IdentityFile } from "../directory/identity-file.ts";
+import { RestoreMarker } from "../directory/restore-marker.ts";
+import { removeEarlierReplaced, setAside } from "../directory/set-aside.ts";
+import { FOUNDING_TERM, settledHistoryIdentity } from "../history-identity/history-identity.ts";
+import { FOUNDED_EMPTY, randomHistoryIdentity } from "../history-identity/new-identity.ts";
+import type { MemberData } from "../member/booted.ts";
+import { peersOf } from "../member/peers.ts";
+import { appendDurably, type DataFiles, type OpenFiles } from "./data-files.ts";
+import type { Plan } from "./decide.ts";
+import { soleMemberLog } from "./force-new-cluster.ts";
+import type { FoundingRestore } from "./founding-restore.ts";
+import type { Directory } from "./inspect.ts";
+import type { BootstrapOptions } from "./options.ts";
+
+interface Site extends BootstrapOptions {
+  readonly directory: Directory;
+  readonly files: DataFiles;
+  readonly restore: FoundingRestore | undefined;
+}
+
+type PlanOf<Kind> = Extract<Plan, { kind: Kind }>;
+
+export async function execute(plan: Exclude<Plan, { kind: "wait" }>, site: Site): Promise<MemberData | "inspect-again" | "take-over"> {
+  await (plan.kind === "restore" ? site.restore?.commit() : site.restore?.discard());
+  switch (plan.kind) {
+    case "reject":
+      throw plan.error;
+    case "take-over":
+      return "take-over";
+    case "clear":
+      await clear(site, plan);
+      return "inspect-again";
+    case "restore":
+      return "inspect-again";
+    case "found":
+      return found(site, plan);
+    case "join":
+      return join(site, plan);
+    case "heal":
+      return heal(site, plan);
+    case "restart":
+      return restart(site, plan);
+    case "force":
+      return force(site, plan);
+    default:
+      return plan satisfies never;
+  }
+}
+
+async function clear({ config, deps: { disk } }: Site, { leftovers }: PlanOf<"clear">): Promise<void> {
+  if (leftovers === "restore") return new RestoreMarker(disk, config).discard();
+  await disk.remove(`${memberDirectory(config)}/${IDENTITY_FILE}`);
+  await removeHealMarker(disk, memberDirectory(config));
+}
+
+/** The log of a new cluster begins with its members, committed from the start and equal on all. */
+async function found(site: Site, { identity }: PlanOf<"found">): Promise<MemberData> {
+  const files = await site.files.use(identity);
+  const entries: Entry[] = identity.members
+    .toSorted((a, b) => (a.id < b.id ? -1 : 1))
+    .map((member, at) => ({
+      term: FOUNDING_TERM,
+      index: at + 1,
+      type: "conf-change",
+      data: encodeConfChange({
+        steps: [{ kind: "add-voter", memberId: member.id }],
+        context: encodeMemberChange({ action: "add", member: { ...member, name: "" }, requestId: 0n }),
+      }),
+    }));
+  await appendDurably(files, entries, { term: FOUNDING_TERM, vote: NO_MEMBER, commit: entries.length });
+  site.deps.logger.info(idsOf(identity), "starting local member");
+  return memberData(site, files, { ...identity, history: FOUNDED_EMPTY, exemptReserve: NO_MEMORY }, { fresh: true });
+}
+
+async function join(site: Site, { identity, marker }: PlanOf<"join">): Promise<MemberData> {
+  if (marker !== undefined) return quarantine(site, marker);
+  const files = await site.files.use(identity);
+  site.deps.logger.info(idsOf(identity), "starting local member");
+  return memberData(site, files, identity, { fresh: true });
+}
+
+async function heal(site: Site, { marker, damage }: PlanOf<"heal">): Promise<MemberData> {
+  const { logger } = site.deps;
+  const { reason, identity } = marker;
+  if (damage !== undefined) {
+    logger.error(
+      { reason, "local-member-id": hexId(identity.memberId) },
+      "the data of this member is damaged; the other members will heal it, and until then it neither votes nor serves",
+    );
+  } else if (site.directory.marker === undefined && !site.config.inMemory) {
+    logger.error({ reason }, "this member has lost data or was rolled back; it neither votes nor serves until it is healed");
+  }
+  return quarantine(site, marker).catch((failure: unknown) => {
+    // A disk that fails writes too has more than a bad sector, and the restart is retried.
+    throw isReadFault(damage) && (failure as NodeJS.ErrnoException).code === "EIO" ? damage?.cause : failure;
+  });
+}
+
+/** The marker is durable before anything is moved or created, so a crash resumes with it. */
+async function quarantine(site: Site, marker: HealMarker): Promise<MemberData> {
+  const { config, deps } = site;
+  const { memberId, clusterId, members, history, spared, exemptReserve } = marker.identity;
+  if (marker !== site.directory.marker && !config.inMemory) await writeHealMarker(deps.disk, memberDirectory(config), marker);
+  if (marker.phase === "set-aside") await moveAside(site, marker);
+  const files = await site.files.use(marker.identity);
+  if (marker.phase === "set-aside") await writeHealMarker(deps.disk, memberDirectory(config), { ...marker, phase: "healing" });
+  const { membership } = files.state;
+  const listed = membership.get(memberId) === undefined ? members : membership.list();
+  const identity = { memberId, clusterId, members: listed, history: settledHistoryIdentity(history), spared, exemptReserve };
+  return memberData(site, files, identity, { healing: marker.reason });
+}
+
+async function moveAside({ config, deps: { disk, logger }, files }: Site, { aside, attempt }: HealMarker): Promise<void> {
+  const paths = dataPathsOf(config);
+  await files.close();
+  if (aside === "replaced") await removeEarlierReplaced(disk, paths, attempt);
+  const places = await setAside(disk, paths, attempt, aside);
+  if (aside === "replaced") logger.info({ places }, "moved the data of the replaced member aside; it is kept until the next replacement");
+  else if (aside === "kept") logger.info({ places }, "moved the previous data aside; it is never deleted automatically");
+  else logger.warn({ places }, "moved the damaged data aside; it is never deleted automatically");
+}
+
+async function restart(site: Site, { identity, forcedIndex, lostWrites }: PlanOf<"restart">): Promise<MemberData> {
+  const { logger } = site.deps;
+  const files = await site.files.use(identity);
+  if (lostWrites !== undefined)
+    logger.error(
+      { reason: lostWrites, revision: files.state.store.revision },
+      "continuing from the store; any writes after its revision are lost",
+    );
+  logger.info(positionOf(identity, files), "restarting local member");
+  return memberData(site, files, forcedIndex === 0 ? identity : alone(identity), { soleMemberFrom: forcedIndex });
+}
+
+async function force(site: Site, { identity, running }: PlanOf<"force">): Promise<MemberData> {
+  const { config, deps } = site;
+  if (running !== undefined) {
+    deps.logger.error(
+      { running, advice: "Stop them if this member has the right data. Otherwise stop this member, and replace it in their cluster" },
+      "--force-new-cluster splits a running cluster: the other members have a quorum and continue without this one",
+    );
+  }
+  const files = await site.files.use(identity);
+  const soleMemberFrom = await removeOthers(site, files, identity);
+  deps.logger.info(positionOf(identity, files), soleMemberFrom > 0 ? "forcing restart member" : "restarting local member");
+  const data = await memberData(site, files, { ...alone(identity), history: randomHistoryIdentity(deps.random) }, { soleMemberFrom });
+  // A quarantine ends only when the removal of the other members is durable.
+  if (site.directory.marker !== undefined) await removeHealMarker(deps.disk, memberDirectory(config));
+  return data;
+}
+
+/** Returns the index at which this member is the only one, or 0 if it already is. */
+async function removeOthers({ config, deps: { logger } }: Site, files: OpenFiles, { memberId }: Identity): Promise<LogIndex> {
+  const { storage, state } = files;
+  const { hardState } = storage.initialState();
+  const from = state.appliedIndex + 1;
+  const log = soleMemberLog({
+    memberId,
+    peerUrls: config.initialAdvertisePeerUrls,
+    term: hardState.term + 1,
+    applied: { index: state.appliedIndex, confState: state.confState, membership: state.membership },
+    entries: from > storage.lastIndex() ? [] : storage.entries(from, storage.lastIndex() + 1, Number.MAX_SAFE_INTEGER),
+    commit: hardState.commit,
+  });
+  if (log === undefined) {
+    logger.info({}, "--force-new-cluster has nothing to do: this is already the only member");
+    return 0;
+  }
+  const last = log.entries.at(-1);
+  assert(last !== undefined, "--force-new-cluster produced no log entries");
+  logger.warn(
+    { "commit-index": log.commit, "dropped-entries": Math.max(0, storage.lastIndex() - log.commit), removed: log.removed.map(hexId) },
+    "discarding uncommitted entries and all other members (--force-new-cluster); never start those members again",
+  );
+  await appendDurably(files, log.entries, { term: hardState.term + 1, vote: memberId, commit: last.index });
+  return last.index;
+}
+
+/** The last step of every plan that starts the member: it brings the identity file up to date. */
+async function memberData(
+  { config, deps: { disk, logger }, directory }: Site,
+  files: OpenFiles,
+  identity: Identity,
+  how: Partial<Pick<MemberData, "fresh" | "healing" | "soleMemberFrom">>,
+): Promise<MemberData> {
+  const { memberId, clusterId, members, history, spared } = identity;
+  const walId = config.inMemory ? undefined : await disk.fileId?.(config.walDirectory);
+  const file = config.inMemory
+    ? undefined
+    : new IdentityFile(disk, memberDirectory(config), logger, { ...identity, walId }, directory.identity);
+  if (members.length > 0) file?.update(members);
+  await file?.settled();
+  const peers = peersOf(members, memberId);
+  const usual = { fresh: false, healing: undefined, soleMemberFrom: 0 };
+  return { ...files, ...usual, ...how, memberId, clusterId, peers, identity: file, historyIdentity: history, spared };
+}
+
+function alone(identity: Identity): Identity {
+  const own = identity.members.filter(({ id }) => id === identity.memberId);
+  return { ...identity, members: own.map((member) => ({ ...member, isLearner: false })) };
+}
+
+function idsOf({ clusterId, memberId }: Identity): Record<string, string> {
+  return { "cluster-id": hexId(clusterId), "local-member-id": hexId(memberId) };
+}
+
+function positionOf(identity: Identity, { storage, state }: OpenFiles): Record<string, string | number> {
+  return { ...idsOf(identity), "commit-index": storage.initialState().hardState.commit, "applied-index": state.appliedIndex };
+}
