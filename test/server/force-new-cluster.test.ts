@@ -1,6 +1,7 @@
 /** `--force-new-cluster` where it would remove members that are running. */
 
 import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { afterEach, expect } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { inFull } from "../support/amounts.ts";
@@ -15,6 +16,9 @@ const IDENTITY_FILES: Record<string, (path: string) => void> = {
   intact: () => undefined,
   damaged: (path) => writeFileSync(path, "damaged"),
   missing: (path) => rmSync(path),
+  "missing, and the store rebuilt": (path) => {
+    for (const lost of [path, `${dirname(path)}/snap/db`]) rmSync(lost, { recursive: true });
+  },
 };
 
 inFull.each(Object.keys(IDENTITY_FILES))(
@@ -102,4 +106,14 @@ inFull("a restart in process does not remove the members that were added since",
   disk.full = false;
   await eventually("the member is ready again", () => forced.status === "ready");
   expect(forced.server.state.membership.list()).toHaveLength(2);
+});
+
+inFull("a member without its identity file still reports the removal of members that had no quorum", async () => {
+  cluster = await startCluster(["a", "b", "c"]);
+  for (const name of ["a", "b", "c"]) await cluster.stop(name);
+  await (await cluster.start("a", { forceNewCluster: true })).ready;
+  await cluster.stop("a");
+  rmSync(`${cluster.directory("a")}/member/identity`);
+  await (await cluster.start("a")).ready;
+  expect(await (await cluster.start("b")).failed).toMatchObject({ failure: "removed" });
 });

@@ -52,6 +52,7 @@ import { ClientListeners } from "../listeners/client-listeners.ts";
 import { MemberConsole } from "../listeners/member-console.ts";
 import { MetricsListeners } from "../listeners/metrics-listeners.ts";
 
+const TAKING_OVER = "taking over the data of etcd";
 const SPACE_RETRY_MS = 1000;
 const SPACE_RETRY_MS_MAX = 10_000;
 
@@ -193,6 +194,7 @@ export class InProcessTransport implements MemberTransport {
       // The peer ports are known to be free. While they are open, etcd's leader makes a new TLS
       // connection for every message that is rejected. The first instance binds them again.
       await this.#peers.release();
+      this.#metricsListeners.startStatus = TAKING_OVER;
       await this.#metricsListeners.bind();
       await this.#metricsListeners.serve();
       await this.#takeOver();
@@ -219,7 +221,7 @@ export class InProcessTransport implements MemberTransport {
       this.#metricsListeners.startStatus = status;
       onStatus?.(status);
     };
-    report("taking over the data of etcd");
+    report(TAKING_OVER);
     const allow = privateFiles === true ? makeFilesPrivate() : undefined;
     try {
       await takeOverEtcd(config.server, serverDependencies(this.#context, lockTimeoutMs), { signal, onStatus: report });

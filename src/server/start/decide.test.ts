@@ -45,6 +45,7 @@ const NO_FILES: Directory = {
   marker: undefined,
   owner: undefined,
   asides: [],
+  spared: [],
   data: { kind: "no-log", store: "none" },
 };
 
@@ -63,13 +64,12 @@ function settingsOf({ config }: Cluster): Settings[] {
 }
 
 function intact({ identity: { memberId, clusterId, members } }: Cluster): OpenData {
-  const usual = { removed: [], forcedIndex: 0, mixed: undefined, gap: undefined, isCopy: false, isUntouched: false, founded: undefined };
+  const usual = { mixed: undefined, gap: undefined, isCopy: false, isUntouched: false, founded: undefined };
   return { kind: "open", memberId, clusterId, members, appliedTerm: 5, revision: 9, ...usual };
 }
 
 function dataOf(cluster: Cluster): Data[] {
   const open = intact(cluster);
-  const removed = cluster.others.map(({ id }) => id);
   const position = { logIndex: 7, appliedIndex: 20, appliedTerm: 5 };
   return [
     ...(["none", "blank", "partial", "used"] as const).map((store) => ({ kind: "no-log" as const, store })),
@@ -79,8 +79,7 @@ function dataOf(cluster: Cluster): Data[] {
     { ...open, mixed: "the WAL is from before the restore" },
     { ...open, members: [], appliedTerm: 0, isUntouched: true },
     { ...open, appliedTerm: 1, founded: { origin: "backup", settled: false } },
-    { ...open, members: [cluster.own], removed },
-    { ...open, removed, forcedIndex: 22 },
+    { ...open, members: [cluster.own] },
     ...product({ kind: ["store-behind", "log-outdated", "log-lost"] as const, isCopy: BOTH }).map(({ kind, isCopy }) => ({
       ...open,
       isCopy,
@@ -96,11 +95,12 @@ function directoriesOf(cluster: Cluster): Directory[] {
   const identities = [
     undefined,
     identity,
-    { ...identity, members: [own] },
+    { ...identity, members: [own], spared: [98n as MemberId] },
     { ...identity, fork: "forked" },
     { ...identity, memberId: 99n as MemberId },
   ];
   return [
+    ...dataOf(cluster).map((data) => ({ ...NO_FILES, data, spared: [98n as MemberId], owner: identity })),
     { ...NO_FILES, hasEtcdFiles: true, data: { kind: "unopened" } },
     { ...NO_FILES, interruptedRestore: "member", data: { kind: "unopened" } },
     { ...NO_FILES, interruptedRestore: "tool", data: { kind: "unopened" } },
@@ -198,10 +198,11 @@ const BREACHES: Readonly<Record<string, (start: Start) => boolean>> = {
     if ((plan.kind !== "heal" && plan.kind !== "join") || plan.marker?.phase !== "set-aside") return false;
     return plan.marker !== directory.marker && !isHealable(plan.marker.identity) && responses.placement?.outcome !== "join";
   },
-  "may stop a healthy quorum": ({ plan, directory: { identity, data }, responses }) => {
-    if ((plan.kind !== "restart" && plan.kind !== "force") || data.kind !== "open") return false;
-    const unconfirmed = data.removed.filter((id) => identity === undefined || identity.members.some((member) => member.id === id));
-    return [...unconfirmed, ...(responses.quorum?.others ?? [])].some((id) => plan.identity.spared?.includes(id) !== true);
+  "spares other members than those of a running quorum": ({ plan, directory: { identity, spared }, responses }) => {
+    if (plan.kind !== "restart" && plan.kind !== "force") return false;
+    const expected = new Set([...(identity?.spared ?? []), ...spared, ...(responses.quorum?.others ?? [])]);
+    const actual = new Set(plan.identity.spared);
+    return expected.size !== actual.size || [...expected].some((id) => !actual.has(id));
   },
 };
 

@@ -4,13 +4,14 @@
  *
  * Invariants, which decide.test.ts checks for every combination of inputs:
  * - Only a directory without a member's data founds a cluster, restores a backup or joins by log.
- * - A member that may have lost acknowledged data does not vote among others before it is healed.
+ * - A member that may have lost acknowledged data does not vote among others before it is healed,
+ *   unless it runs with `--unsafe-no-fsync`.
  * - Data is set aside only if the other voters are a quorum, or a leader has admitted the member.
- * - A member reports no removal to a peer unless its identity file confirms that it may. Such a
- *   report stops the peer, which may belong to a healthy quorum.
+ * - A member never reports their removal to members that it was forced beside. The report would stop
+ *   their healthy quorum. It reports all other removals.
  */
 import type { MemberRecord } from "../../api/member-change.ts";
-import type { LogIndex, MemberId } from "../../base/ids.ts";
+import type { MemberId } from "../../base/ids.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { clusterIdOf } from "../config/ids.ts";
 import { admissionMarker, type HealMarker, NEW_MEMBER } from "../directory/heal-marker.ts";
@@ -50,7 +51,7 @@ export type Plan =
   | { readonly kind: "join"; readonly identity: Identity; readonly marker?: HealMarker }
   | { readonly kind: "heal"; readonly marker: HealMarker; readonly damage?: Error }
   /** `lostWrites` says why the store is used without the end of its WAL. */
-  | { readonly kind: "restart"; readonly identity: Identity; readonly forcedIndex: LogIndex; readonly lostWrites?: string | undefined }
+  | { readonly kind: "restart"; readonly identity: Identity; readonly lostWrites?: string | undefined }
   /** `running` names the other voters if they are still a quorum. */
   | { readonly kind: "force"; readonly identity: Identity; readonly running: readonly string[] | undefined };
 
@@ -220,7 +221,7 @@ function withData(facts: Facts, data: OpenData): Plan {
   const foreign = errors.foreignData(config, members, memberId);
   if (foreign !== undefined) return reject(foreign);
   const history = founded ?? known?.history;
-  const identity = { memberId, clusterId, members, history, exemptReserve: known?.exemptReserve, spared: sparedBy(known, data) };
+  const identity = { memberId, clusterId, members, history, exemptReserve: known?.exemptReserve, spared: sparedIn(directory, known) };
   if (gap?.kind === "store-behind") return damaged(facts, known, errors.logGap(gap));
   if (config.forceNewCluster) return forced(facts, identity);
   let lostWrites: string | undefined;
@@ -246,16 +247,13 @@ function withData(facts: Facts, data: OpenData): Plan {
         return { kind: "join", identity: placement.identity, marker: admissionMarker(placement.identity, "kept", directory.asides) };
     }
   }
-  return { kind: "restart", identity, forcedIndex: data.forcedIndex, lostWrites };
+  return { kind: "restart", identity, lostWrites };
 }
 
-/**
- * The removed members that must not learn of their removal from this one. Only the identity file
- * says whether they were a running quorum, so a removal that it does not reflect counts too.
- */
-function sparedBy(known: Identity | undefined, { removed }: OpenData): readonly MemberId[] | undefined {
-  const unconfirmed = removed.filter((id) => known?.members.some((member) => member.id === id) ?? true);
-  return unconfirmed.length === 0 ? known?.spared : [...new Set([...(known?.spared ?? []), ...unconfirmed])];
+/** Either of the two records is enough. */
+function sparedIn({ spared }: Directory, known: Identity | undefined): readonly MemberId[] | undefined {
+  const all = [...new Set([...(known?.spared ?? []), ...spared])];
+  return all.length === 0 ? undefined : all;
 }
 
 /**
@@ -279,6 +277,7 @@ function healInPlace(identity: Identity, reason: string): Plan {
 function inQuarantine(facts: Facts, marker: HealMarker | "unreadable"): Plan {
   const { config, directory } = facts;
   const { data } = directory;
+  if (data.kind === "unreadable") return reject(data.error);
   const keptItsData = marker !== "unreadable" && marker.attempt === 0 && data.kind === "open";
   if (config.forceNewCluster)
     return keptItsData && data.appliedTerm > FOUNDING_TERM ? withData(facts, data) : reject(errors.forcedWhileHealing(config));
@@ -298,7 +297,8 @@ function inQuarantine(facts: Facts, marker: HealMarker | "unreadable"): Plan {
 }
 
 /** The member sets its data aside, and the others heal it (docs/internals/adr/0004-healing.md). */
-function damaged({ config, directory: { owner, asides } }: Facts, known: Identity | undefined, damage: Error): Plan {
+function damaged({ config, directory }: Facts, known: Identity | undefined, damage: Error): Plan {
+  const { owner, asides } = directory;
   if (config.forceNewCluster) return reject(errors.forcedOnDamage(config, damage));
   const ids = owner ?? known;
   if (ids === undefined) return reject(errors.unidentified(config, damage));
@@ -309,7 +309,7 @@ function damaged({ config, directory: { owner, asides } }: Facts, known: Identit
     clusterId: ids.clusterId,
     members: known?.members ?? configuredMembers(config),
     history: settledHistoryIdentity(known?.history),
-    spared: known?.spared,
+    spared: sparedIn(directory, known),
     exemptReserve: known?.exemptReserve,
   };
   if (!isHealable(identity)) return reject(errors.notHealable(config, identity, damage));

@@ -10,6 +10,7 @@ import { type HealMarker, removeHealMarker, writeHealMarker } from "../directory
 import { IDENTITY_FILE, type Identity, IdentityFile } from "../directory/identity-file.ts";
 import { RestoreMarker } from "../directory/restore-marker.ts";
 import { removeEarlierReplaced, setAside } from "../directory/set-aside.ts";
+import { writeSpared } from "../directory/spared-files.ts";
 import { FOUNDING_TERM, settledHistoryIdentity } from "../history-identity/history-identity.ts";
 import { FOUNDED_EMPTY, randomHistoryIdentity } from "../history-identity/new-identity.ts";
 import type { MemberData } from "../member/booted.ts";
@@ -129,7 +130,7 @@ async function moveAside({ config, deps: { disk, logger }, files }: Site, { asid
   else logger.warn({ places }, "moved the damaged data aside; it is never deleted automatically");
 }
 
-async function restart(site: Site, { identity, forcedIndex, lostWrites }: PlanOf<"restart">): Promise<MemberData> {
+async function restart(site: Site, { identity, lostWrites }: PlanOf<"restart">): Promise<MemberData> {
   const { logger } = site.deps;
   const files = await site.files.use(identity);
   if (lostWrites !== undefined)
@@ -137,8 +138,10 @@ async function restart(site: Site, { identity, forcedIndex, lostWrites }: PlanOf
       { reason: lostWrites, revision: files.state.store.revision },
       "continuing from the store; any writes after its revision are lost",
     );
+  // Earlier releases recorded them only in the identity file.
+  await recordSpared(site, identity);
   logger.info(positionOf(identity, files), "restarting local member");
-  return memberData(site, files, forcedIndex === 0 ? identity : alone(identity), { soleMemberFrom: forcedIndex });
+  return memberData(site, files, identity, {});
 }
 
 async function force(site: Site, { identity, running }: PlanOf<"force">): Promise<MemberData> {
@@ -150,12 +153,19 @@ async function force(site: Site, { identity, running }: PlanOf<"force">): Promis
     );
   }
   const files = await site.files.use(identity);
+  // First, because the next start applies the removals even if this one crashes.
+  await recordSpared(site, identity);
   const soleMemberFrom = await removeOthers(site, files, identity);
   deps.logger.info(positionOf(identity, files), soleMemberFrom > 0 ? "forcing restart member" : "restarting local member");
   const data = await memberData(site, files, { ...alone(identity), history: randomHistoryIdentity(deps.random) }, { soleMemberFrom });
   // A quarantine ends only when the removal of the other members is durable.
   if (site.directory.marker !== undefined) await removeHealMarker(deps.disk, memberDirectory(config));
   return data;
+}
+
+async function recordSpared({ config, deps, directory }: Site, { spared = [] }: Identity): Promise<void> {
+  const missing = spared.filter((id) => !directory.spared.includes(id));
+  if (missing.length > 0) await writeSpared(deps.disk, memberDirectory(config), missing);
 }
 
 /** Returns the index at which this member is the only one, or 0 if it already is. */

@@ -3,10 +3,9 @@
  * recovers from a crash: it cuts off a torn last write, finishes an interrupted snapshot
  * installation, and rebuilds a damaged store if the WAL is complete.
  */
-import { decodeMemberChange, type MemberRecord } from "../../api/member-change.ts";
+import type { MemberRecord } from "../../api/member-change.ts";
 import { isReadFault } from "../../backend/index.ts";
-import type { LogIndex, MemberId, Revision, Term } from "../../base/ids.ts";
-import { ConfChangeDecodeError, decodeConfChange } from "../../raft/index.ts";
+import type { MemberId, Revision, Term } from "../../base/ids.ts";
 import { Wal, type WalContents, type WalMetadata } from "../../wal/index.ts";
 import { dataPathsOf, memberDirectory, snapshotDirectory } from "../config/directories.ts";
 import { type HealMarker, readHealMarker } from "../directory/heal-marker.ts";
@@ -14,6 +13,7 @@ import { type Identity, readIdentity } from "../directory/identity-file.ts";
 import { isPartialStore, mixedDataText } from "../directory/mixed-data.ts";
 import { RestoreMarker, type Restorer } from "../directory/restore-marker.ts";
 import { asideNames } from "../directory/set-aside.ts";
+import { readSpared } from "../directory/spared-files.ts";
 import { isDamage } from "../failures/damage.ts";
 import { FOUNDING_TERM, type HistoryIdentity } from "../history-identity/history-identity.ts";
 import { foundedOn } from "../history-identity/new-identity.ts";
@@ -34,11 +34,13 @@ export interface Directory {
   readonly owner: WalMetadata | undefined;
   /** The directories of data that was set aside earlier. */
   readonly asides: readonly string[];
+  /** The members that a forced start removed while they were a running quorum. */
+  readonly spared: readonly MemberId[];
   readonly data: Data;
 }
 
 export type Data =
-  /** "unopened": the store has files, and the small files name their owner. */
+  /** "none" and "unopened": the small files name a member, and its store has no files, or has some. */
   | { readonly kind: "no-log"; readonly store: "none" | "blank" | "partial" | "used" | "unopened" }
   /** The small files already rule out a restart. */
   | { readonly kind: "unopened" }
@@ -52,10 +54,6 @@ export interface OpenData extends WalMetadata {
   readonly kind: "open";
   /** As of the store. */
   readonly members: readonly MemberRecord[];
-  /** As of the store, and by a forced start that is in the WAL. */
-  readonly removed: readonly MemberId[];
-  /** The last entry of a forced start that is not applied yet, or 0. */
-  readonly forcedIndex: LogIndex;
   readonly appliedTerm: Term;
   readonly revision: Revision;
   /** Why the WAL and the store are from different histories. */
@@ -77,6 +75,7 @@ const EMPTY: Directory = {
   marker: undefined,
   owner: undefined,
   asides: [],
+  spared: [],
   data: { kind: "no-log", store: "none" },
 };
 
@@ -98,10 +97,12 @@ export async function inspect(options: BootstrapOptions): Promise<{ readonly dir
   const marker = await readHealMarker(disk, memberDirectory(config));
   const identity = await readIdentity(disk, memberDirectory(config), deps.logger);
   const asides = await asideNames(disk, dataPathsOf(config));
-  const found = { ...EMPTY, marker, identity, asides };
+  const found = { ...EMPTY, marker, identity, asides, spared: await readSpared(disk, memberDirectory(config)) };
   if (!(await Wal.exists(disk, config.walDirectory))) {
     const hasFiles = ((await disk.list(snapshotDirectory(config))) ?? []).length > 0;
-    const store = !hasFiles ? "none" : (marker ?? identity) === undefined ? await files.peekAtStore(describeStore) : "unopened";
+    // Even an empty directory gets its store now, so that a member that cannot open one fails before
+    // it promises anything to its peers.
+    const store = (marker ?? identity) === undefined ? await files.peekAtStore(describeStore) : hasFiles ? "unopened" : "none";
     return { directory: { ...found, data: { kind: "no-log", store } }, files };
   }
   const isRuledOut =
@@ -140,14 +141,11 @@ async function describeData(
   const gap = logGapOf(contents, state);
   const lastTerm = gap === undefined ? (entries.at(-1) ?? snapshot).term : appliedTerm;
   const isFounder = lastTerm === FOUNDING_TERM && membership.get(metadata.memberId) !== undefined;
-  const forced = forcedRemovals(contents, appliedIndex);
   return {
     kind: "open",
     memberId: metadata.memberId,
     clusterId: metadata.clusterId,
     members: membership.list(),
-    removed: [...membership.removedIds(), ...forced.map(({ id }) => id)],
-    forcedIndex: forced.at(-1)?.index ?? 0,
     appliedTerm,
     revision: state.store.revision,
     mixed: await mixedDataText({ ...config, disk }, state, contents, identified),
@@ -156,15 +154,4 @@ async function describeData(
     isUntouched: hardState.term === 0 && snapshot.index === 0 && entries.length === 0 && appliedIndex === 0,
     founded: isFounder && !config.forceNewCluster ? await foundedOn(state) : undefined,
   };
-}
-
-/** The unapplied removals of this member's own forced start. No client has requested them. */
-function forcedRemovals({ entries, hardState, metadata }: WalContents, appliedIndex: LogIndex): { id: MemberId; index: LogIndex }[] {
-  if (hardState.vote !== metadata.memberId) return [];
-  return entries.flatMap(({ type, index, term, data }) => {
-    if (type !== "conf-change" || term !== hardState.term || index <= appliedIndex || index > hardState.commit) return [];
-    const change = decodeConfChange(data);
-    const removal = change instanceof ConfChangeDecodeError ? undefined : decodeMemberChange(change.context);
-    return removal?.action === "remove" && removal.requestId === 0n ? { id: removal.member.id, index } : [];
-  });
 }

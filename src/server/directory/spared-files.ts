@@ -1,0 +1,21 @@
+/**
+ * Records `Identity.spared` a second time, as one empty file for each member. A member that forgot
+ * them would report their removal, and so stop a running quorum. Empty files cannot be damaged.
+ */
+import type { Disk } from "../../base/disk.ts";
+import { makeDurableDirectories } from "../../base/durable-directory.ts";
+import { hexId, type MemberId } from "../../base/ids.ts";
+import { idFromHex } from "./identity-file.ts";
+
+export async function readSpared(disk: Disk, memberDirectory: string): Promise<MemberId[]> {
+  const names = (await disk.list(`${memberDirectory}/spared`)) ?? [];
+  return names.filter((name) => /^[0-9a-f]{1,16}$/.test(name)).map(idFromHex);
+}
+
+/** Durable when it resolves. */
+export async function writeSpared(disk: Disk, memberDirectory: string, ids: readonly MemberId[]): Promise<void> {
+  const directory = `${memberDirectory}/spared`;
+  await makeDurableDirectories(disk, [directory]);
+  for (const id of ids) await (await disk.open(`${directory}/${hexId(id)}`, { create: true })).close();
+  await disk.syncDirectory(directory);
+}
