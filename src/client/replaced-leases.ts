@@ -1,9 +1,10 @@
 /**
- * Revokes the leases that are left empty when a key with a TTL is written again and again.
+ * Revokes the leases that are left empty when a key with a TTL is rewritten rapidly.
  *
- * The lease of the previous write stays, because a program may still use or revoke it. The one
- * before it is revoked if it has no keys. It has keys if the program attached some, or if the later
- * writes were in transactions that took the other branch.
+ * A program may have read a lease's ID, and may attach keys to it until its TTL is over. The API
+ * cannot check that a lease is empty and revoke it in one step. So only the leases that would pile up
+ * are revoked, and only after many later writes. A lease with keys stays: the program has attached
+ * some, or the later writes were in transactions that took the other branch.
  */
 import * as api from "../api/index.ts";
 import { crc32 } from "../base/bytes/bytes.ts";
@@ -12,10 +13,16 @@ import type { Caller } from "./retrying-caller.ts";
 /** Between this many and twice as many keys are remembered. */
 const KEYS_MAX = 16_384;
 const REVOCATIONS_MAX = 4096;
+/** A write is a rapid rewrite if it follows the previous one sooner than this. */
+const RAPID_MS = 2000;
+/** So many replaced leases stay, besides those of each key's last two writes. */
+const REPLACED_MAX = 32;
 
 interface Written {
   readonly lease: bigint;
-  /** In monotonic time. */
+  readonly isRapid: boolean;
+  /** Both in monotonic time. */
+  readonly atMs: number;
   readonly endMs: number;
 }
 
@@ -24,6 +31,8 @@ export class ReplacedLeases {
   /** The last two writes, by a hash of the key. A collision only has a lease checked sooner. */
   #recent = new Map<number, readonly [last: Written, previous: Written | undefined]>();
   #older = new Map<number, readonly [last: Written, previous: Written | undefined]>();
+  /** Oldest first. */
+  readonly #replaced: Written[] = [];
   #revocations = 0;
 
   constructor(caller: Caller) {
@@ -39,14 +48,17 @@ export class ReplacedLeases {
       this.#older = this.#recent;
       this.#recent = new Map();
     }
-    this.#recent.set(hash, [{ lease, endMs: nowMs + ttlSeconds * 1000 }, last]);
-    if (previous === undefined || previous.endMs <= nowMs || this.#revocations >= REVOCATIONS_MAX) return;
+    const isRapid = last !== undefined && nowMs - last.atMs < RAPID_MS;
+    this.#recent.set(hash, [{ lease, isRapid, atMs: nowMs, endMs: nowMs + ttlSeconds * 1000 }, last]);
+    if (previous?.isRapid === true) this.#replaced.push(previous);
+    const oldest = this.#replaced.length > REPLACED_MAX ? this.#replaced.shift() : undefined;
+    if (oldest === undefined || oldest.endMs <= nowMs || this.#revocations >= REVOCATIONS_MAX) return;
     this.#revocations += 1;
     const done = (): void => {
       this.#revocations -= 1;
     };
     // After a failure the lease expires by itself.
-    this.#revokeIfEmpty(previous.lease).then(done, done);
+    this.#revokeIfEmpty(oldest.lease).then(done, done);
   }
 
   async #revokeIfEmpty(id: bigint): Promise<void> {

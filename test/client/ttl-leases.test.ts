@@ -34,15 +34,32 @@ test("a program can revoke the lease that it has just replaced", async () => {
   }
 });
 
-test("rewrites with a short TTL leave two leases for each key, and every lease that has a key", async () => {
+test.each([
+  ["the first put, after many rapid rewrites", 0, 100, 0],
+  ["a rewrite, after many slow ones", 1, 40, 2000],
+  ["a rapid rewrite, after a few more", 1, 20, 0],
+])("a program can attach a key to the lease of %s", async (_, before, after, pauseMs) => {
+  await using etcd = await startTestEtcd();
+  const leases: bigint[] = [];
+  while (leases.length <= before + after) {
+    leases.push(await putFor(etcd.client, "k", 99));
+    if (pauseMs > 0) await etcd.advance(pauseMs);
+  }
+  await etcd.client.put("attached", "", { lease: leases[before] as bigint });
+  await etcd.advance(1000);
+  expect(await etcd.client.count("attached")).toBe(1);
+});
+
+test("rapid rewrites with a short TTL leave few leases for each key, and every lease that has a key", async () => {
   await using etcd = await startTestEtcd();
   const { client } = etcd;
+  await putFor(client, "0", 60);
   await client.put("attached", "", { lease: await putFor(client, "0", 60) });
   const rewrite = async (key: number): Promise<void> => {
     for (let round = 0; round < 10; round += 1) await client.put(`${key}`, "", { ttlSeconds: 60 });
   };
   await Promise.all(Array.from({ length: 50 }, (_, key) => rewrite(key)));
-  await leaseCountFallsTo(client, 101);
+  await leaseCountFallsTo(client, 3 * 50 + 32 + 1);
   expect(await client.count("", { prefix: true })).toBe(51);
 });
 
@@ -57,8 +74,8 @@ test("failed attempts to create a key neither pile up leases nor touch the holde
       .commit();
   await create();
   await etcd.advance(30_000);
-  for (let round = 0; round < 20; round += 1) expect((await create()).succeeded).toBe(false);
-  await leaseCountFallsTo(client, 3);
+  for (let round = 0; round < 100; round += 1) expect((await create()).succeeded).toBe(false);
+  await leaseCountFallsTo(client, 4 + 32);
   expect((await client.leases.timeToLive((await client.get("k"))?.lease ?? 0n))?.ttlSeconds).toBeLessThanOrEqual(30);
 });
 
