@@ -1,12 +1,17 @@
 /** Keys with `ttlSeconds`: downtime, wrong clocks and backups. */
+import { readdirSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import * as api from "../../src/api/index.ts";
+import { threadedCodec } from "../../src/backend/segments/codec.ts";
 import { compare, op } from "../../src/client/index.ts";
+import { type ArchiveObject, newestOf, objectAt, parsePath, timelineOf } from "../../src/continuous-backup/format/names.ts";
+import { encodeObject } from "../../src/continuous-backup/format/object.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import { raftRequest } from "../../src/server/consensus/raft-request.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { archived, backup, Site } from "../continuous-backup/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { startCluster } from "../support/cluster.ts";
 import { eventually } from "../support/waiting.ts";
 
@@ -65,9 +70,9 @@ async function checkDowntime(...names: string[]): Promise<void> {
 
 test("L9: downtime counts for a key with a TTL, and not for a lease", () => checkDowntime("a"));
 
-inFull("no member of a cluster returns an expired key after downtime", () => checkDowntime("a", "b", "c"));
+test("no member of a cluster returns an expired key after downtime", () => checkDowntime("a", "b", "c"));
 
-inFull("a read that waits for a quorum does not return a key that expired during the outage", async () => {
+test("a read that waits for a quorum does not return a key that expired during the outage", async () => {
   const { cluster, setClocks } = await start("a", "b");
   const member = cluster.member("a");
   await member.client.put("code", "", { ttlSeconds: 600 });
@@ -77,7 +82,7 @@ inFull("a read that waits for a quorum does not return a key that expired during
   expect((await Promise.all([existing(member, "code"), cluster.start("b")]))[0]).toEqual([]);
 });
 
-inFull("one wrong clock of three neither sets nor passes a deadline", async () => {
+test("one wrong clock of three neither sets nor passes a deadline", async () => {
   const { cluster, setClocks } = await start("a", "b", "c");
   const leader = await cluster.leader();
   setClocks(-HOUR_MS, [leader.name]);
@@ -182,6 +187,32 @@ test("a restore from a continuous backup keeps the deadlines", async () => {
   const clock = new SettableClock();
   clock.offsetMs = HOUR_MS;
   expect(await existing(await site.start("new", { clock }), "short", "long", "week")).toEqual(["week"]);
+});
+
+test("L11: a restore drops the stored deadlines if an earlier release has continued the backup", async () => {
+  await using site = new Site();
+  const old = await site.start("old");
+  await old.client.put("short", "", { ttlSeconds: 90 });
+  await archived(old);
+  await old.close();
+  const objects = readdirSync(site.bucket, { recursive: true }).flatMap((path) => parsePath(String(path)) ?? []);
+  const tail = newestOf(objects) as ArchiveObject;
+  const { path } = objectAt(timelineOf(tail), { ...tail, sequence: tail.sequence + 1, id: "f".repeat(16), parent: tail.id }, "changes");
+  await writeFile(join(site.bucket, path), encodeObject({ path, previous: tail.path }, [], { codec: threadedCodec }));
+  expect(await backup("restore", site.url, "--data-dir", site.path("new"))).toMatchObject({ status: 0 });
+  const clock = new SettableClock();
+  clock.offsetMs = HOUR_MS;
+  expect(await existing(await site.start("new", { clock }), "short")).toEqual(["short"]);
+});
+
+test("a single node counts downtime for a key that is put while it raises its format level", async () => {
+  const { cluster, setClocks } = await start("a");
+  const { client, server } = cluster.member("a");
+  const memberAttributes = api.MemberAttributes.create({ name: "a" });
+  await server.serviceCore.propose(raftRequest("member-attributes-set", { memberId: server.memberId, memberAttributes }), {});
+  await client.put("first", "", { ttlSeconds: 90 });
+  setClocks(HOUR_MS);
+  expect(await existing({ client }, "first")).toEqual([]);
 });
 
 test("L11: the start of an earlier release drops the stored deadlines, until all members understand them again", async () => {

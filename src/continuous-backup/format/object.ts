@@ -27,6 +27,8 @@ export interface Header {
   readonly changedBytes?: number;
   /** True for changes that were read from the store (see `upload/contents.ts`). */
   readonly bridge?: boolean;
+  /** True if the uploader archives the deadline rows of leases. Releases before 0.5.0 do not. */
+  readonly deadlines?: boolean;
   /** The log entry at the point's index (see `upload/evidence.ts`). */
   readonly entry?: Fingerprint | undefined;
   /** A keyed hash of the first row of the point's revision. */

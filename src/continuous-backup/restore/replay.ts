@@ -97,11 +97,12 @@ export async function replay(
 async function replayPlan(archive: Archive, plan: readonly ArchiveObject[], target: Target, sink: RevisionSink): Promise<ReplayState> {
   const state = new ReplayState(plan[0] as ArchiveObject, target);
   for await (const [object, chunks] of downloads(archive, plan)) {
-    const { bridge } = await decodeObject(object.path, chunks, {
+    const { bridge, deadlines } = await decodeObject(object.path, chunks, {
       ...archive.coding,
       onBlock: (block) => sink.add(state.apply(object, block)),
     });
     state.finish(object);
+    if (deadlines !== true) state.dropDeadlines();
     if (bridge !== true || !state.isAtTarget || state.mark.revision === object.revision) continue;
     state.mayBeEarlier = target.timeMs !== undefined;
     archive.onWarning(
@@ -120,6 +121,7 @@ export class ReplayState implements Replayed {
   readonly #target: Target;
   /** The revision of the last record that was read, which may be past the target. */
   #revision: Revision;
+  #mayHaveDeadlines = false;
 
   constructor(start: Mark, target: Target) {
     this.mark = start;
@@ -148,6 +150,13 @@ export class ReplayState implements Replayed {
     if (this.#revision !== revision) throw new DamagedObjectError(path, `ends at revision ${this.#revision}`);
   }
 
+  /** An earlier release acknowledges keep-alives without moving a deadline, which is then too early. */
+  dropDeadlines(): void {
+    if (!this.#mayHaveDeadlines) return;
+    this.#mayHaveDeadlines = false;
+    for (const name of this.rows.allKeys()) if (name.charCodeAt(0) === RowSpace.deadline) this.rows.delete(name);
+  }
+
   #onMark(path: string, mark: Mark): void {
     if (mark.revision !== this.#revision && mark.revision !== this.#revision + 1) {
       throw new DamagedObjectError(path, `goes from revision ${this.#revision} to ${mark.revision}`);
@@ -159,6 +168,7 @@ export class ReplayState implements Replayed {
 
   #onRow(path: string, { kind, key, value }: RecordReader): void {
     const name = keyStringOf(key);
+    this.#mayHaveDeadlines ||= key[0] === RowSpace.deadline;
     if (kind === RecordKind.reset) this.rows.clear();
     else if (kind === RecordKind.delete) this.rows.delete(name);
     else if (kind !== RecordKind.put && kind !== RecordKind.putIfAbsent) throw new DamagedObjectError(path, `has a record of kind ${kind}`);

@@ -242,7 +242,7 @@ export class TimelineWriter {
     const { bucket, coding, signal } = this.#context;
     let bytes = 0;
     async function* counted(): AsyncGenerator<Uint8Array, void, undefined> {
-      for await (const chunk of encodeObject(header, blocks, coding)) {
+      for await (const chunk of encodeObject({ ...header, deadlines: true }, blocks, coding)) {
         bytes += chunk.length;
         yield chunk;
       }

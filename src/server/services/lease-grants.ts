@@ -22,8 +22,9 @@ export async function withLeaseTerms<T>(core: GrantCore, { id, ttl }: { id: bigi
   const holdsDeadline = deadlineOf(id) !== undefined;
   if (!(holdsDeadline || isDeadlineRequest(id)) || ttl > LEASE_TTL_SECONDS_MAX) return grant(id, 0);
   const deadlineMs = await core.quorumClock.deadlineAfter(ttl);
-  const { storesDeadlines, lessor } = core.state;
-  const storedMs = storesDeadlines ? deadlineMs : 0;
+  const { storesDeadlines, lessor, membership } = core.state;
+  // A single node raises its level as it starts, so that entry is ahead of this one in the log.
+  const storedMs = storesDeadlines || membership.size === 1 ? deadlineMs : 0;
   if (holdsDeadline && !storesDeadlines) {
     const message = `etcdserver: lease ID ${id.toString(16)} is reserved until all members run holdfast 0.5.0 or later; choose another ID, or 0 for a generated one`;
     throw new EtcdError("reserved-lease-id", GrpcCode.InvalidArgument, message);
