@@ -45,6 +45,15 @@ async function outlastRetention(site: Site, name: string): Promise<void> {
 
 const statesOf = async (site: Site): Promise<string[]> => (await timelinesOf(site.url)).map(({ state }) => state);
 
+it("backup delete protects the unrelated timeline that was written last, and deletes the other", async () => {
+  await using site = new Site();
+  const production = await run(site, "production");
+  const other = await run(site, "other", { initialClusterToken: "other" });
+  await run(site, "production");
+  expect((await backup("delete", site.url, "--timeline", production.timeline)).stderr).toContain("has the newest state");
+  expect(await backup("delete", site.url, "--timeline", other.timeline)).toMatchObject({ status: 0 });
+});
+
 describe("the retention", { timeout: 60_000 }, () => {
   it("keeps the timeline with the writes after a restored point, until the operator deletes it", async () => {
     await using site = new Site();

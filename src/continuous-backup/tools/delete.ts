@@ -10,7 +10,8 @@ export function deleteFromArchive(name: string, options: ArchiveOptions): Promis
   return withArchive(options, async (archive, timelines) => {
     const names = await listTimelines(archive.bucket, archive.signal);
     if (!names.includes(name)) throw new ArchiveError(`the backup has no timeline ${name}, only ${names.join(", ")}`);
-    if (defaultTimelines(timelines).every((current) => current.name === name)) {
+    const [writtenLast] = defaultTimelines(timelines).toSorted((a, b) => b.newest.timeMs - a.newest.timeMs);
+    if (writtenLast === undefined || writtenLast.name === name) {
       throw new ArchiveError(`timeline ${name} has the newest state of the backup: to delete it anyway, remove its folder`);
     }
     return deleteTimeline(archive, name, timelines.find((timeline) => timeline.name === name)?.newest);
