@@ -1,13 +1,12 @@
 /** Mistakes that are detected at the start, with members that have no client URLs. */
 
-import { cpSync, renameSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { hasMoved } from "../../src/server/config/advertised-urls.ts";
 import { recordingLogger } from "../peer/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
@@ -39,7 +38,7 @@ test("editing initialCluster from one member to three is rejected by the new mem
   expect(await get(again, "key")).toBe("1");
 });
 
-inFull("a second cluster stops when the first one returns, unless it holds data", async () => {
+test("a second cluster stops when the first one returns, unless it holds data", async () => {
   const port = await freePorts(3);
   const urlOf = (name: string): string => `http://127.0.0.1:${port + "abc".indexOf(name)}`;
   const initialCluster = [..."abc"].map((name) => `${name}=${urlOf(name)}`).join();
@@ -66,7 +65,7 @@ inFull("a second cluster stops when the first one returns, unless it holds data"
   }
 });
 
-inFull("a member with emptied snap and wal heals under its id while the cluster lists it", async () => {
+test("a member with emptied snap and wal heals under its id while the cluster lists it", async () => {
   cluster = await startCluster(["a", "b", "c"], NO_CLIENT_URLS);
   const { id } = cluster.member("b");
   await cluster.stop("b");
@@ -75,19 +74,22 @@ inFull("a member with emptied snap and wal heals under its id while the cluster 
   expect(cluster.member("b").id).toBe(id);
 });
 
-inFull("a member with emptied snap and wal joins a cluster with another ID that has added it", async () => {
+test("a member with emptied snap and wal joins a cluster with another ID that has added it", async () => {
   cluster = await startCluster(["a", "b"]);
   await Promise.all(["a", "b"].map(cluster.stop));
   rmSync(cluster.directory("a"), { recursive: true });
   for (const name of ["snap", "wal"]) rmSync(join(cluster.directory("b"), "member", name), { recursive: true });
+  const spared = join(cluster.directory("b"), "member/spared");
+  mkdirSync(spared);
   const other = await cluster.start("a", { initialCluster: "a=http://a.test:2380" });
   await other.ready;
   const { member } = await other.services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: ["http://b.test:2380"] }), {});
   await (await cluster.start("b", { initialClusterState: "existing" })).ready;
   expect(cluster.member("b").id).toBe(member?.id.toString(16));
+  expect(existsSync(spared)).toBe(false);
 });
 
-inFull("a wiped member that has gained client URLs starts only in quarantine", async () => {
+test("a wiped member that has gained client URLs starts only in quarantine", async () => {
   cluster = await startCluster(["a", "b", "c"], NO_CLIENT_URLS);
   await get(cluster.member("a"), "key");
   await Promise.all(["b", "c"].map(cluster.stop));
@@ -112,7 +114,7 @@ test("a restarted member in memory heals if the others are a quorum, and is reje
   await expect(cluster.start("b")).rejects.toThrow(/has already been bootstrapped: .*--force-new-cluster/);
 });
 
-inFull("a single node with an outdated WAL starts on a copy, but not in the original directory", async () => {
+test("a single node with an outdated WAL starts on a copy, but not in the original directory", async () => {
   cluster = await startCluster(["a"], NO_CLIENT_URLS);
   const [wal, copy] = [join(cluster.directory("a"), "member/wal"), join(cluster.directory("a"), "copy")];
   cpSync(wal, copy, { recursive: true });
@@ -126,7 +128,7 @@ inFull("a single node with an outdated WAL starts on a copy, but not in the orig
   expect(await get(cluster.member("a"), "key")).toBe("later");
 });
 
-inFull("a member with an outdated WAL keeps its store after a crash that follows the heal marker", async () => {
+test("a member with an outdated WAL keeps its store after a crash that follows the heal marker", async () => {
   cluster = await startCluster(["a", "b", "c"], NO_CLIENT_URLS);
   const [wal, copy] = [join(cluster.directory("a"), "member/wal"), join(cluster.directory("a"), "copy")];
   cpSync(wal, copy, { recursive: true });

@@ -19,3 +19,7 @@ export async function writeSpared(disk: Disk, memberDirectory: string, ids: read
   for (const id of ids) await (await disk.open(`${directory}/${hexId(id)}`, { create: true })).close();
   await disk.syncDirectory(directory);
 }
+
+export function removeSpared(disk: Disk, memberDirectory: string): Promise<void> {
+  return disk.removeTree(`${memberDirectory}/spared`);
+}

@@ -10,7 +10,7 @@ import { type HealMarker, removeHealMarker, writeHealMarker } from "../directory
 import { IDENTITY_FILE, type Identity, IdentityFile } from "../directory/identity-file.ts";
 import { RestoreMarker } from "../directory/restore-marker.ts";
 import { removeEarlierReplaced, setAside } from "../directory/set-aside.ts";
-import { writeSpared } from "../directory/spared-files.ts";
+import { removeSpared, writeSpared } from "../directory/spared-files.ts";
 import { FOUNDING_TERM, settledHistoryIdentity } from "../history-identity/history-identity.ts";
 import { FOUNDED_EMPTY, randomHistoryIdentity } from "../history-identity/new-identity.ts";
 import type { MemberData } from "../member/booted.ts";
@@ -59,6 +59,7 @@ export async function execute(plan: Exclude<Plan, { kind: "wait" }>, site: Site)
 
 async function clear({ config, deps: { disk } }: Site, { leftovers }: PlanOf<"clear">): Promise<void> {
   if (leftovers === "restore") return new RestoreMarker(disk, config).discard();
+  await removeSpared(disk, memberDirectory(config));
   await disk.remove(`${memberDirectory(config)}/${IDENTITY_FILE}`);
   await removeHealMarker(disk, memberDirectory(config));
 }
