@@ -80,7 +80,7 @@ const singleVoter: Check = ({ members, voters }) => {
   const summary = `The cluster has shrunk to one voter. Only ${namesOf(voters)} may have the newest writes, and no replica serves without it.`;
   const advice =
     "Start the other replicas, which get their votes back. With persistent volumes, set shrinkOnClose: false (--shrink-on-close=false). " +
-    "If one replica is intended, list only it in peers, or set bootstrapExpect: 1.";
+    "If one replica is intended, remove the others with `member remove`, and list only it in peers (with dns, set bootstrapExpect: 1).";
   return [finding("single-voter", members.length > 1 ? "warning" : "note", voters, summary, advice)];
 };
 
