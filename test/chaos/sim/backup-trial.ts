@@ -1,7 +1,7 @@
 /**
  * The members back up continuously during the whole run, with all of its faults. At the end the
- * archive must reach the newest revision (A1), be complete (A2), and yield only states that the
- * cluster had (A3). An idle cluster must upload nothing (A4). Only a plan that asks has a backup.
+ * archive must reach the newest revision (B1), be complete (B2), and yield only states that the
+ * cluster had (B3). An idle cluster must upload nothing (B4). Only a plan that asks has a backup.
  */
 
 import { type BackendRow, isLinkKey, RowSpace } from "../../../src/backend/index.ts";
@@ -96,7 +96,7 @@ export class BackupTrial {
     const isCurrent = (): boolean =>
       statuses().some(({ archivedRevision }) => archivedRevision >= revision) && statuses().every(({ lagMs }) => lagMs < 1000);
     if (!(await world.until(isCurrent, CATCH_UP_MS, 500))) {
-      world.violate("A1", `the backup does not reach revision ${revision}: ${JSON.stringify(statuses())}`);
+      world.violate("B1", `the backup does not reach revision ${revision}: ${JSON.stringify(statuses())}`);
       return;
     }
     await this.#checkIdle();
@@ -111,14 +111,14 @@ export class BackupTrial {
       if (timeline.prunedUpTo >= 0) world.count("backup pruned");
       // A crash may have left the last snapshot of an earlier timeline unfinished.
       const problems = (await verifyTimeline(archive, timeline)).problems.filter((problem) => !problem.includes("has not finished"));
-      if (problems.length > 0) world.violate("A2", problems.join("; "));
+      if (problems.length > 0) world.violate("B2", problems.join("; "));
       for (const { from, to } of ranges) {
         const points = Array.from({ length: POINTS_PER_RANGE }, () => this.#dice.between(from.revision, to.revision));
         for (const point of [from.revision, ...points, to.revision])
           if (await this.#checkPoint(timeline, point)) newest = Math.max(newest, point);
       }
     }
-    if (newest < revision) world.violate("A1", `the backup can be restored up to revision ${newest}, not ${revision}`);
+    if (newest < revision) world.violate("B1", `the backup can be restored up to revision ${newest}, not ${revision}`);
   }
 
   async #checkIdle(): Promise<void> {
@@ -128,7 +128,7 @@ export class BackupTrial {
     await world.sleep(70_000);
     const { writes } = this.#bucket;
     await world.sleep(70_000);
-    if (world.log.length === entries && this.#bucket.writes > writes) world.violate("A4", "an idle cluster has written to the bucket");
+    if (world.log.length === entries && this.#bucket.writes > writes) world.violate("B4", "an idle cluster has written to the bucket");
   }
 
   /** False for a point of a second cluster, whose history is not recorded. */
@@ -146,7 +146,7 @@ export class BackupTrial {
     };
     const { mark, rows } = await replay(archive, timeline, { revision }, { reset: () => restored.clear(), add });
     world.count(isExact ? "backup restore" : "backup restore within a bridge");
-    const wrong = (what: string): void => world.violate("A3", `revision ${revision} of ${timeline.name}, from ${last.path}: ${what}`);
+    const wrong = (what: string): void => world.violate("B3", `revision ${revision} of ${timeline.name}, from ${last.path}: ${what}`);
     if (mark.revision !== revision) wrong(`it is revision ${mark.revision}`);
     const compacted = compactionMarks.decode(rows.get(keyStringOf(compactionMarks.askedKey)));
     const problem = this.#compareRows(restored, revision, compacted);
