@@ -63,11 +63,15 @@ async function main(): Promise<void> {
   };
   const shortRun = async (): Promise<string | undefined> => {
     const report = await pool.perform({ seed: first, deploys: REPLAY_DEPLOYS });
-    return report.kind === "judged" ? report.hash : undefined;
+    if (report.kind === "judged" && report.violation === undefined) return report.hash;
+    console.log(report.kind === "judged" ? describe(first, report) : `seed ${first}: FAILED ${report.message}`);
+    verdicts.push(false);
+    return undefined;
   };
   const hash = seeds.length > 1 ? await shortRun() : undefined;
   await Promise.all(Array.from({ length: jobs }, work));
-  if (hash !== undefined && hash !== (await shortRun())) {
+  const secondHash = hash === undefined ? undefined : await shortRun();
+  if (secondHash !== undefined && secondHash !== hash) {
     console.log(`seed ${first}: FAILED two runs of ${REPLAY_DEPLOYS} deploys differ`);
     verdicts.push(false);
   }
