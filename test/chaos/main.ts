@@ -1,7 +1,7 @@
 /**
  * `npm run chaos`: scenarios with real processes, each with its verdict; the last line is `N
- * passed, N failed`. A failed scenario keeps its directory (data and logs of all members) and says
- * the seed that makes the same requests and faults again.
+ * passed, N failed, N skipped`. A failed scenario keeps its directory (data and logs of all
+ * members) and says the seed that makes the same requests and faults again.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -156,7 +156,7 @@ async function perform(scenario: Scenario, options: Options, seed: number, hurry
     const timeUp = new Promise<never>((_, reject) => {
       timer = setTimeout(() => reject(new ScenarioFailure(`does not come to an end within ${limitMs / 1000} s`)), limitMs);
     });
-    await Promise.race([scenario.run(stage), timeUp, ending]);
+    await Promise.race([stage.run(scenario), timeUp, ending]);
   } catch (error) {
     outcome = error instanceof ScenarioSkipped ? "skipped" : false;
     why =

@@ -36,6 +36,8 @@ export interface StageOptions {
   readonly rounds?: number | undefined;
   /** After so many no more rounds are begun, where a scenario can do fewer. */
   readonly seconds?: number | undefined;
+  /** Default: this machine's load average per processor. */
+  readonly machineLoad?: () => number;
 }
 
 /** More work in the queue than this for each processor, and times say nothing about the server. */
@@ -55,6 +57,8 @@ export class Stage {
   readonly directory: string;
   readonly portBase: number;
   readonly notes: string[] = [];
+  readonly #machineLoad: () => number;
+  readonly #waived: string[] = [];
   readonly #clusters: ProcessCluster[] = [];
   readonly #loads: { stop(): Promise<void> }[] = [];
 
@@ -69,6 +73,13 @@ export class Stage {
     this.#lastRoundMs = performance.now() + 1000 * (options.seconds ?? Number.POSITIVE_INFINITY);
     this.directory = options.directory;
     this.portBase = options.portBase;
+    this.#machineLoad = options.machineLoad ?? (() => (loadavg()[0] ?? 0) / availableParallelism());
+  }
+
+  /** @throws ScenarioSkipped if the scenario passed only because a limit was waived. */
+  async run(scenario: Pick<Scenario, "run">): Promise<void> {
+    await scenario.run(this);
+    if (this.#waived.length > 0) throw new ScenarioSkipped(`limits waived on a busy machine: ${this.#waived.join("; ")}`);
   }
 
   /** How often to do something: so often in the bounded selection, so often in the long run. */
@@ -119,14 +130,15 @@ export class Stage {
   }
 
   /**
-   * Judges a time: on a machine that is busy with other things it is only noted. @throws
-   * ScenarioFailure
+   * Checks a duration. A busy machine waives the limit, and the scenario continues so that its other
+   * checks can still fail. @throws ScenarioFailure
    */
   requireWithin(what: string, ms: number, limitMs: number): void {
-    const perProcessor = (loadavg()[0] ?? 0) / availableParallelism();
+    const perProcessor = this.#machineLoad();
     if (ms <= limitMs) return;
     const text = `${what}: ${Math.round(ms)} ms, more than ${limitMs}`;
     if (perProcessor <= BUSY_LOAD) throw new ScenarioFailure(text);
+    this.#waived.push(what);
     this.note(`${text}; not judged, the machine is busy (load ${perProcessor.toFixed(1)} for each processor)`);
   }
 
