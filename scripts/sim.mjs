@@ -1,6 +1,6 @@
 /**
- * `npm run sim [-- options]` simulates clusters under faults, and ends with `N passed, N failed`.
- * `--help` lists the options.
+ * `npm run sim [-- options]` simulates clusters under faults, and ends with `N passed, N failed, N
+ * skipped`. `--help` lists the options.
  */
 import { endLike, runNode } from "./lib/child.mjs";
 import { prepareSimulator } from "./lib/setup.mjs";

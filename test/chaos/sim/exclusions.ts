@@ -44,7 +44,7 @@ export const EXCLUSIONS = {
       "Flags that name only the member itself found a second cluster during a partition. Update `--initial-cluster` when a cluster grows.",
   },
   "undetected-rollback": {
-    excludes: "All checks after a rolled-back member has broken a promise, before anything could reveal the rollback (`excuse`).",
+    excludes: "Double votes, two leaders, diverging logs and stale reads after a rolled-back member has broken a promise (excuses.ts).",
     limit: "Never restore one member from a disk or VM snapshot. Only a peer that has seen its later state can detect that.",
   },
   "flipped-bit-not-healed": {

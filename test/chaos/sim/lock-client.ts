@@ -190,8 +190,7 @@ export class ElectionClient extends Holder {
           });
         }
       })();
-      // Whatever ends it: another one begins.
-      await Promise.race([reading.catch(() => undefined), gone]);
+      await Promise.race([reading.catch((error: unknown) => world.checkRejection(machine, life, error)), gone]);
       stop.cancel();
       await world.sleep(dice.exponential(300));
     }

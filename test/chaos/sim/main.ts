@@ -1,7 +1,7 @@
 /**
  * `npm run sim`: whole clusters in simulated time, one per seed, with every fault that the plan of
- * the seed has. The last line is `N passed, N failed`. A seed that fails is made smaller and stored
- * among the regressions; `--seed S` runs one seed again and tells what happens in it.
+ * the seed has. The last line is `N passed, N failed, N skipped`. A seed that fails is made smaller
+ * and stored among the regressions; `--seed S` runs one seed again and tells what happens in it.
  */
 import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
@@ -145,8 +145,11 @@ function planOptions(options: Options): PlanOptions {
   };
 }
 
-/** Runs one plan here, with its story on standard output. True if nothing is wrong with it. */
-async function replay(plan: Plan, options: Options): Promise<boolean> {
+/** A seed is skipped if an excused violation ended it before all checks were made. */
+type Tally = Record<"passed" | "failed" | "skipped", number>;
+
+/** Runs one plan here, with its story on standard output. */
+async function replay(plan: Plan, options: Options): Promise<Tally> {
   const trace = (now: number, who: string, what: string): void => console.log(`${(now / 1000).toFixed(4).padStart(10)} ${who}: ${what}`);
   if (!options.quiet) console.log(JSON.stringify({ ...plan, faults: undefined, operator: undefined, clients: undefined }));
   const before = process.cpuUsage();
@@ -158,10 +161,12 @@ async function replay(plan: Plan, options: Options): Promise<boolean> {
   console.log(summary.text(performance.now() - started, 1));
   console.log(`trace hash ${report.hash}`);
   if (report.violation !== undefined) console.log(`seed ${plan.seed}: ${report.violation.message}`);
-  return report.violation === undefined;
+  if (report.excused !== undefined) console.log(`seed ${plan.seed} skipped: ${report.excused}`);
+  const [failed, skipped] = [Number(report.violation !== undefined), Number(report.excused !== undefined)];
+  return { passed: 1 - failed - skipped, failed, skipped };
 }
 
-async function replayOne(options: Options): Promise<boolean> {
+async function replayOne(options: Options): Promise<Tally> {
   if (options.regression === undefined) return replay(makePlan(options.seed ?? 1, planOptions(options)), options);
   const { regression } = options;
   const name = regressionNames().find((one) => one.includes(regression));
@@ -170,7 +175,7 @@ async function replayOne(options: Options): Promise<boolean> {
 }
 
 /** Runs many seeds; gives how many passed and failed. */
-async function hunt(options: Options): Promise<{ passed: number; failed: number }> {
+async function hunt(options: Options): Promise<Tally> {
   const summary = new Summary();
   const { days } = options;
   const seeds =
@@ -186,9 +191,10 @@ async function hunt(options: Options): Promise<{ passed: number; failed: number 
   console.log(`first seed ${options.from}`);
   let passed = 0;
   let failed = 0;
+  let skipped = 0;
   const progress = setInterval(() => {
     const of = Number.isFinite(seeds) ? ` of ${seeds}` : "";
-    process.stderr.write(`${passed + failed}${of} seeds, ${failed} failed; ${summary.short(performance.now() - started)}\n`);
+    process.stderr.write(`${passed + failed + skipped}${of} seeds, ${failed} failed; ${summary.short(performance.now() - started)}\n`);
   }, PROGRESS_MS);
 
   const fail = async (plan: Plan, check: string, message: string): Promise<void> => {
@@ -227,7 +233,7 @@ async function hunt(options: Options): Promise<{ passed: number; failed: number 
     const first = await pool.perform({ kind: "run", plan, verify });
     if (first.kind !== "ran") return fail(plan, "", first.kind === "crashed" ? first.message : "");
     summary.add(first.report, first.cpuMs);
-    const { violation } = first.report;
+    const { violation, excused } = first.report;
     if (violation !== undefined) return fail(plan, violation.check, violation.message);
     if (seed % 100 < options.twice) {
       const again = await second.perform({ kind: "run", plan, verify });
@@ -235,7 +241,11 @@ async function hunt(options: Options): Promise<{ passed: number; failed: number 
         return fail(plan, "", again.kind === "crashed" ? again.message : "a second run of the same seed went differently");
       summary.repeated += 1;
     }
-    passed += 1;
+    if (excused === undefined) passed += 1;
+    else {
+      skipped += 1;
+      console.log(`seed ${seed} skipped: ${excused}`);
+    }
   };
 
   const work = async (): Promise<void> => {
@@ -251,7 +261,7 @@ async function hunt(options: Options): Promise<{ passed: number; failed: number 
   second.close();
   console.log(summary.text(performance.now() - started, options.jobs));
   console.log(`the same seeds again: --from ${options.from} --seeds ${next - options.from}`);
-  return { passed, failed };
+  return { passed, failed, skipped };
 }
 
 /** Costly assertions inside the members in one run of ten. */
@@ -278,12 +288,9 @@ if (typeof options === "string") {
   process.exitCode = 2;
 } else if (options.mutants.length > 0) {
   process.exitCode = await runMutated(options.mutants, process.argv.slice(2));
-} else if (options.seed !== undefined || options.regression !== undefined) {
-  const passed = await replayOne(options);
-  console.log(passed ? "1 passed, 0 failed" : "0 passed, 1 failed");
-  process.exitCode = passed ? 0 : 1;
 } else {
-  const { passed, failed } = await hunt(options);
-  console.log(`${passed} passed, ${failed} failed`);
+  const isReplay = options.seed !== undefined || options.regression !== undefined;
+  const { passed, failed, skipped } = await (isReplay ? replayOne(options) : hunt(options));
+  console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
   process.exitCode = failed === 0 ? 0 : 1;
 }

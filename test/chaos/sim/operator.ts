@@ -290,10 +290,10 @@ export async function checkHashes(world: World): Promise<boolean> {
     if (life.server.store.compactRevision > revision) continue;
     try {
       await world.oracle.checkHash(life.server.store, revision, machine.name);
-    } catch {
+    } catch (error) {
       // Compacted or closed meanwhile.
+      world.checkRejection(machine, life, error);
     }
-    if (life.dead) continue;
   }
   return true;
 }

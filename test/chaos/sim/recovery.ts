@@ -8,11 +8,14 @@
  * - O4: a member whose data is intact never enters quarantine.
  * - O5: a wiped member acknowledges entries only after a quarantine.
  */
+import type { MemberId } from "../../../src/base/ids.ts";
 import type { Message } from "../../../src/raft/index.ts";
 import type { WalContents } from "../../../src/wal/index.ts";
 import type { DataLossFault } from "./data-loss-faults.ts";
+import { isExplainedByRollback } from "./excuses.ts";
 import { ForgottenPromises } from "./forgotten-promises.ts";
 import type { Life, Machine } from "./machine.ts";
+import type { Violation } from "./violation.ts";
 import type { World } from "./world.ts";
 
 interface Loss {
@@ -31,8 +34,8 @@ const NONE = -1;
 const STOPS_TO_GIVE_UP = 3;
 
 export class Recovery {
-  /** Set when a rolled-back member broke a promise that it could not know of. Says how. */
-  excuse: string | undefined;
+  /** The promises that rolled-back members broke unknowingly, by their description. */
+  readonly #excuses = new Map<string, (violation: Violation) => boolean>();
   readonly #world: World;
   readonly #losses = new Map<Machine, Loss>();
   readonly #histories = new Map<Machine, number>();
@@ -57,6 +60,12 @@ export class Recovery {
     machine.isOutsider = false;
     this.#losses.delete(machine);
     this.#histories.delete(machine);
+  }
+
+  /** Describes the broken promise that explains the violation, if one does. */
+  excuseFor(violation: Violation): string | undefined {
+    for (const [excuse, explains] of this.#excuses) if (explains(violation)) return excuse;
+    return undefined;
   }
 
   hasLostData(machine: Machine): boolean {
@@ -88,13 +97,13 @@ export class Recovery {
       this.#world.trace(machine.name, "counts as healthy again");
       life.wasQuarantined = false;
       this.forget(machine);
-    } else if (server.isLeader && loss?.promises?.areKeptBy(server) === false) this.#excuse(machine, "leads");
+    } else if (server.isLeader && loss?.promises?.areKeptBy(server) === false) this.#excuse(server.memberId, "leads", false);
   }
 
   sent(message: Message, from: Machine, to: Machine): void {
     if (this.#losses.size === 0) return;
     const breach = from.server === undefined ? undefined : this.#losses.get(from)?.promises?.breachIn(message, from.server);
-    if (breach !== undefined) this.#excuse(from, breach);
+    if (breach !== undefined) this.#excuse(message.from, breach, !message.type.startsWith("vote-"));
     // The first entries name the founders, and are equal in all histories with the same flags.
     if (message.type !== "append-response" || message.rejected || message.index <= this.#world.founders) return;
     const [own, leaders] = [this.#historyOf(from), this.#historyOf(to)];
@@ -141,9 +150,10 @@ export class Recovery {
     this.#histories.set(machine, this.#lastHistory);
   }
 
-  #excuse(machine: Machine, what: string): void {
-    if (this.excuse !== undefined) return;
-    this.excuse = `${machine.name} ${what} before anything revealed its rollback`;
-    this.#world.trace("world", `from here on Raft promises nothing: ${this.excuse}`);
+  #excuse(member: MemberId, what: string, followsDeposedLeader: boolean): void {
+    const excuse = `${this.#world.nameOf(member)} ${what} before anything revealed its rollback`;
+    if (this.#excuses.has(excuse)) return;
+    this.#excuses.set(excuse, (violation) => isExplainedByRollback(violation, member, followsDeposedLeader));
+    this.#world.trace("world", `from here on Raft is not safe: ${excuse}`);
   }
 }

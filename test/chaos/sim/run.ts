@@ -21,11 +21,15 @@ export interface RunOptions {
   readonly trace?: TraceLine | undefined;
   /** Costly assertions inside the members, too. */
   readonly verify?: boolean | undefined;
+  /** Lets a test of the simulator schedule its own events. */
+  readonly onBegin?: (world: World) => void;
 }
 
 export interface RunReport {
   readonly seed: number;
   readonly violation: Violation | undefined;
+  /** The violation that ended the run, and its excuse. The remaining checks were not made. */
+  readonly excused: string | undefined;
   /** Equal plans give equal hashes. */
   readonly hash: string;
   readonly simulatedMs: number;
@@ -66,7 +70,9 @@ async function runOnce(plan: Plan, options: RunOptions, stacks: boolean): Promis
   const onRejection = (reason: unknown): void => world.onUnhandledRejection(reason);
   process.on("unhandledRejection", onRejection);
   try {
-    return await play(world, plan, stacks);
+    options.onBegin?.(world);
+    const makeReport = await play(world, plan, stacks);
+    return makeReport();
   } finally {
     // Rejections that nobody looked at are told at the end of a turn.
     await new Promise((resolve) => setImmediate(resolve));
@@ -76,7 +82,7 @@ async function runOnce(plan: Plan, options: RunOptions, stacks: boolean): Promis
   }
 }
 
-function play(world: World, plan: Plan, stacks: boolean): Promise<RunReport> {
+function play(world: World, plan: Plan, stacks: boolean): Promise<() => RunReport> {
   const records: WatchRecords = { streams: [], spans: [] };
   const operator = new Operator(world);
   const load = plan.rate === undefined ? undefined : new SteadyLoad(world, plan.rate);
@@ -120,7 +126,8 @@ function play(world: World, plan: Plan, stacks: boolean): Promise<RunReport> {
           return;
         }
         if (!done && world.violation === undefined) world.violate("stuck", `not finished after ${world.scheduler.executed} events`);
-        resolve(report(world, operator, records, done));
+        // Node reports the unhandled rejections of this last slice only after it.
+        setImmediate(resolve, () => report(world, operator, records, done));
       } catch (error) {
         reject(error);
       }
@@ -160,20 +167,18 @@ function startClients(world: World, plan: Plan, records: WatchRecords): void {
 }
 
 function report(world: World, operator: Operator, records: WatchRecords, done: boolean): RunReport {
-  let { violation } = world;
+  let { violation, excuse } = world;
   let checks: CheckCounts = { reads: 0, writes: 0, events: 0, leases: 0, locks: 0, unlogged: 0, durability: 0, hashes: 0 };
   if (violation === undefined) {
     const result = checkHistory(world, records, done);
     checks = result.counts;
     violation = result.violation;
-  }
-  if (violation !== undefined && world.recovery.excuse !== undefined) {
-    world.count("roll-back that broke Raft undetectably");
-    violation = undefined;
+    excuse = violation && world.recovery.excuseFor(violation);
   }
   return {
     seed: world.plan.seed,
-    violation,
+    violation: excuse === undefined ? violation : undefined,
+    excused: excuse === undefined ? undefined : `${violation?.message}; excused because ${excuse}`,
     hash: world.hash.value,
     simulatedMs: world.now,
     events: world.scheduler.executed,

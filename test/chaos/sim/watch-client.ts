@@ -144,8 +144,9 @@ class Stream {
         if (!this.#world.stopping && this.#dice.percent(this.#slowPercent)) await this.#world.sleep(this.#dice.exponential(800));
         if (this.ended || this.#life.dead) return;
       }
-    } catch {
+    } catch (error) {
       // The server ended it: no leader, stopped, too slow.
+      this.#world.checkRejection(this.machine, this.#life, error);
     }
     this.end();
   }
@@ -233,8 +234,9 @@ function openStream(
     const stream = new Stream(world, records, who, machine, life, session, watching, dice, slowPercent);
     for (const one of watching) stream.create(one);
     return stream;
-  } catch {
+  } catch (error) {
     // Refused: a learner, no leader, stopped.
+    world.checkRejection(machine, life, error);
     return undefined;
   }
 }

@@ -21,6 +21,7 @@ import { AutopilotChecks } from "./autopilot-checks.ts";
 import { autopilotConfig } from "./autopilot-plan.ts";
 import { BackupTrial } from "./backup-trial.ts";
 import { Dice, seedFor } from "./dice.ts";
+import { isExplainedByDisk } from "./excuses.ts";
 import type { History, ObservedLeader, Op } from "./history.ts";
 import { Joiner } from "./joiner.ts";
 import { Links } from "./links.ts";
@@ -72,6 +73,8 @@ export class World implements History {
   readonly recovery = new Recovery(this);
   readonly autopilot: AutopilotChecks | undefined;
   violation: Violation | undefined;
+  /** The broken promise that explains `violation`. It came before the violation. */
+  excuse: string | undefined;
   /** When the last fault ended, once the run is calm. */
   faultsEndedAt = 0;
   steadyUntil = Number.POSITIVE_INFINITY;
@@ -170,8 +173,10 @@ export class World implements History {
   }
 
   violate(check: string, detail: string, cause?: unknown): void {
-    if (this.violation !== undefined) return;
+    // The checks that fail in the same event repeat the first finding. An exception does not.
+    if (this.violation !== undefined && (this.excuse === undefined || cause === undefined)) return;
     this.violation = new Violation(check, detail, { cause });
+    this.excuse = this.recovery.excuseFor(this.violation);
     this.trace("world", `VIOLATION ${check}: ${detail}`);
   }
 
@@ -296,7 +301,7 @@ export class World implements History {
         if (life.dead) return;
         if (!machine.isOutsider) this.oracle.restarted(life, machine.damaged);
         const server = life.server as NonNullable<typeof life.server>;
-        server.failed.then((error) => this.#failed(machine, life, error.failure, error.message), ignore);
+        server.failed.then((error) => this.#failed(machine, life, error), ignore);
         server.ready.then(() => {
           life.ready = true;
           joiner.serves(machine, life);
@@ -434,8 +439,9 @@ export class World implements History {
     machine.disk.dieAt(machine.disk.events + operations);
   }
 
-  #failed(machine: Machine, life: Life, failure: string, message: string): void {
+  #failed(machine: Machine, life: Life, error: Awaited<Server["failed"]>): void {
     if (life.dead) return;
+    const { failure, message } = error;
     this.trace(machine.name, `ended by itself: ${failure}: ${message}`);
     if (failure === "replaced") {
       void this.#joiner.restart(machine, life);
@@ -460,7 +466,7 @@ export class World implements History {
     }
     const blamesData = failure === "other-history" || failure === "state-lost" || failure === "duplicate";
     const explained = machine.damaged || (life.diskFaulted && !blamesData);
-    if (!explained || (failure === "invariant" && !machine.damaged)) {
+    if (!explained || !isExplainedByDisk(error, machine.damaged) || (failure === "invariant" && !machine.damaged)) {
       this.violate(failure === "invariant" ? "assertion" : "stopped", `${machine.name} ended by itself: ${message}`);
       return;
     }
@@ -475,13 +481,14 @@ export class World implements History {
     this.trace(machine.name, `did not start: ${name}: ${text}`);
     this.kill(machine, "kill");
     this.recovery.stopped(machine, error instanceof InvariantError, text);
+    const isExplained = isExplainedByDisk(error, machine.damaged);
     // A supervisor keeps trying, and one attempt may come when no other member responds.
     const triesAgain = this.recovery.hasLostData(machine) && !this.calm;
-    if (triesAgain || machine.diskFaults > 0 || life.diskFaulted) {
+    if (isExplained && (triesAgain || machine.diskFaults > 0 || life.diskFaulted)) {
       this.startIn(machine, this.#startRetryMs);
       return;
     }
-    if (machine.damaged) {
+    if (isExplained && machine.damaged) {
       machine.retired = text;
       return;
     }
@@ -644,7 +651,7 @@ export class World implements History {
           (error: unknown) => {
             if (running.dead) return;
             done();
-            if (!EtcdError.is(error)) this.#serviceBug(machine, running, error);
+            this.checkRejection(machine, running, error);
             answer({ ok: false, reason: EtcdError.is(error) ? error.reason : "bug" });
           },
         );
@@ -657,11 +664,12 @@ export class World implements History {
     });
   }
 
-  #serviceBug(machine: Machine, life: Life, error: unknown): void {
-    // A store that was damaged or has failed may say so in its own words; the member ends by
-    // itself. The client's own doing.
-    if (error instanceof Error && error.name === "AbortError") return;
-    if (machine.damaged || life.diskFaulted || (error instanceof Error && DEATH_NAMES.has(error.name))) return;
+  /** Fails the run unless a member may end a call or a stream with this error. */
+  checkRejection(machine: Machine, life: Life, error: unknown): void {
+    if (life.dead || EtcdError.is(error)) return;
+    if (error instanceof Error && (error.name === "AbortError" || DEATH_NAMES.has(error.name))) return;
+    // A damaged or failed store throws its own errors, and the member then stops.
+    if ((machine.damaged || life.diskFaulted) && isExplainedByDisk(error, machine.damaged)) return;
     this.violate("service", `${machine.name} rejected a call with ${error instanceof Error ? error.stack : String(error)}`, error);
   }
 
