@@ -235,7 +235,7 @@ async function hunt(options: Options): Promise<Tally> {
     summary.add(first.report, first.cpuMs);
     const { violation, excused } = first.report;
     if (violation !== undefined) return fail(plan, violation.check, violation.message);
-    if (seed % 100 < options.twice) {
+    if (isRepeated(seed, options.twice)) {
       const again = await second.perform({ kind: "run", plan, verify });
       if (again.kind !== "ran" || !isSame(first.report, again.report))
         return fail(plan, "", again.kind === "crashed" ? again.message : "a second run of the same seed went differently");
@@ -267,6 +267,12 @@ async function hunt(options: Options): Promise<Tally> {
 /** Costly assertions inside the members in one run of ten. */
 function isVerified(seed: number): boolean {
   return seed % 10 === 0;
+}
+
+/** Spreads the repeated seeds evenly, so that a short hunt repeats the same share as a long one. */
+function isRepeated(seed: number, percent: number): boolean {
+  // A factor that is coprime to 100 permutes the remainders.
+  return ((seed % 100) * 61) % 100 < percent;
 }
 
 function isSame(a: PlainReport, b: PlainReport): boolean {
