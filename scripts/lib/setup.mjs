@@ -5,6 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { logCallers } from "./log-callers.mjs";
@@ -49,13 +50,13 @@ export function prepareModules() {
 }
 
 /**
- * Compiles the simulator and what it runs, if need be, and gives the path of one of its modules as JavaScript; `name` is that of the file in `test/chaos/sim`.
+ * Bundles the simulator and what it runs, if need be, and gives the path of one of its modules as JavaScript; `name` is that of the file in `test/chaos/sim`.
  * Every state of the sources has a folder of its own, so that a long hunt goes on with its code while somebody changes it.
  */
 export function prepareSimulator(name) {
   prepareModules();
   const sources = [...filesBelow(join(ROOT, "src")), ...filesBelow(join(ROOT, "test")).filter((path) => path.endsWith(".ts"))];
-  const folder = join(SIMULATORS, hashOf([...SETTINGS, "tsconfig.sim.json", ...sources]).slice(0, 16));
+  const folder = join(SIMULATORS, hashOf([...SETTINGS, "scripts/lib/setup.mjs", ...sources]).slice(0, 16));
   if (!existsSync(folder)) withLock(() => existsSync(folder) || buildSimulator(folder));
   const now = Date.now() / 1000;
   utimesSync(folder, now, now);
@@ -64,7 +65,22 @@ export function prepareSimulator(name) {
 
 function buildSimulator(folder) {
   const fresh = `${folder}-${process.pid}`;
-  run(process.execPath, [TSC, "-p", "tsconfig.sim.json", "--outDir", fresh], "the simulator does not compile", fresh);
+  // Loaded late, because it may only just have been installed.
+  const { buildSync } = createRequire(import.meta.url)("esbuild");
+  // A bundle starts and runs faster than hundreds of modules.
+  buildSync({
+    absWorkingDir: ROOT,
+    entryPoints: ["main", "mutants", "worker"].map((name) => `test/chaos/sim/${name}.ts`),
+    outdir: fresh,
+    outbase: ".",
+    bundle: true,
+    format: "esm",
+    platform: "node",
+    target: "node20",
+    packages: "external",
+    sourcemap: true,
+    sourcesContent: false,
+  });
   renameSync(fresh, folder);
   for (const name of readdirSync(SIMULATORS)) {
     const path = join(SIMULATORS, name);

@@ -13,6 +13,19 @@ import type { Task, TaskResult } from "./worker.ts";
  */
 const WORKER = fileURLToPath(new URL(`./worker${extname(import.meta.url)}`, import.meta.url));
 
+/** Less inlining is not among them: it speeds up the first twenty seeds, and slows the rest. */
+const V8_FLAGS = [
+  // Every core has its own run, so parallel collector threads would only wait for each other.
+  "--single-threaded-gc",
+  // A run leaves almost nothing behind, after which V8 would shrink the heap and collect more often.
+  "--min-semi-space-size=64",
+  "--max-semi-space-size=64",
+  "--initial-old-space-size=512",
+  // Most code of a member runs too seldom to be optimized soon, and some only in a few seeds.
+  "--always-sparkplug",
+  "--no-flush-bytecode",
+];
+
 type Crashed = Extract<TaskResult, { kind: "crashed" }>;
 
 export class Pool<Input extends object = Task, Output = TaskResult> {
@@ -61,9 +74,7 @@ export class Pool<Input extends object = Task, Output = TaskResult> {
   #spawn(): ChildProcess {
     const child = fork(this.#worker, {
       execPath: this.#execPath,
-      // Every core has a run of its own: threads that collect garbage side by side would only wait
-      // for each other. And most code of a member runs too seldom to be optimised soon.
-      execArgv: [...process.execArgv, "--max-semi-space-size=64", "--single-threaded-gc", "--always-sparkplug"],
+      execArgv: [...process.execArgv, ...V8_FLAGS],
       stdio: ["ignore", "inherit", "inherit", "ipc"],
       serialization: "json",
     });
