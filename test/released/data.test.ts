@@ -12,7 +12,6 @@ import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startInCluster } from "../../src/embed/start-in-cluster.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 import { base64, call, oldestRevisionTime } from "./json-api.ts";
 import { backupSource, joiningConfig, memberConfig, restoreFlags } from "./member-config.ts";
@@ -94,7 +93,7 @@ describe.each(RELEASES)("a released member's data of %s", (release) => {
     await expectWhole("lone", { dataDir }, holds);
   });
 
-  inFull("are there again from the log alone", async () => {
+  it("are there again from the log alone", async () => {
     const { sample, holds } = sampleOf("lone", release);
     const dataDir = members.unpack("lone", sample);
     rmSync(join(dataDir, "member/snap"), { recursive: true });
@@ -111,19 +110,19 @@ describe.each(RELEASES)("a released member's data of %s", (release) => {
     await expectWhole("torn", { dataDir }, holds);
   });
 
-  inFull("open with a log in a separate directory that has several segments", async () => {
+  it("open with a log in a separate directory that has several segments", async () => {
     const { sample, holds } = sampleOf("apart", release);
     const place = members.unpack("apart", sample);
     expect(await utl("wal", "inspect", join(place, "wal"), "--entries", "-w", "json")).toMatchObject(holds.logs.wal as object);
     await expectWhole("apart", { dataDir: join(place, "data"), walDir: join(place, "wal") }, holds);
   });
 
-  inFull("open where the released tool restored a backup, with revisions that were skipped", async () => {
+  it("open where the released tool restored a backup, with revisions that were skipped", async () => {
     const { sample, holds } = sampleOf("restored", release);
     await expectWhole("restored", { dataDir: members.unpack("restored", sample) }, holds);
   });
 
-  inFull("make three members one cluster again", async () => {
+  it("make three members one cluster again", async () => {
     const { sample, holds } = sampleOf("three", release);
     const place = members.unpack("three", sample);
     const names = Object.keys(holds.logs);
@@ -209,7 +208,7 @@ describe.each(releasesFrom("5de6f9a"))("a data directory of %s", (release) => {
     await expectWhole("indexed", { dataDir }, holds);
   });
 
-  inFull("keeps its revision times", async () => {
+  it("keeps its revision times", async () => {
     const { sample, holds } = sampleOf("indexed", release);
     // A member discards times from the future, and this machine's date may be before the recording.
     const clock = { ...systemClock(), wallMs: () => holds.oldestTime.time + 60_000 };
@@ -217,12 +216,12 @@ describe.each(releasesFrom("5de6f9a"))("a data directory of %s", (release) => {
     expect(await eventually("the times are loaded", () => oldestRevisionTime(urlOf(server)), 20_000)).toEqual(holds.oldestTime);
   });
 
-  inFull("opens after a takeover from etcd", async () => {
+  it("opens after a takeover from etcd", async () => {
     const { sample, holds } = sampleOf("takeover", release);
     await expectWhole("taken", { dataDir: join(members.unpack("takeover", sample), "done") }, holds);
   });
 
-  inFull.each(["undecided", "decided"])("finishes a takeover that a crash left %s", async (point) => {
+  it.each(["undecided", "decided"])("finishes a takeover that a crash left %s", async (point) => {
     const { sample, holds } = sampleOf("takeover", release);
     const dataDir = join(members.unpack("takeover", sample), point);
     expect(existsSync(join(dataDir, "member/taking-over/note"))).toBe(point === "undecided");
@@ -230,7 +229,7 @@ describe.each(releasesFrom("5de6f9a"))("a data directory of %s", (release) => {
     expect(existsSync(join(dataDir, "member/taking-over"))).toBe(false);
   });
 
-  inFull.each(["store", "log"])("keeps etcd's apply rules of a former mixed cluster, from the %s", async (source) => {
+  it.each(["store", "log"])("keeps etcd's apply rules of a former mixed cluster, from the %s", async (source) => {
     const { sample, holds } = sampleOf("mixed", release);
     const dataDir = members.unpack("mixed", sample);
     if (source === "log") rmSync(join(dataDir, "member/snap"), { recursive: true });

@@ -8,7 +8,6 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { inFull } from "../support/amounts.ts";
 import { NEWEST_RELEASE } from "./releases.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -99,7 +98,7 @@ describe("programs for the released package", () => {
     expect(built.code, built.output).toBe(0);
   });
 
-  inFull("compile", async () => {
+  it("compile", async () => {
     const compiled = await runNode("node_modules/typescript/bin/tsc", "-p", join(PROGRAMS, "tsconfig.json"), "--noEmit");
     expect(compiled).toEqual({ code: 0, output: "" });
   });

@@ -4,10 +4,9 @@
  */
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { describe, expect, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { RateLimiter, type ScheduledRun, schedule, WorkQueue } from "../../src/client/concurrency/index.ts";
 import { type EtcdClient, type JoinConfig, type JoinOptions, joinCluster, op, type Replica } from "../../src/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 import { Members, observed } from "./members.ts";
 import type { PackedFiles } from "./packed-files.ts";
@@ -76,7 +75,7 @@ async function expectWorkDone(client: EtcdClient): Promise<void> {
 }
 
 describe.each(releasesFrom("8cbfb4d1"))("joinCluster on the data of %s", (release) => {
-  inFull("reopens three replicas as the same members, and their jobs and schedules continue", async () => {
+  it("reopens three replicas as the same members, and their jobs and schedules continue", async () => {
     const { sample, holds } = sampleOf("replicas", release);
     const directory = await unpack(sample);
     const replicas = await startFounders(directory);
@@ -86,7 +85,7 @@ describe.each(releasesFrom("8cbfb4d1"))("joinCluster on the data of %s", (releas
     for (const { client } of await startFounders(directory)) await expectWorkDone(client);
   });
 
-  inFull("reopens the store of a single machine, and its jobs and schedules continue", async () => {
+  it("reopens the store of a single machine, and its jobs and schedules continue", async () => {
     const { sample, holds } = sampleOf("single-machine", release);
     const dataDir = await unpack(sample);
     const replica = await start({ dataDir, listenClientUrls: ["http://127.0.0.1:0"] });
@@ -96,7 +95,7 @@ describe.each(releasesFrom("8cbfb4d1"))("joinCluster on the data of %s", (releas
     await expectWorkDone((await start({ dataDir })).client);
   });
 
-  inFull("lets a replica that has left join its cluster again", async () => {
+  it("lets a replica that has left join its cluster again", async () => {
     const directory = await unpack(sampleOf("replicas", release).sample);
     const [founder] = await startFounders(directory);
     await founder?.client.put("after it left", "1");
@@ -105,7 +104,7 @@ describe.each(releasesFrom("8cbfb4d1"))("joinCluster on the data of %s", (releas
     expect((await returned.client.get("after it left"))?.value).toBe("1");
   });
 
-  inFull("does not let a replica that has left create a cluster, even as its own only peer", async () => {
+  it("does not let a replica that has left create a cluster, even as its own only peer", async () => {
     const config = replicaConfig(await unpack(sampleOf("replicas", release).sample), LEFT);
     await expect(start({ ...config, peers: config.address }, { readyTimeoutMs: 5000 })).rejects.toMatchObject({ reason: "not-ready" });
   });

@@ -13,18 +13,15 @@ import { runCli } from "../../src/cli/run.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startEtcd } from "../../src/index.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
-import { IS_FULL } from "../support/amounts.ts";
-import { NEWEST_RELEASE, RELEASES, releasesFrom } from "./releases.ts";
+import { RELEASES, releasesFrom } from "./releases.ts";
 import { type Answer, callEach, type Form, PEER_STEPS, play, STEPS, SURFACE_CONFIG } from "./surface/calls.ts";
 import { calls, type ReleasedSetting, settings, tools } from "./surface/released.ts";
 import { FILE, type Given, runServerCommand } from "./surface/server-command.ts";
 import { commandsOf, typed } from "./surface/tool-commands.ts";
 
 const UNIMPLEMENTED = 12;
-/** Each release offers what the one before it did, so a quick run compares only the newest. */
-const COMPARED = IS_FULL ? RELEASES : [NEWEST_RELEASE];
 
-describe.each(COMPARED)("the server's settings of %s", (release) => {
+describe.each(RELEASES)("the server's settings of %s", (release) => {
   const released = settings(release);
   /** What a member is started with, under the setting's own name; or what was said instead. */
   const taken = async ({ flag, key }: ReleasedSetting, given: Given): Promise<unknown> => {
@@ -66,7 +63,7 @@ describe.each(COMPARED)("the server's settings of %s", (release) => {
   });
 });
 
-describe.each(COMPARED)("the tools of %s", (release) => {
+describe.each(RELEASES)("the tools of %s", (release) => {
   const each: readonly ["holdfastctl" | "holdfastutl", Tool<ToolIo>][] = [
     ["holdfastctl", ctlTool],
     ["holdfastutl", utlTool],
@@ -113,7 +110,7 @@ function expectAnswers(then: readonly Answer[], now: readonly Answer[]): void {
   expect(then.flatMap(({ path, form }, at) => missing(form, now[at]?.form, path))).toEqual([]);
 }
 
-describe.each(COMPARED)("the interfaces of %s", (release) => {
+describe.each(RELEASES)("the interfaces of %s", (release) => {
   it("still serve every route and method, with every response field", async () => {
     const released = calls(release);
     const server = await startEtcd(SURFACE_CONFIG);
