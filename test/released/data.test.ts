@@ -3,14 +3,17 @@
  * hashes, leases, members, alarms, users. It goes on from there, and is all there again after the
  * next start. `make/main.ts` says how the samples came about.
  */
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
+import { systemDisk } from "../../src/base/system/disk.ts";
 import { runTool } from "../../src/cli/cobra/command.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startInCluster } from "../../src/embed/start-in-cluster.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
+import { readIdentity } from "../../src/server/directory/identity-file.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
 import { eventually } from "../support/waiting.ts";
 import { base64, call, oldestRevisionTime } from "./json-api.ts";
@@ -19,6 +22,7 @@ import { Members, observed, rootToken, urlOf } from "./members.ts";
 import type { Observed } from "./observe.ts";
 import { ReleasedLeader } from "./released-leader.ts";
 import { RELEASES, releasesFrom } from "./releases.ts";
+import { clockAt } from "./replica-config.ts";
 import { type DirectoryHolds, sampleOf } from "./samples.ts";
 
 let members: Members;
@@ -177,6 +181,40 @@ describe.each(releasesFrom("8cbfb4d1"))("a continuous backup of %s", (release) =
   });
 });
 
+describe.each(releasesFrom("e1b1365a"))("a continuous backup of %s after a point-in-time restore", (release) => {
+  it.each(["newer", "older"])("restores the %s timeline", async (which) => {
+    const { sample, holds } = sampleOf("timelines", release);
+    const source = backupSource(members.unpack("timelines", sample));
+    await utl("backup", "verify", ...source);
+    expect(JSON.stringify(await utl("backup", "list", ...source, "-w", "json"))).toMatch(/"state":"kept".*"state":"current"/);
+    const [flags, { data }] = which === "older" ? [["--timeline", holds.older.name], holds.older] : [[], holds];
+    const dataDir = join(members.directory, "again");
+    await utl("backup", "restore", ...source, ...flags, "--bump-revision", "0", ...restoreFlags("again", dataDir));
+    await expectWhole("again", { dataDir }, { data, logs: {} });
+  });
+});
+
+describe.each(releasesFrom("e1b1365a"))("a member of %s", (release) => {
+  it.each(["store", "log"])("keeps the deadlines of its leases, from the %s", async (source) => {
+    const { sample, holds } = sampleOf("deadlines", release);
+    const dataDir = members.unpack("deadlines", sample);
+    if (source === "log") rmSync(join(dataDir, "member/snap"), { recursive: true });
+    const early = await members.start("deadlines", dataDir, { clock: clockAt(() => 0.5) });
+    expect(await observed(early, holds.data)).toEqual(holds.data);
+    await members.stop(early);
+    const { client } = await members.start("deadlines", dataDir, { clock: clockAt(() => 3.5) });
+    expect((await client.range("", { prefix: true })).kvs.map(({ key }) => key)).toEqual(["day", "ordinary"]);
+  });
+
+  it("keeps its exemption from the memory reserve", async () => {
+    const { sample, holds } = sampleOf("exempt", release);
+    const dataDir = members.unpack("exempt", sample);
+    // Before the start, because a member with enough memory ends the exemption.
+    expect((await readIdentity(systemDisk(), join(dataDir, "member"), silentLogger))?.exemptReserve).toEqual(holds.exemptReserve);
+    expect(await (await members.start("exempt", dataDir)).client.count("", { prefix: true })).toBe(holds.keys);
+  });
+});
+
 describe.each(RELEASES)("a snapshot streamed by a released leader of %s", (release) => {
   it("brings a lagging member up to date", async () => {
     const { sample, holds } = sampleOf("state", release);
@@ -241,7 +279,9 @@ describe.each(releasesFrom("5de6f9a"))("a data directory of %s", (release) => {
   it("resumes the cluster that `holdfast join` was founding at a crash", async () => {
     const { sample, holds } = sampleOf("founder", release);
     const dataDir = members.unpack("founder", sample);
-    expect(readdirSync(dataDir)).toContain("founding");
+    // The marker was a file of its own before it moved into the replica's record.
+    const record = join(dataDir, "replica");
+    expect(existsSync(record) ? readFileSync(record, "latin1") : readdirSync(dataDir)).toContain("founding");
     const { config, cluster } = joiningConfig("founder", dataDir);
     const server = await startInCluster({ ...config, transport: () => members.network.transport() }, {}, cluster);
     try {

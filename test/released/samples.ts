@@ -23,6 +23,22 @@ export interface DataHolds {
   readonly data: Observed;
 }
 
+/** A key that only root may read. */
+export interface SecretHolds {
+  readonly key: string;
+  readonly value: string;
+}
+
+/** `data` is that of the timeline that a point-in-time restore began. */
+export interface TimelinesHolds extends DataHolds {
+  readonly older: DataHolds & { readonly name: string };
+}
+
+export interface ExemptHolds {
+  readonly keys: number;
+  readonly exemptReserve: { readonly heapBytes: number; readonly bufferBytes: number };
+}
+
 export interface BackupHolds {
   /** What `holdfastutl snapshot status -w json` and `holdfastutl hashkv -w json` said. */
   readonly status: Readonly<Record<string, unknown>>;
@@ -52,7 +68,7 @@ export interface RevisionTime {
   readonly time: number;
 }
 
-interface Samples {
+export interface Samples {
   readonly lone: [PackedFiles, DirectoryHolds];
   readonly torn: [PackedFiles, DirectoryHolds];
   readonly apart: [PackedFiles, DirectoryHolds];
@@ -74,6 +90,11 @@ interface Samples {
   readonly "single-machine": [PackedFiles, DataHolds];
   readonly continuous: [PackedFiles, DataHolds];
   readonly encrypted: [PackedFiles, DataHolds];
+  // From e1b1365a on.
+  readonly secret: [PackedFiles, SecretHolds];
+  readonly deadlines: [PackedFiles, DataHolds];
+  readonly timelines: [PackedFiles, TimelinesHolds];
+  readonly exempt: [PackedFiles, ExemptHolds];
 }
 
 export type SampleName = keyof Samples;

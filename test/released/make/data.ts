@@ -15,15 +15,17 @@ import { type PackedFiles, packFiles, unpackFiles } from "../packed-files.ts";
 import { NEWEST_RELEASE } from "../releases.ts";
 import {
   type BackupHolds,
-  type DirectoryHolds,
   type LogHolds,
   type RevisionTime,
   type SampleName,
+  type Samples,
   type StateSample,
   sampleFile,
   sampleOf,
 } from "../samples.ts";
-import { makeContinuousBackup } from "./continuous-backup.ts";
+import { makeContinuousBackup, makeRestoredTimeline } from "./continuous-backup.ts";
+import { makeDeadlineLeases } from "./deadlines.ts";
+import { makeExemptMember } from "./exemption.ts";
 import { makeInterruptedFounder } from "./founder.ts";
 import { makeFormerMixedMember, makeTakeovers } from "./from-etcd.ts";
 import { makeMemberWithLogDirectory } from "./log-directory.ts";
@@ -32,6 +34,7 @@ import { checkKinds } from "./record-kinds.ts";
 import type { Released } from "./released.ts";
 import { makeReplicas, makeSingleMachine } from "./replicas.ts";
 import { makeMemberWithSavedFiles } from "./saved-files.ts";
+import { makeSecuredMember } from "./secret.ts";
 import { makeThreeMembers, type StreamedState, THREE } from "./three-members.ts";
 
 const PASSWORD = "root-pw";
@@ -47,6 +50,11 @@ export async function makeData(released: Released, scratch: string): Promise<voi
   for (const name of ["continuous", "encrypted"] as const) {
     write(name, ...(await makeContinuousBackup(released, place(name), name === "encrypted")));
   }
+
+  write("timelines", ...(await makeRestoredTimeline(released, place("timelines"))));
+  write("secret", ...(await makeSecuredMember(released, place("secret"))));
+  write("deadlines", ...(await makeDeadlineLeases(released, place("deadlines"))));
+  write("exempt", ...(await makeExemptMember(released, place("exempt"))));
 
   const oldestTime = await makeMemberWithSavedFiles(released, place("indexed"));
   await makeDirectory(released, "indexed", place("indexed"), "indexed", [""], { holds: { oldestTime } });
@@ -216,7 +224,7 @@ function writeState({ message, info, bytes, holds }: StreamedState): void {
   write("state", sample, { data: holds });
 }
 
-function write(name: SampleName, sample: PackedFiles | StateSample, holds: DirectoryHolds | BackupHolds | { data: Observed }): void {
+function write(name: SampleName, sample: PackedFiles | StateSample, holds: Samples[SampleName][1]): void {
   writeFileSync(sampleFile(NEWEST_RELEASE, name), JSON.stringify(sample));
   writeFileSync(sampleFile(NEWEST_RELEASE, `${name}-holds`), JSON.stringify(holds));
 }

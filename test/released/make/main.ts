@@ -7,7 +7,7 @@
  *
  * Only the newest release can be recorded, because these programs use its internal modules. For an
  * older one, use the programs of the commit that added its records. Add a sample for each stored
- * format that the release introduces, and a program for each export (`programs.test.ts` lists them).
+ * format that the release introduces.
  */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -44,6 +44,11 @@ export class Released {
     return import(pathToFileURL(join(this.checkout, "dist", `${entry}.js`)).href) as Promise<Module>;
   }
 
+  /** An internal module, by its path in the release's `src`. */
+  source<Module>(path: string): Promise<Module> {
+    return import(pathToFileURL(join(this.checkout, "src", `${path}.ts`)).href) as Promise<Module>;
+  }
+
   network(): Peer.MemoryNetwork {
     return new this.#peer.MemoryNetwork({ clock: systemClock });
   }

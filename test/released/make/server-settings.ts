@@ -40,12 +40,15 @@ const VALUES: Readonly<Record<string, Values>> = {
     "backup-recipient": "age1kfcr3l544k6xthk0vqn3gpcd2657yrhx03kn9ry5amqyaqwwy9mqd8exht",
     "backup-url": "file:///backup",
   },
+  "backup-restore": { "backup-restore": "auto", "backup-url": "file:///backup" },
+  "allow-plaintext": { "allow-plaintext": "all", "auto-tls": "true", "peer-auto-tls": "true" },
   // Only what they are without being set.
   logger: { logger: "zap" },
   "memory-mlock": { "memory-mlock": "false" },
   "socket-reuse-port": { "socket-reuse-port": "false" },
   "discovery-fallback": { "discovery-fallback": "exit" },
   // Certificates are looked into at once.
+  "cluster-secret-file": { "cluster-secret-file": "" },
   "peer-cert-file": { "peer-cert-file": "" },
   "peer-key-file": { "peer-key-file": "" },
   "peer-trusted-ca-file": { "peer-trusted-ca-file": "" },
@@ -58,6 +61,8 @@ export async function makeServerSettings(checkout: string): Promise<ReleasedSett
   const help = (await runServerCommand(runCli, { words: ["--help"] })).said;
   const settings: ReleasedSetting[] = [];
   for (const name of embed.SETTING_NAMES) {
+    // The server rejects this one as a flag. `secret.test.ts` checks its variable.
+    if (name === "cluster-secret") continue;
     const spec = embed.settingSpec(name);
     const values = VALUES[name] ?? { [name]: sampleOf(spec) };
     const key = name === "logger" ? "loggerKind" : name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase());
