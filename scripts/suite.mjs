@@ -22,6 +22,10 @@ const { args, options, isolated } = chooseProgram("suite", {
     about: "deploys, scales and upgrades examples/service as real processes under load",
     args: typescript("test/examples/rollouts/main.ts"),
   },
+  compatibility: {
+    about: "runs each release's own public-API tests and doc examples against this build",
+    args: typescript("test/released/compatibility/main.ts"),
+  },
   memory: {
     about: "fills, restarts, backs up and empties a member within a memory limit",
     args: typescript("test/resources/memory-run.ts", ...server),

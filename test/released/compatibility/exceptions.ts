@@ -1,0 +1,121 @@
+/**
+ * The released tests that this build need not pass. A break that can be undone never belongs here:
+ * docs/internals/compatibility.md lists the acceptable reasons.
+ */
+import type { Exception } from "./verdict.ts";
+
+export const EXCEPTIONS: readonly Exception[] = [
+  // Two releases conflict.
+  {
+    reason: "In 0.1.0, closing a client rejects a watcher's next(). Later releases test that it ends the loop.",
+    failures: {
+      "0bc424f": [
+        "client/grpc.test.ts:141",
+        "client/http.test.ts:181",
+        "client/kv.test.ts:269",
+        "client/watch.test.ts:380",
+        "embed/client.test.ts:120",
+      ],
+    },
+  },
+  {
+    reason: "A later release reworded this error message, and tests for the new text.",
+    failures: {
+      "0bc424f": [
+        "client/grpc.test.ts:162",
+        "client/grpc.test.ts:279",
+        "client/kv.test.ts:188",
+        "client/recipes.test.ts:431",
+        "recipes/faults.test.ts:91",
+      ],
+      "5de6f9a": [
+        "client/grpc.test.ts:148",
+        "client/kv.test.ts:188",
+        "client/recipes.test.ts:433",
+        "ctl/failures.test.ts: if the member requires TLS",
+        "recipes/faults.test.ts:93",
+      ],
+      "8cbfb4d1": ["cli/ctl/failures.test.ts:90"],
+    },
+  },
+  {
+    reason: "This hook finds the lease of a test that stopped at a reworded error message.",
+    failures: { "0bc424f": ["client/recipes.test.ts:322"], "5de6f9a": ["client/recipes.test.ts:324"] },
+  },
+  {
+    reason: "A later release reworded this log message, and tests for the new text.",
+    failures: {
+      "0bc424f": ["tls/client-port.test.ts:106", "cli/process.test.ts:179", "cli/process.test.ts:227", "embed/tracing.test.ts:182"],
+      "5de6f9a": [
+        "cli/join.test.ts:115",
+        "embed/tracing.test.ts:199",
+        "tls/client-port.test.ts:125",
+        "cli/process.test.ts:97",
+        "cli/process.test.ts:159",
+      ],
+      "8cbfb4d1": ["cli/join.test.ts:118"],
+    },
+  },
+  {
+    reason: "0.4.0 tests that a first put gets its exact TTL, so the second cannot share that lease.",
+    failures: { "8cbfb4d1": ["client/counterparts.test.ts:144"] },
+  },
+  {
+    reason: "The test waits for a status text, and for a replica that has left to found a second cluster. 0.4.0 tests that it rejoins.",
+    failures: { "8cbfb4d1": ["embed/join-cluster.test.ts:127", "embed/join-cluster.test.ts:128"] },
+  },
+  {
+    reason: "The last step expects four voters. 0.4.0 keeps their number odd.",
+    failures: { "8cbfb4d1": ["examples/service.test.ts: a removed replica returned: 4 members vote"] },
+  },
+  {
+    reason: "0.3.0 tests that the metric has the backup's error, and 0.4.0 that it does not. Only a secured member hides it now.",
+    failures: { e1b1365a: ["continuous-backup/restore.test.ts:274"] },
+  },
+
+  // The test depends on something internal.
+  {
+    reason: "The test lists all exports, to which 0.3.0 added joinCluster.",
+    failures: { "0bc424f": ["readme.test.ts:98"], "5de6f9a": ["readme.test.ts:101"] },
+  },
+  {
+    reason: "The test opens the build's store with the release's own backend, which rejects the newer format.",
+    failures: { "5de6f9a": ["embed/second-opener.test.ts:68"] },
+  },
+  {
+    reason: "The test lists a schedule's internal keys, to which 0.4.0 added one.",
+    failures: { "8cbfb4d1": ["client/schedule.test.ts: expected [ 'failures', 'last-failure'"] },
+  },
+  {
+    reason: "The test expects the name of a source file in a log line.",
+    failures: {
+      "5de6f9a": ['cli/service.test.ts: "caller": StringMatching'],
+      "8cbfb4d1": ['cli/service.test.ts: "caller": StringMatching'],
+      e1b1365a: ['cli/service.test.ts: "caller": StringMatching'],
+    },
+  },
+  {
+    reason: "The test reads the names, the text or the imports of the package's modules.",
+    failures: {
+      "0bc424f": ["client/portable.test.ts:30", "client/portable.test.ts:43"],
+      "5de6f9a": [
+        "cli/process.test.ts:45",
+        "client/portable.test.ts:31",
+        "client/portable.test.ts:43",
+        "embed/loading.test.ts:25",
+        "embed/loading.test.ts:35",
+      ],
+      "8cbfb4d1": ["client/portable.test.ts:32", "client/portable.test.ts:44", "embed/loading.test.ts:28"],
+      e1b1365a: ["client/portable.test.ts:32", "client/portable.test.ts:44"],
+    },
+  },
+
+  // The result depends on the machine's speed.
+  {
+    reason: "The test runs hundreds of commands and expects an empty stderr, where a slow command reports its progress.",
+    notRun: {
+      "8cbfb4d1": ["names each damaged object, and restores only what the cluster had"],
+      e1b1365a: ["names each damaged object, and restores only what the cluster had"],
+    },
+  },
+];

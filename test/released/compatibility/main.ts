@@ -1,0 +1,82 @@
+/**
+ * `npm run suite -- compatibility [--short] [--release COMMIT] [--build CHECKOUT] [--only PATTERN]`.
+ * docs/internals/compatibility.md describes it.
+ */
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+import { ROOT } from "../../support/built.ts";
+import { NEWEST_RELEASE, RELEASES, type Release } from "../releases.ts";
+import { checkOut, isInClone } from "./checkout.ts";
+import { EXCEPTIONS } from "./exceptions.ts";
+import { runTests } from "./runner.ts";
+import { publicTests } from "./selection.ts";
+import { fileOf, judge, type Result, staleExceptions } from "./verdict.ts";
+
+const SHORT = /^test\/(client\/|docs\/|embed\/(client|join-cluster)\.)/;
+const SHOWN_ERROR_MAX = 4000;
+
+const { values: options } = parseArgs({
+  options: { short: { type: "boolean" }, release: { type: "string" }, build: { type: "string" }, only: { type: "string" } },
+});
+const build = resolve(options.build ?? ROOT);
+const releases = RELEASES.filter((release) => options.release?.startsWith(release) ?? (!options.short || release === NEWEST_RELEASE));
+if (releases.length === 0) throw new Error(`${options.release} is not a release; there are: ${RELEASES.join(", ")}`);
+
+// These variables turn on comparisons with other programs, and the exceptions would depend on them.
+for (const name of Object.keys(process.env)) if (name.startsWith("HOLDFAST_")) delete process.env[name];
+// Without this, a release skips its slow tests.
+if (!options.short) process.env.HOLDFAST_TESTS = "full";
+
+const counts = { passed: 0, failed: 0, skipped: 0 };
+
+/** Keeps the message at the start and the stack at the end. */
+function shortened(error: string): string {
+  return error.length <= SHOWN_ERROR_MAX ? error : `${error.slice(0, SHOWN_ERROR_MAX / 2)}\n...\n${error.slice(-SHOWN_ERROR_MAX / 2)}`;
+}
+
+function count(release: Release, results: readonly Result[]): void {
+  for (const { name, state, errors } of results) {
+    counts[state] += 1;
+    if (state === "failed") console.log(`FAIL ${release} ${name}\n${errors.map(shortened).join("\n").replace(/^/gm, "     ")}`);
+  }
+}
+
+async function runRelease(release: Release, directory: string): Promise<void> {
+  const all = publicTests(directory, checkOut(release, build, directory));
+  if (all.length === 0) throw new Error(`the rule selects no test of ${release}`);
+  const files = all.filter((file) => new RegExp(options.only ?? "").test(file) && (!options.short || SHORT.test(file)));
+  if (files.length === 0) return;
+  console.log(`== ${release}: ${files.length} of ${all.length} files`);
+  const failures = EXCEPTIONS.flatMap((exception) => exception.failures?.[release] ?? []);
+  const seen: Result[] = [];
+  const skippedTitles = EXCEPTIONS.flatMap(({ notRun }) => notRun?.[release] ?? []);
+  await runTests(directory, files, skippedTitles, (title, results) => {
+    seen.push(...results);
+    console.log(`ran  ${release} ${title}`);
+    const judged = results.map((result) => judge(result, failures));
+    count(release, judged);
+  });
+  const leftOut = all.filter((file) => !files.includes(file));
+  const due = failures.filter((failure) => !leftOut.includes(fileOf(failure)));
+  count(release, staleExceptions(seen, due, leftOut.length === 0 ? skippedTitles : []));
+}
+
+mkdirSync(join(ROOT, ".build"), { recursive: true });
+for (const release of releases) {
+  if (!isInClone(release)) {
+    console.log(`skip ${release}: this clone lacks the commit`);
+    counts.skipped += 1;
+    continue;
+  }
+  const directory = mkdtempSync(join(ROOT, `.build/compatibility-${release}-`));
+  try {
+    await runRelease(release, directory);
+  } finally {
+    process.chdir(ROOT);
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+if (counts.passed + counts.failed + counts.skipped === 0) throw new Error(`no test file matches ${options.only}`);
+console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
+process.exit(counts.failed === 0 ? 0 : 1);
