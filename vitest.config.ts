@@ -1,7 +1,8 @@
-import { defineConfig } from "vitest/config";
+import type { ViteUserConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { TIER } from "./test/tiers/tiers.ts";
 
-const IS_FULL = process.env.HOLDFAST_TESTS === "full";
+const IS_FAST = TIER === "fast";
 
 /**
  * These files measure or permanently change their process, so each gets its own. All other files
@@ -13,7 +14,7 @@ const ALONE = ["src/backend/level/slice.test.ts", "test/serving/http/profiling.t
 /** Short tests end before optimized code repays its compilation, a fifth of their CPU time. */
 const LESS_INLINING = ["--max-inlined-bytecode-size=60", "--max-inlined-bytecode-size-cumulative=200"];
 
-/** In a full run, these files take minutes each. */
+/** These files take longest. */
 const SLOWEST = /\/test\/(offline\/takeover\/|peer\/etcd-|console\/page\.)/;
 
 /**
@@ -34,31 +35,33 @@ const COMMON = {
   testTimeout: 90_000,
   hookTimeout: 90_000,
   // Caches the transformed sources, except in CI.
-  experimental: { fsModuleCache: !IS_FULL, fsModuleCachePath: ".build/modules" },
+  experimental: { fsModuleCache: IS_FAST, fsModuleCachePath: ".build/modules" },
   // The build and test/support/faulty-code.ts make these for plain Node.
   server: { deps: { external: [/\/\.build\/mutants\//, /^(?!.*node_modules).*\/dist\//] } },
 };
 
-export default defineConfig({
+export const withoutFiles = (leftOut: readonly string[]): ViteUserConfig => ({
   test: {
     ...COMMON,
     // More than the minimum of two cores: many tests wait for elections, leases and disks. The slow
     // tests start whole clusters of processes, so fewer of them fit.
-    maxWorkers: IS_FULL ? 3 : 4,
-    sequence: IS_FULL ? { sequencer: SlowestFirst } : {},
+    maxWorkers: IS_FAST ? 4 : 3,
+    sequence: IS_FAST ? {} : { sequencer: SlowestFirst },
     projects: [
-      { test: { ...COMMON, name: "alone", include: ALONE } },
+      { test: { ...COMMON, name: "alone", include: ALONE, exclude: [...leftOut] } },
       {
         test: {
           ...COMMON,
           name: "shared",
           isolate: false,
           // With the default size, young-generation collections take a tenth of the CPU time.
-          execArgv: ["--max-semi-space-size=32", ...(IS_FULL ? [] : LESS_INLINING)],
+          execArgv: ["--max-semi-space-size=32", ...(TIER === "full" ? [] : LESS_INLINING)],
           include: ["src/**/*.test.ts", "test/**/*.test.ts"],
-          exclude: [...ALONE, "**/node_modules/**"],
+          exclude: [...ALONE, ...leftOut, "**/node_modules/**"],
         },
       },
     ],
   },
 });
+
+export default withoutFiles([]);

@@ -1,40 +1,15 @@
 /**
  * `npm test [-- vitest arguments]` installs and builds if necessary, runs the tests, and ends with
- * `N passed, N failed, N skipped`.
- *
- * In CI, which sets HOLDFAST_TESTS, failed files run once more, alone: many tests use real processes,
- * elections and disks, and the machine may be busy. Tests that pass only then are listed, because
- * they may also show a rare bug in the product.
+ * `N passed, N failed, N skipped`. Without arguments it runs the files of one tier (test/tiers).
  */
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { runNode } from "./lib/child.mjs";
 import { prepare, ROOT } from "./lib/setup.mjs";
 
-/** More failed files than this are not timing noise, and are not run again. */
-const AGAIN_MAX = 5;
-
 prepare();
 mkdirSync(join(ROOT, ".build"), { recursive: true });
-const asked = process.argv.slice(2);
-let files = await run(asked);
-const broken = files.filter(isBroken);
-if (
-  process.env.HOLDFAST_TESTS !== undefined &&
-  asked.length === 0 &&
-  broken.length <= AGAIN_MAX &&
-  broken.every(({ status, tests }) => status !== "died" && tests.length > 0)
-) {
-  const again = broken.length === 0 ? [] : await run(["--maxWorkers=1", ...broken.map(({ name }) => relative(ROOT, name))]);
-  const secondTry = new Map(again.map((file) => [file.name, file]));
-  for (const { name, tests } of broken) {
-    if (isBroken(secondTry.get(name) ?? { status: "failed", tests: [] })) continue;
-    const failed = tests.filter(({ status }) => status === "failed").map(({ fullName }) => `: ${fullName}`);
-    for (const test of failed.length === 0 ? [""] : failed)
-      console.log(`passed only when run again, alone: ${relative(ROOT, name)}${test}`);
-  }
-  files = files.map((file) => secondTry.get(file.name) ?? file);
-}
+const files = await run(process.argv.length > 2 ? process.argv.slice(2) : ["--config=test/tiers/vitest.config.ts"]);
 for (const { name, status, tests } of files.filter(isBroken)) {
   console.log(`${status}: ${relative(ROOT, name)}`);
   for (const test of tests.filter((one) => one.status === "failed"))

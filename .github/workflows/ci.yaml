@@ -13,9 +13,8 @@ permissions:
 
 jobs:
   test:
-    if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 360
     # The release needs Debian's libraries, and some tests create namespaces and mounts.
     container:
       image: node:20-bookworm
@@ -23,7 +22,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # The rolling upgrade builds the last release.
+          fetch-depth: 0 # The compatibility run and the upgrades take the releases from git.
       - uses: actions/setup-go@v5
         with:
           go-version-file: test/etcd/reference/go.mod
@@ -32,23 +31,5 @@ jobs:
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
-
-  nightly:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-    runs-on: ubuntu-24.04
-    timeout-minutes: 300
-    strategy:
-      fail-fast: false
-      matrix:
-        script:
-          - sim -- --fresh --seeds 5000
-          - suite -- deploy --fresh --seeds 8 --deploys 1000
-          - suite -- soak
-          - mutants
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 24
-      - run: npm run ${{ matrix.script }}
+      # The nightly run and a manual one are the release check.
+      - run: .ci/run ${{ contains(fromJSON('["schedule", "workflow_dispatch"]'), github.event_name) && 'full' || '' }}

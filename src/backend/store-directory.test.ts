@@ -6,7 +6,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Level } from "level";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { inFull } from "../../test/support/amounts.ts";
 import { describeBackend } from "../../test/support/backend.contract.ts";
 import { programOf } from "../../test/support/built.ts";
 import { SmallFileSystem } from "../../test/support/small-file-system.ts";
@@ -91,7 +90,7 @@ it("an earlier release fails on format 2 with an I/O error, which it does not ta
   expect(await digestOf(await openStoreDirectory(store))).toBe(digest);
 });
 
-inFull("a kill after any change of the directory leaves a whole store, in both directions", async () => {
+it("a kill after any change of the directory leaves a whole store, in both directions", { timeout: 600_000 }, async () => {
   const digest = await fill(await LevelBackend.open({ directory: store }), 40);
   const program = await programOf("test/support/convert-store-child.ts");
   const formats = new Set<string>();
@@ -141,7 +140,7 @@ it("a copy takes writes and a recovery survives a lost catalog, and neither chan
   expect(await digestOf(await recoverCopy(store, join(root, "recovered")))).toBe(digest);
 });
 
-inFull("the catalog's own logs stay small, and readers do not notice their rotation", async () => {
+it("the catalog's own logs stay small, and readers do not notice their rotation", async () => {
   const backend = await openStoreDirectory(store, { segmentBytes: 1000 });
   let isWriting = true;
   const read = async (): Promise<void> => {
@@ -167,7 +166,7 @@ inFull("the catalog's own logs stay small, and readers do not notice their rotat
   expect(await digestOf(await openStoreDirectory(store))).toBe(digest);
 });
 
-inFull("a rotation of the catalog's logs reports a damaged MANIFEST instead of dropping its later records", async () => {
+it("a rotation of the catalog's logs reports a damaged MANIFEST instead of dropping its later records", async () => {
   const backend = await openStoreDirectory(store, { segmentBytes: 1000 });
   const write = async (from: number, to: number): Promise<void> => {
     for (let n = from; n < to; n += 1) {

@@ -4,8 +4,8 @@ import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import { describe, expect, it } from "vitest";
 import { TestAuthority } from "../../test/support/certificates.ts";
+import { ManualClock } from "../../test/support/manual-clock.ts";
 import { eventually } from "../../test/support/waiting.ts";
-import { systemClock } from "../base/system/clock.ts";
 import { TlsAcceptor, type TlsRefusal } from "./acceptor.ts";
 
 const authority = new TestAuthority();
@@ -13,8 +13,9 @@ const identity = authority.identity({ demands: false });
 
 async function accepting(limits: { handshakeMs?: number; handshakesMax?: number }) {
   const refusals: TlsRefusal[] = [];
+  const clock = new ManualClock();
   const acceptor = new TlsAcceptor({
-    ...{ clock: systemClock(), identity, protocols: [], ...limits },
+    ...{ clock, identity, protocols: [], ...limits },
     onSecure: (socket) => socket.end("welcome"),
     onRefused: (refusal) => refusals.push(refusal),
   });
@@ -22,6 +23,7 @@ async function accepting(limits: { handshakeMs?: number; handshakesMax?: number 
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
   return {
+    clock,
     refusals,
     port,
     /** Empty when the connection ends before anything comes. */
@@ -50,11 +52,13 @@ describe("handshakes", () => {
       socket.on("error", () => undefined);
       const from = await once(socket, "connect").then(() => `127.0.0.1:${socket.localPort}`);
       socket.write(beginning, "latin1");
-      await closed(socket);
+      await eventually("the connection is closed", () => {
+        door.clock.advance(50);
+        return socket.closed;
+      });
       expect(door.refusals.pop()).toEqual({ remoteAddress: from, serverName: "", reason: "tls: the handshake took too long" });
     }
-    // A busy machine may take too long itself.
-    await eventually(async () => expect(await door.welcome()).toBe("welcome"));
+    expect(await door.welcome()).toBe("welcome");
   });
 
   it("are dropped, oldest first, when there are too many", async () => {

@@ -2,7 +2,6 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { inFull } from "../support/amounts.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { Program } from "../support/program.ts";
@@ -22,7 +21,7 @@ async function run(words: readonly string[], text?: string): Promise<{ said: str
   return { said: command.stderr, status: code };
 }
 
-inFull("holdfast cluster runs three members in the working directory, and stops them", async () => {
+it("holdfast cluster runs three members in the working directory, and stops them", async () => {
   const port = await freePorts(6);
   const members = [0, 1, 2].map((i) => ({
     name: `m${i}`,

@@ -7,7 +7,6 @@ import { createServer } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { IS_FULL } from "../support/amounts.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { store, TestAuthority } from "../support/certificates.ts";
 import { freePorts, listening } from "../support/free-ports.ts";
@@ -110,8 +109,7 @@ async function holds(ordinal: number, key: string): Promise<boolean> {
   return (JSON.parse(text) as { count?: string }).count === "1";
 }
 
-it("a StatefulSet founds, loses volumes, grows to five and shrinks again, and keeps every key", { timeout: 900_000 }, async (context) => {
-  context.skip(!IS_FULL, "five processes: with HOLDFAST_TESTS=full only");
+it("a StatefulSet founds, loses volumes, grows to five and shrinks again, and keeps every key", { timeout: 900_000 }, async () => {
   prepareBuild();
   for (const ordinal of [2, 1]) start(ordinal);
   // Without the first of them nobody can know that there is no cluster yet.
@@ -156,7 +154,6 @@ it("a StatefulSet founds, loses volumes, grows to five and shrinks again, and ke
 });
 
 it("with HOLDFAST_ROOT_PASSWORD, serves no client before authentication is enabled", async (context) => {
-  context.skip(!IS_FULL, "three processes: with HOLDFAST_TESTS=full only");
   prepareBuild();
   const port = await freePorts(2);
   const [client, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`];

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { inFull, someOf } from "../support/amounts.ts";
+import { someOf } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
 import { contentsOf } from "../support/directory-contents.ts";
 import { Commands, type Member, READY_MS } from "./command.ts";
@@ -104,7 +104,7 @@ describe("the command", { timeout: 120_000 }, () => {
     }
   });
 
-  inFull("waits for the process before it, which still uses the data, and says so", async () => {
+  it("waits for the process before it, which still uses the data, and says so", async () => {
     const first = run(flags("handed-over", 24_352));
     await ready(first);
     await call(24_352, "/v3/kv/put", { key: "aGVsbG8=", value: "d29ybGQ=" });
@@ -117,7 +117,7 @@ describe("the command", { timeout: 120_000 }, () => {
     expect(await call(24_354, "/v3/kv/range", { key: "aGVsbG8=" })).toMatchObject({ kvs: [{ value: "d29ybGQ=" }] });
   });
 
-  inFull("leaves the data alone when the configuration is wrong", async () => {
+  it("leaves the data alone when the configuration is wrong", async () => {
     const first = run(flags("untouched", 24_346));
     await ready(first);
     first.signal("SIGTERM");

@@ -7,7 +7,6 @@ import { inspect, promisify } from "node:util";
 import { expect, it, onTestFinished } from "vitest";
 import { shownWords } from "../../src/base/text/redaction.ts";
 import { type JoinConfig, joinCluster } from "../../src/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { Program } from "../support/program.ts";
@@ -38,7 +37,7 @@ it.each([
   expect(await joinCluster(config as JoinConfig).catch(inspect)).toMatch(new RegExp(`^ConfigError(?!.*${MARK})`, "s"));
 });
 
-inFull("a server's log, metrics and debug pages have no secret", { timeout: 120_000 }, async () => {
+it("a server's log, metrics and debug pages have no secret", { timeout: 120_000 }, async () => {
   prepareBuild();
   const cwd = mkdtempSync(join(tmpdir(), "holdfast-redaction-"));
   const port = await freePorts(3);
@@ -74,7 +73,7 @@ inFull("a server's log, metrics and debug pages have no secret", { timeout: 120_
   }
 });
 
-inFull("does not start with an empty secret in its environment", () => {
+it("does not start with an empty secret in its environment", () => {
   prepareBuild();
   const options = { env: { ETCD_CLUSTER_SECRET: "" }, encoding: "utf8", timeout: 30_000 } as const;
   expect(spawnSync(process.execPath, [SERVER, "--config-file=absent"], options).stderr).toContain("ETCD_CLUSTER_SECRET is empty");

@@ -3,7 +3,6 @@
 import { chmodSync, existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { inFull } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
 import { type Datagram, listenForDatagrams } from "../support/service-manager.ts";
 import { Commands, READY_MS } from "./command.ts";
@@ -68,7 +67,7 @@ it("exits with etcd's error if there is no journal to log to", async (context) =
   });
 });
 
-inFull("starts again at the socket file that its killed predecessor left", { timeout: 60_000 }, async () => {
+it("starts again at the socket file that its killed predecessor left", { timeout: 60_000 }, async () => {
   const path = join(directory, "clients.sock");
   for (let life = 0; life < 2; life += 1) {
     const member = commands.run(flags("killed", "--listen-client-urls", `unix://${path}`));

@@ -9,7 +9,6 @@ import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient, mayHaveHappened } from "../../src/client/index.ts";
 import { frameOf, MessageReader } from "../../src/grpc/framing.ts";
 import { useTestEtcd } from "../../src/testing/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { answer, GrpcStub, type StubHandler } from "../support/grpc-stub.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { failureOf } from "./support.ts";
@@ -195,7 +194,7 @@ describe("gRPC", () => {
     await other.close();
   });
 
-  inFull("carries large values and rejects what is too large", async () => {
+  it("carries large values and rejects what is too large", async () => {
     const client = createClient({ endpoints: etcd().endpoints, transport: grpc() });
     const value = "x".repeat(1_400_000);
     await using watch = client.watch("large");

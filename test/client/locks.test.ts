@@ -4,7 +4,7 @@ import { clientOver } from "../../src/client/client.ts";
 import { LockLostError, openSession, type Session, withLock } from "../../src/client/concurrency/index.ts";
 import { compare, type EtcdClient, op } from "../../src/client/index.ts";
 import { startTestEtcd, useTestCluster, useTestEtcd } from "../../src/testing/index.ts";
-import { amount, inFull } from "../support/amounts.ts";
+import { amount } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 import { failureOf, faultyMembers, WAYS } from "./support.ts";
 
@@ -345,61 +345,57 @@ describe("locks and time", () => {
 describe("locks on a cluster that fails", () => {
   const cluster = useTestCluster({ before: beforeAll, after: afterAll });
 
-  inFull(
-    "guarded writes never go back to an older holder",
-    async () => {
-      const { client } = cluster();
-      const history: { token: number; revision: number }[] = [];
-      let stop = false;
-      const workers = Array.from({ length: 4 }, async (_, worker) => {
-        for (let i = 0; i < amount(200) && !stop; i += 1) {
-          try {
-            await withLock(
-              client,
-              "shared",
-              async ({ token, txn }) => {
-                for (let step = 0; step < 3; step += 1) {
-                  const { revision } = await txn()
-                    .do(op.put("register", `${token} ${worker}`))
-                    .commit({ timeoutMs: 3000 });
-                  history.push({ token, revision });
-                }
-              },
-              { ttlSeconds: 2, timeoutMs: 15_000 },
-            );
-          } catch (error) {
-            // Lost, timed out, unreachable: all of that happens here.
-            expect(error).toHaveProperty("reason");
-          }
+  it("guarded writes never go back to an older holder", async () => {
+    const { client } = cluster();
+    const history: { token: number; revision: number }[] = [];
+    let stop = false;
+    const workers = Array.from({ length: 4 }, async (_, worker) => {
+      for (let i = 0; i < amount(200) && !stop; i += 1) {
+        try {
+          await withLock(
+            client,
+            "shared",
+            async ({ token, txn }) => {
+              for (let step = 0; step < 3; step += 1) {
+                const { revision } = await txn()
+                  .do(op.put("register", `${token} ${worker}`))
+                  .commit({ timeoutMs: 3000 });
+                history.push({ token, revision });
+              }
+            },
+            { ttlSeconds: 2, timeoutMs: 15_000 },
+          );
+        } catch (error) {
+          // Lost, timed out, unreachable: all of that happens here.
+          expect(error).toHaveProperty("reason");
         }
-      });
-      for (let round = 0; round < 2; round += 1) {
-        const leader = await cluster().leader();
-        cluster().pause(leader);
-        await cluster().leader();
-        await cluster().advance(2500);
-        cluster().resume(leader);
-        await eventually("some progress", () => history.length > 10 * (round + 1));
-        const next = await cluster().leader();
-        await cluster().kill(next);
-        await cluster().leader();
-        await cluster().restart(next);
       }
-      stop = true;
-      await Promise.all(workers);
-      // What really was written, in the order of the revisions.
-      const tokens: number[] = [];
-      await using watch = client.watch("register", { fromRevision: 1 });
-      const end = await client.put("register", "end");
-      for await (const { events, revision } of watch) {
-        for (const event of events) if (event.type === "put" && event.kv.value !== "end") tokens.push(Number(event.kv.value.split(" ")[0]));
-        if (revision >= end.revision) break;
-      }
-      expect(tokens.length).toBeGreaterThan(10);
-      expect(tokens).toEqual([...tokens].sort((a, b) => a - b));
-    },
-    60_000,
-  );
+    });
+    for (let round = 0; round < 2; round += 1) {
+      const leader = await cluster().leader();
+      cluster().pause(leader);
+      await cluster().leader();
+      await cluster().advance(2500);
+      cluster().resume(leader);
+      await eventually("some progress", () => history.length > 10 * (round + 1));
+      const next = await cluster().leader();
+      await cluster().kill(next);
+      await cluster().leader();
+      await cluster().restart(next);
+    }
+    stop = true;
+    await Promise.all(workers);
+    // What really was written, in the order of the revisions.
+    const tokens: number[] = [];
+    await using watch = client.watch("register", { fromRevision: 1 });
+    const end = await client.put("register", "end");
+    for await (const { events, revision } of watch) {
+      for (const event of events) if (event.type === "put" && event.kv.value !== "end") tokens.push(Number(event.kv.value.split(" ")[0]));
+      if (revision >= end.revision) break;
+    }
+    expect(tokens.length).toBeGreaterThan(10);
+    expect(tokens).toEqual([...tokens].sort((a, b) => a - b));
+  }, 60_000);
 });
 
 describe("a lock's limits", () => {

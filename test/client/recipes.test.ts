@@ -19,7 +19,7 @@ import {
 } from "../../src/client/concurrency/index.ts";
 import { createClient, type EtcdClient, json, localClient, op } from "../../src/client/index.ts";
 import { startTestEtcd, useTestCluster, useTestEtcd } from "../../src/testing/index.ts";
-import { amount, inFull, someOf } from "../support/amounts.ts";
+import { amount, someOf } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 import { failureOf, WAYS } from "./support.ts";
 
@@ -545,66 +545,62 @@ describe("recipes and time", () => {
 describe("recipes on a cluster that fails", () => {
   const cluster = useTestCluster({ before: beforeAll, after: afterAll });
 
-  inFull(
-    "transfer money without losing any, whatever happens to the members",
-    async () => {
-      const { client } = cluster();
-      const accounts = ["a", "b", "c", "d"];
-      for (const account of accounts) await client.put(`account/${account}`, "100");
-      let stop = false;
-      let done = 0;
-      const sums: number[] = [];
-      const workers = Array.from({ length: 3 }, async (_, worker) => {
-        for (let i = 0; !stop && i < 5000; i += 1) {
-          const from = accounts[(i + worker) % 4];
-          const to = accounts[(i * 3 + worker + 1) % 4];
-          if (from === to) continue;
-          try {
-            await stm(
-              client,
-              async (tx) => {
-                const [a, b] = await Promise.all([tx.get(`account/${from}`), tx.get(`account/${to}`)]);
-                tx.put(`account/${from}`, String(Number(a) - 1));
-                tx.put(`account/${to}`, String(Number(b) + 1));
-              },
-              { timeoutMs: 10_000 },
-            );
-            done += 1;
-          } catch (error) {
-            expect(error).toHaveProperty("reason");
-          }
+  it("transfer money without losing any, whatever happens to the members", async () => {
+    const { client } = cluster();
+    const accounts = ["a", "b", "c", "d"];
+    for (const account of accounts) await client.put(`account/${account}`, "100");
+    let stop = false;
+    let done = 0;
+    const sums: number[] = [];
+    const workers = Array.from({ length: 3 }, async (_, worker) => {
+      for (let i = 0; !stop && i < 5000; i += 1) {
+        const from = accounts[(i + worker) % 4];
+        const to = accounts[(i * 3 + worker + 1) % 4];
+        if (from === to) continue;
+        try {
+          await stm(
+            client,
+            async (tx) => {
+              const [a, b] = await Promise.all([tx.get(`account/${from}`), tx.get(`account/${to}`)]);
+              tx.put(`account/${from}`, String(Number(a) - 1));
+              tx.put(`account/${to}`, String(Number(b) + 1));
+            },
+            { timeoutMs: 10_000 },
+          );
+          done += 1;
+        } catch (error) {
+          expect(error).toHaveProperty("reason");
         }
-      });
-      const auditor = (async () => {
-        while (!stop) {
-          try {
-            const { value } = await stm(client, async (tx) => Promise.all(accounts.map((account) => tx.get(`account/${account}`))), {
-              timeoutMs: 10_000,
-            });
-            sums.push(value.reduce((sum, balance) => sum + Number(balance), 0));
-          } catch (error) {
-            expect(error).toHaveProperty("reason");
-          }
-        }
-      })();
-      for (let round = 0; round < 2; round += 1) {
-        await eventually("some transfers", () => done > 20 * (round + 1));
-        const leader = await cluster().leader();
-        await cluster().kill(leader);
-        await cluster().leader();
-        await cluster().restart(leader);
       }
-      const before = done;
-      await eventually("more transfers", () => done > before + 20);
-      stop = true;
-      await Promise.all([...workers, auditor]);
-      expect(new Set(sums)).toEqual(new Set([400]));
-      let sum = 0;
-      for (const account of accounts) sum += Number((await client.get(`account/${account}`))?.value);
-      expect(sum).toBe(400);
-    },
-    60_000,
-  );
+    });
+    const auditor = (async () => {
+      while (!stop) {
+        try {
+          const { value } = await stm(client, async (tx) => Promise.all(accounts.map((account) => tx.get(`account/${account}`))), {
+            timeoutMs: 10_000,
+          });
+          sums.push(value.reduce((sum, balance) => sum + Number(balance), 0));
+        } catch (error) {
+          expect(error).toHaveProperty("reason");
+        }
+      }
+    })();
+    for (let round = 0; round < 2; round += 1) {
+      await eventually("some transfers", () => done > 20 * (round + 1));
+      const leader = await cluster().leader();
+      await cluster().kill(leader);
+      await cluster().leader();
+      await cluster().restart(leader);
+    }
+    const before = done;
+    await eventually("more transfers", () => done > before + 20);
+    stop = true;
+    await Promise.all([...workers, auditor]);
+    expect(new Set(sums)).toEqual(new Set([400]));
+    let sum = 0;
+    for (const account of accounts) sum += Number((await client.get(`account/${account}`))?.value);
+    expect(sum).toBe(400);
+  }, 60_000);
 });
 
 describe("a model of transactions", () => {

@@ -3,7 +3,6 @@ import { RPC_ERRORS, type RpcErrorReason, rpcError } from "../../src/api/index.t
 import { clientOver } from "../../src/client/client.ts";
 import { EtcdError, mayHaveHappened, op, UnavailableError } from "../../src/client/index.ts";
 import { useTestCluster, useTestEtcd } from "../../src/testing/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { type Faults, failureOf, faultyMembers } from "./support.ts";
 
 describe("the retry policy", () => {
@@ -156,7 +155,7 @@ describe("several members", () => {
     client.close();
   });
 
-  inFull("take over from one that is killed, paused or cut off", async () => {
+  it("take over from one that is killed, paused or cut off", async () => {
     const { client } = cluster();
     await client.put("a", "1");
     const faults = [

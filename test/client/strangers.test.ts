@@ -3,7 +3,6 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { leaderOf, observeLeader, openSession, withLock } from "../../src/client/concurrency/index.ts";
 import { json } from "../../src/client/index.ts";
 import { startTestCluster, startTestEtcd, useTestEtcd } from "../../src/testing/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 import { failureOf } from "./support.ts";
 
@@ -87,7 +86,7 @@ describe("closing and aborting", () => {
     await own.close();
   });
 
-  inFull("take at most the lease's TTL without a quorum, and keep the callback's result or error", async () => {
+  it("take at most the lease's TTL without a quorum, and keep the callback's result or error", async () => {
     const cluster = await startTestCluster();
     const { client } = cluster;
     const session = await openSession(client, { ttlSeconds: 2 });

@@ -3,7 +3,6 @@ import { describe, expect, it } from "vitest";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient } from "../../src/client/index.ts";
 import { startTestEtcd } from "../../src/testing/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 
 describe("a watch over gRPC", { timeout: 30_000 }, () => {
@@ -14,7 +13,7 @@ describe("a watch over gRPC", { timeout: 30_000 }, () => {
     await expect(client.watch("k", { fromRevision: 1 }).next()).rejects.toMatchObject({ reason: "message-too-large" });
   });
 
-  inFull("replaces a dead connection to its only endpoint", async () => {
+  it("replaces a dead connection to its only endpoint", async () => {
     await using etcd = await startTestEtcd({ listen: true });
     await using link = await TcpProxy.to(etcd.endpoints[0] as string);
     await using client = createClient({ endpoints: [link.url], transport: grpc(), watchSilenceMs: 500 });

@@ -10,7 +10,6 @@ import {
   type Watcher,
 } from "../../src/client/index.ts";
 import { startTestEtcd, useTestCluster, useTestEtcd } from "../../src/testing/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { eventually, sleep } from "../support/waiting.ts";
 import { type Faults, failureOf, faultyMembers, WAYS } from "./support.ts";
 
@@ -338,7 +337,7 @@ describe("a watch on a cluster", () => {
     client.close();
   });
 
-  inFull("probes the stream in another way when progress requests get no response", async () => {
+  it("probes the stream in another way when progress requests get no response", async () => {
     const opened: string[] = [];
     const members = cluster().names.map((name) => ({ name, services: () => cluster().member(name).services }));
     const client = clientOver({

@@ -9,7 +9,6 @@ import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { op } from "../../src/client/index.ts";
 import { startTestCluster, type TestCluster } from "../../src/testing/index.ts";
-import { IS_FULL } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { CHROMIUM } from "../support/chromium.ts";
@@ -23,7 +22,7 @@ const TRASH = 10_000;
 let browser: Browser;
 
 beforeAll(async () => {
-  if (CHROMIUM === undefined || !IS_FULL) return;
+  if (CHROMIUM === undefined) return;
   prepareBuild();
   browser = await launch();
 }, 600_000);
@@ -32,7 +31,6 @@ afterAll(() => browser?.close());
 
 describe("the console's page", { timeout: 300_000 }, () => {
   beforeEach(({ skip }) => {
-    skip(!IS_FULL, "HOLDFAST_TESTS=full runs it");
     skip(CHROMIUM === undefined, "no chromium is on the PATH, and CHROMIUM names none");
   });
 
@@ -42,7 +40,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     const consoleOf = (name: string): string => `${cluster.member(name).clientUrls[0]}/console/`;
 
     beforeAll(async () => {
-      if (CHROMIUM === undefined || !IS_FULL) return;
+      if (CHROMIUM === undefined) return;
       cluster = await startTestCluster({ listen: true, config: { console: "on" } });
       leader = await cluster.leader();
     });

@@ -13,7 +13,7 @@ import { createClient, type EtcdClient, op } from "../../src/client/index.ts";
 import { holdfast } from "../../src/fastify/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
 import { snapshotStatus } from "../../src/offline/tools/store-tools.ts";
-import { amount, inFull } from "../support/amounts.ts";
+import { amount } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
 import { CHROMIUM } from "../support/chromium.ts";
 import { postJson } from "../support/server-process.ts";
@@ -84,7 +84,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await page.tabTo(page.page.getByRole("textbox", { name: "New value" }));
   }
 
-  inFull("explains an empty store, and accepts the first key", async () => {
+  it("explains an empty store, and accepts the first key", async () => {
     await use("", async (page) => {
       await page.sees("No keys yet");
       await page.button("Create");
@@ -93,7 +93,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("renders before its script loads, and is not duplicated afterwards", async () => {
+  it("renders before its script loads, and is not duplicated afterwards", async () => {
     await using opened = await ConsolePage.open(browser, url);
     const { page } = opened;
     let go = (): void => undefined;
@@ -114,7 +114,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     expect(opened.faults).toEqual([]);
   });
 
-  inFull("requests its initial data once, before its script loads", async () => {
+  it("requests its initial data once, before its script loads", async () => {
     await client.put("first/a", "");
     await using opened = await ConsolePage.open(browser, "about:blank");
     const { page } = opened;
@@ -136,7 +136,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await opened.sees(page.getByRole("treeitem").nth(1));
   });
 
-  inFull("shows a change of a row without sending a request", async () => {
+  it("shows a change of a row without sending a request", async () => {
     await client.put("live/a", "");
     await use("#/keys/live/", async (page) => {
       await page.sees(page.page.getByRole("row", { name: /^a / }));
@@ -152,7 +152,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("finds a key among very many, and goes to any place of the list", async () => {
+  it("finds a key among very many, and goes to any place of the list", async () => {
     const all = amount(100_000);
     const names = Array.from({ length: all }, (_, i) => `many/${String(i).padStart(7, "0")}`);
     for (let at = 0; at < all; at += 100) {
@@ -183,7 +183,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("scrolls through a million keys as through a hundred", async () => {
+  it("scrolls through a million keys as through a hundred", async () => {
     const count = 1_000_000;
     const name = (rank: number): string => `k${String(rank).padStart(6, "0")}`;
     await use("", async ({ page }) => {
@@ -213,7 +213,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("detects a value's format, and keeps all digits of its numbers", async () => {
+  it("detects a value's format, and keeps all digits of its numbers", async () => {
     await client.put("read/json", '{"id":9007199254740993123,"id":1.10}\n');
     await client.put("read/bytes", new Uint8Array([0, 255, 65]));
     await client.put("read/db-password", "hunter2");
@@ -230,7 +230,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("reads an object of Kubernetes as YAML, and shows what changed in it", async () => {
+  it("reads an object of Kubernetes as YAML, and shows what changed in it", async () => {
     const stored = readFileSync("test/golden/kubernetes/deployment.bin");
     await client.put("registry/deployments/shop/web", stored);
     await client.put("registry/deployments/shop/web", Buffer.from(stored.toString("latin1").replace("nginx:1.29", "nginx:1.30"), "latin1"));
@@ -243,7 +243,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("shows the difference before it saves, and undoes", async () => {
+  it("shows the difference before it saves, and undoes", async () => {
     await client.put("edit/plain", "one\ntwo\nthree");
     await use("#/keys/edit/?key=edit/plain", async (page) => {
       await page.sees("three");
@@ -261,7 +261,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("keeps the typed text after a conflicting write", async () => {
+  it("keeps the typed text after a conflicting write", async () => {
     await client.put("edit/raced", "the former value");
     await use("#/keys/edit/?key=edit/raced", async (page) => {
       await page.sees("the former value");
@@ -280,7 +280,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("keeps the lease of a key that is changed", async () => {
+  it("keeps the lease of a key that is changed", async () => {
     const lease = await client.lease({ ttlSeconds: 3600 });
     await client.put("edit/leased", "a", { lease: lease.id });
     await use("#/keys/edit/?key=edit/leased", async (page) => {
@@ -295,7 +295,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("deletes a folder by its name, and puts all of it back", async () => {
+  it("deletes a folder by its name, and puts all of it back", async () => {
     const all = amount(300);
     const names = Array.from({ length: all }, (_, i) => `trash/${i}`);
     // An empty store would show the welcome page.
@@ -329,7 +329,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("does not present the leased keys among a folder's first thousand as all of them", async () => {
+  it("does not present the leased keys among a folder's first thousand as all of them", async () => {
     const lease = await client.lease({ ttlSeconds: 3600 });
     const put = (name: string, leased = false) => client.put(`leased/${name}`, "v", leased ? { lease: lease.id } : {});
     await Promise.all([put("a", true), put("b", true), put("z", true)]);
@@ -349,7 +349,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("shows the whole store as it was, and changes nothing there", async () => {
+  it("shows the whole store as it was, and changes nothing there", async () => {
     await client.put("past/a", "first form");
     const then = await client.revision();
     await client.put("past/a", "second form");
@@ -366,7 +366,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("shows changes as they happen", async () => {
+  it("shows changes as they happen", async () => {
     await client.put("live/a", "1");
     await use("#/keys/live/?key=live/a", async (page) => {
       await page.sees(page.page.getByRole("row", { name: /^a / }));
@@ -377,7 +377,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("lists changes, and compares two revisions", async () => {
+  it("lists changes, and compares two revisions", async () => {
     await client.put("story/kept", "a");
     const before = await client.revision();
     await client.put("story/kept", "b");
@@ -399,7 +399,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("shows who holds a lock and who waits", async () => {
+  it("shows who holds a lock and who waits", async () => {
     await withLock(client, "deploy", async () => {
       await using waiter = await client.lease({ ttlSeconds: 600 });
       await client.put(`deploy/${waiter.id.toString(16)}`, "", { lease: waiter.id });
@@ -413,7 +413,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("names a leader by its identity, also under a namespace", async () => {
+  it("names a leader by its identity, also under a namespace", async () => {
     const stop = new AbortController();
     const leading = runWhileLeader(
       client.namespace("app__1/"),
@@ -431,7 +431,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await Promise.allSettled([leading]);
   });
 
-  inFull("edits and compares one-line JSON by its fields, and stores it on one line", async () => {
+  it("edits and compares one-line JSON by its fields, and stores it on one line", async () => {
     await client.put("json/limits", '{"id":12345678901234567890,"rate":10,"burst":20}');
     await use("#/keys/json/?key=json/limits", async (page) => {
       await edit(page);
@@ -445,7 +445,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("shows schedules and queues, and retries and discards dead letters", async () => {
+  it("shows schedules and queues, and retries and discards dead letters", async () => {
     const app = client.namespace("shop/");
     const quiet = { attempts: 1, onError: () => undefined };
     await using nightly = schedule(app, "nightly", "0 3 1 1 *", () => undefined, { timeZone: "Europe/Berlin" });
@@ -491,7 +491,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await eventually("only the delayed job is left", async () => (await app.count("holdfast/queues/mails/jobs/", { prefix: true })) === 1);
   });
 
-  inFull("pages through many leases, and opens one", async () => {
+  it("pages through many leases, and opens one", async () => {
     const own = await member();
     try {
       const leases = await Promise.all(Array.from({ length: 50 }, () => own.client.lease({ ttlSeconds: 600 })));
@@ -512,7 +512,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     }
   });
 
-  inFull("sends calls over its WebSocket, and over HTTP if a proxy blocks that", async () => {
+  it("sends calls over its WebSocket, and over HTTP if a proxy blocks that", async () => {
     await client.put("ways/a", "1");
     for (const hasSocket of [true, false]) {
       await using proxy = await proxyBelow("/", server.clientUrls[0] as string, { sockets: hasSocket });
@@ -532,7 +532,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     }
   });
 
-  inFull("says how the cluster is, and what fills the disk", async () => {
+  it("says how the cluster is, and what fills the disk", async () => {
     await client.put("heavy/a", "x".repeat(100_000));
     await use("#/cluster/", async (page) => {
       await page.sees("Cluster healthy: single member");
@@ -544,7 +544,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("downloads a backup, but never an incomplete one", async () => {
+  it("downloads a backup, but never an incomplete one", async () => {
     const own = await member();
     try {
       for (let n = 0; n < 10; n++) await own.client.put(`large/${n}`, randomBytes(1_000_000));
@@ -589,7 +589,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("shows the name of a member as text", async () => {
+  it("shows the name of a member as text", async () => {
     const name = MARKUP[0] as string;
     const named = await member(name);
     try {
@@ -605,7 +605,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     }
   });
 
-  inFull("shows the author only for writes made through the console", async () => {
+  it("shows the author only for writes made through the console", async () => {
     await client.put("authors/a", "by a program");
     await use("#/keys/authors/?key=authors/a", async (page) => {
       await page.sees("by a program");
@@ -622,7 +622,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("requires a login, and opens at the keys that the user's roles allow", async () => {
+  it("requires a login, and opens at the keys that the user's roles allow", async () => {
     const guarded = await member();
     try {
       const endpoint = guarded.clientUrls[0] as string;
@@ -667,7 +667,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     }
   });
 
-  inFull("enables authentication, creates a user, and disables authentication", async () => {
+  it("enables authentication, creates a user, and disables authentication", async () => {
     const fresh = await member();
     try {
       await use(`${consoleOf(fresh)}#/access/`, async (page) => {
@@ -718,7 +718,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     }
   });
 
-  inFull("works below the path of a proxy", async () => {
+  it("works below the path of a proxy", async () => {
     await using proxy = await proxyBelow("/a/b/", server.clientUrls[0] as string);
     await client.put("proxied/a", "1");
     await use(`${proxy.url}console/#/keys/proxied/`, async (page) => {
@@ -731,7 +731,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("works in a fastify app, which forwards no WebSocket, and still shows changes", async () => {
+  it("works in a fastify app, which forwards no WebSocket, and still shows changes", async () => {
     const mounted = await member();
     await using app = fastify({ pluginTimeout: 0, forceCloseConnections: true });
     await app.register(holdfast, { member: mounted, prefix: "/ops", console: { authorize: () => true } });
@@ -747,7 +747,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("keeps the last data when the member is gone, and says so", async () => {
+  it("keeps the last data when the member is gone, and says so", async () => {
     const mortal = await member();
     await mortal.client.put("kept/a", "still here");
     await use(`${consoleOf(mortal)}#/keys/kept/?key=kept/a`, async (page) => {
@@ -763,7 +763,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("shows nothing of a user's data after signing out", async () => {
+  it("shows nothing of a user's data after signing out", async () => {
     await using own = await startEtcd({
       inMemory: true,
       listenPeerUrls: [],
@@ -788,7 +788,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await page.close();
   });
 
-  inFull("has no serious accessibility violation, wide or narrow, light or dark", async () => {
+  it("has no serious accessibility violation, wide or narrow, light or dark", async () => {
     const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
     await client.put("wide/a", '{"a": [1, true]}');
     const places = ["keys/wide/?key=wide/a", "keys/?view=bin", "keys/", "changes/", "locks/", "jobs/", "cluster/", "storage/", "access/"];

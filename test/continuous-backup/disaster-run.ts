@@ -144,3 +144,5 @@ while (equal < Number(values.points)) {
   }
 }
 console.log(`${equal} points have the cluster's contents and HashKV; ${otherCompaction} more have its contents and another compaction`);
+// Every failure above throws.
+console.log("1 passed, 0 failed");

@@ -95,3 +95,5 @@ await eventually(
 );
 console.log("kubectl, its watch and the deployment controller see the restored namespace");
 await Promise.all([watch, controllers, apiServer].map((process) => process.kill()));
+// Every failure above throws.
+console.log("1 passed, 0 failed");

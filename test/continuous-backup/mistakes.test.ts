@@ -13,7 +13,6 @@ import { holdCopy } from "../../src/continuous-backup/upload/held-copy.ts";
 import { usageOf } from "../../src/server/space/pressure.ts";
 import type { Member } from "../../src/server/wiring/member.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, text } from "../support/cluster.ts";
 import { ManualClock } from "../support/manual-clock.ts";
 import { eventually } from "../support/waiting.ts";
@@ -143,31 +142,27 @@ it("aborts an upload that delays a compaction once the memory is nearly full", a
   }
 });
 
-inFull(
-  "lets a follower take over when the bucket has only an earlier cluster with the same identity",
-  async () => {
-    await using site = new Site();
-    const cluster = await startCluster(["a", "b", "c"], { backupUrl: site.url, electionTimeout: 1000 });
-    try {
-      const first = await cluster.leader();
-      await eventually("a write", () => put(first, "key", "old"));
-      await archived(first);
-      for (const name of cluster.names) await cluster.stop(name);
-      // The earlier cluster's log was much longer.
-      const last = lastChanges(site);
-      const renamed = objectAt(timelineOf(last), { ...last, index: 1e6, revision: 1e6 }, "changes");
-      renameSync(join(site.bucket, last.path), join(site.bucket, renamed.path));
-      // The leader does not upload, like one that runs etcd.
-      await Promise.all(["a", "b"].map((name) => cluster.start(name, { backupUrl: "" })));
-      const leader = await cluster.leader();
-      await (await cluster.start("c")).ready;
-      await eventually("a write", () => put(leader, "key", "new"));
-      const { revision } = leader.server.store;
-      await eventually("a new timeline", async () => (await rangesOf(site.url)).at(-1)?.toRevision === revision, 90_000);
-      expect(new Set((await rangesOf(site.url)).map(({ timeline }) => timeline)).size).toBe(2);
-    } finally {
-      await cluster.close();
-    }
-  },
-  180_000,
-);
+it("lets a follower take over when the bucket has only an earlier cluster with the same identity", async () => {
+  await using site = new Site();
+  const cluster = await startCluster(["a", "b", "c"], { backupUrl: site.url, electionTimeout: 1000 });
+  try {
+    const first = await cluster.leader();
+    await eventually("a write", () => put(first, "key", "old"));
+    await archived(first);
+    for (const name of cluster.names) await cluster.stop(name);
+    // The earlier cluster's log was much longer.
+    const last = lastChanges(site);
+    const renamed = objectAt(timelineOf(last), { ...last, index: 1e6, revision: 1e6 }, "changes");
+    renameSync(join(site.bucket, last.path), join(site.bucket, renamed.path));
+    // The leader does not upload, like one that runs etcd.
+    await Promise.all(["a", "b"].map((name) => cluster.start(name, { backupUrl: "" })));
+    const leader = await cluster.leader();
+    await (await cluster.start("c")).ready;
+    await eventually("a write", () => put(leader, "key", "new"));
+    const { revision } = leader.server.store;
+    await eventually("a new timeline", async () => (await rangesOf(site.url)).at(-1)?.toRevision === revision, 90_000);
+    expect(new Set((await rangesOf(site.url)).map(({ timeline }) => timeline)).size).toBe(2);
+  } finally {
+    await cluster.close();
+  }
+}, 180_000);

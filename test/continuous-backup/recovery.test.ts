@@ -9,7 +9,6 @@ import type { EtcdConfig } from "../../src/config/index.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import { restoreGenerated } from "../../src/offline/tools/store-tools.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { get, put } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually, sleep } from "../support/waiting.ts";
@@ -37,7 +36,7 @@ function listeningOn(port: number): EtcdConfig {
 }
 
 describe.concurrent("--backup-restore auto", { timeout: 180_000 }, () => {
-  inFull("waits for its bucket and its key, and restores only once", async () => {
+  it("waits for its bucket and its key, and restores only once", async () => {
     await using site = new Site();
     const backupRecipient = [(await backup("keygen", site.path("elsewhere"))).stdout.trim()];
     await (await saved(site, "old", { ...AUTO, backupRecipient })).close();
@@ -60,14 +59,14 @@ describe.concurrent("--backup-restore auto", { timeout: 180_000 }, () => {
     expect(site.reports.join()).not.toContain("would fail");
   });
 
-  inFull("waits for a directory that is not mounted", async () => {
+  it("waits for a directory that is not mounted", async () => {
     await using site = new Site();
     const { started } = await waiting(site, "mount it", { backupUrl: `${site.url}/cluster` });
     mkdirSync(site.bucket);
     expect((await started).server.store.revision).toBe(1);
   });
 
-  inFull("waits while the old cluster responds, even if it is idle", async () => {
+  it("waits while the old cluster responds, even if it is idle", async () => {
     await using site = new Site();
     const old = await saved(site, "old", listeningOn(await freePorts(1)));
     const { started } = await waiting(site, "its cluster still runs at", listeningOn(await freePorts(1)));
@@ -75,7 +74,7 @@ describe.concurrent("--backup-restore auto", { timeout: 180_000 }, () => {
     expect(await get(await started, "old")).toBe("saved");
   });
 
-  inFull("waits while an unreachable cluster writes", async () => {
+  it("waits while an unreachable cluster writes", async () => {
     await using site = new Site();
     const old = await saved(site, "old");
     const { started } = await waiting(site, "checking the backup");
@@ -84,7 +83,7 @@ describe.concurrent("--backup-restore auto", { timeout: 180_000 }, () => {
     expect(await get(await started, "old")).toBe("later");
   });
 
-  inFull("restores a cluster with --initial-cluster, whose last member starts late", async () => {
+  it("restores a cluster with --initial-cluster, whose last member starts late", async () => {
     await using site = new Site();
     await (await saved(site, "old")).close();
     const port = await freePorts(3);
@@ -112,7 +111,7 @@ it("warns about an empty redeployment, and lets only an operator choose between 
   expect((await site.restored()).contents).toMatch(/^2 keys/);
 });
 
-inFull("does not let a stale copy of a data directory replace its newer timeline", async () => {
+it("does not let a stale copy of a data directory replace its newer timeline", async () => {
   await using site = new Site();
   await (await saved(site, "old")).close();
   await backup("restore", site.url, "--data-dir", site.path("data"));
@@ -124,7 +123,7 @@ inFull("does not let a stale copy of a data directory replace its newer timeline
   await expect(site.restored()).rejects.toThrow("--timeline");
 });
 
-inFull("does not let a drill replace what production wrote after the drill's restore", async () => {
+it("does not let a drill replace what production wrote after the drill's restore", async () => {
   await using site = new Site();
   await (await saved(site, "production")).close();
   await backup("restore", site.url, "--data-dir", site.path("drill"));
@@ -132,7 +131,7 @@ inFull("does not let a drill replace what production wrote after the drill's res
   await expect(site.restored()).rejects.toThrow("--timeline");
 });
 
-inFull("does not take a drill for the successor of an idle cluster", async () => {
+it("does not take a drill for the successor of an idle cluster", async () => {
   await using site = new Site();
   await (await saved(site, "production")).close();
   await backup("restore", site.url, "--data-dir", site.path("drill"));
@@ -146,7 +145,7 @@ inFull("does not take a drill for the successor of an idle cluster", async () =>
   );
 });
 
-inFull("deletes an expired parent, but never an unrelated timeline", async () => {
+it("deletes an expired parent, but never an unrelated timeline", async () => {
   await using site = new Site();
   for (const name of ["unrelated", "parent"]) await (await saved(site, name)).close();
   const [unrelated, parent = ""] = readdirSync(site.bucket).sort();
@@ -157,7 +156,7 @@ inFull("deletes an expired parent, but never an unrelated timeline", async () =>
   expect(await backup("verify", site.url)).toMatchObject({ status: 0 });
 });
 
-inFull("uploads a snapshot after a lost or altered object, and for a new recipient", async () => {
+it("uploads a snapshot after a lost or altered object, and for a new recipient", async () => {
   await using site = new Site();
   const key = async (name: string): Promise<EtcdConfig> => ({ backupRecipient: [(await backup("keygen", site.path(name))).stdout.trim()] });
   await (await saved(site, "data", await key("lost"))).close();
@@ -200,7 +199,7 @@ it("starts no member on an interrupted restore, which can be repeated", async ()
   expect(await get(await site.start("new"), "old")).toBe("saved");
 });
 
-inFull("restores into the systemd unit's directory with the commands of the manual", async () => {
+it("restores into the systemd unit's directory with the commands of the manual", async () => {
   await using site = new Site();
   await (await saved(site, "old")).close();
   await site.restored();
@@ -224,7 +223,7 @@ inFull("restores into the systemd unit's directory with the commands of the manu
   }
 });
 
-inFull("keeps the last snapshot of a lost cluster with --keep-unrelated", async () => {
+it("keeps the last snapshot of a lost cluster with --keep-unrelated", async () => {
   await using site = new Site();
   mkdirSync(site.path("nightly"));
   const save = async ({ clientUrls }: EtcdServer): Promise<number[]> => {

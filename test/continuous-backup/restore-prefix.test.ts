@@ -5,7 +5,6 @@ import { ctlTool } from "../../src/cli/ctl/tool.ts";
 import { openSession, WorkQueue } from "../../src/client/concurrency/index.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { get, put, text } from "../support/cluster.ts";
 import { eventually } from "../support/waiting.ts";
 import { archived, Site } from "./support.ts";
@@ -80,7 +79,7 @@ it("restore-prefix brings deleted keys back after a compaction, and touches othe
   expect(api.deadlineOf((await member.client.get("ttl/code"))?.lease ?? 0n)).toBeDefined();
 });
 
-inFull("restore-prefix brings back waiting and running jobs, but no finished job and no lock", async () => {
+it("restore-prefix brings back waiting and running jobs, but no finished job and no lock", async () => {
   await using site = new Site();
   const member = await site.start("data", { listenClientUrls: ["http://127.0.0.1:0"] });
   const { client } = member;

@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import { contentOf, fill } from "../cli/utl/support.ts";
-import { IS_FULL, inFull, someOf } from "../support/amounts.ts";
+import { someOf } from "../support/amounts.ts";
 import { put, startCluster, text } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING } from "../support/oracle-etcd.ts";
@@ -52,7 +52,7 @@ describe("a restore", () => {
     expect((await restored.services.auth.userGet(api.AuthUserGetRequest.create({ name: "kept" }), {})).roles).toEqual(["readers"]);
   });
 
-  inFull("reaches each revision and time, across compactions, restarts and a deletion in slices", async () => {
+  it("reaches each revision and time, across compactions, restarts and a deletion in slices", async () => {
     await using site = new Site();
     let member = await site.start("old", { maxTxnOps: 3000 });
     await archived(member);
@@ -130,7 +130,7 @@ describe("a restore", () => {
     expect(readdirSync(site.directory).sort()).toEqual(["bucket", "old"]);
   });
 
-  inFull("starts on etcd", async ({ skip }) => {
+  it("starts on etcd", async ({ skip }) => {
     const etcdutl = process.env.HOLDFAST_ORACLE_ETCDUTL;
     if (ORACLE_ETCD === undefined || etcdutl === undefined) return skip(ORACLE_MISSING);
     await using site = new Site();
@@ -175,51 +175,47 @@ describe("a damaged backup", { timeout: 600_000 }, () => {
     return copy;
   }
 
-  it.each(IS_FULL ? [false, true] : [false])(
-    "names each damaged object, and restores only what the cluster had (encrypted: %s)",
-    async (isEncrypted) => {
-      await using site = new Site();
-      const recipient = (await backup("keygen", site.path("key"))).stdout.trim();
-      const key = isEncrypted ? ["--identity", site.path("key")] : [];
-      const backupRecipient = isEncrypted ? [recipient] : [];
-      let member = await site.start("old", { backupRecipient, backupSnapshotInterval: 1 });
-      await archived(member);
-      const states = [await stateOfMember(member), ...(await writeEach(member, ["1"]))];
-      await eventually("a second snapshot", () => site.objects().some((path) => /-r2-.*snapshot$/.test(path)));
-      await member.close();
-      member = await site.start("old", { backupRecipient });
-      states.push(...(await writeEach(member, ["2", "3"])));
-      await member.close();
-      const objects = site.objects();
-      const lastChange = objects.findLast((path) => path.endsWith(".changes"));
-      const stateAt = ({ revision }: Pick<KeyState, "revision">): KeyState | undefined =>
-        states.find((state) => state.revision === revision);
+  it.each([false, true])("names each damaged object, and restores only what the cluster had (encrypted: %s)", async (isEncrypted) => {
+    await using site = new Site();
+    const recipient = (await backup("keygen", site.path("key"))).stdout.trim();
+    const key = isEncrypted ? ["--identity", site.path("key")] : [];
+    const backupRecipient = isEncrypted ? [recipient] : [];
+    let member = await site.start("old", { backupRecipient, backupSnapshotInterval: 1 });
+    await archived(member);
+    const states = [await stateOfMember(member), ...(await writeEach(member, ["1"]))];
+    await eventually("a second snapshot", () => site.objects().some((path) => /-r2-.*snapshot$/.test(path)));
+    await member.close();
+    member = await site.start("old", { backupRecipient });
+    states.push(...(await writeEach(member, ["2", "3"])));
+    await member.close();
+    const objects = site.objects();
+    const lastChange = objects.findLast((path) => path.endsWith(".changes"));
+    const stateAt = ({ revision }: Pick<KeyState, "revision">): KeyState | undefined => states.find((state) => state.revision === revision);
 
-      for (const [at, path] of objects.entries()) {
-        const file = join(site.bucket, path);
-        const bytes = readFileSync(file);
-        for (const [name, damage] of someOf(Object.entries(DAMAGE))) {
-          const damaged = damage(bytes, readFileSync(join(site.bucket, objects.at(at - 1) as string)));
-          if (damaged === undefined) rmSync(file);
-          else writeFileSync(file, damaged);
-          // No later object names the last one.
-          if (damaged !== undefined || path !== lastChange) expect((await backup("verify", site.url)).stderr, name).toContain(path);
-          for (const target of [[], toRevision({ revision: 1 })]) {
-            const outcome = await site.restored([...key, ...target]).catch((error: Error) => error.message);
-            if (typeof outcome !== "string") {
-              expect(outcome, `${path} ${name}`).toEqual(stateAt(outcome));
-              continue;
-            }
-            expect(outcome, name).toContain(path);
-            const offer = /good point .*: (--timeline .*)/.exec(outcome)?.[1]?.split(" ") ?? [];
-            expect(await site.restored([...key, ...offer])).toEqual(stateAt({ revision: Number(offer.at(-1)) }));
+    for (const [at, path] of objects.entries()) {
+      const file = join(site.bucket, path);
+      const bytes = readFileSync(file);
+      for (const [name, damage] of someOf(Object.entries(DAMAGE))) {
+        const damaged = damage(bytes, readFileSync(join(site.bucket, objects.at(at - 1) as string)));
+        if (damaged === undefined) rmSync(file);
+        else writeFileSync(file, damaged);
+        // No later object names the last one.
+        if (damaged !== undefined || path !== lastChange) expect((await backup("verify", site.url)).stderr, name).toContain(path);
+        for (const target of [[], toRevision({ revision: 1 })]) {
+          const outcome = await site.restored([...key, ...target]).catch((error: Error) => error.message);
+          if (typeof outcome !== "string") {
+            expect(outcome, `${path} ${name}`).toEqual(stateAt(outcome));
+            continue;
           }
-          writeFileSync(file, bytes);
+          expect(outcome, name).toContain(path);
+          const offer = /good point .*: (--timeline .*)/.exec(outcome)?.[1]?.split(" ") ?? [];
+          expect(await site.restored([...key, ...offer])).toEqual(stateAt({ revision: Number(offer.at(-1)) }));
         }
+        writeFileSync(file, bytes);
       }
-      expect(await backup("verify", site.url, ...key)).toMatchObject({ status: 0, stderr: "" });
-    },
-  );
+    }
+    expect(await backup("verify", site.url, ...key)).toMatchObject({ status: 0, stderr: "" });
+  });
 });
 
 describe("an encrypted backup", () => {
@@ -239,7 +235,7 @@ describe("an encrypted backup", () => {
 });
 
 describe("the uploader", () => {
-  inFull("continues one timeline without a gap when the leader changes", async () => {
+  it("continues one timeline without a gap when the leader changes", async () => {
     await using site = new Site();
     const cluster = await startCluster(["a", "b", "c"], { backupUrl: site.url });
     try {
@@ -343,7 +339,7 @@ describe("the uploader", () => {
     expect(await site.restored(toRevision(theirs as KeyState))).toEqual(theirs);
   });
 
-  inFull("does not hide the data behind an empty cluster that was founded again", async () => {
+  it("does not hide the data behind an empty cluster that was founded again", async () => {
     await using site = new Site();
     const old = await site.start("old");
     const [state] = await writeEach(old, ["1"]);
@@ -352,7 +348,7 @@ describe("the uploader", () => {
     expect(await site.restored()).toEqual(state);
   });
 
-  inFull("deletes only what the retention no longer needs", async () => {
+  it("deletes only what the retention no longer needs", async () => {
     await using site = new Site();
     const member = await site.start("old", { backupRetention: 1500, backupSnapshotInterval: 400 });
     await archived(member);

@@ -4,8 +4,7 @@ import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { promisify } from "node:util";
-import { afterEach, beforeEach, expect, vi } from "vitest";
-import { inFull } from "../support/amounts.ts";
+import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { put } from "../support/cluster.ts";
 import { listening } from "../support/free-ports.ts";
 import { S3_ENVIRONMENT, startS3Stub } from "./s3-stub.ts";
@@ -16,7 +15,7 @@ beforeEach(() => {
 });
 afterEach(() => void vi.unstubAllEnvs());
 
-inFull("sends the MD5 that Object Lock needs, and restores through an outage", async () => {
+it("sends the MD5 that Object Lock needs, and restores through an outage", async () => {
   using s3 = await startS3Stub();
   await using site = new Site();
   s3.reject = ({ method, headers }, body) =>
@@ -30,7 +29,7 @@ inFull("sends the MD5 that Object Lock needs, and restores through an outage", a
   expect((await site.restored([], s3.url)).revision).toBe(2);
 });
 
-inFull("reads a rotated credentials file, and warns if it must close without an upload", async () => {
+it("reads a rotated credentials file, and warns if it must close without an upload", async () => {
   using s3 = await startS3Stub();
   await using site = new Site();
   vi.stubEnv("AWS_ACCESS_KEY_ID", undefined).stubEnv("AWS_SHARED_CREDENTIALS_FILE", site.path("keys"));
@@ -50,7 +49,7 @@ inFull("reads a rotated credentials file, and warns if it must close without an 
   expect(site.reports.at(-1)).toContain("stops before its last changes are in the backup");
 });
 
-inFull("connects through HTTPS_PROXY, except to the hosts in NO_PROXY", async () => {
+it("connects through HTTPS_PROXY, except to the hosts in NO_PROXY", async () => {
   const targets: string[] = [];
   await using proxy = createServer().on("connect", ({ url = "" }, socket) => {
     targets.push(url);
@@ -69,7 +68,7 @@ inFull("connects through HTTPS_PROXY, except to the hosts in NO_PROXY", async ()
   }
 });
 
-inFull("uploads for a user without HOME and a passwd entry, and leaves HOME alone for others", async () => {
+it("uploads for a user without HOME and a passwd entry, and leaves HOME alone for others", async () => {
   using s3 = await startS3Stub();
   const address = { kind: "s3", bucket: "bucket", prefix: "", endpoint: new URL(s3.url).searchParams.get("endpoint") };
   // The SDK caches the home directory, so this needs a new process.

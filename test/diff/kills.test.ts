@@ -4,13 +4,12 @@
  */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { expect, onTestFinished } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient } from "../../src/client/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING } from "../support/oracle-etcd.ts";
@@ -57,7 +56,7 @@ async function outcomeOf<Q extends object, A extends Response>(
   }
 }
 
-inFull("a member that is killed repeatedly responds as etcd does", { timeout: STEPS * 150 }, async (context) => {
+it("a member that is killed repeatedly responds as etcd does", { timeout: STEPS * 150 }, async (context) => {
   if (ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
   prepareBuild();
   const member = await started(holdfastKind(SERVER), ["--snapshot-count=50", "--value-cache-bytes=200000", "--range-cache-bytes=200000"]);

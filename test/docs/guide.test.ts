@@ -11,7 +11,6 @@ import { createInterface } from "node:readline";
 import { transformSync } from "esbuild";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { startTestCluster, startTestEtcd } from "../../src/testing/index.ts";
-import { IS_FULL, inFull, someOf } from "../support/amounts.ts";
 import { prepareBuild, programOf, ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { checkedOnce, filesIn, PACKAGE_TYPES } from "../support/known-good.ts";
@@ -175,13 +174,12 @@ describe("the guide", () => {
     expect(rewritten.map(({ place }) => place)).toEqual([]);
   });
 
-  it.each(someOf(documents))(
+  it.each(documents)(
     "runs: $name",
     async ({ snippets }) => {
       const programs = snippets.filter(({ kind }) => kind === "program");
       const ready = await Promise.all(programs.map(prepared));
-      // Each starts a tool that takes long.
-      const tests = IS_FULL ? snippets.filter(({ kind }) => kind === "vitest" || kind === "node:test") : [];
+      const tests = snippets.filter(({ kind }) => kind === "vitest" || kind === "node:test");
       try {
         if (programs.length > 0) {
           for (const [i, { place, output }] of programs.entries()) {
@@ -212,7 +210,7 @@ describe("the guide", () => {
     120_000,
   );
 
-  inFull("closes all that it opens: the process of its programs ends by itself", async () => {
+  it("closes all that it opens: the process of its programs ends by itself", async () => {
     expect({ code: await runner.end(), stderr: runner.stderr }).toEqual({ code: 0, stderr: "" });
   });
 });

@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
-import { inFull } from "../support/amounts.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
@@ -105,7 +104,7 @@ describe("the README's embedding example", () => {
     expectToRun(createProject(), {});
   });
 
-  inFull("runs and restarts with a secret and a backup", () => {
+  it("runs and restarts with a secret and a backup", () => {
     const project = createProject();
     const backup = join(project, "backup");
     const env = { CLUSTER_SECRET: randomBytes(32).toString("base64"), BACKUP_URL: pathToFileURL(backup).href };

@@ -11,7 +11,6 @@ import { grpc } from "../../src/client/grpc/index.ts";
 import { type Credentials, createClient, type EtcdClient } from "../../src/client/index.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
 import { failureOf } from "../client/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { eventually } from "../support/waiting.ts";
@@ -76,7 +75,7 @@ describe("threads: 1", () => {
     expect(metrics).toContain('{grpc_code="OK",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 22');
   });
 
-  inFull("has every key-value of a long range in JSON, and streams", async () => {
+  it("has every key-value of a long range in JSON, and streams", async () => {
     await using json = createClient({ endpoints: server.clientUrls });
     const keys = Array.from({ length: 3000 }, (_, i) => `long/${String(i).padStart(4, "0")}`);
     await Promise.all(keys.map((key) => server.client.put(key, key.repeat(100))));

@@ -8,7 +8,6 @@ import { promisify } from "node:util";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { startEtcd } from "../../src/embed/start-etcd.ts";
 import { failureOf } from "../client/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { programOf } from "../support/built.ts";
 
 const run = promisify(execFile);
@@ -100,23 +99,19 @@ describe("an embedded member", () => {
     }
   });
 
-  inFull(
-    "leaves nothing behind, ten times in a row and ten concurrently",
-    async () => {
-      const program = await programOf("test/embed/leaks-child.ts");
-      // Ends by itself, or is killed at the timeout and fails.
-      const { stdout, stderr } = await run(process.execPath, [program.path, directory], { timeout: 100_000 });
-      expect(stderr).toBe("");
-      expect(stdout).toMatch(/ ended$/);
-      const { before, after, ports, stillOpen } = JSON.parse(stdout.replace(/ ended$/, ""));
-      expect({ ports, stillOpen }).toEqual({ ports: 10, stillOpen: [] });
-      // The runtime may keep one of its own; twenty members would show.
-      expect(after).toBeLessThanOrEqual(before + 2);
-      // Data is where it was told to be, and nowhere else.
-      expect((await readdir(directory)).sort()).toEqual(
-        ["first", ...Array.from({ length: 10 }, (_, i) => `row-${i}`), ...[1, 3, 5, 7, 9].map((i) => `once-${i}`)].sort(),
-      );
-    },
-    120_000,
-  );
+  it("leaves nothing behind, ten times in a row and ten concurrently", async () => {
+    const program = await programOf("test/embed/leaks-child.ts");
+    // Ends by itself, or is killed at the timeout and fails.
+    const { stdout, stderr } = await run(process.execPath, [program.path, directory], { timeout: 100_000 });
+    expect(stderr).toBe("");
+    expect(stdout).toMatch(/ ended$/);
+    const { before, after, ports, stillOpen } = JSON.parse(stdout.replace(/ ended$/, ""));
+    expect({ ports, stillOpen }).toEqual({ ports: 10, stillOpen: [] });
+    // The runtime may keep one of its own; twenty members would show.
+    expect(after).toBeLessThanOrEqual(before + 2);
+    // Data is where it was told to be, and nowhere else.
+    expect((await readdir(directory)).sort()).toEqual(
+      ["first", ...Array.from({ length: 10 }, (_, i) => `row-${i}`), ...[1, 3, 5, 7, 9].map((i) => `once-${i}`)].sort(),
+    );
+  }, 120_000);
 });

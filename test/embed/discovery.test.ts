@@ -9,7 +9,6 @@ import type { EtcdConfig } from "../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { memberIdOf } from "../../src/server/index.ts";
 import { failureOf } from "../client/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { startDnsServer } from "../support/dns-server.ts";
 import { freePorts } from "../support/free-ports.ts";
 
@@ -72,32 +71,28 @@ describe("members that use a discovery service", () => {
     expect((await failureOf(start(founder("a", endpoint)))).message).toBe(`failed to join discovery cluster (discovery: ${why})`);
   });
 
-  inFull(
-    "wait for a registry that is not there yet, and give up when aborted",
-    async () => {
-      const port = await freePorts(1);
-      const warned: string[] = [];
-      const logger = {
-        debug() {},
-        info() {},
-        error() {},
-        warn: (_: unknown, message: string) => void warned.push(message),
-        child: () => logger,
-      };
-      const controller = new AbortController();
-      const lone = start({ ...founder("a", `http://127.0.0.1:${port}`), logger });
-      const impatient = start({ ...founder("b", `http://127.0.0.1:${port}`), logger }, controller.signal);
-      const reason = new Error("enough");
-      await expect
-        .poll(() => warned.filter((message) => message === "failed to query the discovery service").length, { timeout: 20_000 })
-        .toBeGreaterThan(1);
-      controller.abort(reason);
-      await expect(impatient).rejects.toBe(reason);
-      await registry("1", port);
-      await isOneCluster([await lone]);
-    },
-    60_000,
-  );
+  it("wait for a registry that is not there yet, and give up when aborted", async () => {
+    const port = await freePorts(1);
+    const warned: string[] = [];
+    const logger = {
+      debug() {},
+      info() {},
+      error() {},
+      warn: (_: unknown, message: string) => void warned.push(message),
+      child: () => logger,
+    };
+    const controller = new AbortController();
+    const lone = start({ ...founder("a", `http://127.0.0.1:${port}`), logger });
+    const impatient = start({ ...founder("b", `http://127.0.0.1:${port}`), logger }, controller.signal);
+    const reason = new Error("enough");
+    await expect
+      .poll(() => warned.filter((message) => message === "failed to query the discovery service").length, { timeout: 20_000 })
+      .toBeGreaterThan(1);
+    controller.abort(reason);
+    await expect(impatient).rejects.toBe(reason);
+    await registry("1", port);
+    await isOneCluster([await lone]);
+  }, 60_000);
 
   it("are not for joining a running cluster", async () => {
     const { endpoint } = await registry("1");

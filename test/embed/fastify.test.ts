@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { type FastifyInstance, type FastifyServerOptions, fastify } from "fastify";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { createClient } from "../../src/client/index.ts";
-import { inFull } from "../support/amounts.ts";
 // Loaded here, so that transforming the server does not count against the first test.
 import "../../src/embed/start-replica.ts";
 import { type HoldfastOptions, holdfast } from "../../src/fastify/index.ts";
@@ -44,7 +43,7 @@ it("the member opens and closes with the app, after the app's own hooks, and no 
   expect((await (await appWith({ join: { dataDir } })).holdfast.get("last"))?.value).toBe("word");
 });
 
-inFull("the app starts without its peers, and is healthy once they have come", async () => {
+it("the app starts without its peers, and is healthy once they have come", async () => {
   const port = await freePorts(2);
   const peers = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`];
   const start = (address: string | undefined): Promise<FastifyInstance> =>

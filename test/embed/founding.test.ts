@@ -3,9 +3,8 @@ import { execFileSync } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, onTestFinished } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { prepareBuild, ROOT } from "../support/built.ts";
 import { eventually } from "../support/waiting.ts";
 import { Deployment, LONG, read } from "./deployment.ts";
@@ -33,21 +32,21 @@ async function startServer(deployment: Deployment, at: number, config: EtcdConfi
   return server;
 }
 
-inFull("with bootstrap: false, a replica creates no cluster, but joins one", LONG, async () => {
+it("with bootstrap: false, a replica creates no cluster, but joins one", LONG, async () => {
   const deployment = await Deployment.create();
   await expect(deployment.reasonToWait(0, [0], "bootstrap", { bootstrap: false })).resolves.toContain("bootstrap is disabled");
   const first = await deployment.start(0, [0]);
   expect((await deployment.start(1, [0, 1], { bootstrap: false })).clusterId).toBe(first.clusterId);
 });
 
-inFull("a replica with another token neither joins nor founds beside the cluster", LONG, async () => {
+it("a replica with another token neither joins nor founds beside the cluster", LONG, async () => {
   const deployment = await Deployment.create();
   const first = await deployment.start(0, [0]);
   await expect(deployment.reasonToWait(1, [1, 0], "another service", { initialClusterToken: "blog" })).resolves.toContain("token differs");
   expect(await first.client.cluster.members()).toHaveLength(1);
 });
 
-inFull("a replica that has seen its cluster founds no other, also after a restart", LONG, async () => {
+it("a replica that has seen its cluster founds no other, also after a restart", LONG, async () => {
   const deployment = await Deployment.create();
   const [first, second] = await Promise.all([deployment.start(0, [0, 1]), deployment.start(1, [0, 1])]);
   second.server.fail(new Error("a crash"));
@@ -58,7 +57,7 @@ inFull("a replica that has seen its cluster founds no other, also after a restar
   await expect(deployment.reasonToWait(2, [2], "knows cluster")).resolves.toContain(first.clusterId);
 });
 
-inFull("replicas that are restored from one backup form one cluster with its data", LONG, async () => {
+it("replicas that are restored from one backup form one cluster with its data", LONG, async () => {
   const deployment = await Deployment.create();
   await restore(deployment, "saved", [1, 2]);
   const replicas = await Promise.all(PEERS.map((at) => deployment.start(at, PEERS, { bootstrap: false })));
@@ -70,7 +69,7 @@ inFull("replicas that are restored from one backup form one cluster with its dat
   await expect(deployment.start(3, PEERS)).rejects.toThrow("a cluster of its service runs with other data");
 });
 
-inFull("replicas that are restored from different backups wait", LONG, async () => {
+it("replicas that are restored from different backups wait", LONG, async () => {
   const deployment = await Deployment.create();
   await restore(deployment, "monday", [0]);
   await restore(deployment, "tuesday", [1]);
@@ -78,14 +77,14 @@ inFull("replicas that are restored from different backups wait", LONG, async () 
   await expect(deployment.reasonToWait(0, [0, 1], "backups")).resolves.toContain("restored from different backups");
 });
 
-inFull("when two single-machine stores become peers, the second does not serve", LONG, async () => {
+it("when two single-machine stores become peers, the second does not serve", LONG, async () => {
   const deployment = await Deployment.create();
   for (const at of [0, 1]) await (await deployment.join({ dataDir: deployment.dataDir(at) })).close();
   const first = await deployment.start(0, [0, 1]);
   await expect(deployment.reasonToWait(1, [0, 1], "another cluster")).resolves.toContain(first.clusterId);
 });
 
-inFull("a replica joins an operator's cluster that its list names", LONG, async () => {
+it("a replica joins an operator's cluster that its list names", LONG, async () => {
   const deployment = await Deployment.create();
   const server = await startServer(deployment, 0);
   await server.ready;
@@ -96,7 +95,7 @@ inFull("a replica joins an operator's cluster that its list names", LONG, async 
   expect(await server.client.cluster.members()).toHaveLength(1);
 });
 
-inFull("without autopilot, a replica needs root's credentials to join a cluster with authentication", LONG, async () => {
+it("without autopilot, a replica needs root's credentials to join a cluster with authentication", LONG, async () => {
   const deployment = await Deployment.create();
   const config = { autopilot: false, credentials: { username: "root", password: "secret" }, bcryptCost: 4 };
   const first = await deployment.start(0, [0], config);
@@ -110,7 +109,7 @@ inFull("without autopilot, a replica needs root's credentials to join a cluster 
   await deployment.untilVoters(first, [0, 1]);
 });
 
-inFull("the wiped founder of a cluster that an operator has grown stops before it serves", LONG, async () => {
+it("the wiped founder of a cluster that an operator has grown stops before it serves", LONG, async () => {
   const deployment = await Deployment.create();
   // This form of a loopback address counts as one on the network.
   const url = (at: number): string => `http://${deployment.address(at).replace("127.0.0.1", "[::ffff:127.0.0.1]")}`;

@@ -8,7 +8,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { inFull } from "../support/amounts.ts";
 import { prepareBuild, ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ProcessCluster } from "../support/process-cluster.ts";
@@ -46,7 +45,7 @@ for (const server of servers) await server.close();
 console.log(Module.getCompileCacheDir?.() ?? "no compile cache");
 `;
 
-inFull("the server and the library run beside a stale cache file and write nothing into the package", async () => {
+it("the server and the library run beside a stale cache file and write nothing into the package", async () => {
   for (const name of ["dist", "package.json"]) cpSync(join(ROOT, name), join(installed, name), { recursive: true });
   writeFileSync(join(installed, "dist/cli/server.cjs.compiled"), "stale");
   writeFileSync(join(installed, "embedding.mjs"), EMBEDDING);

@@ -5,13 +5,12 @@
 import { cpSync, rmSync } from "node:fs";
 import { beforeAll, expect, it } from "vitest";
 import type { JoinConfig, Replica } from "../../src/index.ts";
-import { IS_FULL, inFull } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
 import { eventually } from "../support/waiting.ts";
 import { Deployment, LONG, read } from "./deployment.ts";
 
 // A member in a thread runs from the build.
-if (IS_FULL) beforeAll(prepareBuild, 600_000);
+beforeAll(prepareBuild, 600_000);
 
 it("replicas with one data directory share a member, and one takes over when its host closes", async () => {
   const deployment = await Deployment.create();
@@ -42,7 +41,7 @@ it("a process whose data directory was deleted does not continue with an empty s
   await expect(other.client.put("a", "1", { timeoutMs: 200 })).rejects.toThrow();
 });
 
-inFull("a replica that waits names the missing peer, also to other workers", async () => {
+it("a replica that waits names the missing peer, also to other workers", async () => {
   const deployment = await Deployment.create();
   const statuses: string[] = [];
   const waiting = deployment.start(0, [0, 1], {}, { onStatus: (status) => statuses.push(status) });
@@ -55,7 +54,7 @@ inFull("a replica that waits names the missing peer, also to other workers", asy
   expect(await read(first, "a")).toBe("1");
 });
 
-inFull("a store grows from one machine to five replicas, and shrinks to three and one", LONG, async () => {
+it("a store grows from one machine to five replicas, and shrinks to three and one", LONG, async () => {
   const deployment = await Deployment.create();
   const local = await deployment.join({});
   await local.client.put("from", "one");
@@ -83,7 +82,7 @@ inFull("a store grows from one machine to five replicas, and shrinks to three an
   expect(await read(await deployment.start(1, [1]), "from")).toBe("one");
 });
 
-inFull("with shrinkOnClose: false on two of three replicas, the first two to close can start again", LONG, async () => {
+it("with shrinkOnClose: false on two of three replicas, the first two to close can start again", LONG, async () => {
   const deployment = await Deployment.create();
   const start = (at: number): Promise<Replica> => deployment.start(at, [0, 1, 2], { shrinkOnClose: at === 2 });
   const replicas = await Promise.all([start(0), start(1), start(2)]);
@@ -95,7 +94,7 @@ inFull("with shrinkOnClose: false on two of three replicas, the first two to clo
   await deployment.untilVoters(first, [0, 1, 2]);
 });
 
-inFull("a cluster reports that it has shrunk to one voter, until a second one returns", LONG, async () => {
+it("a cluster reports that it has shrunk to one voter, until a second one returns", LONG, async () => {
   const deployment = await Deployment.create();
   const errorsOf = async ({ client }: Replica): Promise<readonly string[]> => (await client.maintenance.status()).errors;
   const first = await deployment.start(0, [0]);
@@ -109,7 +108,7 @@ inFull("a cluster reports that it has shrunk to one voter, until a second one re
   await eventually("it is alone on purpose", async () => (await errorsOf(first)).length === 0);
 });
 
-inFull("a replica returns after it was wiped or removed, and its client survives the removal", LONG, async () => {
+it("a replica returns after it was wiped or removed, and its client survives the removal", LONG, async () => {
   const deployment = await Deployment.create();
   const start = (at: number): Promise<Replica> => deployment.start(at, [0, 1, 2]);
   const [wiped, removed, third] = await Promise.all([start(0), start(1), start(2)]);
@@ -129,7 +128,7 @@ inFull("a replica returns after it was wiped or removed, and its client survives
   await deployment.untilVoters(third, [0, 1, 2]);
 });
 
-inFull("replicas find each other after all addresses have changed", LONG, async () => {
+it("replicas find each other after all addresses have changed", LONG, async () => {
   const deployment = await Deployment.create();
   const before = await Promise.all([0, 1, 2].map((at) => deployment.start(at, [0, 1, 2])));
   await before[0]?.client.put("a", "kept");
@@ -146,7 +145,7 @@ inFull("replicas find each other after all addresses have changed", LONG, async 
   await deployment.untilVoters(first, places);
 });
 
-inFull("a removed replica joins again although all the peers that it knows have moved", LONG, async () => {
+it("a removed replica joins again although all the peers that it knows have moved", LONG, async () => {
   const deployment = await Deployment.create();
   const [first, second] = await Promise.all([deployment.start(0, [0, 1]), deployment.start(1, [0, 1])]);
   await second.close();
@@ -158,7 +157,7 @@ inFull("a removed replica joins again although all the peers that it knows have 
   expect((await deployment.start(7, [2, 7])).clusterId).toBe(moved.clusterId);
 });
 
-inFull("a copy of a running replica does not take its place", LONG, async () => {
+it("a copy of a running replica does not take its place", LONG, async () => {
   const deployment = await Deployment.create();
   const start = (at: number): Promise<Replica> => deployment.start(at, [0, 1, 2]);
   const [first, , third] = await Promise.all([start(0), start(1), start(2)]);
@@ -170,13 +169,13 @@ inFull("a copy of a running replica does not take its place", LONG, async () => 
   await deployment.untilVoters(first, [0, 1, 2]);
 });
 
-inFull("a new replica joins neither of two clusters", LONG, async () => {
+it("a new replica joins neither of two clusters", LONG, async () => {
   const deployment = await Deployment.create();
   await Promise.all([0, 1].map((at) => deployment.start(at, [at])));
   await expect(deployment.reasonToWait(2, [0, 1, 2], "different clusters")).resolves.toContain(deployment.address(1));
 });
 
-inFull("replicas join a cluster that has authentication enabled", LONG, async () => {
+it("replicas join a cluster that has authentication enabled", LONG, async () => {
   const deployment = await Deployment.create();
   const config = { credentials: { username: "root", password: "secret" }, bcryptCost: 4 };
   const { auth } = (await deployment.start(0, [0], config)).client;

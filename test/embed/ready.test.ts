@@ -1,11 +1,10 @@
 /** What is told while a member is not ready. */
-import { expect, onTestFinished } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import type { LogFields, Logger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { MemoryNetwork } from "../../src/peer/index.ts";
 import { failureOf } from "../client/support.ts";
-import { inFull } from "../support/amounts.ts";
 
 const URLS = { a: "http://a.test:2380", b: "http://b.test:2380", c: "http://c.test:2380" };
 
@@ -15,7 +14,7 @@ function collecting(lines: string[]): Logger {
   return logger;
 }
 
-inFull("a waiting member names the missing peers in its log, at the deadline and on close", async () => {
+it("a waiting member names the missing peers in its log, at the deadline and on close", async () => {
   const network = new MemoryNetwork({ clock: systemClock() });
   const start = async (name: keyof typeof URLS, lines: string[], readyTimeoutMs?: number): Promise<EtcdServer> => {
     const server = await startEtcd(

@@ -8,7 +8,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { startEtcd } from "../../src/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { programOf } from "../support/built.ts";
 import { BusyMember, openElsewhere, quietConfig } from "../support/busy-member.ts";
 
@@ -28,14 +27,14 @@ async function refusedElsewhere(config: ReturnType<typeof quietConfig>): Promise
 }
 
 describe("a second opener of the data directory is rejected, and nothing is lost", () => {
-  inFull("in another process", async () => {
+  test("in another process", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a")));
     await refusedElsewhere(member.config);
     await member.goesOn();
     expect(await member.missing()).toEqual([]);
   });
 
-  inFull("in the same process, and then in another one", async () => {
+  test("in the same process, and then in another one", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a")));
     await expect(startEtcd(member.config)).rejects.toMatchObject(LOCKED);
     await refusedElsewhere(member.config);
@@ -43,7 +42,7 @@ describe("a second opener of the data directory is rejected, and nothing is lost
     expect(await member.missing()).toEqual([]);
   });
 
-  inFull("after the process has copied the directory", async () => {
+  test("after the process has copied the directory", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a")));
     cpSync(join(directory, "a"), join(directory, "copy"), { recursive: true });
     await refusedElsewhere(member.config);
@@ -72,7 +71,7 @@ describe("a second opener of the data directory is rejected, and nothing is lost
     expect(await member.missing()).toEqual([]);
   });
 
-  inFull("through another path to the directory", async () => {
+  test("through another path to the directory", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a")));
     symlinkSync(join(directory, "a"), join(directory, "link"));
     await expect(startEtcd(quietConfig(join(directory, "link")))).rejects.toMatchObject(LOCKED);
@@ -106,7 +105,7 @@ describe("a second opener that waits for the lock", () => {
 });
 
 describe("a second opener of the log directory is rejected, and nothing is lost", () => {
-  inFull("when both members keep their logs apart", async () => {
+  test("when both members keep their logs apart", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a"), { walDir: join(directory, "log") }));
     symlinkSync(join(directory, "log"), join(directory, "link"));
     for (const walDir of ["log", "link"]) {

@@ -7,7 +7,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
 import { startInCluster } from "../../src/embed/start-in-cluster.ts";
-import { inFull } from "../support/amounts.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { postJson } from "../support/server-process.ts";
 import { eventually, sleep } from "../support/waiting.ts";
@@ -60,45 +59,43 @@ it("two founders form a cluster, and one that has left joins again under a new i
   }
 });
 
-inFull(
-  "a founder that lost its data joins the members that are left; alone it founds a cluster with other ids",
-  { timeout: 180_000 },
-  async () => {
-    const port = await freePorts(6);
-    const client = (at: number): string => `http://127.0.0.1:${port + 2 * at}`;
-    const peer = (at: number): string => `http://127.0.0.1:${port + 2 * at + 1}`;
-    const directory = (at: number): string => join(root, `n${at}`);
-    const start = (at: number): Promise<Started> =>
-      startInCluster(
-        { name: `n${at}`, dataDir: directory(at), listenClientUrls: [client(at)], listenPeerUrls: [peer(at)] },
-        {},
-        { founders: [peer(0)] },
-      );
-    const put = (at: number): Promise<{ cluster_id: string; member_id: string }> =>
-      eventually("a put", async () => JSON.parse((await postJson(client(at), "/v3/kv/put", { key: "YQ==" })).text).header);
-    const running = await Promise.all([0, 1, 2].map(start));
-    const restartFounderEmpty = async (): Promise<void> => {
-      await running[0]?.close();
-      rmSync(directory(0), { recursive: true });
-      running[0] = await start(0);
-    };
-    try {
-      const [before] = await Promise.all([0, 1, 2].map(put));
-      await restartFounderEmpty();
-      const after = await put(0);
-      expect(after.cluster_id).toBe(before?.cluster_id);
-      expect(after.member_id).not.toBe(before?.member_id);
+it("a founder that lost its data joins the members that are left; alone it founds a cluster with other ids", {
+  timeout: 180_000,
+}, async () => {
+  const port = await freePorts(6);
+  const client = (at: number): string => `http://127.0.0.1:${port + 2 * at}`;
+  const peer = (at: number): string => `http://127.0.0.1:${port + 2 * at + 1}`;
+  const directory = (at: number): string => join(root, `n${at}`);
+  const start = (at: number): Promise<Started> =>
+    startInCluster(
+      { name: `n${at}`, dataDir: directory(at), listenClientUrls: [client(at)], listenPeerUrls: [peer(at)] },
+      {},
+      { founders: [peer(0)] },
+    );
+  const put = (at: number): Promise<{ cluster_id: string; member_id: string }> =>
+    eventually("a put", async () => JSON.parse((await postJson(client(at), "/v3/kv/put", { key: "YQ==" })).text).header);
+  const running = await Promise.all([0, 1, 2].map(start));
+  const restartFounderEmpty = async (): Promise<void> => {
+    await running[0]?.close();
+    rmSync(directory(0), { recursive: true });
+    running[0] = await start(0);
+  };
+  try {
+    const [before] = await Promise.all([0, 1, 2].map(put));
+    await restartFounderEmpty();
+    const after = await put(0);
+    expect(after.cluster_id).toBe(before?.cluster_id);
+    expect(after.member_id).not.toBe(before?.member_id);
 
-      await Promise.all(running.map((member) => member.close()));
-      await restartFounderEmpty();
-      expect((await put(0)).cluster_id).not.toBe(before?.cluster_id);
-    } finally {
-      await Promise.all(running.map((member) => member.close()));
-    }
-  },
-);
+    await Promise.all(running.map((member) => member.close()));
+    await restartFounderEmpty();
+    expect((await put(0)).cluster_id).not.toBe(before?.cluster_id);
+  } finally {
+    await Promise.all(running.map((member) => member.close()));
+  }
+});
 
-inFull("a voter that leaves for good waits out a time without a leader", { timeout: 180_000 }, async () => {
+it("a voter that leaves for good waits out a time without a leader", { timeout: 180_000 }, async () => {
   const port = await freePorts(4);
   const url = (at: number): string => `http://127.0.0.1:${port + at}`;
   const start = (at: number): Promise<Started> =>

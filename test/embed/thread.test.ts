@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type * as holdfast from "../../src/index.ts";
-import { IS_FULL, inFull } from "../support/amounts.ts";
+import { IS_FULL } from "../support/amounts.ts";
 import { prepareBuild, ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
@@ -37,7 +37,7 @@ async function failureOf(promise: Promise<unknown>): Promise<Error & { reason?: 
 }
 
 describe("thread: true", () => {
-  inFull("keeps its leadership and its followers while the program blocks", async () => {
+  it("keeps its leadership and its followers while the program blocks", async () => {
     const port = await freePorts(3);
     const urls = [0, 1, 2].map((i) => `http://127.0.0.1:${port + i}`);
     const initialCluster = urls.map((url, i) => `m${i}=${url}`).join(",");

@@ -5,7 +5,6 @@ import { grpc } from "../../src/client/grpc/index.ts";
 import { compare, createClient, op } from "../../src/client/index.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { testMember } from "../serving/grpc/member.ts";
-import { inFull } from "../support/amounts.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING, OracleEtcd } from "../support/oracle-etcd.ts";
 import { type CollectedSpan, OtlpCollector } from "../support/otlp-collector.ts";
@@ -185,7 +184,7 @@ describe("traces", () => {
 });
 
 describe("a collector", () => {
-  inFull("a collector that is down does not affect calls, and its return is logged", async () => {
+  it("a collector that is down does not affect calls, and its return is logged", async () => {
     const port = await freePorts(3);
     const logged: string[] = [];
     const log = (_fields: object, message: string): void => void logged.push(message);

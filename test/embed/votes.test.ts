@@ -3,7 +3,6 @@ import { fastify } from "fastify";
 import { expect, it } from "vitest";
 import { holdfast } from "../../src/fastify/index.ts";
 import { type JoinConfig, joinCluster, type Replica, startEtcd } from "../../src/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 import { Deployment, LONG, read } from "./deployment.ts";
 
@@ -27,7 +26,7 @@ it.each([
   await expect(joinCluster(config as JoinConfig)).rejects.toThrow(text);
 });
 
-inFull("replicas beyond maxVoters serve, and take the votes of those that close together", LONG, async () => {
+it("replicas beyond maxVoters serve, and take the votes of those that close together", LONG, async () => {
   const deployment = await Deployment.create();
   const old = await startThree(deployment, { maxVoters: 3 });
   const next = await Promise.all([3, 4, 5].map((at) => deployment.start(at, PEERS, { maxVoters: 3 })));
@@ -41,7 +40,7 @@ inFull("replicas beyond maxVoters serve, and take the votes of those that close 
   expect(await read(spare, "a")).toBe("1");
 });
 
-inFull("the last replica keeps serving, and the others wait for it after a full stop", LONG, async () => {
+it("the last replica keeps serving, and the others wait for it after a full stop", LONG, async () => {
   const deployment = await Deployment.create();
   const before = await startThree(deployment);
   const [first, second, last] = before;
@@ -59,7 +58,7 @@ inFull("the last replica keeps serving, and the others wait for it after a full 
   expect(await votersOf(after[0])).toEqual(idsOf(before));
 });
 
-inFull("forceNewCluster recovers from a replica that has handed its vote over", LONG, async () => {
+it("forceNewCluster recovers from a replica that has handed its vote over", LONG, async () => {
   const deployment = await Deployment.create();
   const [first, second] = await Promise.all([deployment.start(0, [0, 1]), deployment.start(1, [0, 1])]);
   await second.client.put("a", "1");
@@ -71,7 +70,7 @@ inFull("forceNewCluster recovers from a replica that has handed its vote over", 
   expect([await read(recovered, "a"), await votersOf(recovered)]).toEqual(["1", [second.id]]);
 });
 
-inFull("status and the health route report a lost quorum, and its return", LONG, async () => {
+it("status and the health route report a lost quorum, and its return", LONG, async () => {
   const deployment = await Deployment.create();
   const [first, second] = await Promise.all([deployment.start(0, [0, 1]), deployment.start(1, [0, 1])]);
   const app = fastify();

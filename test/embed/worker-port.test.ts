@@ -16,14 +16,13 @@ import "../../src/embed/start-replica.ts";
 import type { WorkerAccess } from "../../src/embed/handle/etcd-server.ts";
 import { dialWorkerPort } from "../../src/embed/listeners/worker-port.ts";
 import { type JoinConfig, joinCluster, type Replica } from "../../src/index.ts";
-import { IS_FULL, inFull } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
 
 const LONG = { timeout: 60_000 };
 const WRONG_KEY = "00".repeat(32);
 
 // A member in a thread runs from the build.
-if (IS_FULL) beforeAll(prepareBuild, 600_000);
+beforeAll(prepareBuild, 600_000);
 
 function newDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-worker-port-"));
@@ -113,7 +112,7 @@ it("a worker whose first calls meet a takeover emits no warning", LONG, async ()
   expect(warnings).toEqual([]);
 });
 
-inFull("workers log in to a member in a thread, also after a takeover", LONG, async () => {
+it("workers log in to a member in a thread, also after a takeover", LONG, async () => {
   const config = { dataDir: newDirectory(), thread: true, credentials: { username: "root", password: "secret" }, bcryptCost: 4 };
   const host = await start(config);
   const { auth } = host.client;

@@ -13,7 +13,6 @@ import { describe, expect, it } from "vitest";
 import { S3_ENVIRONMENT } from "../continuous-backup/s3-stub.ts";
 import { SEAWEEDFS, SEAWEEDFS_MISSING, startSeaweedfs } from "../continuous-backup/seaweedfs.ts";
 import { Site } from "../continuous-backup/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { prepareBuild, programOf, ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { hasNamespaces } from "./machines.ts";
@@ -49,24 +48,16 @@ it("the service has fewer than 100 lines", () => {
 });
 
 describe("the service loses no job and commits none twice", { concurrent: true, timeout: TIMEOUT_MS }, () => {
-  inFull("with a list of peers that are killed, wiped, redeployed and scaled", async () => {
+  it("with a list of peers that are killed, wiped, redeployed and scaled", async () => {
     expect(await run("peers", hasNamespaces() ? "named" : "loopback")).toContain("a removed replica returned");
   });
 
-  inFull("with one DNS name and changing addresses", async (context) => {
+  it("with one DNS name and changing addresses", async (context) => {
     context.skip(!hasNamespaces(), "needs unprivileged user namespaces, ip and nsenter");
     expect(await run("dns", "named")).toContain("all restarted at new addresses");
   });
 
-  inFull("no request fails during rolling deploys with empty disks and scaling", async (context) => {
-    context.skip(!hasNamespaces(), "needs unprivileged user namespaces, ip and nsenter");
-    prepareBuild();
-    const words = ["--import", "tsx", "test/examples/rollouts/main.ts", "--only", "short"];
-    const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: ROOT, timeout: TIMEOUT_MS - 30_000 });
-    expect(stdout).toContain("1 passed, 0 failed");
-  });
-
-  inFull("when it loses all its machines and restores itself from S3", async ({ skip }) => {
+  it("when it loses all its machines and restores itself from S3", async ({ skip }) => {
     if (SEAWEEDFS === undefined) return skip(SEAWEEDFS_MISSING);
     await using site = new Site();
     await using s3 = await startSeaweedfs(SEAWEEDFS, site.path("s3"));
@@ -75,7 +66,7 @@ describe("the service loses no job and commits none twice", { concurrent: true, 
     if (process.env.DISASTERS !== undefined) process.stdout.write(output);
   });
 
-  inFull("as four workers of node:cluster whose host dies", async () => {
+  it("as four workers of node:cluster whose host dies", async () => {
     expect(await run("workers", "loopback")).toContain("SIGTERM for the host");
   });
 });

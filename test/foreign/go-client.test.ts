@@ -3,15 +3,15 @@
  * that programs do with etcd. What takes long is left out without HOLDFAST_TESTS=full; `npm run
  * suite -- foreign` runs all of it, against a real etcd too.
  */
-import { expect } from "vitest";
+import { expect, it } from "vitest";
 import { testMember } from "../serving/grpc/member.ts";
-import { IS_FULL, inFull } from "../support/amounts.ts";
+import { IS_FULL } from "../support/amounts.ts";
 import { goProgram, runGo } from "./go-program.ts";
 
 const PORT = 22200;
 const MINUTES = 60_000;
 
-inFull(
+it(
   "etcd's Go client passes its checks against holdfast",
   async () => {
     const found = goProgram({ download: false });

@@ -2,11 +2,10 @@
  * A Go program with etcd's own recipes and a Node program contend for one lock, one election and
  * one queue: nobody is in twice, no item is taken twice.
  */
-import { expect } from "vitest";
+import { expect, it } from "vitest";
 import { openSession, Queue, type Session } from "../../src/client/concurrency/index.ts";
 import { compare, createClient, type EtcdClient, op } from "../../src/client/index.ts";
 import { startTestCluster } from "../../src/testing/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { sleep } from "../support/waiting.ts";
 import { goProgram, runGo } from "./go-program.ts";
 
@@ -26,7 +25,7 @@ async function alone(client: EtcdClient, mark: string): Promise<void> {
   expect(left.succeeded, `somebody came into ${mark} meanwhile`).toBe(true);
 }
 
-inFull(
+it(
   "Go and Node share a lock, an election and a queue",
   async () => {
     const found = goProgram({ download: false, name: "go-node" });

@@ -11,7 +11,7 @@ import { authoritiesIn } from "../../src/tls/authorities.ts";
 import { pem } from "../../src/tls/files/certificate.ts";
 import { verifyCertificates } from "../../src/tls/verification.ts";
 import { VerificationError } from "../../src/tls/x509/verification-error.ts";
-import { amount, inFull } from "../support/amounts.ts";
+import { amount } from "../support/amounts.ts";
 import { type Chain, chainOf } from "../support/generated-chains/chains.ts";
 import { goProgram } from "./go-program.ts";
 
@@ -93,7 +93,7 @@ it("chains get the verdicts that were recorded from Go", { timeout: 900_000 }, (
   expect(differences(0, chainsFrom(0, count), verdicts)).toEqual([]);
 });
 
-inFull("fresh chains get the verdicts that Go gives", { timeout: 900_000 }, ({ skip }) => {
+it("fresh chains get the verdicts that Go gives", { timeout: 900_000 }, ({ skip }) => {
   const found = goProgram({ download: false, name: "go-verify" });
   if ("missing" in found) return skip(`certificates are not compared with Go: ${found.missing}`);
   const seed = Number(process.env.SEED ?? randomInt(2 ** 31));

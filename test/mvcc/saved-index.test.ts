@@ -7,7 +7,6 @@ import { RowList } from "../../src/mvcc/row-list.ts";
 import type { Rows } from "../../src/mvcc/rows.ts";
 import { restoreIndex, saveIndex } from "../../src/mvcc/saved-index.ts";
 import { TreeIndex } from "../../src/mvcc/tree-index.ts";
-import { inFull } from "../support/amounts.ts";
 
 const slicer = new Slicer({ nowMs: () => 0, yieldNow: () => Promise.resolve() });
 
@@ -26,7 +25,7 @@ function written(keys: number, revisions: number): { list: RowList; blocks: Asyn
   return { list, blocks: saveIndex({ index, rows: {} as Rows }, revisions, () => NO_LEASE, slicer) };
 }
 
-inFull("a long history is not copied to the JavaScript heap", async () => {
+test("a long history is not copied to the JavaScript heap", async () => {
   const { blocks } = written(1, 1_000_000);
   const before = process.memoryUsage().heapUsed;
   const { value: block = new Uint8Array(0) } = await blocks.next();

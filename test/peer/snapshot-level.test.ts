@@ -10,7 +10,7 @@ import { systemClock } from "../../src/base/system/clock.ts";
 import { systemDisk } from "../../src/base/system/disk.ts";
 import type { SnapshotRequest } from "../../src/raft/index.ts";
 import { finishSwap, IncomingStore, type ReceivedState, removeSpools, StateReceiver } from "../../src/server/snapshots/index.ts";
-import { amount, IS_FULL, inFull, someOf } from "../support/amounts.ts";
+import { amount, IS_FULL, someOf } from "../support/amounts.ts";
 import { programOf } from "../support/built.ts";
 import { estimatedSourceOf, sourceOf } from "../support/copied-rows.ts";
 import { Program } from "../support/program.ts";
@@ -148,46 +148,42 @@ describe("BS5: a process that is killed while it replaces its store", () => {
     return "finished";
   }
 
-  inFull(
-    "has the old store or the new one, as its log says, after a kill at every step",
-    async () => {
-      const program = await programOf("test/peer/swap-child.ts");
-      const template = join(directory, "template");
-      const old = await openStoreDirectory(join(template, "db"));
-      await fill(old, "old");
-      await old.checkpoint();
-      await old.close();
-      const disk = systemDisk();
-      const outcomes = new Set<string>();
-      /** One life, one recovery. */
-      const check = async (step: number): Promise<"finished" | "killed"> => {
-        const data = join(directory, `step-${step}`);
-        await cp(template, data, { recursive: true });
-        const end = await run(program.path, data, step);
-        const wanted = await disk.exists(join(data, "wal-record"));
-        await finishSwap(disk, data, { isWanted: () => wanted });
-        await removeSpools(disk, data);
-        const backend = await openStoreDirectory(join(data, "db"));
-        expect(await wordOf(backend), `step ${step}`).toBe(wanted ? "new" : "old");
-        await backend.close();
-        expect(
-          (await readdir(data)).filter((name) => name !== "wal-record"),
-          `step ${step}`,
-        ).toEqual(["db"]);
-        outcomes.add(`${end} ${wanted}`);
-        await rm(data, { recursive: true });
-        return end;
-      };
-      let step = 1;
-      for (;;) {
-        // Two at a time: each is a process of its own.
-        const ends = await Promise.all([check(step), check(step + EVERY)]);
-        if (ends.includes("finished")) break;
-        step += 2 * EVERY;
-      }
-      expect(step).toBeGreaterThan(20);
-      expect([...outcomes].sort()).toEqual(["finished true", "killed false", "killed true"]);
-    },
-    180_000,
-  );
+  test("has the old store or the new one, as its log says, after a kill at every step", async () => {
+    const program = await programOf("test/peer/swap-child.ts");
+    const template = join(directory, "template");
+    const old = await openStoreDirectory(join(template, "db"));
+    await fill(old, "old");
+    await old.checkpoint();
+    await old.close();
+    const disk = systemDisk();
+    const outcomes = new Set<string>();
+    /** One life, one recovery. */
+    const check = async (step: number): Promise<"finished" | "killed"> => {
+      const data = join(directory, `step-${step}`);
+      await cp(template, data, { recursive: true });
+      const end = await run(program.path, data, step);
+      const wanted = await disk.exists(join(data, "wal-record"));
+      await finishSwap(disk, data, { isWanted: () => wanted });
+      await removeSpools(disk, data);
+      const backend = await openStoreDirectory(join(data, "db"));
+      expect(await wordOf(backend), `step ${step}`).toBe(wanted ? "new" : "old");
+      await backend.close();
+      expect(
+        (await readdir(data)).filter((name) => name !== "wal-record"),
+        `step ${step}`,
+      ).toEqual(["db"]);
+      outcomes.add(`${end} ${wanted}`);
+      await rm(data, { recursive: true });
+      return end;
+    };
+    let step = 1;
+    for (;;) {
+      // Two at a time: each is a process of its own.
+      const ends = await Promise.all([check(step), check(step + EVERY)]);
+      if (ends.includes("finished")) break;
+      step += 2 * EVERY;
+    }
+    expect(step).toBeGreaterThan(20);
+    expect([...outcomes].sort()).toEqual(["finished true", "killed false", "killed true"]);
+  }, 180_000);
 });

@@ -8,7 +8,6 @@ import * as api from "../../src/api/index.ts";
 import { utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { startTestCluster, useTestEtcd } from "../../src/testing/index.ts";
 import { failureOf } from "../client/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 import { type LoggedLine, recordingLogger } from "../tls/support.ts";
 import { metricOf, proxyTo } from "./support.ts";
@@ -233,7 +232,7 @@ describe("with users", () => {
 });
 
 describe("in front of a cluster", () => {
-  inFull("finds members that were not named, and ends streams that want a leader when there is none", async () => {
+  it("finds members that were not named, and ends streams that want a leader when there is none", async () => {
     const cluster = await startTestCluster({ listen: true });
     try {
       const [first = "", second = ""] = cluster.names;

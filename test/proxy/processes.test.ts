@@ -14,7 +14,6 @@ import { grpc } from "../../src/client/grpc/index.ts";
 import { type ClientTls, createClient, type EtcdClient } from "../../src/client/index.ts";
 import { issueClientCertificate } from "../../src/tls/secret/client.ts";
 import { failureOf } from "../client/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { store, TestAuthority } from "../support/certificates.ts";
 import { freePorts } from "../support/free-ports.ts";
@@ -119,7 +118,7 @@ describe("proxies as processes", () => {
     await use(`http://${grpcProxy.address}`, url, proxy === "etcd" ? 2 : 0);
   });
 
-  inFull("show and demand certificates on both sides", async () => {
+  it("show and demand certificates on both sides", async () => {
     const authority = new TestAuthority();
     const { cert, key } = store(directory, "own", authority.issue());
     const ca = join(directory, "ca.crt");
@@ -142,7 +141,7 @@ describe("proxies as processes", () => {
   });
 });
 
-inFull("grpc-proxy rejects a cluster secret's certificate that names a user", async () => {
+it("grpc-proxy rejects a cluster secret's certificate that names a user", async () => {
   const flagsFor = (user?: string): string[] => {
     const { cert, key } = store(directory, "issued", issueClientCertificate(["0123456789abcdef".repeat(4)], user, undefined));
     return ["--endpoints", "127.0.0.1:1", "--cert", cert, "--key", key];

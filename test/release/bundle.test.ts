@@ -1,12 +1,11 @@
 /** CI does not build the release, so this checks the step that changes to `src` can break. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { expect } from "vitest";
-import { inFull } from "../support/amounts.ts";
+import { expect, it } from "vitest";
 
 const SCRIPT = new URL("../../scripts/release/bundle.mjs", import.meta.url).href;
 
-inFull("the executable's programs include no module that looks for files beside itself", async () => {
+it("the executable's programs include no module that looks for files beside itself", async () => {
   for (const name of ["etcd", "etcdctl", "etcdutl"]) {
     const code = `const { bundle } = await import(${JSON.stringify(SCRIPT)});
       console.log((await bundle("src/cli/${name}.ts")).inputs.filter((path) => path.startsWith("src/")).join("\\n"));`;

@@ -6,8 +6,7 @@ import { execFile } from "node:child_process";
 import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect } from "vitest";
-import { inFull } from "../support/amounts.ts";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { prepareBuild, ROOT } from "../support/built.ts";
 
 const TIMEOUT_MS = 400_000;
@@ -36,12 +35,12 @@ describe("a NestJS project", { timeout: TIMEOUT_MS }, () => {
 
   afterAll(() => rmSync(project, { recursive: true, force: true }));
 
-  inFull("passes its Jest tests, and Jest exits by itself", async () => {
+  it("passes its Jest tests, and Jest exits by itself", async () => {
     const output = await run(process.execPath, "node_modules/jest/bin/jest.js", "--runInBand", "--cacheDirectory", join(project, "cache"));
     expect(output).toContain("Test Suites: 2 passed, 2 total");
   });
 
-  inFull.each(["commonjs", "node16", "nodenext"])("compiles the declarations of all entry points with module %s", async (module) => {
+  it.each(["commonjs", "node16", "nodenext"])("compiles the declarations of all entry points with module %s", async (module) => {
     const paths = ["", "/client", "/concurrency", "/fastify", "/grpc", "/msgpack", "/testing"];
     writeFileSync(join(project, "all.ts"), paths.map((path, i) => `export * as entry${i} from "holdfast${path}";\n`).join(""));
     const flags = ["--noEmit", "--strict", "--esModuleInterop", "--target", "es2021", "--types", "node", "--module", module];

@@ -12,7 +12,7 @@ import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { SETTINGS } from "../../src/config/settings-table.ts";
 import { S3_ENVIRONMENT, startS3Stub } from "../continuous-backup/s3-stub.ts";
-import { inFull, someOf } from "../support/amounts.ts";
+import { someOf } from "../support/amounts.ts";
 import { checkedOnce, PACKAGE_TYPES } from "../support/known-good.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -148,7 +148,7 @@ describe("the packed package", () => {
     expect(bill).not.toMatch(/pkg:npm\/(fastify|ws|msgpackr|pino)@/);
   });
 
-  inFull("names source files in stack traces, at the lines that Node's source maps give", async () => {
+  it("names source files in stack traces, at the lines that Node's source maps give", async () => {
     const program = `import { startEtcd } from "holdfast";
       const config = { dataDir: "stacks", listenClientUrls: [], listenPeerUrls: [] };
       const server = await startEtcd(config);
@@ -179,10 +179,8 @@ describe("the packed package", () => {
     expect(JSON.parse(stdout)).toEqual(EXPECTED);
   }, 60_000);
 
-  inFull(
-    "routes HTTP in the same way when Node forbids code generation",
-    async () => {
-      const program = `import { startEtcd } from "holdfast";
+  it("routes HTTP in the same way when Node forbids code generation", async () => {
+    const program = `import { startEtcd } from "holdfast";
       const listenClientUrls = ["http://127.0.0.1:0"];
       const server = await startEtcd({ inMemory: true, listenClientUrls, listenPeerUrls: [], console: "auto", enablePprof: true });
       await server.ready;
@@ -194,14 +192,12 @@ describe("the packed package", () => {
         console.log(method, path, accept, response.status, response.headers.get("content-type"), response.headers.get("location"));
       }
       await server.close();`;
-      const runWith = (...flags: string[]): Promise<Ended> => node([...flags, "--input-type=module", "-e", program], scratch);
-      const [plain, compiled] = await Promise.all([runWith("--disallow-code-generation-from-strings"), runWith()]);
-      expect(plain).toEqual(compiled);
-      expect(plain.stdout).toContain("GET /health */* 200");
-      expect(plain.stdout).toContain("GET /console/ text/html 200");
-    },
-    60_000,
-  );
+    const runWith = (...flags: string[]): Promise<Ended> => node([...flags, "--input-type=module", "-e", program], scratch);
+    const [plain, compiled] = await Promise.all([runWith("--disallow-code-generation-from-strings"), runWith()]);
+    expect(plain).toEqual(compiled);
+    expect(plain.stdout).toContain("GET /health */* 200");
+    expect(plain.stdout).toContain("GET /console/ text/html 200");
+  }, 60_000);
 
   it("has only the install scripts for which the manual has pnpm flags", () => {
     const { packages } = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8")) as {
@@ -211,25 +207,21 @@ describe("the packed package", () => {
     expect(withScripts.map(([path]) => path)).toEqual(["node_modules/classic-level", "node_modules/msgpackr-extract"]);
   });
 
-  inFull(
-    "backs up to S3 with encryption, and restores",
-    async () => {
-      using s3 = await startS3Stub();
-      const directory = project("backup", "module");
-      const utl = (...words: string[]): Promise<Ended> =>
-        node([join(scratch, "node_modules/holdfast/dist/cli/etcdutl.js"), "backup", ...words], directory);
-      const backupRecipient = [(await utl("keygen", "key")).stdout.trim()];
-      const program = `import { startEtcd } from "holdfast";
+  it("backs up to S3 with encryption, and restores", async () => {
+    using s3 = await startS3Stub();
+    const directory = project("backup", "module");
+    const utl = (...words: string[]): Promise<Ended> =>
+      node([join(scratch, "node_modules/holdfast/dist/cli/etcdutl.js"), "backup", ...words], directory);
+    const backupRecipient = [(await utl("keygen", "key")).stdout.trim()];
+    const program = `import { startEtcd } from "holdfast";
       const server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [], ...${JSON.stringify({ backupUrl: s3.url, backupRecipient })} });
       await server.ready;
       await server.client.put("a", "b");
       while (!/holdfast_backup_revision.* 2\\n/.test(await server.metrics.text())) await new Promise((resolve) => setTimeout(resolve, 20));
       await server.close();`;
-      expect(await node(["--input-type=module", "-e", program], directory)).toMatchObject({ code: 0, stderr: "" });
-      expect((await utl("restore", s3.url, "--identity", "key", "--output", "out.db")).stdout).toContain("Restored revision 2");
-    },
-    120_000,
-  );
+    expect(await node(["--input-type=module", "-e", program], directory)).toMatchObject({ code: 0, stderr: "" });
+    expect((await utl("restore", s3.url, "--identity", "key", "--output", "out.db")).stdout).toContain("Restored revision 2");
+  }, 120_000);
 
   it("works in a CommonJS project, where require and import give the same instance", async () => {
     const directory = project("cjs", "commonjs");
@@ -308,10 +300,8 @@ describe("the packed package", () => {
     expect({ code, stdout, stderr }).toEqual({ code: 0, stdout: '["1",true]\n', stderr: "" });
   }, 60_000);
 
-  inFull(
-    "has types for both",
-    async () => {
-      const program = `import { type EtcdServer, startEtcd, op, compare } from "holdfast";
+  it("has types for both", async () => {
+    const program = `import { type EtcdServer, startEtcd, op, compare } from "holdfast";
       import { createClient, type EtcdClient, json } from "holdfast/client";
       import { type Election, withLock } from "holdfast/concurrency";
       import { grpc } from "holdfast/grpc";
@@ -330,25 +320,23 @@ describe("the packed package", () => {
       }
       // @ts-expect-error settings have types
       void startEtcd({ electionTimeout: true });`;
-      await checkedOnce("package-types", [...PACKAGE_TYPES, "test/release/package.test.ts"], async () => {
-        for (const type of ["module", "commonjs"] as const) {
-          const directory = project(`types-${type}`, type);
-          writeFileSync(join(directory, "main.ts"), program);
-          const compilerOptions = {
-            strict: true,
-            module: "nodenext",
-            target: "es2022",
-            lib: ["es2023", "esnext.disposable"],
-            noEmit: true,
-          };
-          writeFileSync(join(directory, "tsconfig.json"), JSON.stringify({ compilerOptions: { ...compilerOptions, types: ["node"] } }));
-          const { stdout } = await node([join(ROOT, "node_modules/typescript/bin/tsc"), "-p", "."], directory);
-          expect({ type, stdout }).toEqual({ type, stdout: "" });
-        }
-      });
-    },
-    60_000,
-  );
+    await checkedOnce("package-types", [...PACKAGE_TYPES, "test/release/package.test.ts"], async () => {
+      for (const type of ["module", "commonjs"] as const) {
+        const directory = project(`types-${type}`, type);
+        writeFileSync(join(directory, "main.ts"), program);
+        const compilerOptions = {
+          strict: true,
+          module: "nodenext",
+          target: "es2022",
+          lib: ["es2023", "esnext.disposable"],
+          noEmit: true,
+        };
+        writeFileSync(join(directory, "tsconfig.json"), JSON.stringify({ compilerOptions: { ...compilerOptions, types: ["node"] } }));
+        const { stdout } = await node([join(ROOT, "node_modules/typescript/bin/tsc"), "-p", "."], directory);
+        expect({ type, stdout }).toEqual({ type, stdout: "" });
+      }
+    });
+  }, 60_000);
 
   it("documents each option in its types, and exposes no internals", () => {
     const dist = join(scratch, "node_modules/holdfast/dist/types");
@@ -380,15 +368,11 @@ describe("the packed package", () => {
     expect(textOf("client/concurrency/session.d.ts")).not.toMatch(/^ {4}(readonly )?(turns|strangers|leaving|discard)\b/m);
   });
 
-  inFull(
-    "is published as publint wants it",
-    async () => {
-      const { stdout, stderr, code } = await node(
-        [join(ROOT, "node_modules/publint/src/cli.js"), "run", "--strict", "--pack", "false", ROOT],
-        ROOT,
-      );
-      expect({ code, output: code === 0 ? "" : stdout + stderr }).toEqual({ code: 0, output: "" });
-    },
-    60_000,
-  );
+  it("is published as publint wants it", async () => {
+    const { stdout, stderr, code } = await node(
+      [join(ROOT, "node_modules/publint/src/cli.js"), "run", "--strict", "--pack", "false", ROOT],
+      ROOT,
+    );
+    expect({ code, output: code === 0 ? "" : stdout + stderr }).toEqual({ code: 0, output: "" });
+  }, 60_000);
 });

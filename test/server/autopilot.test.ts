@@ -6,7 +6,6 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { type Logger, silentLogger } from "../../src/base/logger.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
-import { inFull } from "../support/amounts.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
 
@@ -79,7 +78,7 @@ const postStandby = (name: string, body: string, type = "application/json"): Pro
 const untilLogged = (text: RegExp): Promise<string> => eventually(String(text), () => logged.find((line) => text.test(line)));
 const put = (name: string, key: string): Promise<unknown> => eventually("a write", () => member(name).client.put(key, "v"));
 
-inFull("a standby replaces a dead voter, which returns as the standby and keeps its former data", { timeout: PATIENCE_MS }, async () => {
+it("a standby replaces a dead voter, which returns as the standby and keeps its former data", { timeout: PATIENCE_MS }, async () => {
   await start(NAMES);
   await untilMembers("(s) a b c");
   await put("c", "before");
@@ -112,7 +111,7 @@ inFull("a standby replaces a dead voter, which returns as the standby and keeps 
   });
 });
 
-inFull("a member that an operator removes stops and does not rejoin", { timeout: PATIENCE_MS }, async () => {
+it("a member that an operator removes stops and does not rejoin", { timeout: PATIENCE_MS }, async () => {
   await start(["a", "b", "c"], () => ({ ...NEVER, strictReconfigCheck: false }));
   const id = member("c").server.memberId;
   await stop("c");
@@ -128,7 +127,7 @@ inFull("a member that an operator removes stops and does not rejoin", { timeout:
   expect(existsSync(join(directory, "c/member/replaced-1"))).toBe(false);
 });
 
-inFull("a voter that returns with an empty directory is replaced by itself, without a standby", { timeout: PATIENCE_MS }, async () => {
+it("a voter that returns with an empty directory is replaced by itself, without a standby", { timeout: PATIENCE_MS }, async () => {
   await start(["a", "b", "c"]);
   await put("a", "before");
   await untilMembers("a b c");
@@ -146,7 +145,7 @@ inFull("a voter that returns with an empty directory is replaced by itself, with
   await eventually(async () => (await member("c").client.get("before")) !== undefined);
 });
 
-inFull("a member in a worker thread reports its new id after it was replaced", { timeout: PATIENCE_MS }, async () => {
+it("a member in a worker thread reports its new id after it was replaced", { timeout: PATIENCE_MS }, async () => {
   await start(NAMES);
   const formerId = member("c").id;
   await stop("c");
@@ -156,7 +155,7 @@ inFull("a member in a worker thread reports its new id after it was replaced", {
   await eventually(() => member("c").id !== formerId);
 });
 
-inFull("leadership moves to the voter with the highest priority", { timeout: PATIENCE_MS }, async () => {
+it("leadership moves to the voter with the highest priority", { timeout: PATIENCE_MS }, async () => {
   await start(["a", "b"], () => NEVER);
   await start(["c"], () => ({ ...NEVER, leaderPriority: 2 }));
   await eventually(() => member("c").isLeader);

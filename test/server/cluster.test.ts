@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { MemberId } from "../../src/base/ids.ts";
-import { inFull } from "../support/amounts.ts";
 import { get, hashOf, plain, put, startCluster, type TestCluster, text } from "../support/cluster.ts";
 import { FailingDisk } from "../support/failing-disk.ts";
 import { eventually } from "../support/waiting.ts";
@@ -50,7 +49,7 @@ test("a member that missed more than the log keeps comes back through a snapshot
   expect(await get(again, "after")).toBe("2");
 });
 
-inFull("watchers on the returning member see every event once, in order, across the snapshot", async () => {
+test("watchers on the returning member see every event once, in order, across the snapshot", async () => {
   cluster = await startCluster(["a", "b", "c"], { snapshotCount: 20, snapshotCatchupEntries: 10 });
   const leader = await cluster.leader();
   const other = [...cluster.members.values()].find((member) => member !== leader) as typeof leader;
@@ -156,7 +155,7 @@ function hideCommitOfChange({ network }: TestCluster, leader: MemberId): void {
   });
 }
 
-inFull("a removed leader keeps running until the remaining member knows of the removal", async () => {
+test("a removed leader keeps running until the remaining member knows of the removal", async () => {
   cluster = await startCluster(["a", "b"], { strictReconfigCheck: false });
   const leader = await cluster.leader();
   const other = [...cluster.members.values()].find((member) => member !== leader) as typeof leader;
@@ -172,7 +171,7 @@ inFull("a removed leader keeps running until the remaining member knows of the r
   expect((await leader.failed).failure).toBe("removed");
 });
 
-inFull.each([
+test.each([
   ["from its store", false],
   ["from its log alone", true],
 ])("a removed leader that died before announcing it helps the others after a restart, knowing %s", async (_, isBehind) => {
@@ -212,7 +211,7 @@ inFull.each([
   expect((await again.failed).failure).toBe("removed");
 });
 
-inFull("writes through a new member wait until it has applied its own addition", async () => {
+test("writes through a new member wait until it has applied its own addition", async () => {
   cluster = await startCluster(["a"]);
   const a = cluster.member("a");
   const value = "x".repeat(50_000);
@@ -276,7 +275,7 @@ test("a lease that was revoked is renewed no more, also while the leader's disk 
   expect((await Promise.all(renewals)).map(({ ttl }) => ttl)).toEqual([0, 0]);
 });
 
-inFull("members with other settings than the rest apply the same: learners and short leases", async () => {
+test("members with other settings than the rest apply the same: learners and short leases", async () => {
   // As in the middle of a rolling restart with new flags.
   cluster = await startCluster(["a", "b", "c"], { strictReconfigCheck: false }, (name) =>
     name === "a" ? { maxLearners: 1, electionTimeout: 200 } : { maxLearners: 2, electionTimeout: 3000 },

@@ -8,7 +8,6 @@ import * as api from "../../src/api/index.ts";
 import { isLinkKey, MemoryBackend, slicesOf } from "../../src/backend/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { State } from "../../src/server/state/state.ts";
-import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 
 let root: string;
@@ -32,7 +31,7 @@ function storeBytes(): number {
   return readdirSync(directory).reduce((sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0), 0);
 }
 
-inFull("a compaction removes the links of old batches", async () => {
+test("a compaction removes the links of old batches", async () => {
   const server = await start();
   await put(server, 600);
   const { revision } = await server.client.put("last", "one");
@@ -47,7 +46,7 @@ inFull("a compaction removes the links of old batches", async () => {
   await again.close();
 });
 
-inFull("requests that create no revision leave neither links nor garbage without bound", async () => {
+test("requests that create no revision leave neither links nor garbage without bound", async () => {
   const server = await start();
   const { backend, writer } = server.server.state;
   const name = "r".repeat(20_000);
@@ -99,7 +98,7 @@ test("disk space returns after a compaction, without a defragmentation", async (
   await eventually("the store has shrunk", () => storeBytes() < 7e6);
 });
 
-inFull("a start after a compaction and a crash uses the index that was saved before them", async () => {
+test("a start after a compaction and a crash uses the index that was saved before them", async () => {
   const server = await start();
   const writes = (from: number, count: number): Promise<unknown> =>
     Promise.all(Array.from({ length: count }, (_, i) => server.client.put(`key/${from + i}`, "v")));

@@ -11,7 +11,6 @@ import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import { backupHashKv } from "../../src/offline/backup-file.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { backupOf, sourceOf } from "../cli/utl/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { get, hashOf, put, startCluster, type TestCluster } from "../support/cluster.ts";
 import { SmallFileSystem } from "../support/small-file-system.ts";
 import { eventually, sleep } from "../support/waiting.ts";
@@ -78,62 +77,58 @@ function recording(lines: string[]): Logger {
   return logger;
 }
 
-inFull(
-  "with a fifth of the store's size free, under writes, a backup is made and a member joins",
-  async (context) => {
-    const leadersDisk = mount(240);
-    const joinersDisk = mount(150);
-    if (leadersDisk === undefined || joinersDisk === undefined) {
-      context.skip("no file system can be mounted here");
-      return;
-    }
-    const lines: string[] = [];
-    const disks: Record<string, SmallFileSystem> = { a: leadersDisk, b: joinersDisk };
-    cluster = await startCluster(["a"], { snapshotCount: 25, snapshotCatchupEntries: 10, maxWals: 0, valueCacheBytes: 0 }, (name) => ({
-      dataDir: join((disks[name] as SmallFileSystem).path, "data"),
-      logger: recording(lines),
-    }));
-    const all = cluster;
-    const leader = all.member("a");
-    for (let i = 0; i < KEYS; i++) await put(leader, `large/${i}`, VALUE);
-    await leader.server.state.writer.flushed();
-    leadersDisk.leave(STORE_BYTES / 5);
-    const writer = writing(leader);
+test("with a fifth of the store's size free, under writes, a backup is made and a member joins", async (context) => {
+  const leadersDisk = mount(240);
+  const joinersDisk = mount(150);
+  if (leadersDisk === undefined || joinersDisk === undefined) {
+    context.skip("no file system can be mounted here");
+    return;
+  }
+  const lines: string[] = [];
+  const disks: Record<string, SmallFileSystem> = { a: leadersDisk, b: joinersDisk };
+  cluster = await startCluster(["a"], { snapshotCount: 25, snapshotCatchupEntries: 10, maxWals: 0, valueCacheBytes: 0 }, (name) => ({
+    dataDir: join((disks[name] as SmallFileSystem).path, "data"),
+    logger: recording(lines),
+  }));
+  const all = cluster;
+  const leader = all.member("a");
+  for (let i = 0; i < KEYS; i++) await put(leader, `large/${i}`, VALUE);
+  await leader.server.state.writer.flushed();
+  leadersDisk.leave(STORE_BYTES / 5);
+  const writer = writing(leader);
 
-    const backup = await backupOf(leader);
-    expect(backup.length).toBeGreaterThan(STORE_BYTES);
-    const { hash, hashRevision } = await backupHashKv(sourceOf(backup), 0);
-    expect(hash).toBe(await hashOf(leader, hashRevision));
-    for (let i = 0; i < 2 * KEYS; i++) expect(await get(leader, `large/${i % KEYS}`)).toHaveLength(VALUE.length);
+  const backup = await backupOf(leader);
+  expect(backup.length).toBeGreaterThan(STORE_BYTES);
+  const { hash, hashRevision } = await backupHashKv(sourceOf(backup), 0);
+  expect(hash).toBe(await hashOf(leader, hashRevision));
+  for (let i = 0; i < 2 * KEYS; i++) expect(await get(leader, `large/${i % KEYS}`)).toHaveLength(VALUE.length);
 
-    // Less room than the state needs: it is refused with the numbers, and nothing else happens to
-    // anybody.
-    joinersDisk.leave(STORE_BYTES / 2);
-    await leader.services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: ["http://b.test:2380"], isLearner: true }), {});
-    const joiner = await all.start("b", {
-      initialClusterState: "existing",
-      initialCluster: "a=http://a.test:2380,b=http://b.test:2380",
-    });
-    await eventually(
-      "it is refused",
-      () => lines.some((line) => /^failed to send database snapshot.*not enough disk space.*bytes are needed/.test(line)),
-      60_000,
-    );
-    expect(joiner.status).not.toBe("failed");
-    joinersDisk.free();
-    joinersDisk.leave(STORE_BYTES * 1.2);
-    await eventually("the state arrives", () => lines.some((line) => line.startsWith("applied snapshot")), 60_000);
+  // Less room than the state needs: it is refused with the numbers, and nothing else happens to
+  // anybody.
+  joinersDisk.leave(STORE_BYTES / 2);
+  await leader.services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: ["http://b.test:2380"], isLearner: true }), {});
+  const joiner = await all.start("b", {
+    initialClusterState: "existing",
+    initialCluster: "a=http://a.test:2380,b=http://b.test:2380",
+  });
+  await eventually(
+    "it is refused",
+    () => lines.some((line) => /^failed to send database snapshot.*not enough disk space.*bytes are needed/.test(line)),
+    60_000,
+  );
+  expect(joiner.status).not.toBe("failed");
+  joinersDisk.free();
+  joinersDisk.leave(STORE_BYTES * 1.2);
+  await eventually("the state arrives", () => lines.some((line) => line.startsWith("applied snapshot")), 60_000);
 
-    expect(await writer.stop()).toBeGreaterThan(100);
-    const { revision } = leader.server.store;
-    await eventually("it has everything", () => joiner.server.store.revision >= revision, 60_000);
-    expect(await keysOf(joiner)).toEqual(await keysOf(leader));
-    for (let i = 0; i < KEYS; i++) expect(await get(joiner, `large/${i}`, { serializable: true })).toBe(VALUE);
-    expect([leader.status, leader.isLeader]).toEqual(["ready", true]);
-    expect(lines.filter((line) => /^(server error|holdfast: )/.test(line))).toEqual([]);
-  },
-  180_000,
-);
+  expect(await writer.stop()).toBeGreaterThan(100);
+  const { revision } = leader.server.store;
+  await eventually("it has everything", () => joiner.server.store.revision >= revision, 60_000);
+  expect(await keysOf(joiner)).toEqual(await keysOf(leader));
+  for (let i = 0; i < KEYS; i++) expect(await get(joiner, `large/${i}`, { serializable: true })).toBe(VALUE);
+  expect([leader.status, leader.isLeader]).toEqual(["ready", true]);
+  expect(lines.filter((line) => /^(server error|holdfast: )/.test(line))).toEqual([]);
+}, 180_000);
 
 test("a backup whose reader stands still ends when a compaction has waited for it long enough, and nothing stays behind", async () => {
   const clock = new VirtualClock();

@@ -7,7 +7,6 @@ import * as api from "../../src/api/index.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { failureOf } from "../client/support.ts";
-import { inFull } from "../support/amounts.ts";
 import { put, startCluster, type TestCluster, text } from "../support/cluster.ts";
 import { importFaulty } from "../support/faulty-code.ts";
 import { eventually } from "../support/waiting.ts";
@@ -58,7 +57,7 @@ describe("the leader", () => {
     expect((await failureOf(put(leader, "k", "v"))).message).toBe("etcdserver: corrupt cluster");
   });
 
-  inFull("raises no false alarm under writes and compactions", async () => {
+  it("raises no false alarm under writes and compactions", async () => {
     cluster = await startCluster(NAMES, { corruptCheckTime: 20, featureGates: "CompactHashCheck=true", compactHashCheckTime: 20 });
     const leader = await cluster.leader();
     for (let i = 0; i < 200; i += 1) {

@@ -9,10 +9,9 @@ import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { describe, expect, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { KvService } from "../../src/api/index.ts";
 import { H2Client } from "../serving/grpc/h2-client.ts";
-import { inFull } from "../support/amounts.ts";
 import { programOf } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
@@ -63,7 +62,7 @@ class Visitor {
 }
 
 describe("a process without enough file descriptors", () => {
-  inFull("serves as many clients as it can under writes, and lets the others wait until some have gone", async () => {
+  it("serves as many clients as it can under writes, and lets the others wait until some have gone", async () => {
     const metrics = `http://127.0.0.1:${await freePorts(1)}`;
     const { child, line } = await start(300, metrics);
     const port = Number(line.split(":").at(-1));
@@ -102,17 +101,13 @@ describe("a process without enough file descriptors", () => {
     expect(child.exitCode).toBeNull();
   });
 
-  inFull(
-    "loses nothing while the embedding program holds them all, and recovers afterwards",
-    async () => {
-      const { line } = await start(200, "greedy");
-      const told = JSON.parse(line) as { acknowledged: number; lost: string[]; refusals: string[]; begins: string[] };
-      expect(told.lost).toEqual([]);
-      expect(told.acknowledged).toBeGreaterThan(40);
-      expect(told.refusals).toEqual(["out-of-descriptors"]);
-      // Another life could not begin with the few that were left, and that was not taken for damage.
-      expect(told.begins).toContain("EMFILE: too many open files, open '");
-    },
-    300_000,
-  );
+  it("loses nothing while the embedding program holds them all, and recovers afterwards", async () => {
+    const { line } = await start(200, "greedy");
+    const told = JSON.parse(line) as { acknowledged: number; lost: string[]; refusals: string[]; begins: string[] };
+    expect(told.lost).toEqual([]);
+    expect(told.acknowledged).toBeGreaterThan(40);
+    expect(told.refusals).toEqual(["out-of-descriptors"]);
+    // Another life could not begin with the few that were left, and that was not taken for damage.
+    expect(told.begins).toContain("EMFILE: too many open files, open '");
+  }, 300_000);
 });

@@ -2,9 +2,8 @@
 
 import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { afterEach, expect } from "vitest";
+import { afterEach, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
 import { FailingDisk } from "../support/failing-disk.ts";
 import { eventually, sleep } from "../support/waiting.ts";
@@ -21,7 +20,7 @@ const IDENTITY_FILES: Record<string, (path: string) => void> = {
   },
 };
 
-inFull.each(Object.keys(IDENTITY_FILES))(
+it.each(Object.keys(IDENTITY_FILES))(
   "a forced member leaves a quorum running, also after a restart with its identity file %s",
   async (state) => {
     cluster = await startCluster(["a", "b", "c"]);
@@ -40,7 +39,7 @@ inFull.each(Object.keys(IDENTITY_FILES))(
   },
 );
 
-inFull("a forced member leaves the old quorum running after its new cluster has healed it", async () => {
+it("a forced member leaves the old quorum running after its new cluster has healed it", async () => {
   cluster = await startCluster(["a", "b", "c"]);
   await cluster.stop("a");
   const forced = await cluster.start("a", { forceNewCluster: true, strictReconfigCheck: false });
@@ -62,7 +61,7 @@ inFull("a forced member leaves the old quorum running after its new cluster has 
   }
 });
 
-inFull("--force-new-cluster stops members that had no quorum", async () => {
+it("--force-new-cluster stops members that had no quorum", async () => {
   cluster = await startCluster(["a", "b", "c"]);
   await Promise.all(["a", "b"].map(cluster.stop));
   await (await cluster.start("a", { forceNewCluster: true })).ready;
@@ -70,7 +69,7 @@ inFull("--force-new-cluster stops members that had no quorum", async () => {
   for (const name of ["b", "c"]) expect(await cluster.member(name).failed).toMatchObject({ failure: "removed" });
 });
 
-inFull("copies of running members wait in quarantine, and --force-new-cluster continues from one", async () => {
+it("copies of running members wait in quarantine, and --force-new-cluster continues from one", async () => {
   cluster = await startCluster(["a", "b", "c"]);
   const walOf = (name: string): string => `${cluster.directory(name)}/member/wal`;
   for (const name of cluster.names) cpSync(walOf(name), `${walOf(name)}.copy`, { recursive: true });
@@ -93,7 +92,7 @@ inFull("copies of running members wait in quarantine, and --force-new-cluster co
   await expect(cluster.start("b", { forceNewCluster: true })).rejects.toThrow("so it is incomplete");
 });
 
-inFull("a restart in process does not remove the members that were added since", async () => {
+it("a restart in process does not remove the members that were added since", async () => {
   cluster = await startCluster(["a"]);
   await cluster.stop("a");
   const disk = new FailingDisk();
@@ -108,7 +107,7 @@ inFull("a restart in process does not remove the members that were added since",
   expect(forced.server.state.membership.list()).toHaveLength(2);
 });
 
-inFull("a member without its identity file still reports the removal of members that had no quorum", async () => {
+it("a member without its identity file still reports the removal of members that had no quorum", async () => {
   cluster = await startCluster(["a", "b", "c"]);
   for (const name of ["a", "b", "c"]) await cluster.stop(name);
   await (await cluster.start("a", { forceNewCluster: true })).ready;

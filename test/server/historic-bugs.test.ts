@@ -7,7 +7,7 @@ import * as api from "../../src/api/index.ts";
 import type { EtcdError } from "../../src/base/errors.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import type { Services } from "../../src/server/calls/services.contract.ts";
-import { inFull, someOf } from "../support/amounts.ts";
+import { someOf } from "../support/amounts.ts";
 import { get, hashOf, put, startCluster, type TestCluster, text } from "../support/cluster.ts";
 import { eventually } from "../support/waiting.ts";
 
@@ -230,7 +230,7 @@ describe("users", () => {
     );
   });
 
-  inFull("BA11: changes of users while others write are rejected as outdated or done, never half, and all members agree", async () => {
+  test("BA11: changes of users while others write are rejected as outdated or done, never half, and all members agree", async () => {
     cluster = await startCluster(["a", "b", "c"], SMALL);
     const leader = await cluster.leader();
     const tokens = await protect(leader.services, { eve: [["a", "z"]] });

@@ -13,7 +13,6 @@ import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import { restoreSnapshot } from "../../src/offline/tools/store-tools.ts";
 import { MemoryNetwork } from "../../src/peer/index.ts";
 import { IdentityFile, readIdentity } from "../../src/server/directory/identity-file.ts";
-import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
@@ -147,7 +146,7 @@ describe("two histories", () => {
     await write("newer");
   });
 
-  inFull("one restored member of five forms a cluster with empty ones", async () => {
+  test("one restored member of five forms a cluster with empty ones", async () => {
     await begin(["a"]);
     const names = [..."abcde"];
     await restore("a", await saveBackup("backup"), names);
@@ -171,7 +170,7 @@ describe("two histories", () => {
     await write("4");
   });
 
-  inFull("a survivor that has replaced a founder stops too, although the others dial the founder's id", async () => {
+  test("a survivor that has replaced a founder stops too, although the others dial the founder's id", async () => {
     const port = await freePorts(3);
     const socketOf = (name: string): string => `http://127.0.0.1:${port + ABC.indexOf(name)}`;
     const initialCluster = ABC.map((name) => `${name}=${socketOf(name)}`).join();
@@ -192,7 +191,7 @@ describe("two histories", () => {
     expect(await (await cluster.start("c")).failed).toMatchObject({ failure: "other-history" });
   });
 
-  inFull("members restored from one backup form a cluster; one from another backup, or from an earlier restore, stops", async () => {
+  test("members restored from one backup form a cluster; one from another backup, or from an earlier restore, stops", async () => {
     await begin();
     const first = await saveBackup("first");
     await write("new");
@@ -212,7 +211,7 @@ describe("two histories", () => {
     await expectOtherHistory("c", "after the first restore");
   });
 
-  inFull("the one member that was not rolled back keeps its data", async () => {
+  test("the one member that was not rolled back keeps its data", async () => {
     await begin();
     const rollBacks = [await takeDiskSnapshot("a"), await takeDiskSnapshot("b")];
     await write("new");
@@ -243,7 +242,7 @@ describe("two histories", () => {
     await expectOtherHistory("c", "old");
   });
 
-  inFull("a survivor without an identity recognizes another history by its log", async () => {
+  test("a survivor without an identity recognizes another history by its log", async () => {
     await begin();
     await cluster.stop("c");
     await dropIdentity("c");
@@ -252,7 +251,7 @@ describe("two histories", () => {
     await expectOtherHistory("c", "old");
   });
 
-  inFull("each use of --force-new-cluster begins another history", async () => {
+  test("each use of --force-new-cluster begins another history", async () => {
     await begin();
     const before = histories()[0];
     await stop(ABC);
@@ -320,7 +319,7 @@ describe("the founder of a cluster that has grown", () => {
     await expect(cluster.start("a")).rejects.toThrow(/^history mismatch: .*its log is empty/);
   });
 
-  inFull("stops when it was rolled back to the time when it was alone", async () => {
+  test("stops when it was rolled back to the time when it was alone", async () => {
     cluster = await startCluster(["a"], { strictReconfigCheck: false });
     const rollBack = await takeDiskSnapshot("a");
     await grow();
@@ -328,7 +327,7 @@ describe("the founder of a cluster that has grown", () => {
     await expectForkEnds();
   });
 
-  inFull("starts with all members in its flags when a crash left the additions unapplied", async () => {
+  test("starts with all members in its flags when a crash left the additions unapplied", async () => {
     cluster = await startCluster(["a"], { strictReconfigCheck: false });
     const store = join(cluster.directory("a"), "member/snap/db");
     await cluster.stop("a");
@@ -344,7 +343,7 @@ describe("the founder of a cluster that has grown", () => {
 });
 
 describe("lost state", () => {
-  inFull("a member that was rolled back heals without a restart, and counts again", async () => {
+  test("a member that was rolled back heals without a restart, and counts again", async () => {
     await begin();
     const name = await followerOf();
     const rollBack = await takeDiskSnapshot(name);
@@ -373,7 +372,7 @@ describe("lost state", () => {
     for (const member of cluster.members.values()) expect(await eventually("a read", () => get(member, "key"))).toBe("new");
   });
 
-  inFull("one of two voters stops with advice, and catches up when it is started again", async () => {
+  test("one of two voters stops with advice, and catches up when it is started again", async () => {
     cluster = await startCluster(["a", "b"], { electionTimeout: 2000 });
     const leader = await cluster.leader();
     const name = await followerOf();

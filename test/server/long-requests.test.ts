@@ -2,7 +2,7 @@ import { afterEach, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { isRpcError } from "../../src/api/rpc-errors.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
-import { inFull, someOf } from "../support/amounts.ts";
+import { someOf } from "../support/amounts.ts";
 import { hashOf, startCluster, type TestCluster, text } from "../support/cluster.ts";
 import { eventually } from "../support/waiting.ts";
 
@@ -77,7 +77,7 @@ async function watch(member: EtcdServer): Promise<Map<number, number>> {
   return revisions;
 }
 
-inFull("a long request's changes are seen whole or not at all: by readers, watchers, leases, on every member", async () => {
+test("a long request's changes are seen whole or not at all: by readers, watchers, leases, on every member", async () => {
   // Three members, and all that looks at them, share one thread: on a busy machine the usual
   // timeout of a test would bring elections.
   cluster = await startCluster(["a", "b", "c"], { heartbeatInterval: 100, electionTimeout: 5000 });

@@ -10,7 +10,6 @@ import { afterEach, expect, test } from "vitest";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
-import { inFull } from "../support/amounts.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
 
@@ -165,67 +164,63 @@ async function refusalOf(call: Promise<unknown>): Promise<EtcdError> {
 
 const ABC = ["a", "b", "c"];
 
-inFull(
-  "a learner joins, is promoted and serves immediately; an original member goes; another takes its seat (BM4, BM5, BM7, BM11)",
-  async () => {
-    await members.startAll(ABC);
-    await members.put("a", "k", "1");
-    const added = await members.add("a", "d", { isLearner: true });
-    expect(added.isLearner).toBe(true);
-    const promote = (by: string): Promise<Answer> => members.call(by, "cluster/member/promote", { ID: added.ID });
-    // Not started yet, so it has nothing.
-    expect((await promote("a")).message).toBe("etcdserver: can only promote a learner member which is in sync with leader");
-    // What is known of it stays when its URLs change.
-    const other = `${members.peerUrl("d")}/`;
-    await members.call("b", "cluster/member/update", { ID: added.ID, peerURLs: [other] });
-    expect((await members.list("b")).find(({ ID }) => ID === added.ID)).toMatchObject({ peerURLs: [other], isLearner: true });
-    await members.call("b", "cluster/member/update", { ID: added.ID, peerURLs: added.peerURLs });
+test("a learner joins, is promoted and serves immediately; an original member goes; another takes its seat (BM4, BM5, BM7, BM11)", async () => {
+  await members.startAll(ABC);
+  await members.put("a", "k", "1");
+  const added = await members.add("a", "d", { isLearner: true });
+  expect(added.isLearner).toBe(true);
+  const promote = (by: string): Promise<Answer> => members.call(by, "cluster/member/promote", { ID: added.ID });
+  // Not started yet, so it has nothing.
+  expect((await promote("a")).message).toBe("etcdserver: can only promote a learner member which is in sync with leader");
+  // What is known of it stays when its URLs change.
+  const other = `${members.peerUrl("d")}/`;
+  await members.call("b", "cluster/member/update", { ID: added.ID, peerURLs: [other] });
+  expect((await members.list("b")).find(({ ID }) => ID === added.ID)).toMatchObject({ peerURLs: [other], isLearner: true });
+  await members.call("b", "cluster/member/update", { ID: added.ID, peerURLs: added.peerURLs });
 
-    const learner = await members.start("d", [...ABC, "d"], { initialClusterState: "existing" });
-    await learner.ready;
-    expect((await members.put("d", "k", "2")).message).toBe("etcdserver: rpc not supported for learner");
-    expect((await members.call(await members.leader(), "maintenance/transfer-leadership", { targetID: added.ID })).message).toBe(
-      "etcdserver: bad leader transferee",
-    );
-    await members.expectOneView();
-    // Through any member; and then it serves without a moment's delay.
-    const follower = ABC.find((name) => !members.member(name).isLeader) as string;
-    expect((await promote(follower)).status).toBe(200);
-    expect(await members.put("d", "k", "2")).toMatchObject({ status: 200 });
-    expect((await promote(follower)).message).toBe("etcdserver: can only promote a learner member");
-    expect((await members.list("a")).find(({ ID }) => ID === added.ID)).toMatchObject({ name: "d" });
-    await members.expectOneView();
+  const learner = await members.start("d", [...ABC, "d"], { initialClusterState: "existing" });
+  await learner.ready;
+  expect((await members.put("d", "k", "2")).message).toBe("etcdserver: rpc not supported for learner");
+  expect((await members.call(await members.leader(), "maintenance/transfer-leadership", { targetID: added.ID })).message).toBe(
+    "etcdserver: bad leader transferee",
+  );
+  await members.expectOneView();
+  // Through any member; and then it serves without a moment's delay.
+  const follower = ABC.find((name) => !members.member(name).isLeader) as string;
+  expect((await promote(follower)).status).toBe(200);
+  expect(await members.put("d", "k", "2")).toMatchObject({ status: 200 });
+  expect((await promote(follower)).message).toBe("etcdserver: can only promote a learner member");
+  expect((await members.list("a")).find(({ ID }) => ID === added.ID)).toMatchObject({ name: "d" });
+  await members.expectOneView();
 
-    // The leader itself goes.
-    const leader = await members.leader();
-    const gone = members.member(leader);
-    const removed = await members.call("d", "cluster/member/remove", { ID: members.id(leader) });
-    expect(removed.members).toHaveLength(3);
-    expect((await gone.failed).failure).toBe("removed");
-    await members.stop(leader);
-    const rest = [...members.running.keys()];
-    expect(await members.put(rest[0] as string, "k", "3")).toMatchObject({ status: 200 });
-    await members.expectOneView();
-    const { term } = members.member(await members.leader()).server;
+  // The leader itself goes.
+  const leader = await members.leader();
+  const gone = members.member(leader);
+  const removed = await members.call("d", "cluster/member/remove", { ID: members.id(leader) });
+  expect(removed.members).toHaveLength(3);
+  expect((await gone.failed).failure).toBe("removed");
+  await members.stop(leader);
+  const rest = [...members.running.keys()];
+  expect(await members.put(rest[0] as string, "k", "3")).toMatchObject({ status: 200 });
+  await members.expectOneView();
+  const { term } = members.member(await members.leader()).server;
 
-    // Started again it learns that it is out, and disturbs nobody.
-    const again = await members.start(leader, ABC);
-    expect((await again.failed).failure).toBe("removed");
-    await members.stop(leader);
-    members.wipe(leader);
-    expect((await refusalOf(members.start(leader, [...rest, leader], { initialClusterState: "existing" }))).message).toContain(
-      "member count is unequal",
-    );
-    expect(members.member(await members.leader()).server.term).toBe(term);
-    // Its id is used up; with a new one it is welcome, under its old name and URL.
-    const back = await members.add(rest[0] as string, leader);
-    await (await members.start(leader, [...rest, leader], { initialClusterState: "existing" })).ready;
-    expect(members.id(leader)).toBe(back.ID);
-    expect(await members.get(leader, "k")).toBe("3");
-    await members.expectOneView();
-  },
-  60_000,
-);
+  // Started again it learns that it is out, and disturbs nobody.
+  const again = await members.start(leader, ABC);
+  expect((await again.failed).failure).toBe("removed");
+  await members.stop(leader);
+  members.wipe(leader);
+  expect((await refusalOf(members.start(leader, [...rest, leader], { initialClusterState: "existing" }))).message).toContain(
+    "member count is unequal",
+  );
+  expect(members.member(await members.leader()).server.term).toBe(term);
+  // Its id is used up; with a new one it is welcome, under its old name and URL.
+  const back = await members.add(rest[0] as string, leader);
+  await (await members.start(leader, [...rest, leader], { initialClusterState: "existing" })).ready;
+  expect(members.id(leader)).toBe(back.ID);
+  expect(await members.get(leader, "k")).toBe("3");
+  await members.expectOneView();
+}, 60_000);
 
 test("invalid membership changes are rejected with etcd's texts", async () => {
   await members.startAll(ABC);
@@ -243,61 +238,53 @@ test("invalid membership changes are rejected with etcd's texts", async () => {
   await members.expectOneView();
 }, 60_000);
 
-inFull(
-  "with one of three dead a member can be added unless the strict check is on; with two dead nothing can be changed (BM9)",
-  async () => {
-    await members.startAll(ABC, { strictReconfigCheck: true });
-    await members.stop("c");
-    expect((await members.call("a", "cluster/member/add", { peerURLs: [members.peerUrl("d")] })).message).toBe(
-      "etcdserver: unhealthy cluster",
-    );
-    for (const name of ["a", "b"]) {
-      await members.stop(name);
-    }
-    for (const name of ["a", "b"]) await members.start(name, ABC);
-    await members.member("a").ready;
-    const learner = await members.add("a", "d", { isLearner: true });
-    await (await members.start("d", [...ABC, "d"], { initialClusterState: "existing" })).ready;
-    // The leader may not know yet how far it has come.
-    await eventually("it is promoted", async () => (await members.call("a", "cluster/member/promote", { ID: learner.ID })).status === 200);
-    expect(await members.put("d", "k", "1")).toMatchObject({ status: 200 });
-    await members.expectOneView();
-    await members.stop("b");
-    // Two of four: no quorum, so no change; and none sneaks in later.
-    const { clientUrls } = members.member("a");
-    const late = fetch(`${clientUrls[0]}/v3/cluster/member/remove`, {
-      method: "POST",
-      body: JSON.stringify({ ID: learner.ID }),
-      signal: AbortSignal.timeout(1500),
-    });
-    await expect(late).rejects.toThrow();
-    expect(await members.list("a")).toHaveLength(4);
-  },
-  60_000,
-);
+test("with one of three dead a member can be added unless the strict check is on; with two dead nothing can be changed (BM9)", async () => {
+  await members.startAll(ABC, { strictReconfigCheck: true });
+  await members.stop("c");
+  expect((await members.call("a", "cluster/member/add", { peerURLs: [members.peerUrl("d")] })).message).toBe(
+    "etcdserver: unhealthy cluster",
+  );
+  for (const name of ["a", "b"]) {
+    await members.stop(name);
+  }
+  for (const name of ["a", "b"]) await members.start(name, ABC);
+  await members.member("a").ready;
+  const learner = await members.add("a", "d", { isLearner: true });
+  await (await members.start("d", [...ABC, "d"], { initialClusterState: "existing" })).ready;
+  // The leader may not know yet how far it has come.
+  await eventually("it is promoted", async () => (await members.call("a", "cluster/member/promote", { ID: learner.ID })).status === 200);
+  expect(await members.put("d", "k", "1")).toMatchObject({ status: 200 });
+  await members.expectOneView();
+  await members.stop("b");
+  // Two of four: no quorum, so no change; and none sneaks in later.
+  const { clientUrls } = members.member("a");
+  const late = fetch(`${clientUrls[0]}/v3/cluster/member/remove`, {
+    method: "POST",
+    body: JSON.stringify({ ID: learner.ID }),
+    signal: AbortSignal.timeout(1500),
+  });
+  await expect(late).rejects.toThrow();
+  expect(await members.list("a")).toHaveLength(4);
+}, 60_000);
 
-inFull(
-  "a joining member uses the newest member list, not the first response",
-  async () => {
-    await members.startAll(ABC);
-    const old = await fetch(`${members.peerUrl("c")}/members`);
-    const headers = Object.fromEntries(old.headers);
-    const list = await old.text();
-    await members.stop("c");
-    await members.add("a", "d");
-    // As if cut off from the others, but not from who joins.
-    const c = createServer((_request, response) => response.writeHead(200, headers).end(list));
-    await new Promise<void>((resolve) => c.listen(Number(new URL(members.peerUrl("c")).port), "127.0.0.1", resolve));
-    try {
-      await (await members.start("d", ["c", "a", "b", "d"], { initialClusterState: "existing" })).ready;
-      expect(await members.put("d", "k", "1")).toMatchObject({ status: 200 });
-    } finally {
-      c.closeAllConnections();
-      await new Promise((resolve) => c.close(resolve));
-    }
-  },
-  60_000,
-);
+test("a joining member uses the newest member list, not the first response", async () => {
+  await members.startAll(ABC);
+  const old = await fetch(`${members.peerUrl("c")}/members`);
+  const headers = Object.fromEntries(old.headers);
+  const list = await old.text();
+  await members.stop("c");
+  await members.add("a", "d");
+  // As if cut off from the others, but not from who joins.
+  const c = createServer((_request, response) => response.writeHead(200, headers).end(list));
+  await new Promise<void>((resolve) => c.listen(Number(new URL(members.peerUrl("c")).port), "127.0.0.1", resolve));
+  try {
+    await (await members.start("d", ["c", "a", "b", "d"], { initialClusterState: "existing" })).ready;
+    expect(await members.put("d", "k", "1")).toMatchObject({ status: 200 });
+  } finally {
+    c.closeAllConnections();
+    await new Promise((resolve) => c.close(resolve));
+  }
+}, 60_000);
 
 test("a member with a wrong token that happens to start first does not keep the others from forming their cluster", async () => {
   const wrong = await members.start("c", ABC, { initialClusterToken: "another" });

@@ -7,7 +7,6 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { type EtcdClient, op } from "../../src/client/index.ts";
 import { MemoryMonitor } from "../../src/server/space/memory-monitor.ts";
-import { inFull } from "../support/amounts.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { connect } from "../support/etcd-contents.ts";
 import { run } from "../support/lone-member.ts";
@@ -93,13 +92,11 @@ test("during a shortage collections become rare, until the store shrinks", async
   expect(await after(1)).toBe("enough");
 });
 
-inFull(
-  "a program whose own data fills its heap can still write",
-  async () => {
-    prepareBuild();
-    const root = mkdtempSync(join(tmpdir(), "holdfast-heap-"));
-    onTestFinished(() => rmSync(root, { recursive: true, force: true }));
-    const program = `
+test("a program whose own data fills its heap can still write", async () => {
+  prepareBuild();
+  const root = mkdtempSync(join(tmpdir(), "holdfast-heap-"));
+  onTestFinished(() => rmSync(root, { recursive: true, force: true }));
+  const program = `
       const { startEtcd } = await import("holdfast");
       const server = await startEtcd({ dataDir: process.argv[1], listenClientUrls: [], listenPeerUrls: [], unsafeNoFsync: true });
       await server.ready;
@@ -110,12 +107,10 @@ inFull(
         if (i % 10 === 0) used();
       }
       await server.close();`;
-    const flags = ["--max-old-space-size=256", "--expose-gc", "--input-type=module"];
-    const { stderr } = await promisify(execFile)(process.execPath, [...flags, "-e", program, root]);
-    expect(stderr).not.toContain("HOLDFAST_MEMORY");
-  },
-  600_000,
-);
+  const flags = ["--max-old-space-size=256", "--expose-gc", "--input-type=module"];
+  const { stderr } = await promisify(execFile)(process.execPath, [...flags, "-e", program, root]);
+  expect(stderr).not.toContain("HOLDFAST_MEMORY");
+}, 600_000);
 
 /** Runs a member with a heap of 64 MB. `write` puts 1,000 keys under a prefix. */
 async function withSmallHeap(
@@ -136,7 +131,7 @@ async function withSmallHeap(
   expect(member.process.ending).toBeUndefined();
 }
 
-inFull(
+test(
   "a small heap does not limit the keys, their history or their deletion",
   () =>
     withSmallHeap(async (client, write, output) => {
@@ -149,7 +144,7 @@ inFull(
   600_000,
 );
 
-inFull(
+test(
   "a member whose heap fills warns, rejects writes, and resumes when its leases are revoked",
   () =>
     withSmallHeap(async (client, write, output) => {

@@ -11,7 +11,6 @@ import { createClient } from "../../src/client/index.ts";
 import { Proposals } from "../../src/server/consensus/proposals.ts";
 import { recordingLogger } from "../peer/support.ts";
 import { testMember } from "../serving/grpc/member.ts";
-import { inFull } from "../support/amounts.ts";
 import { put, startCluster, text } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
@@ -100,7 +99,7 @@ describe("metrics", () => {
     expect(after.get("etcd_disk_defrag_inflight")).toBe(0);
   });
 
-  inFull("count failed proposals and slow applies", async () => {
+  it("count failed proposals and slow applies", async () => {
     const cluster = await startCluster(["a", "b"], { warningApplyDuration: "1ms" });
     try {
       const leader = await cluster.leader();

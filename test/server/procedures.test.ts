@@ -2,8 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, describe, expect, onTestFinished } from "vitest";
-import { inFull } from "../support/amounts.ts";
+import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { prepareBuild, ROOT, SERVER } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { HAS_NGINX, startNginx } from "../support/nginx.ts";
@@ -155,7 +154,7 @@ describe.each(KINDS)("$name", (kind) => {
   };
 
   for (const { title, size, needsNginx, run } of PROCEDURES) {
-    inFull(title, async ({ skip }) => {
+    it(title, async ({ skip }) => {
       if (kind.name === "etcd" && ORACLE_ETCD === undefined) skip(ORACLE_MISSING);
       if (needsNginx && !HAS_NGINX) skip("nginx is not installed, and HOLDFAST_NGINX does not name it");
       const portBase = await freePorts(9);

@@ -1,11 +1,10 @@
 /** Membership changes while a member is healing, or its disk hangs. */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, expect } from "vitest";
+import { afterEach, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { MemberId } from "../../src/base/ids.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
-import { inFull } from "../support/amounts.ts";
 import { put, startCluster, type TestCluster } from "../support/cluster.ts";
 import { FailingDisk } from "../support/failing-disk.ts";
 import { eventually, sleep } from "../support/waiting.ts";
@@ -35,7 +34,7 @@ function remove(by: EtcdServer, id: MemberId): Promise<api.MemberRemoveResponse>
   return by.services.cluster.memberRemove(api.MemberRemoveRequest.create({ id }), {});
 }
 
-inFull("a healthy voter cannot be removed until the healing one votes again, even without the strict check", async () => {
+it("a healthy voter cannot be removed until the healing one votes again, even without the strict check", async () => {
   cluster = await startCluster(["a", "b", "c"], { strictReconfigCheck: false, electionTimeout: 600 });
   const { leader, other, healing } = await startHealing();
   for (const by of [leader, other]) {
@@ -48,7 +47,7 @@ inFull("a healthy voter cannot be removed until the healing one votes again, eve
   await put(healing, "x", "2");
 });
 
-inFull("the strict check does not count a healing voter, and lets it be removed", async () => {
+it("the strict check does not count a healing voter, and lets it be removed", async () => {
   cluster = await startCluster(["a", "b", "c"], { electionTimeout: 600 });
   const { leader, other, healing } = await startHealing();
   // The check requires connections that are five seconds old.
@@ -70,7 +69,7 @@ async function hang(member: EtcdServer, disk: FailingDisk, leader: EtcdServer): 
   });
 }
 
-inFull("a learner is not promoted while its disk hangs", async () => {
+it("a learner is not promoted while its disk hangs", async () => {
   cluster = await startCluster(["a"]);
   const leader = cluster.member("a");
   await leader.services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: ["http://b.test:2380"], isLearner: true }), {});
@@ -89,7 +88,7 @@ inFull("a learner is not promoted while its disk hangs", async () => {
   await eventually("it is promoted", () => promote().catch(() => undefined));
 });
 
-inFull("the strict check does not count a voter whose disk hangs, and lets it be replaced", async () => {
+it("the strict check does not count a voter whose disk hangs, and lets it be replaced", async () => {
   const disks = new Map(["a", "b", "c"].map((name) => [name, new FailingDisk()]));
   cluster = await startCluster([...disks.keys()], { electionTimeout: 600 }, (name) => ({ disk: disks.get(name) }));
   // The check requires connections that are five seconds old.

@@ -7,7 +7,6 @@ import * as api from "../../src/api/index.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
-import { inFull } from "../support/amounts.ts";
 import { get, hashOf, put, startCluster, type TestCluster } from "../support/cluster.ts";
 import { contentsOf } from "../support/directory-contents.ts";
 import { FailingDisk } from "../support/failing-disk.ts";
@@ -83,7 +82,7 @@ async function expectSame(members: TestCluster): Promise<void> {
   }
 }
 
-inFull("a member with a flipped bit in its log heals from the others and is a full member again (BW20)", async () => {
+test("a member with a flipped bit in its log heals from the others and is a full member again (BW20)", async () => {
   const { directory, start, stop } = await three();
   const members = cluster as TestCluster;
   const lost = follower(members);
@@ -142,37 +141,33 @@ async function flipStore(directory: string): Promise<void> {
   }
 }
 
-inFull(
-  "a member is whole again whatever happened to its log or its store (BW13, BW17, BW18, BW20)",
-  async () => {
-    cluster = await startCluster(NAMES);
-    const members = cluster;
-    const lost = follower(members);
-    let healings = 0;
-    for (const { what, isSetAside, damage } of DAMAGES) {
-      let earlier = "";
-      if (damage.length === 2) {
-        await members.stop(lost);
-        earlier = copyOf(members.directory(lost));
-        await (await members.start(lost)).ready;
-      }
-      for (let i = 0; i < 30; i++) await put(members.member(lost), `key/${i}`, what);
+test("a member is whole again whatever happened to its log or its store (BW13, BW17, BW18, BW20)", async () => {
+  cluster = await startCluster(NAMES);
+  const members = cluster;
+  const lost = follower(members);
+  let healings = 0;
+  for (const { what, isSetAside, damage } of DAMAGES) {
+    let earlier = "";
+    if (damage.length === 2) {
       await members.stop(lost);
-      await damage(members.directory(lost), earlier);
-      const healed = await members.start(lost);
-      await healed.ready;
-      expect(await get(healed, "key/29")).toBe(what);
-      if (isSetAside) healings += 1;
-      const places = (await readdir(join(members.directory(lost), "member"))).filter((name) => name.startsWith("damaged-"));
-      expect(places, what).toHaveLength(healings);
-      await put(healed, "after", what);
-      await expectSame(members);
+      earlier = copyOf(members.directory(lost));
+      await (await members.start(lost)).ready;
     }
-  },
-  120_000,
-);
+    for (let i = 0; i < 30; i++) await put(members.member(lost), `key/${i}`, what);
+    await members.stop(lost);
+    await damage(members.directory(lost), earlier);
+    const healed = await members.start(lost);
+    await healed.ready;
+    expect(await get(healed, "key/29")).toBe(what);
+    if (isSetAside) healings += 1;
+    const places = (await readdir(join(members.directory(lost), "member"))).filter((name) => name.startsWith("damaged-"));
+    expect(places, what).toHaveLength(healings);
+    await put(healed, "after", what);
+    await expectSame(members);
+  }
+}, 120_000);
 
-inFull("a member that is being healed says so, serves no client and does not vote (BW20)", async () => {
+test("a member that is being healed says so, serves no client and does not vote (BW20)", async () => {
   const members = await three();
   const lost = follower(members);
   const dead = members.names.find((name) => name !== lost && !members.member(name).isLeader) as string;
@@ -202,7 +197,7 @@ inFull("a member that is being healed says so, serves no client and does not vot
   await expectSame(members);
 });
 
-inFull("the start of healing may be interrupted at every step", async () => {
+test("the start of healing may be interrupted at every step", async () => {
   const members = await three({ snapshotCount: 10 });
   const lost = follower(members);
   await members.stop(lost);

@@ -19,7 +19,6 @@ import { ServerStorage } from "../../src/server/consensus/raft-storage.ts";
 import { MemoryWal } from "../../src/server/directory/memory-wal.ts";
 import { Snapshots } from "../../src/server/snapshots/snapshots.ts";
 import { State } from "../../src/server/state/state.ts";
-import { inFull } from "../support/amounts.ts";
 
 /** Several segments. */
 const KEYS = 5000;
@@ -71,64 +70,60 @@ function snapshotsOf(state: State): Snapshots {
   });
 }
 
-inFull(
-  "rows that a compaction removes while the state is copied are gone for good",
-  async () => {
-    const state = await open();
-    const { store, writer } = state;
-    let index = 0;
-    const apply = (change: () => void): void => {
-      change();
-      index += 1;
-      writer.advance(index, 1);
-      state.appliedIndex = index;
-    };
-    const put = async (from: number, to: number): Promise<void> => {
-      for (let key = from; key < to; key++) {
-        const value = randomBytes(VALUE_BYTES + (key % 12));
-        apply(() => store.put(api.PutRequest.create({ key: Buffer.from(`k${key}`), value }), noLeases, writer.batch));
-        if (key % 250 === 0) await writer.idle();
-      }
-      await writer.idle();
-    };
-    await put(0, KEYS);
-    apply(() => store.deleteRange(api.DeleteRangeRequest.create({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }), writer.batch));
-    await put(KEYS, KEYS + 1);
-    apply(() => store.compact({ revision: store.revision }, writer.batch));
+test("rows that a compaction removes while the state is copied are gone for good", async () => {
+  const state = await open();
+  const { store, writer } = state;
+  let index = 0;
+  const apply = (change: () => void): void => {
+    change();
+    index += 1;
+    writer.advance(index, 1);
+    state.appliedIndex = index;
+  };
+  const put = async (from: number, to: number): Promise<void> => {
+    for (let key = from; key < to; key++) {
+      const value = randomBytes(VALUE_BYTES + (key % 12));
+      apply(() => store.put(api.PutRequest.create({ key: Buffer.from(`k${key}`), value }), noLeases, writer.batch));
+      if (key % 250 === 0) await writer.idle();
+    }
     await writer.idle();
+  };
+  await put(0, KEYS);
+  apply(() => store.deleteRange(api.DeleteRangeRequest.create({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }), writer.batch));
+  await put(KEYS, KEYS + 1);
+  apply(() => store.compact({ revision: store.revision }, writer.batch));
+  await writer.idle();
 
-    const snapshots = snapshotsOf(state);
-    const compaction = runnerOf(state, 1000);
-    const backup = (async () => {
-      const blobs: Uint8Array[] = [];
-      for await (const { blob } of snapshots.backup(undefined)) blobs.push(blob);
-      return new Uint8Array(Buffer.concat(blobs));
-    })();
-    expect(snapshots.offer(index)).toBeUndefined();
-    const hash = store.hashByRevision(0);
-    compaction.kick();
-    await compaction.finished(undefined);
-    await state.defragment();
-    // What the compaction leaves, however far it had come.
-    const file = await backup;
-    const pairs = await (await BoltFile.open({ sizeBytes: file.length, read: async (at, length) => file.slice(at, at + length) })).pairs(
-      "key",
-      file.length,
-    );
-    expect(pairs).toHaveLength(1);
-    await hash;
+  const snapshots = snapshotsOf(state);
+  const compaction = runnerOf(state, 1000);
+  const backup = (async () => {
+    const blobs: Uint8Array[] = [];
+    for await (const { blob } of snapshots.backup(undefined)) blobs.push(blob);
+    return new Uint8Array(Buffer.concat(blobs));
+  })();
+  expect(snapshots.offer(index)).toBeUndefined();
+  const hash = store.hashByRevision(0);
+  compaction.kick();
+  await compaction.finished(undefined);
+  await state.defragment();
+  // What the compaction leaves, however far it had come.
+  const file = await backup;
+  const pairs = await (await BoltFile.open({ sizeBytes: file.length, read: async (at, length) => file.slice(at, at + length) })).pairs(
+    "key",
+    file.length,
+  );
+  expect(pairs).toHaveLength(1);
+  await hash;
 
-    await put(KEYS + 1, KEYS + LATER_KEYS);
-    const { keyCount, bytesInUse } = store;
-    expect(keyCount).toBe(LATER_KEYS);
-    await snapshots.close();
-    await state.close();
-    const again = await open();
-    expect([again.store.keyCount, again.store.bytesInUse]).toEqual([keyCount, bytesInUse]);
-    await again.close();
-  },
-  180_000,
-);
+  await put(KEYS + 1, KEYS + LATER_KEYS);
+  const { keyCount, bytesInUse } = store;
+  expect(keyCount).toBe(LATER_KEYS);
+  await snapshots.close();
+  await state.close();
+  const again = await open();
+  expect([again.store.keyCount, again.store.bytesInUse]).toEqual([keyCount, bytesInUse]);
+  await again.close();
+}, 180_000);
 
 test("a compaction that waits for a stalled store does not queue a batch for each entry", async () => {
   const backend = await openStoreDirectory(join(directory, "db"));

@@ -8,7 +8,6 @@ import { SystemMemoryGauge } from "../../src/base/system/memory-gauge.ts";
 import { op } from "../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { MvccStore } from "../../src/mvcc/index.ts";
-import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 
 /** One long key is 1 % of the memory limit. */
@@ -79,7 +78,7 @@ test("writes resume after a deletion and a compaction, although the deleted keys
   await eventually("writes resume", write);
 });
 
-inFull("autopilot frees the memory of a revoked lease's keys, even if they alone exceed the limit", async () => {
+test("autopilot frees the memory of a revoked lease's keys, even if they alone exceed the limit", async () => {
   await start({ autopilot: true });
   const { id } = await server.client.leases.grant({ ttlSeconds: 3600 });
   await fill("old/", id);
@@ -89,7 +88,7 @@ inFull("autopilot frees the memory of a revoked lease's keys, even if they alone
   await eventually("the keys are gone", () => write().then(() => store().indexSize.size === 1));
 });
 
-inFull("autopilot compacts a few long deleted keys among many short live ones", async () => {
+test("autopilot compacts a few long deleted keys among many short live ones", async () => {
   await start({ autopilot: true });
   await addShortKeys();
   await fill("old/");
@@ -99,7 +98,7 @@ inFull("autopilot compacts a few long deleted keys among many short live ones", 
   await eventually("the keys are gone", () => write().then(() => store().indexSize.keyBytes < PERCENT));
 });
 
-inFull("a few long keys are deleted in slices, by range and by lease", async () => {
+test("a few long keys are deleted in slices, by range and by lease", async () => {
   await start();
   const sliced = [vi.spyOn(store(), "prepareDeleteRange"), vi.spyOn(store(), "prepareDeleteKeys")];
   const { id } = await server.client.leases.grant({ ttlSeconds: 3600 });
@@ -110,7 +109,7 @@ inFull("a few long keys are deleted in slices, by range and by lease", async () 
   expect(store().keyCount).toBe(0);
 });
 
-inFull("autopilot frees a quota that deleted keys fill", async () => {
+test("autopilot frees a quota that deleted keys fill", async () => {
   await start();
   await fill("old/");
   await server.close();
@@ -120,7 +119,7 @@ inFull("autopilot frees a quota that deleted keys fill", async () => {
   await eventually("the keys are gone", () => write().then(() => store().indexSize.size === 1));
 });
 
-inFull("a quota that deleted keys fill admits one revision, after which they can be compacted", async () => {
+test("a quota that deleted keys fill admits one revision, after which they can be compacted", async () => {
   await start();
   // With the mean key length, the deleted keys would seem small.
   await addShortKeys();

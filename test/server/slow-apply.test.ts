@@ -4,7 +4,6 @@
 import { afterEach, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
-import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, type TestCluster, text } from "../support/cluster.ts";
 import { holdApply } from "../support/held-apply.ts";
 import { eventually, sleep } from "../support/waiting.ts";
@@ -43,7 +42,7 @@ function followerOf(leader: EtcdServer): EtcdServer {
   return [...cluster.members.values()].find((member) => member !== leader) as EtcdServer;
 }
 
-inFull("the only voter sees a write that its promoted learner has acknowledged", async () => {
+test("the only voter sees a write that its promoted learner has acknowledged", async () => {
   cluster = await startCluster(["a"], CONFIG);
   const leader = cluster.member("a");
   await put(leader, "x", "old");

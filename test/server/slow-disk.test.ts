@@ -8,7 +8,6 @@ import type { EtcdConfig } from "../../src/config/config.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import { startTestCluster } from "../../src/testing/index.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
-import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, text } from "../support/cluster.ts";
 import { FailingDisk } from "../support/failing-disk.ts";
 import { holdApply } from "../support/held-apply.ts";
@@ -144,7 +143,7 @@ test("a keep-alive waits for an unapplied grant or revocation of its own lease, 
   expect(await Promise.all(waiting)).toEqual([0, 0, -1, 60]);
 });
 
-inFull("an expiry does not hit a new lease with the same id that the leader has not applied yet", async () => {
+test("an expiry does not hit a new lease with the same id that the leader has not applied yet", async () => {
   const clock = new VirtualClock();
   const { leader, follower } = await start(2, { clock, electionTimeout: 1000 });
   const id = await grant(leader, 3);
@@ -193,7 +192,7 @@ test("a lease expires when a test clock is put forward in large steps", async ()
   await eventually("the lease has expired", async () => (await get(leader, "k")) === undefined);
 });
 
-inFull("a single node with a hung disk expires no lease meanwhile, and abandoned ones afterwards", async () => {
+test("a single node with a hung disk expires no lease meanwhile, and abandoned ones afterwards", async () => {
   const { leader, hang } = await start(1);
   const id = await grant(leader, 2, "k");
   const release = hang(leader);
@@ -207,14 +206,14 @@ inFull("a single node with a hung disk expires no lease meanwhile, and abandoned
   await eventually("the abandoned lease has expired", async () => (await get(leader, "k")) === undefined);
 });
 
-inFull("a single node whose event loop is blocked for longer than a lease's TTL keeps the lease", async () => {
+test("a single node whose event loop is blocked for longer than a lease's TTL keeps the lease", async () => {
   const { leader } = await start(1);
   const id = await grant(leader, 2);
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2500);
   expect(await keepAlive(leader, id)).toBe(2);
 });
 
-inFull("a follower whose disk hangs is not ready, and a leader that shuts down hands over to the other one", async () => {
+test("a follower whose disk hangs is not ready, and a leader that shuts down hands over to the other one", async () => {
   const { leader, followers, hang } = await start(3, { electionTimeout: 1000 });
   for (const [hung, healthy] of [followers, followers.toReversed()] as [EtcdServer, EtcdServer][]) {
     const release = hang(hung);
@@ -232,7 +231,7 @@ inFull("a follower whose disk hangs is not ready, and a leader that shuts down h
   );
 });
 
-inFull("when all disks are slow leadership stays, all members are ready, and abandoned leases expire", async () => {
+test("when all disks are slow leadership stays, all members are ready, and abandoned leases expire", async () => {
   const { leader, followers, follower, disks } = await start(3, { electionTimeout: 1000, heartbeatInterval: 100 });
   for (const disk of disks.values()) Object.defineProperty(disk, "held", { get: () => sleep(400) });
   await grant(follower, 4, "k");

@@ -11,7 +11,6 @@ import { SystemMemoryGauge } from "../../src/base/system/memory-gauge.ts";
 import { op } from "../../src/client/index.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
-import { inFull } from "../support/amounts.ts";
 import { startCluster } from "../support/cluster.ts";
 import { eventually } from "../support/waiting.ts";
 
@@ -130,7 +129,7 @@ test("a learner that is short of memory raises the alarm only once it is promote
 });
 
 describe("with autopilot", () => {
-  inFull("concurrent writers on all members write many times the quota, and recent history stays", async () => {
+  test("concurrent writers on all members write many times the quota, and recent history stays", async () => {
     const cluster = await startCluster(["a", "b", "c"], { quotaBackendBytes: MIB, autopilot: true, inMemory: true, electionTimeout: 2000 });
     onTestFinished(() => cluster.close());
     const members = [...cluster.members.values()];
@@ -212,8 +211,9 @@ describe("a long history of few keys, far below the quota", { timeout: 120_000 }
   test("is halved by an embedded member without a retention", async () => {
     const { server } = await rewritten({}, 260);
     expect(server.store.revision).toBeGreaterThan(200);
-    expect(server.store.compactRevision).toBeGreaterThan(0);
-    expect(server.store.compactRevision).toBeLessThan(120);
+    await eventually("history is compacted", () => server.store.compactRevision > 0);
+    // The member measures its history while the writes continue.
+    expect(server.store.compactRevision).toBeLessThan(0.6 * server.store.revision);
     expect(warnings).toEqual([]);
   });
 

@@ -6,7 +6,6 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
-import { IS_FULL, inFull } from "../support/amounts.ts";
 import { text } from "../support/cluster.ts";
 import { WorkMeter } from "../support/work-meter.ts";
 
@@ -68,7 +67,6 @@ test("large ranges yield to the event loop", async () => {
   const { kv } = member.services;
   const range = (more: Partial<api.RangeRequest>) => () => kv.range(api.RangeRequest.create({ ...ALL, ...more }), {});
   await expectSlices("everything", range({}));
-  if (!IS_FULL) return;
   await expectSlices("keys only", range({ keysOnly: true }));
   await expectSlices("by value", range({ sortTarget: api.SortTarget.VALUE, sortOrder: api.SortOrder.DESCEND }));
   await expectSlices("the past", range({ revision: (await revision()) - 10 }));
@@ -77,45 +75,33 @@ test("large ranges yield to the event loop", async () => {
   await expectSlices("a transaction of ranges", () => kv.txn(api.TxnRequest.create({ compare, success }), {}));
 }, 300_000);
 
-inFull(
-  "writes to many keys, and their watchers, yield to the event loop",
-  async () => {
-    const { kv } = member.services;
-    await fill();
-    const session = member.services.watch.watch({});
-    session.send(api.WatchRequest.create({ createRequest: api.WatchCreateRequest.create({ ...ALL, prevKv: true }) }));
-    await session.next();
-    await expectSlices("a delete with previous pairs, and its watcher", async () => {
-      await kv.deleteRange(api.DeleteRangeRequest.create({ ...ALL, prevKv: true }), {});
-      for (let seen = 0; seen < KEYS; ) for (const one of (await session.next()) ?? []) seen += one.events.length;
-    });
-    session.close();
-    await expectSlices("watching one large revision of the past", async () =>
-      watch({ startRevision: await revision(), prevKv: true }, KEYS),
-    );
-    await expectSlices("the same in fragments", async () => watch({ startRevision: await revision(), fragment: true }, KEYS));
-    await expectSlices("watching the whole past", () => watch({ startRevision: 2 }, 2 * KEYS));
-    const { maintenance } = member.services;
-    await expectSlices("a hash", () => maintenance.hashKv(api.HashKVRequest.create({}), {}));
-    await expectSlices("a compaction", async () =>
-      kv.compact(api.CompactionRequest.create({ revision: await revision(), physical: true }), {}),
-    );
-  },
-  300_000,
-);
+test("writes to many keys, and their watchers, yield to the event loop", async () => {
+  const { kv } = member.services;
+  await fill();
+  const session = member.services.watch.watch({});
+  session.send(api.WatchRequest.create({ createRequest: api.WatchCreateRequest.create({ ...ALL, prevKv: true }) }));
+  await session.next();
+  await expectSlices("a delete with previous pairs, and its watcher", async () => {
+    await kv.deleteRange(api.DeleteRangeRequest.create({ ...ALL, prevKv: true }), {});
+    for (let seen = 0; seen < KEYS; ) for (const one of (await session.next()) ?? []) seen += one.events.length;
+  });
+  session.close();
+  await expectSlices("watching one large revision of the past", async () => watch({ startRevision: await revision(), prevKv: true }, KEYS));
+  await expectSlices("the same in fragments", async () => watch({ startRevision: await revision(), fragment: true }, KEYS));
+  await expectSlices("watching the whole past", () => watch({ startRevision: 2 }, 2 * KEYS));
+  const { maintenance } = member.services;
+  await expectSlices("a hash", () => maintenance.hashKv(api.HashKVRequest.create({}), {}));
+  await expectSlices("a compaction", async () =>
+    kv.compact(api.CompactionRequest.create({ revision: await revision(), physical: true }), {}),
+  );
+}, 300_000);
 
-inFull(
-  "leases with many keys, and many leases, yield to the event loop",
-  async () => {
-    const { lease } = member.services;
-    await lease.leaseGrant(api.LeaseGrantRequest.create({ id: LEASE, ttl: 600 }), {});
-    await fill(LEASE);
-    await expectSlices("the keys of a lease", () =>
-      lease.leaseTimeToLive(api.LeaseTimeToLiveRequest.create({ id: LEASE, keys: true }), {}),
-    );
-    await expectSlices("the end of a lease", () => lease.leaseRevoke(api.LeaseRevokeRequest.create({ id: LEASE }), {}));
-    await Promise.all(Array.from({ length: KEYS }, () => lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 600 }), {})));
-    await expectSlices("all leases", () => lease.leaseLeases(api.LeaseLeasesRequest.create({}), {}));
-  },
-  300_000,
-);
+test("leases with many keys, and many leases, yield to the event loop", async () => {
+  const { lease } = member.services;
+  await lease.leaseGrant(api.LeaseGrantRequest.create({ id: LEASE, ttl: 600 }), {});
+  await fill(LEASE);
+  await expectSlices("the keys of a lease", () => lease.leaseTimeToLive(api.LeaseTimeToLiveRequest.create({ id: LEASE, keys: true }), {}));
+  await expectSlices("the end of a lease", () => lease.leaseRevoke(api.LeaseRevokeRequest.create({ id: LEASE }), {}));
+  await Promise.all(Array.from({ length: KEYS }, () => lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 600 }), {})));
+  await expectSlices("all leases", () => lease.leaseLeases(api.LeaseLeasesRequest.create({}), {}));
+}, 300_000);

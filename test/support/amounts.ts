@@ -1,10 +1,7 @@
-import { it } from "vitest";
+import { TIER } from "../tiers/tiers.ts";
 
-/**
- * How much is tried by tests that prove by quantity: everything with HOLDFAST_TESTS=full, as
- * `.ci/run` has it, and a tenth otherwise.
- */
-export const IS_FULL = process.env.HOLDFAST_TESTS === "full";
+/** Tests that prove by quantity run all their cases in the release check, and a tenth otherwise. */
+export const IS_FULL = TIER === "full";
 const SHARE = IS_FULL ? 1 : 0.1;
 
 /** Of seeds, steps or rounds, of which `full` are the whole. */
@@ -23,13 +20,7 @@ export function seeds(full: number): number[] {
  */
 export const STRIDE = IS_FULL ? 1 : 23;
 
-/** Of cases that resemble each other: each third. */
+/** Of cases that resemble each other, `npm test` runs every third. */
 export function someOf<Case>(cases: readonly Case[]): Case[] {
-  return cases.filter((_, i) => IS_FULL || i % 3 === 0);
+  return cases.filter((_, i) => TIER !== "fast" || i % 3 === 0);
 }
-
-/**
- * A test that is skipped otherwise: it takes long, and finds what those beside it would miss only
- * seldom.
- */
-export const inFull = it.runIf(IS_FULL);

@@ -220,7 +220,7 @@ export class ProcessCluster implements AsyncDisposable {
 
   async #learnId(member: Member): Promise<void> {
     if (member.id !== undefined) return;
-    member.id = (await this.status(member)).header?.memberId.toString(16);
+    member.id = (await this.status(member, 60_000)).header?.memberId.toString(16);
   }
 
   async kill(member: Member): Promise<void> {

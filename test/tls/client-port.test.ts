@@ -15,7 +15,6 @@ import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient } from "../../src/client/index.ts";
 import { failureOf } from "../client/support.ts";
 import { Frame, H2Client } from "../serving/grpc/h2-client.ts";
-import { inFull } from "../support/amounts.ts";
 import { store, TestAuthority, type TestCertificate } from "../support/certificates.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING } from "../support/oracle-etcd.ts";
@@ -76,7 +75,7 @@ describe("a client port with a certificate", () => {
     expect(await pingOften(split.port)).toBe("too_many_pings");
   });
 
-  inFull("carries large values in both directions over both protocols", async () => {
+  it("carries large values in both directions over both protocols", async () => {
     await using member = await secureMember(files);
     const value = "0123456789".repeat(140_000);
     await using overGrpc = createClient({ endpoints: [member.url], transport: grpc({ tls: { ca } }) });

@@ -15,7 +15,6 @@ import { issueClientCertificate } from "../../src/tls/secret/client.ts";
 import { Issuer } from "../../src/tls/secret/issuer.ts";
 import { verifyCertificates } from "../../src/tls/verification.ts";
 import { Deployment, LONG, read } from "../embed/deployment.ts";
-import { inFull } from "../support/amounts.ts";
 import { prepareBuild, ROOT } from "../support/built.ts";
 import { eventually } from "../support/waiting.ts";
 
@@ -137,7 +136,7 @@ describe("a member with a secret", LONG, () => {
     ]);
   });
 
-  inFull("works with the tools and with etcdctl after authentication is enabled", async () => {
+  it("works with the tools and with etcdctl after authentication is enabled", async () => {
     prepareBuild();
     const { root } = await Deployment.create();
     const tool = (name: string, ...words: string[]) => run(process.execPath, [join(ROOT, `dist/cli/${name}.js`), ...words], { cwd: root });
@@ -165,7 +164,7 @@ describe("a member with a secret", LONG, () => {
 });
 
 describe("replicas", LONG, () => {
-  inFull("give the reason when the secrets or TLS do not match", async () => {
+  it("give the reason when the secrets or TLS do not match", async () => {
     const deployment = await Deployment.create();
     await Promise.all([deployment.start(0, [0], { secret: OLD }), deployment.start(1, [1])]);
     expect(await deployment.reasonToWait(2, [0, 2], "secret")).toMatch("it requires the cluster secret");
@@ -173,7 +172,7 @@ describe("replicas", LONG, () => {
     expect(await deployment.reasonToWait(4, [1, 4], "TLS", { secret: NEW })).toMatch('allowPlaintext: "all"');
   });
 
-  inFull.each([[{ secret: OLD }], [{ autoTls: true, peerAutoTls: true }]])(
+  it.each([[{ secret: OLD }], [{ autoTls: true, peerAutoTls: true }]])(
     "move from plaintext to TLS by two rolling restarts (%#)",
     async (tls) => {
       const deployment = await Deployment.create();
@@ -191,7 +190,7 @@ describe("replicas", LONG, () => {
     },
   );
 
-  inFull.each([
+  it.each([
     ["a secret", { clusterSecret: OLD }],
     ["insecure", { insecure: true }],
     ["root's approval", {}],

@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Level } from "level";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { inFull } from "../../../test/support/amounts.ts";
 import { describeBackend } from "../../../test/support/backend.contract.ts";
 import { programOf } from "../../../test/support/built.ts";
 import { BackendCorruptError, createBatch, DataDirectoryLockedError, RowSpace } from "../index.ts";
@@ -74,65 +73,57 @@ async function writeRevisions(backend: LevelBackend, from: number, to: number): 
 }
 
 describe("level", () => {
-  inFull(
-    "what is removed while an iterator is open does not come back (google/leveldb#320)",
-    async () => {
-      const backend = await LevelBackend.open({ directory: join(root, "db") });
-      // All of the second level: what is written behind it pushes tables on, one by one.
-      const rows = 23_000;
-      await writeRevisions(backend, 0, rows);
-      const iterator = backend.iterate({ gte: revision(0) });
-      await iterator.next(1);
-      for (let i = 0; i < rows; ) {
-        const batch = createBatch();
-        for (const end = i + 1000; i < end; i++) batch.delete(revision(i));
-        await backend.write(batch);
-      }
-      await backend.defragment();
-      await iterator.close();
-      await writeRevisions(backend, rows, rows + 15_000);
-      await backend.checkpoint();
-      const left = backend.iterate({ gte: revision(0), lt: revision(rows) });
-      expect(await left.next(100)).toEqual([]);
-      await backend.close();
-    },
-    120_000,
-  );
+  test("what is removed while an iterator is open does not come back (google/leveldb#320)", async () => {
+    const backend = await LevelBackend.open({ directory: join(root, "db") });
+    // All of the second level: what is written behind it pushes tables on, one by one.
+    const rows = 23_000;
+    await writeRevisions(backend, 0, rows);
+    const iterator = backend.iterate({ gte: revision(0) });
+    await iterator.next(1);
+    for (let i = 0; i < rows; ) {
+      const batch = createBatch();
+      for (const end = i + 1000; i < end; i++) batch.delete(revision(i));
+      await backend.write(batch);
+    }
+    await backend.defragment();
+    await iterator.close();
+    await writeRevisions(backend, rows, rows + 15_000);
+    await backend.checkpoint();
+    const left = backend.iterate({ gte: revision(0), lt: revision(rows) });
+    expect(await left.next(100)).toEqual([]);
+    await backend.close();
+  }, 120_000);
 
-  inFull(
-    "rows whose versions an earlier build left in two tables do not come back either",
-    async () => {
-      const directory = join(root, "db");
-      const earlier = new Level<Uint8Array, Uint8Array>(directory, {
-        keyEncoding: "view",
-        valueEncoding: "view",
-        compression: false,
-        maxFileSize: 1 << 20,
-      } as object) as Level<Uint8Array, Uint8Array> & LevelStore;
-      const rows = 23_000;
-      const tables = async (
-        change: (number: number) => { type: "put"; key: Uint8Array; value: Uint8Array } | { type: "del"; key: Uint8Array },
-      ) => {
-        for (let i = 0; i < rows; i += 250) await earlier.batch(Array.from({ length: 250 }, (_, n) => change(i + n)));
-      };
-      const value = Buffer.alloc(4050, 7);
-      await tables((i) => ({ type: "put", key: revision(i), value: value.subarray(0, 4040 + (i % 11)) }));
-      const snapshot = earlier.snapshot();
-      await tables((i) => ({ type: "del", key: revision(i) }));
-      await earlier.compactRange(revision(0), revision(rows));
-      expect(splitRows(earlier.getProperty("leveldb.sstables")).length).toBeGreaterThan(5);
-      await snapshot.close();
-      await earlier.close();
+  test("rows whose versions an earlier build left in two tables do not come back either", async () => {
+    const directory = join(root, "db");
+    const earlier = new Level<Uint8Array, Uint8Array>(directory, {
+      keyEncoding: "view",
+      valueEncoding: "view",
+      compression: false,
+      maxFileSize: 1 << 20,
+    } as object) as Level<Uint8Array, Uint8Array> & LevelStore;
+    const rows = 23_000;
+    const tables = async (
+      change: (number: number) => { type: "put"; key: Uint8Array; value: Uint8Array } | { type: "del"; key: Uint8Array },
+    ) => {
+      for (let i = 0; i < rows; i += 250) await earlier.batch(Array.from({ length: 250 }, (_, n) => change(i + n)));
+    };
+    const value = Buffer.alloc(4050, 7);
+    await tables((i) => ({ type: "put", key: revision(i), value: value.subarray(0, 4040 + (i % 11)) }));
+    const snapshot = earlier.snapshot();
+    await tables((i) => ({ type: "del", key: revision(i) }));
+    await earlier.compactRange(revision(0), revision(rows));
+    expect(splitRows(earlier.getProperty("leveldb.sstables")).length).toBeGreaterThan(5);
+    await snapshot.close();
+    await earlier.close();
 
-      const backend = await LevelBackend.open({ directory });
-      await writeRevisions(backend, rows, rows + 15_000);
-      await backend.checkpoint();
-      const left = backend.iterate({ gte: revision(0), lt: revision(rows) });
-      expect(await left.next(100)).toEqual([]);
-      await backend.close();
-    },
-    120_000,
-  );
+    const backend = await LevelBackend.open({ directory });
+    await writeRevisions(backend, rows, rows + 15_000);
+    await backend.checkpoint();
+    const left = backend.iterate({ gte: revision(0), lt: revision(rows) });
+    expect(await left.next(100)).toEqual([]);
+    await backend.close();
+  }, 120_000);
 
   test("K5: what was written before a checkpoint survives without any of LevelDB's logs", async () => {
     const directory = join(root, "db");

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { amount, inFull } from "../../../test/support/amounts.ts";
+import { amount } from "../../../test/support/amounts.ts";
 import { copiedRows, estimatedSourceOf, memoryReceiver, sourceOf } from "../../../test/support/copied-rows.ts";
 import { ModelDisk } from "../../../test/support/model-disk.ts";
 import {
@@ -161,7 +161,7 @@ test("any part can be read again, from any place", async () => {
   }
 });
 
-inFull("a large snapshot can be read from any offset although not every block is indexed", async () => {
+test("a large snapshot can be read from any offset although not every block is indexed", async () => {
   const backend = new MemoryBackend();
   // Each row fills a block.
   const value = new Uint8Array(70_000);

@@ -1,7 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { describe, expect, it } from "vitest";
-import { inFull } from "../../../test/support/amounts.ts";
 import { compress, decompress } from "./compression.ts";
 
 const LIMIT = 2_000_000;
@@ -23,7 +22,7 @@ describe("gzip", () => {
     await expect(decompress(altered, LIMIT)).rejects.toMatchObject({ message: expect.stringContaining("invalid checksum") });
   });
 
-  inFull("processing many messages starves neither the thread pool nor the event loop", async () => {
+  it("processing many messages starves neither the thread pool nor the event loop", async () => {
     const done: string[] = [];
     const large = gzipSync(Buffer.alloc(1_900_000));
     const messages = Array.from({ length: 200 }, async () => {

@@ -1,10 +1,10 @@
 /**
- * A few seeds of the simulator, its determinism, and every plan that ever failed (with
- * HOLDFAST_TESTS=full: some of them otherwise). The long hunt is `npm run sim`.
+ * A few seeds of the simulator, its determinism, and every plan that ever failed. The long hunt is
+ * `npm run sim`.
  */
 import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
-import { IS_FULL, inFull } from "../../support/amounts.ts";
+import { IS_FULL, seeds } from "../../support/amounts.ts";
 import { programOf } from "../../support/built.ts";
 import { makePlan, type PlanOptions } from "./plan.ts";
 import { readRegression, regressionNames } from "./regressions.ts";
@@ -25,11 +25,11 @@ describe("the simulator", () => {
     expect(report.checks.durability).toBeGreaterThan(isRolledBack ? 0 : 1);
   });
 
-  inFull("repeats a seed exactly, also in another process", { timeout: PATIENCE_MS }, async () => {
+  it("repeats a seed exactly, also in another process", { timeout: PATIENCE_MS }, async () => {
     const seed = 11;
     const plan = makePlan(seed, { members: 3, durationMs: 6000 });
     const first = await runPlan(plan);
-    if (IS_FULL) expect(await runPlan(plan)).toEqual(first);
+    expect(await runPlan(plan)).toEqual(first);
     const program = await programOf("test/chaos/sim/main.ts");
     const words = ["--seed", String(seed), "--members", "3", "--minutes", "0.1", "--quiet"];
     const elsewhere = execFileSync(process.execPath, [program.path, ...words], { encoding: "utf8" });
@@ -42,7 +42,7 @@ describe("the simulator", () => {
   });
 });
 
-inFull("a snapshot that finds no disk space at its receiver causes no other failure", { timeout: PATIENCE_MS }, async () => {
+it("a snapshot that finds no disk space at its receiver causes no other failure", { timeout: PATIENCE_MS }, async () => {
   const plan = makePlan(5, {
     members: 3,
     durationMs: 20_000,
@@ -61,19 +61,15 @@ inFull("a snapshot that finds no disk space at its receiver causes no other fail
   expect(refusals).toBeGreaterThan(0);
 });
 
-inFull(
-  "clients that contend for one key are queued, and their results are linearizable",
-  {
-    timeout: PATIENCE_MS,
-  },
-  async () => {
-    const settings = { catchUpRevisionsMax: 1000, watchStreamBytesMax: 1_000_000 };
-    const plan = makePlan(6, { members: 3, counters: 12, durationMs: 2000, rate: 0, settings });
-    const { violation, checks } = await runPlan({ ...plan, liveness: { ...plan.liveness, calmTimeouts: 3 } });
-    expect(violation?.message).toBeUndefined();
-    expect(checks.unlogged).toBeGreaterThan(0);
-  },
-);
+it("clients that contend for one key are queued, and their results are linearizable", {
+  timeout: PATIENCE_MS,
+}, async () => {
+  const settings = { catchUpRevisionsMax: 1000, watchStreamBytesMax: 1_000_000 };
+  const plan = makePlan(6, { members: 3, counters: 12, durationMs: 2000, rate: 0, settings });
+  const { violation, checks } = await runPlan({ ...plan, liveness: { ...plan.liveness, calmTimeouts: 3 } });
+  expect(violation?.message).toBeUndefined();
+  expect(checks.unlogged).toBeGreaterThan(0);
+});
 
 it("a member with etcd's peer protocol takes part, and receives snapshots in etcd's format", { timeout: PATIENCE_MS }, async () => {
   const settings = { snapshotCount: 5, snapshotCatchUpEntries: 0 };
@@ -104,7 +100,7 @@ describe("a plan that names a fault has it, and the members survive it", () => {
       (fault) => [fault, { faults: [fault], noClientUrls: true, durationMs: 30_000 }] as const,
     ),
   ];
-  it.each(IS_FULL ? cases : cases.slice(0, 1))("%s %j", { timeout: PATIENCE_MS }, async (fault, options) => {
+  it.each(cases)("%s %j", { timeout: PATIENCE_MS }, async (fault, options) => {
     const plan = makePlan(3, { ...QUIET, ...options });
     const { violation, faults } = await runPlan({ ...plan, liveness: { ...plan.liveness, calmTimeouts: 3 } });
     expect(violation?.message).toBeUndefined();
@@ -113,7 +109,7 @@ describe("a plan that names a fault has it, and the members survive it", () => {
 });
 
 describe("autopilot keeps a cluster whole without an operator", () => {
-  inFull("replaces a voter that dies", { timeout: PATIENCE_MS }, async () => {
+  it("replaces a voter that dies", { timeout: PATIENCE_MS }, async () => {
     const plan = makePlan(1, { members: 3, durationMs: 60_000, autopilot: { episodes: ["one-dies"] } });
     const autopilot = { standbys: 1, deadAfterMs: 30_000, minVoters: 0, priorities: [0, 0, 0, 0], episodes: ["one-dies"] } as const;
     const { violation, faults } = await runPlan({ ...plan, autopilot });
@@ -121,7 +117,7 @@ describe("autopilot keeps a cluster whole without an operator", () => {
     expect(faults["autopilot add-voter"]).toBeGreaterThan(0);
   });
 
-  inFull("compacts under pressure while busy clients meet faults", { timeout: PATIENCE_MS }, async () => {
+  it("compacts under pressure while busy clients meet faults", { timeout: PATIENCE_MS }, async () => {
     const settings = { autopilot: true, quotaBackendBytes: 22_000, autoCompactionRevisions: 0 };
     const { violation, faults } = await runPlan(
       makePlan(1, { members: 3, busy: true, operator: "maintenance", durationMs: 20_000, settings }),
@@ -130,7 +126,7 @@ describe("autopilot keeps a cluster whole without an operator", () => {
     expect(faults["autopilot compact"]).toBeGreaterThan(0);
   });
 
-  inFull.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])("under all faults, seed %i", { timeout: PATIENCE_MS }, async (seed) => {
+  it.each(seeds(10))("under all faults, seed %i", { timeout: PATIENCE_MS }, async (seed) => {
     const { violation } = await runPlan(makePlan(seed, { autopilot: {} }));
     expect(violation?.message).toBeUndefined();
   });
@@ -139,7 +135,7 @@ describe("autopilot keeps a cluster whole without an operator", () => {
 describe("a continuous backup", () => {
   const OPTIONS: PlanOptions = { members: 3, durationMs: 10_000, etcd: 0, trial: "none", faults: ["crash", "power-loss", "partition"] };
   const cases: readonly PlanOptions[] = [{ backup: "faulty" }, { backup: "healthy", members: 1 }, { backup: "healthy", etcd: 2 }];
-  inFull.each(cases)("restores what the cluster had: %j", { timeout: PATIENCE_MS }, async (options) => {
+  it.each(cases)("restores what the cluster had: %j", { timeout: PATIENCE_MS }, async (options) => {
     const plan = makePlan(3, { ...OPTIONS, faultsEveryMs: 1500, ...options });
     const { violation, faults } = await runPlan({ ...plan, liveness: { ...plan.liveness, calmTimeouts: 3 } });
     expect(violation?.message).toBeUndefined();
@@ -148,11 +144,8 @@ describe("a continuous backup", () => {
   });
 });
 
-/** Two short plans. Some of the others take several seconds each. */
-const QUICK_REGRESSIONS = ["lock-seed-700187.json", "stopped-seed-22.json"];
-
 describe("plans that failed once", () => {
-  it.each(IS_FULL ? regressionNames() : QUICK_REGRESSIONS)("%s", { timeout: PATIENCE_MS }, async (name) => {
+  it.each(regressionNames())("%s", { timeout: PATIENCE_MS }, async (name) => {
     const { plan } = readRegression(name);
     const { violation } = await runPlan(plan);
     expect(violation?.message).toBeUndefined();

@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import { MemoryNetwork } from "../../../src/peer/index.ts";
-import { amount, IS_FULL, inFull, STRIDE, someOf } from "../../support/amounts.ts";
+import { amount, IS_FULL, STRIDE, someOf } from "../../support/amounts.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
 import { type SweepOptions, sweepCrashPoints } from "./crash-points.ts";
 import { sweepDamage } from "./damage.ts";
@@ -32,7 +32,7 @@ describe("a crash and a power loss at points of a workload", () => {
     }
   });
 
-  inFull("K5, K11, BW11, BS4, BS5: three members recover from a simultaneous crash, even during a snapshot install", async () => {
+  test("K5, K11, BW11, BS4, BS5: three members recover from a simultaneous crash, even during a snapshot install", async () => {
     // The follower misses a third of the operations, which must span a checkpoint.
     const report = await sweepCrashPoints({ ...thin, operations: 90, members: 3, every: IS_FULL ? 97 : 211 });
     expect(report.violations).toEqual([]);
@@ -42,10 +42,9 @@ describe("a crash and a power loss at points of a workload", () => {
 
   test.each(someOf(["wal-skip-entry-sync", "wal-drop-directory-sync"]))("a log with %s does not pass", (mutant) => expectNoticed(mutant));
 
-  inFull("an index that was saved before a compaction does not pass", () =>
+  test("an index that was saved before a compaction does not pass", () =>
     // In the thin workload no saved index outlives a compaction.
-    expectNoticed("saved-index-survives-compaction", { operations: 200, seed: 6, every: 5, powerLosses: 1 }),
-  );
+    expectNoticed("saved-index-survives-compaction", { operations: 200, seed: 6, every: 5, powerLosses: 1 }));
 });
 
 test("BW16, BW20, BW21, BS7: damage to the log, store, snapshot or backup is rejected or harmless", async () => {
@@ -59,7 +58,7 @@ test("BW16, BW20, BW21, BS7: damage to the log, store, snapshot or backup is rej
   }
 });
 
-inFull("BW20: without a store, too, a damaged log is rejected, and what it held before the damage is salvaged", async () => {
+test("BW20: without a store, too, a damaged log is rejected, and what it held before the damage is salvaged", async () => {
   const report = await sweepDamage({
     operations: 30,
     checkpoints: false,
@@ -72,7 +71,7 @@ inFull("BW20: without a store, too, a damaged log is rejected, and what it held 
   expect(report.kinds.reduce((sum, { refused }) => sum + refused, 0)).toBeGreaterThan(amount(100));
 });
 
-inFull("a store without checksums would let damage pass", async () => {
+test("a store without checksums would let damage pass", async () => {
   const mutated = await importFaulty<typeof import("./damage.ts")>(
     ["skip-row-checksum", "skip-block-checksum"],
     "test/chaos/sweep/damage.ts",

@@ -32,7 +32,7 @@ if (options.server === undefined) {
 }
 if (options.against === undefined || !existsSync(options.against)) {
   console.log("skipped: --against does not name an etcd to compare with");
-  console.log("0 passed, 0 failed");
+  console.log("0 passed, 0 failed, 1 skipped");
   process.exit(0);
 }
 const port = Number(options.port);

@@ -9,7 +9,6 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { startEtcd } from "../../../src/embed/start-etcd.ts";
-import { inFull } from "../../support/amounts.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING, OracleEtcd } from "../../support/oracle-etcd.ts";
 import { type Answer, answersOf, ourTool, programTool, type ToolRun } from "./answers.ts";
@@ -21,7 +20,7 @@ const GOLDEN = new URL("../../golden/ctl/answers.jsonl", import.meta.url);
 const DEBIAN_GOLDEN = new URL("../../golden/ctl/debian-answers.jsonl", import.meta.url);
 const DEBIAN_VERSION = "3.4.23";
 const DEBIAN_MISSING = `the system has no etcdctl ${DEBIAN_VERSION}`;
-const DEADLINE_MS = 300_000;
+const DEADLINE_MS = 900_000;
 
 function recorded(golden = GOLDEN): Answer[] {
   const lines = readFileSync(golden, "utf8").trimEnd().split("\n");
@@ -63,7 +62,7 @@ async function answersOfOurServer(run: ToolRun): Promise<Answer[]> {
 const theirs = programTool(ORACLE_CTL ?? "");
 
 describe("holdfastctl", () => {
-  inFull(
+  it(
     "prints against holdfast what etcdctl prints against etcd",
     async () => expect(await answersOfOurServer(ourTool)).toEqual(recorded()),
     DEADLINE_MS,

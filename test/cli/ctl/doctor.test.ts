@@ -11,7 +11,6 @@ import { HealingError } from "../../../src/server/healing/healer.ts";
 import { RejoiningError, RestartingError, shortageError, UnreadableDiskError } from "../../../src/server/index.ts";
 import { startTestCluster } from "../../../src/testing/index.ts";
 import { memberWithUsers } from "../../console/users.ts";
-import { IS_FULL, inFull } from "../../support/amounts.ts";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { TestAuthority } from "../../support/certificates.ts";
 import { put, startCluster, type TestCluster } from "../../support/cluster.ts";
@@ -139,7 +138,7 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
     expect(problemsIn(await doctor([url, ...second.clientUrls]))).toEqual(["split-brain"]);
   });
 
-  inFull("reports a forced member beside a quorum, given endpoints of both sides", async () => {
+  it("reports a forced member beside a quorum, given endpoints of both sides", async () => {
     const { cluster, endpoints } = await startFounders("abc");
     await cluster.stop("c");
     await (await cluster.start("c", { forceNewCluster: true })).ready;
@@ -149,7 +148,7 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
     }
   });
 
-  inFull("reports a second cluster that holds data, until the first one's member joins it", async () => {
+  it("reports a second cluster that holds data, until the first one's member joins it", async () => {
     const { cluster, endpoints } = await startFounders("a");
     await cluster.stop("a");
     const [b, c] = await Promise.all([cluster.start("b"), cluster.start("c")]);
@@ -182,7 +181,7 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
     expect(findings.map(({ advice }) => advice).join()).not.toMatch(/start|remove/i);
   });
 
-  inFull("reports a crash loop until a graceful restart", async () => {
+  it("reports a crash loop until a graceful restart", async () => {
     prepareBuild();
     const port = await freePorts(2);
     const [clientUrl, peerUrl, dataDir] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`, join(directory, "crashing")];
@@ -260,7 +259,7 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
     await server.client.put("big", "x".repeat(50_000));
   });
 
-  inFull("reports the error of a continuous backup until its destination works", async () => {
+  it("reports the error of a continuous backup until its destination works", async () => {
     const obstacle = file("archive", "not a directory");
     await using server = await single({ backupUrl: pathToFileURL(join(obstacle, "cluster")).href });
     const { revision } = await server.client.put("saved", "");
@@ -281,7 +280,7 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
     }
   });
 
-  inFull("counts the clients of worker threads, and dates the death of a member", async () => {
+  it("counts the clients of worker threads, and dates the death of a member", async () => {
     prepareBuild();
     await using cluster = new ProcessCluster({ kind: holdfastKind(SERVER), size: 3, portBase: await freePorts(6), flags: ["--threads=1"] });
     await cluster.startAll();
@@ -302,7 +301,7 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
   describe.each(ETCD_VERSIONS)("with etcd %s", (version) => {
     it("checks what etcd reports over TLS, says what it does not, and follows a migration", async ({ skip }) => {
       const etcd = etcdOf(version);
-      if (!IS_FULL || etcd === undefined) return skip(IS_FULL ? ETCD_VERSIONS_MISSING : "HOLDFAST_TESTS=full runs it");
+      if (etcd === undefined) return skip(ETCD_VERSIONS_MISSING);
       prepareBuild();
       await using cluster = new ProcessCluster({ kind: etcd, size: 3, portBase: await freePorts(6), secure: true });
       await cluster.startAll();

@@ -2,10 +2,9 @@
  * Runs every long-running command through every fault. If HOLDFAST_ORACLE_ETCDCTL is set, etcdctl
  * runs beside holdfastctl, through the same fault and against the same expectations.
  */
-import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient } from "../../../src/client/index.ts";
-import { inFull } from "../../support/amounts.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { PackedPackage } from "../../support/packed.ts";
 import { type Member, ProcessCluster } from "../../support/process-cluster.ts";
@@ -62,7 +61,7 @@ describe("long-running commands", () => {
     return running;
   }
 
-  inFull.each(FAULTS)("behave like etcdctl's through $name", { timeout: 300_000 }, async ({ outage, canFailOver, begin, end }) => {
+  it.each(FAULTS)("behave like etcdctl's through $name", { timeout: 300_000 }, async ({ outage, canFailOver, begin, end }) => {
     const kind = holdfastKind(packed.commands.holdfast as string);
     await using cluster = new ProcessCluster({ kind, size: 3, proxies: true, portBase: await freePorts(9) });
     await cluster.startAll();

@@ -11,7 +11,6 @@ import { SERVER_VERSION, STORAGE_VERSION } from "../../../src/api/versions.ts";
 import { utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
-import { inFull } from "../../support/amounts.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { PackedPackage } from "../../support/packed.ts";
 import type { Program } from "../../support/program.ts";
@@ -185,7 +184,7 @@ describe("the packed tool", () => {
     TEST_MS,
   );
 
-  inFull(
+  it(
     "keeps a lease alive until it is revoked",
     async () => {
       const { id } = await server.services.lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 3, id: 0x1234n }), {});

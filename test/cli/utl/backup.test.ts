@@ -11,7 +11,6 @@ import { EtcdError } from "../../../src/base/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { backupHashKv, backupStatus } from "../../../src/offline/backup-file.ts";
-import { inFull } from "../../support/amounts.ts";
 import { Bench, backupOf, bytesOf, contentOf, fill, sourceOf } from "./support.ts";
 
 interface Golden {
@@ -73,7 +72,7 @@ describe("a backup", () => {
     expect(revoked?.header?.revision).toBe((before as { revision: number }).revision + 2);
   });
 
-  inFull("a backup of a follower of three members is restored into one, and taken again", async () => {
+  it("a backup of a follower of three members is restored into one, and taken again", async () => {
     const members = await bench.start("old", ["a1", "a2", "a3"]);
     const leader = members.find((member) => member.isLeader) ?? members[0];
     if (leader === undefined) throw new Error("no member");
@@ -195,7 +194,7 @@ describe("users and roles", () => {
     expect(perm.map(({ key, rangeEnd }) => [String(Buffer.from(key)), String(Buffer.from(rangeEnd))])).toEqual([["app/", "app0"]]);
   });
 
-  inFull("are in a backup, which restores and is again the same", async () => {
+  it("are in a backup, which restores and is again the same", async () => {
     const [member] = await bench.start("old", ["a1"]);
     if (member === undefined) throw new Error("no member");
     const { auth } = member.services;

@@ -7,8 +7,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, describe, expect } from "vitest";
-import { inFull } from "../../support/amounts.ts";
+import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING } from "../../support/oracle-etcd.ts";
 import { PackedPackage } from "../../support/packed.ts";
@@ -147,7 +146,7 @@ async function restore(path: string, cluster: ProcessCluster): Promise<void> {
 }
 
 describe("a backup by the tools", () => {
-  inFull(
+  it(
     "restores one member into three and back into one, with equal content",
     async () => {
       const holdfast = holdfastKind(packed.commands.holdfast as string);
@@ -218,7 +217,7 @@ describe("a backup by the tools", () => {
     TEST_MS,
   );
 
-  inFull(
+  it(
     "restores etcd's data into holdfast, and holdfast's into etcd",
     async (context) => {
       if (ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
@@ -257,7 +256,7 @@ describe("a backup by the tools", () => {
     TEST_MS,
   );
 
-  inFull("leaves only the requested files behind", () => {
+  it("leaves only the requested files behind", () => {
     expect(readdirSync(directory).filter((name) => name.endsWith(".part"))).toEqual([]);
   });
 });

@@ -16,7 +16,6 @@ import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
 import { ALL_ROWS } from "../../../src/offline/salvage/rows.ts";
 import { call } from "../../released/json-api.ts";
 import { type PackedFiles, unpackFiles } from "../../released/packed-files.ts";
-import { inFull } from "../../support/amounts.ts";
 import { damageSegment } from "../../support/wal-damage.ts";
 import { recordingIo } from "../ctl/support.ts";
 import { Bench, contentOf, fill } from "./support.ts";
@@ -143,7 +142,7 @@ describe("a restored member, whose log never had the restored keys", () => {
 });
 
 describe("a store that has lost its applied index", () => {
-  inFull("is salvaged without applying its last batch twice", async () => {
+  it("is salvaged without applying its last batch twice", async () => {
     const dataDir = join(directory, "data");
     const server = await start(dataDir, { snapshotCount: 2, maxWals: 1 });
     // The log does not begin at the beginning any more, so that the store is needed.
@@ -211,7 +210,7 @@ describe("a directory that two processes have written into at a time", () => {
     expect(values).toEqual(new Map(keys.map((key) => [key, `${key}!`])));
   });
 
-  inFull("is salvaged with all earlier data and one history, and the other's writes can be replayed", async () => {
+  it("is salvaged with all earlier data and one history, and the other's writes can be replayed", async () => {
     unpackFiles(sample, directory);
     const dataDir = join(directory, "written");
     const backup = join(directory, "written.db");
@@ -277,7 +276,7 @@ describe("salvage", () => {
     expect(readFileSync(backup).equals(first)).toBe(true);
   });
 
-  inFull("makes a backup of a damaged store without a log, and reports what is lost", async () => {
+  it("makes a backup of a damaged store without a log, and reports what is lost", async () => {
     const dataDir = join(directory, "data");
     const server = await start(dataDir);
     for (let i = 0; i < 400; i += 1) await server.client.put(`key/${i}`, `value ${i} `.repeat(10));
@@ -304,7 +303,7 @@ describe("salvage", () => {
     expect([report.completeRevision > 1, whole.length]).toEqual([true, report.completeRevision - 1]);
   });
 
-  inFull("takes a member of three as well, and names the others as the better source", async () => {
+  it("takes a member of three as well, and names the others as the better source", async () => {
     const bench = await Bench.make();
     try {
       const names = ["a1", "a2", "a3"];

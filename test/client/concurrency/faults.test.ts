@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 import { openSession, Queue, stm } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, op } from "../../../src/client/index.ts";
 import { type FaultRun, FaultRunError, faultRun } from "../../../src/testing/index.ts";
-import { IS_FULL, inFull } from "../../support/amounts.ts";
+import { IS_FULL } from "../../support/amounts.ts";
 import { sleep } from "../../support/waiting.ts";
 import { BODIES } from "./bodies.ts";
 
@@ -65,7 +65,7 @@ async function program(run: FaultRun): Promise<string> {
 }
 
 describe("a fault run", { timeout }, () => {
-  inFull("is the same again with the same seed, and another one with another", async () => {
+  it("is the same again with the same seed, and another one with another", async () => {
     const [first, again, other] = await Promise.all([7, 7, 8].map((seed) => faultRun({ seed, durationMs: 3500, body: program })));
     expect(again).toEqual(first);
     expect(first?.faults.length).toBeGreaterThan(0);

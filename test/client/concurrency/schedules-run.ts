@@ -30,3 +30,5 @@ for (let seed = Number(values.seed); total.runs < Number(values.runs) || total.k
     `seed ${seed}: ${total.runs} runs committed once, ${total.repeated} repeated attempts, ${total.kills} replica kills, ${total.memberKills} member kills`,
   );
 }
+// Every failure above throws.
+console.log("1 passed, 0 failed");

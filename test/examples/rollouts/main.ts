@@ -24,9 +24,11 @@ const interrupted = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => interrupted.abort());
 let passed = 0;
 let failed = 0;
+let skipped = 0;
 for (const [name, { needsRelease }] of selected) {
   if (needsRelease && released === undefined) {
     console.log(`skip ${name}: HOLDFAST_RELEASED does not name a built checkout of ${NEWEST_RELEASE}`);
+    skipped++;
     continue;
   }
   const directory = mkdtempSync(join(tmpdir(), `holdfast-${name}-`));
@@ -38,5 +40,5 @@ for (const [name, { needsRelease }] of selected) {
   console.log(`${status === 0 ? "ok  " : "FAIL"} ${name}${isKept ? `; the logs are in ${directory}` : ""}`);
   if (!isKept) rmSync(directory, { recursive: true });
 }
-console.log(`${passed} passed, ${failed} failed`);
+console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
 process.exitCode = failed === 0 ? 0 : 1;

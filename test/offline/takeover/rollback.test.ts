@@ -8,13 +8,12 @@ import { expect, test } from "vitest";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { migrateMember } from "../../../src/offline/tools/migrate.ts";
 import { failureOf } from "../../client/support.ts";
-import { inFull } from "../../support/amounts.ts";
 import { everythingOf, writeAgain } from "../../support/etcd-contents.ts";
 import { etcdData, start, stateOf, VERSIONS } from "./support.ts";
 
 const NOW = { lockTimeoutMs: 1 };
 
-inFull("migrate writes complete data for each etcd version, and leaves the source unchanged", async () => {
+test("migrate writes complete data for each etcd version, and leaves the source unchanged", async () => {
   const { dataDir } = etcdData(VERSIONS[0] as string);
   const server = await start(dataDir);
   await writeAgain(server.url);

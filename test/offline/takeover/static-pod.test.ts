@@ -4,8 +4,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, expect, onTestFinished } from "vitest";
-import { inFull } from "../../support/amounts.ts";
+import { beforeAll, expect, it, onTestFinished } from "vitest";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { store, TestAuthority } from "../../support/certificates.ts";
 import { freePorts } from "../../support/free-ports.ts";
@@ -18,7 +17,7 @@ const TEST_MS = 120_000;
 
 beforeAll(prepareBuild, TEST_MS);
 
-inFull("starts with the flags of etcd's static pod, and serves its probes", { timeout: TEST_MS }, async () => {
+it("starts with the flags of etcd's static pod, and serves its probes", { timeout: TEST_MS }, async () => {
   const { dataDir } = etcdData("3.5");
   const pki = join(dataDir, "..");
   const authority = new TestAuthority();

@@ -2,8 +2,8 @@
  * What `npm run chaos` does at length with members of both kinds, in small. See
  * test/support/etcd-versions.ts for where etcd comes from.
  */
-import { beforeAll, expect, test } from "vitest";
-import { type Scenario, Stage } from "../../chaos/scenario.ts";
+import { beforeAll, expect, type TestContext, test } from "vitest";
+import { type Scenario, ScenarioSkipped, Stage } from "../../chaos/scenario.ts";
 import { MIXED_REQUESTS_SCENARIOS } from "../../chaos/scenarios/mixed-requests.ts";
 import { REPLACE_SCENARIOS } from "../../chaos/scenarios/replace.ts";
 import { IS_FULL } from "../../support/amounts.ts";
@@ -19,7 +19,7 @@ beforeAll(() => {
   if (etcdOf("3.7") !== undefined) prepareBuild();
 }, TEST_MS);
 
-async function perform(scenario: Scenario, rounds: number): Promise<void> {
+async function perform(scenario: Scenario, rounds: number, context: TestContext): Promise<void> {
   const stage = new Stage({
     kind: holdfastKind(SERVER),
     portBase: await freePorts(6),
@@ -30,7 +30,10 @@ async function perform(scenario: Scenario, rounds: number): Promise<void> {
     rounds,
   });
   try {
-    await scenario.run(stage);
+    await stage.run(scenario);
+  } catch (error) {
+    if (error instanceof ScenarioSkipped) context.skip(error.message);
+    throw error;
   } finally {
     await stage.close();
   }
@@ -39,10 +42,10 @@ async function perform(scenario: Scenario, rounds: number): Promise<void> {
 
 test.for(REPLACE_SCENARIOS)("$name", { timeout: TEST_MS }, async (scenario, context) => {
   if (etcdOf("3.7") === undefined) return context.skip(ETCD_VERSIONS_MISSING);
-  await perform(scenario, 1);
+  await perform(scenario, 1, context);
 });
 
 test.for(MIXED_REQUESTS_SCENARIOS)("$name", { timeout: TEST_MS }, async (scenario, context) => {
   if (etcdOf("3.7") === undefined) return context.skip(ETCD_VERSIONS_MISSING);
-  await perform(scenario, IS_FULL ? 4 : 2);
+  await perform(scenario, IS_FULL ? 4 : 2, context);
 });

@@ -2,7 +2,6 @@
 
 import { describe, expect, it } from "vitest";
 import { createHttp2Transport } from "../../../src/serving/grpc/http2/http2-transport.ts";
-import { inFull } from "../../support/amounts.ts";
 import { ManualClock } from "../http/support.ts";
 import { Flag, Frame, grpcFrame, H2Client, hpackInteger, plainBlock, requestBlock, requestFields } from "./h2-client.ts";
 import { eventually, type RawCall, settle, testTransport } from "./support.ts";
@@ -345,7 +344,7 @@ describe("windows", () => {
 });
 
 describe("memory", () => {
-  inFull("unread responses use bounded memory, and further requests wait", async () => {
+  it("unread responses use bounded memory, and further requests wait", async () => {
     const size = 1_000_000;
     await using server = await testTransport(make, { onEnded: ({ call }) => call.respond(grpcFrame(Buffer.alloc(size)), false) });
     await using client = new H2Client(server.port, { settings: [[4, 0]], autoWindow: false });

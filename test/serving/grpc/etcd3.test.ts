@@ -1,14 +1,13 @@
 /** npm's `etcd3`, a client written by others over grpc-js, against a whole member: what it can do, it can do here. */
 import { Etcd3, type IKeyValue, type Lease, type Watcher } from "etcd3";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { IS_FULL } from "../../support/amounts.ts";
 import { prepareBuild } from "../../support/built.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { type TestMember, testMember } from "./member.ts";
 import { eventually } from "./support.ts";
 
 // Whoever serves the clients, they notice nothing.
-describe.each(IS_FULL ? [0, 1] : [0])("etcd3, %i threads for clients", (threads) => {
+describe.each([0, 1])("etcd3, %i threads for clients", (threads) => {
   let member: TestMember;
   let client: Etcd3;
 

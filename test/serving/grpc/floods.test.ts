@@ -4,7 +4,6 @@
  */
 import { describe, expect, it } from "vitest";
 import { createHttp2Transport } from "../../../src/serving/grpc/http2/http2-transport.ts";
-import { inFull } from "../../support/amounts.ts";
 import { BusyClock, ManualClock } from "../http/support.ts";
 import { Flag, Frame, frameBytes, grpcFrame, H2Client, requestBlock } from "./h2-client.ts";
 import { eventually, type RawCall, settle, type TestTransport, testTransport } from "./support.ts";
@@ -176,7 +175,7 @@ describe("a connection that sends many requests", () => {
 describe("requests that were held back", () => {
   const size = 1_000_000;
 
-  inFull("are begun a few at a time when the client reads on", async () => {
+  it("are begun a few at a time when the client reads on", async () => {
     const atWork: RawCall[] = [];
     let working = false;
     await using server = await testTransport(make, {

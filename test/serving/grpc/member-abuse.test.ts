@@ -1,7 +1,6 @@
 /** Bad clients against a whole member: what they leave behind must be nothing, and others must not notice. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import * as api from "../../../src/api/index.ts";
-import { inFull } from "../../support/amounts.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { type Answer, Frame, grpcFrame, H2Client } from "./h2-client.ts";
 import { type TestMember, testMember } from "./member.ts";
@@ -124,7 +123,7 @@ describe("calls that are reset in the middle", () => {
     await ask(api.LockService.unlock, { key: held.key });
   });
 
-  inFull("or whose connections break, as streams of any kind, are all let go", async () => {
+  it("or whose connections break, as streams of any kind, are all let go", async () => {
     for (let i = 0; i < 20; i++) await put(`streams/${i}`, Buffer.alloc(100_000));
     const { id: lease } = await ask(api.LeaseService.leaseGrant, { ttl: 60 });
     const all = { key: Buffer.from("streams/"), rangeEnd: Buffer.from("streams0") };

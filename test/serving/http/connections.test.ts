@@ -4,7 +4,6 @@ import { connect, createServer, type Socket } from "node:net";
 import { describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import * as api from "../../../src/api/index.ts";
-import { inFull } from "../../support/amounts.ts";
 import { eventually, ManualClock, RawClient, settle, type TestApp, testApp } from "./support.ts";
 
 const PUT = '{"key":"YQ==","value":"MQ=="}';
@@ -335,7 +334,7 @@ describe("shutdown", () => {
 });
 
 describe("a flood of requests on one connection", () => {
-  inFull("is read only as fast as responses are sent", async () => {
+  test("is read only as fast as responses are sent", async () => {
     const held = heldPut();
     await using app = await testApp({ overrides: { kv: { put: held.put } } });
     const accepted: Socket[] = [];

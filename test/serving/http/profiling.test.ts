@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { inFull } from "../../support/amounts.ts";
 import { readProfile } from "../../support/read-profile.ts";
 import { ask, eventually, RawClient, type TestApp, testApp } from "./support.ts";
 
@@ -211,7 +210,7 @@ describe("a heap profile", () => {
 
 describe("go tool pprof", () => {
   // The tool may have to be built first.
-  inFull("reads them", { timeout: 300_000 }, async (context) => {
+  it("reads them", { timeout: 300_000 }, async (context) => {
     if (spawnSync("go", ["version"]).status !== 0) return context.skip("there is no Go here");
     const directory = await mkdtemp(join(tmpdir(), "holdfast-pprof-"));
     const pprof = async (...words: string[]): Promise<string> => {

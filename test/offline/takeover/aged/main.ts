@@ -48,5 +48,5 @@ async function work(job: number): Promise<void> {
 
 await Promise.all(Array.from({ length: Number(values.jobs) }, (_, job) => work(job)));
 if (counts.unfinished > 0) console.log(`${counts.unfinished} unfinished, because etcd failed before the takeover`);
-console.log(`${counts.passed} passed, ${counts.failed} failed`);
+console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.unfinished} skipped`);
 process.exit(counts.failed > 0 || counts.passed === 0 ? 1 : 0);

@@ -1,0 +1,54 @@
+/** Runs one step of CI, and counts its results so that no failure is lost. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+
+export interface Counts {
+  readonly passed: number;
+  readonly failed: number;
+  readonly skipped: number;
+}
+
+export interface Outcome {
+  /** Null after a signal. */
+  readonly status: number | null;
+  /** The end of stdout and stderr. */
+  readonly output: string;
+}
+
+const OUTPUT_LENGTH_MAX = 64 * 1024;
+const COUNTS = /^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$/gm;
+/** A process that a step has left behind may keep the pipes open. */
+const DRAIN_MS = 5000;
+
+/** At the limit, `timeout` ends the command's whole process group. */
+export async function runCommand(words: readonly string[], minutes: number, env: NodeJS.ProcessEnv): Promise<Outcome> {
+  const child = spawn("timeout", ["--kill-after=20", `${minutes}m`, ...words], { env, stdio: ["ignore", "pipe", "pipe"] });
+  const pipes = [child.stdout, child.stderr];
+  let output = "";
+  for (const pipe of pipes) {
+    pipe.setEncoding("utf8").on("data", (text: string) => {
+      process.stdout.write(text);
+      output = (output + text).slice(-OUTPUT_LENGTH_MAX);
+    });
+    child.once("exit", () => setTimeout(() => pipe.destroy(), DRAIN_MS).unref());
+  }
+  const stop = (): boolean => child.kill();
+  process.once("exit", stop);
+  const [status] = await once(child, "close");
+  process.off("exit", stop);
+  return { status, output };
+}
+
+/** A step fails if its status or its last counts say so, and also if it has counted nothing. */
+export function countsOf({ status, output }: Outcome, countsAsOne = false): Counts {
+  const last = [...output.matchAll(COUNTS)].at(-1) ?? [];
+  const [passed = 0, counted = 0, skipped = 0] = last.slice(1).map((text) => Number(text ?? 0));
+  const failed = Math.max(counted, status !== 0 || passed + skipped === 0 ? 1 : 0);
+  if (!countsAsOne) return { passed, failed, skipped };
+  const verdict = failed > 0 ? "failed" : passed > 0 ? "passed" : "skipped";
+  return { passed: 0, failed: 0, skipped: 0, [verdict]: 1 };
+}
+
+export function describeCounts({ passed, failed, skipped }: Counts): string {
+  return `${passed} passed, ${failed} failed, ${skipped} skipped`;
+}

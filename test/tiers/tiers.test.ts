@@ -1,0 +1,66 @@
+import { spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, it } from "vitest";
+import { ROOT } from "../support/built.ts";
+import { countsOf, describeCounts, runCommand } from "./step.ts";
+import { LEFT_OUT, STEPS } from "./tiers.ts";
+
+describe("the tiers", () => {
+  it("list only test files that exist", () => {
+    const below = (folder: string): string[] => readdirSync(join(ROOT, folder), { recursive: true }).map((path) => `${folder}/${path}`);
+    const files = ["src", "test"].flatMap(below).filter((path) => path.endsWith(".test.ts"));
+    const exists = (pattern: string): boolean => files.some((path) => path === pattern || path.startsWith(pattern.replace(/\*\*$/, "")));
+    expect(LEFT_OUT.fast.filter((pattern) => !exists(pattern))).toEqual([]);
+  });
+
+  it("have a step for every suite", () => {
+    const { stdout } = spawnSync(process.execPath, ["scripts/suite.mjs", "--help"], { cwd: ROOT, encoding: "utf8" });
+    const suites = [...stdout.matchAll(/^ {2}(\S+)/gm)].map(([, name]) => name);
+    const run = Object.values(STEPS).flatMap((step) => /^suite (\S+)/.exec(step.run)?.[1] ?? []);
+    expect(new Set(run)).toEqual(new Set(suites));
+  });
+});
+
+describe("a step of CI", () => {
+  it.each([
+    [0, "1 passed, 0 failed\n5 passed, 0 failed, 2 skipped\n", false, "5 passed, 0 failed, 2 skipped"],
+    [0, "5 passed, 2 failed\n", false, "5 passed, 2 failed, 0 skipped"],
+    [1, "5 passed, 0 failed\n", false, "5 passed, 1 failed, 0 skipped"],
+    [null, "5 passed, 0 failed\n", false, "5 passed, 1 failed, 0 skipped"],
+    [0, "0 passed, 0 failed\n", false, "0 passed, 1 failed, 0 skipped"],
+    [0, "done\n", false, "0 passed, 1 failed, 0 skipped"],
+    [0, "4000 passed, 0 failed\n", true, "1 passed, 0 failed, 0 skipped"],
+    [0, "4000 passed, 3 failed\n", true, "0 passed, 1 failed, 0 skipped"],
+    [0, "0 passed, 0 failed, 4 skipped\n", true, "0 passed, 0 failed, 1 skipped"],
+  ])("with status %s and output %j (counted as one: %s) gives %s", (status, output, countsAsOne, counts) => {
+    expect(describeCounts(countsOf({ status, output }, countsAsOne))).toBe(counts);
+  });
+
+  it("is ended at its time limit", async () => {
+    expect(await runCommand(["sleep", "600"], 0.001, process.env)).toEqual({ status: 124, output: "" });
+  });
+});
+
+describe("npm test", () => {
+  it.each([
+    ["an unhandled rejection", 'Promise.reject(new Error("lost")); await new Promise((done) => setTimeout(done));', "1 passed, 1 failed"],
+    [
+      "a test that would pass on a second run",
+      'if (!fs.existsSync(mark)) { fs.mkdirSync(mark); throw new Error("once"); }',
+      "0 passed, 1 failed",
+    ],
+  ])("fails after %s", (_, body, counts) => {
+    mkdirSync(join(ROOT, ".build"), { recursive: true });
+    const root = mkdtempSync(join(ROOT, ".build/runner-"));
+    try {
+      const start = `import fs from "node:fs"; const mark = ${JSON.stringify(join(root, "mark"))};`;
+      writeFileSync(join(root, "one.test.mjs"), `${start} it("runs", async () => { ${body} });`);
+      writeFileSync(join(root, "vitest.config.mjs"), "export default { test: { globals: true } };");
+      const { status, stdout } = spawnSync(process.execPath, ["scripts/test.mjs", "--root", root], { cwd: ROOT, encoding: "utf8" });
+      expect([status, stdout.trimEnd().split("\n").at(-1)]).toEqual([1, `${counts}, 0 skipped`]);
+    } finally {
+      rmSync(root, { recursive: true });
+    }
+  });
+});
