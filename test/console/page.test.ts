@@ -366,6 +366,13 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
+  it("steps forward from a revision that is newer than the page's status", async () => {
+    await use(`#/keys/?at=${(await client.revision()) + 5}`, async (page) => {
+      await page.page.getByRole("slider").press("ArrowRight");
+      await eventually("the page shows the present", () => !page.page.url().includes("at="), 30_000);
+    });
+  });
+
   it("shows changes as they happen", async () => {
     await client.put("live/a", "1");
     await use("#/keys/live/?key=live/a", async (page) => {

@@ -113,6 +113,8 @@ async function nextChange(prefix: string, from: number, newest: number, forward:
     const { groups } = await fullPage("changes", { prefix, upTo: String(from - 1), limit: 1 });
     return groups[0] === undefined ? undefined : Number(groups[0].revision);
   }
+  // `newest` is from the last status, which can be older than a revision in a link.
+  if (from >= newest) return newest;
   // Changes are returned newest first. Grow a window to find the nearest without reading them all.
   for (let width = 64; ; width *= 8) {
     const upTo = Math.min(newest, from + width);
