@@ -19,8 +19,10 @@ const PLAIN = join(ROOT, `.build/released-${process.pid}.mjs`);
 afterAll(() => rmSync(PLAIN, { force: true }));
 
 function runNode(...args: readonly string[]): Promise<{ code: number; output: string }> {
+  // The programs leave out two slow ones otherwise.
+  const env = { ...process.env, HOLDFAST_TESTS: "full" };
   return new Promise((resolve) => {
-    execFile(process.execPath, args, { cwd: ROOT, timeout: 80_000 }, (error: ExecFileException | null, stdout, stderr) => {
+    execFile(process.execPath, args, { cwd: ROOT, env, timeout: 80_000 }, (error: ExecFileException | null, stdout, stderr) => {
       const code = error === null ? 0 : typeof error.code === "number" ? error.code : -1;
       resolve({ code, output: `${stdout}${stderr}` });
     });
