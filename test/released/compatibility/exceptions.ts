@@ -7,6 +7,10 @@ import type { Exception } from "./verdict.ts";
 export const EXCEPTIONS: readonly Exception[] = [
   // Two releases conflict.
   {
+    reason: "0.1.0 closes the connection of a peer with a revoked certificate. Later releases respond with 401 and the reason.",
+    failures: { "0bc424f": ["tls/peers.test.ts:128"] },
+  },
+  {
     reason: "In 0.1.0, closing a client rejects a watcher's next(). Later releases test that it ends the loop.",
     failures: {
       "0bc424f": [
@@ -15,6 +19,7 @@ export const EXCEPTIONS: readonly Exception[] = [
         "client/kv.test.ts:269",
         "client/watch.test.ts:380",
         "embed/client.test.ts:120",
+        "embed/client.test.ts: it did not fail",
       ],
     },
   },
@@ -29,10 +34,12 @@ export const EXCEPTIONS: readonly Exception[] = [
         "recipes/faults.test.ts:91",
       ],
       "5de6f9a": [
+        "client/causes.test.ts:64",
         "client/grpc.test.ts:148",
         "client/kv.test.ts:188",
         "client/recipes.test.ts:433",
         "ctl/failures.test.ts: if the member requires TLS",
+        "embed/ready.test.ts:41",
         "recipes/faults.test.ts:93",
       ],
       "8cbfb4d1": ["cli/ctl/failures.test.ts:90"],
@@ -75,6 +82,14 @@ export const EXCEPTIONS: readonly Exception[] = [
 
   // The test depends on something internal.
   {
+    reason: "The test compiles the release's client sources, which the run has partly replaced.",
+    failures: { "0bc424f": ["client/portable.test.ts:50"], "5de6f9a": ["client/portable.test.ts:58"] },
+  },
+  {
+    reason: "The test counts the files of the store, whose layout changed in 0.3.0.",
+    failures: { "5de6f9a": ["cli/service.test.ts:38"] },
+  },
+  {
     reason: "The test lists all exports, to which 0.3.0 added joinCluster.",
     failures: { "0bc424f": ["readme.test.ts:98"], "5de6f9a": ["readme.test.ts:101"] },
   },
@@ -89,7 +104,6 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     reason: "The test expects the name of a source file in a log line.",
     failures: {
-      "5de6f9a": ['cli/service.test.ts: "caller": StringMatching'],
       "8cbfb4d1": ['cli/service.test.ts: "caller": StringMatching'],
       e1b1365a: ['cli/service.test.ts: "caller": StringMatching'],
     },
