@@ -7,6 +7,10 @@ import type { Exception } from "./verdict.ts";
 export const EXCEPTIONS: readonly Exception[] = [
   // Two releases conflict.
   {
+    reason: "0.4.0 rejects a grant with the ID of a deadline lease. Programs for 0.3.0 copy leases with their IDs.",
+    failures: { e1b1365a: ["client/time-to-live.test.ts:135"] },
+  },
+  {
     reason: "0.1.0 closes the connection of a peer with a revoked certificate. Later releases respond with 401 and the reason.",
     failures: { "0bc424f": ["tls/peers.test.ts:128"] },
   },
@@ -81,6 +85,10 @@ export const EXCEPTIONS: readonly Exception[] = [
   },
 
   // The test depends on something internal.
+  {
+    reason: "The test decodes a deadline from the lease ID of a short TTL. A row holds it now, so that keep-alives can move it.",
+    failures: { e1b1365a: ["client/time-to-live.test.ts:97"] },
+  },
   {
     reason: "The test compiles the release's client sources, which the run has partly replaced.",
     failures: { "0bc424f": ["client/portable.test.ts:50"], "5de6f9a": ["client/portable.test.ts:58"] },
