@@ -9,7 +9,7 @@ import { prepare, ROOT } from "./lib/setup.mjs";
 
 prepare();
 mkdirSync(join(ROOT, ".build"), { recursive: true });
-const files = await run(process.argv.length > 2 ? process.argv.slice(2) : ["--config=test/tiers/vitest.config.ts"]);
+const files = await run(process.argv.length > 2 ? process.argv.slice(2) : ["--config=test/tiers/vitest-config.ts"]);
 for (const { name, status, tests } of files.filter(isBroken)) {
   console.log(`${status}: ${relative(ROOT, name)}`);
   for (const test of tests.filter((one) => one.status === "failed"))
