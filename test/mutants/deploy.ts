@@ -65,7 +65,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
       {
         file: "src/joining/applicant/applicant.ts",
         from: "replica !== undefined && !hasPeers(replica)",
-        to: "replica !== undefined && (!hasPeers(replica) || replica.service.peers.join() === config.initialAdvertisePeerUrls.join())",
+        to: "replica !== undefined && (!hasPeers(replica) || replica.service.peers.join() === this.#options.config.initialAdvertisePeerUrls.join())",
       },
     ],
   },

@@ -220,6 +220,8 @@ async function pursue(hunt: Hunt, sound: Workers, seedsMax: number): Promise<Out
       const verdict = await judge(mutated, hunt, seed);
       if (verdict === undefined) continue;
       const said = `${seed} | ${harness} | ${verdict.check} | ${oneLine(verdict.message)}`;
+      // The mutant names a variable that the source no longer has, so its bug never ran.
+      if (/ReferenceError|is not defined/.test(verdict.message)) return { killed: false, row: `${said} | OUTDATED MUTANT` };
       const same = await judge(sound, hunt, seed);
       if (same === undefined) return { killed: true, row: `${said} | clean` };
       return { killed: false, row: `${said} | FAILS, TOO: ${same.check}: ${oneLine(same.message)}` };
