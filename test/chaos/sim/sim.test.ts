@@ -6,9 +6,12 @@ import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
 import { IS_FULL, seeds } from "../../support/amounts.ts";
 import { programOf } from "../../support/built.ts";
+import { importFaulty } from "../../support/faulty-code.ts";
 import { makePlan, type PlanOptions } from "./plan.ts";
 import { readRegression, regressionNames } from "./regressions.ts";
-import { runPlan } from "./run.ts";
+
+// A bundle runs several times faster than the modules that vitest loads.
+const { runPlan } = await importFaulty<typeof import("./run.ts")>([], "test/chaos/sim/run.ts");
 
 /** Some seconds are enough on a machine that has nothing else to do. */
 const PATIENCE_MS = 180_000;

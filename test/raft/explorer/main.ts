@@ -14,7 +14,7 @@ type Named = Pick<Scenario, "name" | "finds">;
 type JoiningExplorer = typeof import("../../server/explorer/explore.ts");
 
 const { values } = parseArgs({ options: { only: { type: "string" }, trace: { type: "boolean" } } });
-const isSelected = ({ name }: Named): boolean => name.includes(values.only ?? "");
+const isSelected = ({ name }: Named): boolean => (values.only ?? "").split(",").some((part) => name.includes(part));
 const all = [...SCENARIOS, ...JOINING_SCENARIOS];
 if (!all.some(isSelected)) throw new Error(`no scenario matches "${values.only}"; there are: ${all.map(({ name }) => name).join("; ")}`);
 
