@@ -370,7 +370,7 @@ describe("the packed package", () => {
 
   it("is published as publint wants it", async () => {
     const { stdout, stderr, code } = await node(
-      [join(ROOT, "node_modules/publint/src/cli.js"), "run", "--strict", "--pack", "false", ROOT],
+      [join(ROOT, "node_modules/publint/src/cli.js"), "run", "--strict", "--pack", "false", join(scratch, "node_modules/holdfast")],
       ROOT,
     );
     expect({ code, output: code === 0 ? "" : stdout + stderr }).toEqual({ code: 0, output: "" });

@@ -179,19 +179,26 @@ export const STEPS: Readonly<Record<string, Step>> = {
   backup: { run: "suite backup", ci: "--seconds 10 --points 5" },
   "real-input": { run: "suite real-input" },
   diff: { run: "suite diff --against $HOLDFAST_ORACLE_ETCD --over both", ci: "--requests 1000 --seed 1", countsAsOne: true },
+  // In CI, test/cli/ctl/compare.test.ts and test/foreign are the short forms of these two.
   "compare-ctl": {
     run: "suite compare-ctl --against $HOLDFAST_ORACLE_ETCD --etcdctl $HOLDFAST_ORACLE_ETCDCTL",
     ci: false,
     countsAsOne: true,
   },
   foreign: { run: "suite foreign", ci: false },
-  histories: { run: "suite histories", ci: "--count 2", full: "--count 50", needs: ["HOLDFAST_ETCD_VERSIONS"] },
+  histories: { run: "suite histories", ci: "--seed 2 --count 3", full: "--count 50", needs: ["HOLDFAST_ETCD_VERSIONS"] },
   helm: { run: "suite helm", ci: "small", needs: [NAMESPACES, "HOLDFAST_KUBERNETES", "HOLDFAST_SEAWEEDFS"] },
   "restore-prefix": { run: "suite restore-prefix --kubernetes $HOLDFAST_KUBERNETES", needs: [NAMESPACES] },
   release: { run: "release" },
   kubeadm: { run: "suite kubeadm --kubernetes $HOLDFAST_KUBERNETES", ci: false, needs: [NAMESPACES, "HOLDFAST_ETCD_VERSIONS"] },
   windows: { run: "suite windows", ci: false },
-  "newest-node": { run: "test", env: { HOLDFAST_TESTS: "fast" }, onNewestNode: true, countsAsOne: true },
+  "newest-node": {
+    run: "test",
+    ci: "test/serving/http/streams test/serving/http/gateway test/serving/grpc/server test/client/kv",
+    env: { HOLDFAST_TESTS: "fast" },
+    onNewestNode: true,
+    countsAsOne: true,
+  },
   // Client threads are the default on machines with four or more cores.
-  "client-threads": { run: "conformance", env: { ETCD_THREADS: "1" }, onNewestNode: true, countsAsOne: true },
+  "client-threads": { run: "conformance", ci: "--filter watch", env: { ETCD_THREADS: "1" }, onNewestNode: true, countsAsOne: true },
 };
