@@ -482,6 +482,9 @@ export class World implements History {
     this.kill(machine, "kill");
     this.recovery.stopped(machine, error instanceof InvariantError, text);
     const isExplained = isExplainedByDisk(error, machine.damaged);
+    // No member responded, or the list is out of date. A disk fault must not delay its correction.
+    const cannotJoin = machine.initialState === "existing" && machine.memberId === undefined && name === "BootstrapError";
+    if (cannotJoin) this.refreshInitialCluster(machine);
     // A supervisor keeps trying, and one attempt may come when no other member responds.
     const triesAgain = this.recovery.hasLostData(machine) && !this.calm;
     if (isExplained && (triesAgain || machine.diskFaults > 0 || life.diskFaulted)) {
@@ -492,9 +495,7 @@ export class World implements History {
       machine.retired = text;
       return;
     }
-    if (machine.initialState === "existing" && machine.memberId === undefined && name === "BootstrapError") {
-      // It could not ask anybody, or its list of members was out of date.
-      this.refreshInitialCluster(machine);
+    if (cannotJoin) {
       this.startIn(machine, this.#startRetryMs);
       return;
     }
