@@ -5,7 +5,10 @@ import type { ToolIo } from "../../../src/cli/cobra/tool-io.ts";
 
 /** Runs the build's command in `script` as a process, and resolves to its exit status. */
 export async function runTool(script: string, words: readonly string[], io: ToolIo): Promise<number> {
-  const child = spawn(process.execPath, [script, ...words], { env: { PATH: process.env.PATH, ...io.environment } });
+  // In-process, the AWS SDK reads these from the test's own environment.
+  const inherited = Object.entries(process.env).filter(([name]) => /^PATH$|^AWS_|_PROXY$/i.test(name));
+  const env = { ...Object.fromEntries(inherited), AWS_EC2_METADATA_DISABLED: "true", ...io.environment };
+  const child = spawn(process.execPath, [script, ...words], { env });
   const stopForwarding = io.onSignal((signal) => child.kill(signal));
   child.stdout.on("data", io.stdout);
   child.stderr.setEncoding("utf8").on("data", io.stderr);
