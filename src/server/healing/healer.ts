@@ -156,6 +156,8 @@ export class Healer {
           this.#step();
           return;
         }
+        // Another request may be in flight, and Raft accepts an admission only in quarantine.
+        this.stop();
         driver.endQuarantine();
         logger.info({ "applied-index": driver.status().applied }, "this member is healed; it votes and serves again");
         onHealed();
