@@ -4,6 +4,7 @@ import { AUTOPILOT_MUTANTS } from "./autopilot.ts";
 import { CONTINUOUS_BACKUP_MUTANTS } from "./continuous-backup.ts";
 import { DEPLOY_MUTANTS } from "./deploy.ts";
 import { EXPLORER_MUTANTS } from "./explorer.ts";
+import { GENERATIONS_MUTANTS } from "./generations.ts";
 import { HISTORY_IDENTITY_MUTANTS } from "./history-identity.ts";
 import { LEASE_MUTANTS } from "./lease.ts";
 import { LOCK_MUTANTS } from "./locks.ts";
@@ -25,6 +26,7 @@ export interface MutantGroup {
 const GROUPS: readonly MutantGroup[] = [
   { mutants: RAFT_MUTANTS, file: "test/mutants/raft.ts", tests: "src/raft test/raft" },
   { mutants: EXPLORER_MUTANTS, file: "test/mutants/explorer.ts", tests: "test/raft/explorer" },
+  { mutants: GENERATIONS_MUTANTS, file: "test/mutants/generations.ts", tests: "test/raft/explorer" },
   { mutants: WAL_MUTANTS, file: "test/mutants/wal.ts", tests: "src/wal test/chaos/sweep" },
   { mutants: MVCC_MUTANTS, file: "test/mutants/mvcc.ts", tests: "test/mvcc test/chaos/sweep" },
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },

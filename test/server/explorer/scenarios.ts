@@ -1,9 +1,10 @@
-/** The searches of the join protocol in `npm run suite -- explore`. */
+/** The searches of the join and recovery protocols in `npm run suite -- explore`. */
 import type { Scenario } from "../../raft/explorer/scenario.ts";
 import type { FoundingBounds } from "./founding.ts";
+import type { GenerationsBounds } from "./generations-state.ts";
 import type { HandoverBounds } from "./handover.ts";
 
-export type JoiningScenario = Pick<Scenario, "name" | "finds"> & (FoundingBounds | HandoverBounds);
+export type JoiningScenario = Pick<Scenario, "name" | "finds"> & (FoundingBounds | HandoverBounds | GenerationsBounds);
 
 export const JOINING_SCENARIOS: readonly JoiningScenario[] = [
   {
@@ -55,4 +56,112 @@ export const JOINING_SCENARIOS: readonly JoiningScenario[] = [
   { name: "handover, upgrade", members: "vooo", budget: { start: 2, retirement: 3 }, finds: ["handover-ready-too-early"] },
   { name: "handover, rollback of 3", members: "vvvoo", budget: { close: 3 } },
   { name: "handover, rollback of 2", members: "vvoo", budget: { close: 2, leave: 1, election: 1 } },
+  {
+    name: "generations, lease settings",
+    mode: "failover",
+    machines: [{ log: 3, lease: 4 }, { log: 3 }, { log: 3, isCutOff: true }],
+    faults: ["pause"],
+    faultsMax: 1,
+    finds: ["generations-shortens-lease"],
+  },
+  {
+    name: "generations, failover",
+    mode: "failover",
+    machines: [{ log: 3, process: "down" }, { log: 2 }, { log: 1 }],
+    backup: 2,
+    faults: ["crash", "disk"],
+    faultsMax: 2,
+    finds: ["generations-ignores-rank", "generations-ignores-backup-term", "generations-never-fails-over", "generations-forgets-ancestors"],
+  },
+  {
+    name: "generations, slow writes",
+    mode: "failover",
+    machines: [{ log: 3 }, { log: 2 }],
+    faults: ["pause", "timeout", "delay", "survey", "partition"],
+    faultsMax: 3,
+  },
+  {
+    name: "generations, bucket outage",
+    mode: "failover",
+    machines: [{ log: 3, lacksBucket: true }, { log: 3, lacksBucket: true }, { log: 2 }],
+    faults: ["bucket", "partition", "survey"],
+    faultsMax: 2,
+    finds: ["generations-replaced-writes"],
+  },
+  {
+    name: "generations, auto, lost disks",
+    mode: "auto",
+    machines: [{ log: 3 }, { log: 2 }, { log: 2, process: "down" }],
+    faults: ["disk", "crash"],
+    faultsMax: 3,
+    finds: ["generations-minority-restores", "generations-waits-for-absent"],
+  },
+  {
+    name: "generations, auto, old volume",
+    mode: "auto",
+    machines: [{ log: 3, process: "starting", lacksBucket: true }, {}, {}],
+    faults: ["crash", "survey"],
+    faultsMax: 2,
+    finds: ["generations-ignores-doubt"],
+  },
+  {
+    name: "generations, expired credentials",
+    mode: "failover",
+    machines: [{ log: 3, lacksBucket: true }, { log: 2, lacksBucket: true }, {}],
+    backup: 3,
+    faults: ["survey"],
+    faultsMax: 1,
+    finds: ["generations-ignores-quorum"],
+  },
+  {
+    name: "generations, auto, cut off",
+    mode: "auto",
+    machines: [{ log: 3 }, { isCutOff: true }],
+    faults: ["bucket", "pause", "timeout", "delay"],
+    faultsMax: 2,
+    finds: ["generations-claims-early"],
+  },
+  {
+    name: "generations, no bootstrap",
+    mode: "auto",
+    machines: [{ log: 3 }, { log: 2 }],
+    bootstrap: false,
+    faults: ["disk"],
+    faultsMax: 2,
+    finds: ["generations-ignores-bootstrap"],
+  },
+  {
+    name: "generations, lost record",
+    mode: "failover",
+    machines: [{ log: 3, process: "paused" }, {}],
+    faults: ["deletion", "rollback", "crash", "partition"],
+    faultsMax: 2,
+    finds: ["generations-trusts-rollback"],
+  },
+  {
+    name: "generations, unrelated cluster",
+    mode: "failover",
+    machines: [{ log: 3 }, { log: 2 }, { log: 0, isUnrelated: true, isCutOff: true }],
+    faults: ["pause", "disk"],
+    faultsMax: 2,
+    finds: ["generations-takes-live-record"],
+  },
+  {
+    name: "generations, failed last upload",
+    mode: "failover",
+    machines: [{ log: 3, process: "down" }, { log: 2, process: "down" }, {}],
+    stop: "recorded",
+    faults: ["survey"],
+    faultsMax: 1,
+    finds: ["generations-skips-volume-wait"],
+  },
+  {
+    name: "generations, stop without bucket",
+    mode: "failover",
+    machines: [{ log: 3, process: "down" }, { log: 2, process: "down", closedEarly: true }, {}],
+    stop: "unrecorded",
+    faults: ["survey"],
+    faultsMax: 1,
+    finds: ["generations-skips-volume-wait"],
+  },
 ];

@@ -1,0 +1,87 @@
+/** Faults in the recovery protocol that the exhaustive search must find (test/server/explorer). */
+import type { Mutant } from "./mutant.ts";
+
+const GENERATION = "src/recovery/protocol/generation.ts";
+const HEARTBEAT = "src/recovery/protocol/heartbeat-step.ts";
+const RECOVERY = "src/recovery/protocol/recovery-step.ts";
+
+export const GENERATIONS_MUTANTS: readonly Mutant[] = [
+  {
+    name: "generations-replaced-writes",
+    breaks: "a replaced cluster never writes the record",
+    edits: [{ file: HEARTBEAT, from: 'return { outcome: "superseded" };', to: 'return { outcome: "write", generation: own, leaseMs };' }],
+  },
+  {
+    name: "generations-shortens-lease",
+    breaks: "each version of the record promises the rest of the previous lease",
+    edits: [{ file: HEARTBEAT, from: "Math.max(leaseMs, record.leaseMs - staleMs)", to: "leaseMs" }],
+  },
+  {
+    name: "generations-takes-live-record",
+    breaks: "an unrelated cluster takes over only a stale record",
+    edits: [{ file: HEARTBEAT, from: "staleMs < record.leaseMs", to: "false" }],
+  },
+  {
+    name: "generations-claims-early",
+    breaks: "a cluster that has a quorum and reaches its bucket is never replaced",
+    edits: [
+      { file: RECOVERY, from: "staleMs < record.leaseMs", to: "2 * staleMs < record.leaseMs" },
+      { file: RECOVERY, from: "ABSENT_MS = 30_000", to: "ABSENT_MS = 0" },
+    ],
+  },
+  {
+    name: "generations-ignores-quorum",
+    breaks: "a responding quorum vetoes a recovery",
+    edits: [{ file: RECOVERY, from: "hasLeader || isFounding", to: "isFounding" }],
+  },
+  {
+    name: "generations-ignores-doubt",
+    breaks: "a starting process vetoes a recovery",
+    edits: [{ file: RECOVERY, from: " ?? survey.doubt", to: "" }],
+  },
+  {
+    name: "generations-minority-restores",
+    breaks: "a restore needs more than half of the replicas",
+    edits: [{ file: RECOVERY, from: "replicas.length < needed", to: "false" }],
+  },
+  {
+    name: "generations-ignores-bootstrap",
+    breaks: "a restore needs bootstrap",
+    edits: [{ file: RECOVERY, from: "!policy.bootstrap", to: "false" }],
+  },
+  {
+    name: "generations-ignores-rank",
+    breaks: "a later generation is newer than any log of an earlier one",
+    edits: [{ file: RECOVERY, from: "rank(b) - rank(a) || ", to: "" }],
+  },
+  {
+    name: "generations-ignores-backup-term",
+    breaks: "the backup is newer than a longer log of an earlier term",
+    edits: [{ file: RECOVERY, from: " && newest.data.term >= (backup.term ?? 0)", to: "" }],
+  },
+  {
+    name: "generations-forgets-ancestors",
+    breaks: "a member of any replaced cluster stops when it sees a successor",
+    edits: [{ file: GENERATION, from: "[...previous.replaces, previous.cluster]", to: "[previous.cluster]" }],
+  },
+  {
+    name: "generations-trusts-rollback",
+    breaks: "a recovery replaces the latest known generation, even after a rollback",
+    edits: [{ file: RECOVERY, from: "latestOf(recorded, known)", to: "recorded" }],
+  },
+  {
+    name: "generations-skips-volume-wait",
+    breaks: "a recovery waits for the volume that has the last writes",
+    edits: [{ file: RECOVERY, from: "staleMs < policy.volumeTimeoutMs", to: "false" }],
+  },
+  {
+    name: "generations-never-fails-over",
+    breaks: "a single survivor fails over without an operator",
+    edits: [{ file: RECOVERY, from: "failsOver && all.length > 0", to: "false" }],
+  },
+  {
+    name: "generations-waits-for-absent",
+    breaks: "a restore does not wait forever for absent replicas",
+    edits: [{ file: RECOVERY, from: "staleMs >= ABSENT_MS || ", to: "" }],
+  },
+];
