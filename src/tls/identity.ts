@@ -1,7 +1,8 @@
 /** This member's TLS certificates and requirements, and the checks beyond chain verification. */
 
-import type { ConnectionOptions, SecureContext, SecureContextOptions, TLSSocket } from "node:tls";
+import type { SecureContext, SecureContextOptions, TLSSocket } from "node:tls";
 import type { Clock } from "../base/clock.ts";
+import { lateBuiltin } from "../base/system/builtin.ts";
 import { sharedLookup } from "../base/system/lookup.ts";
 import { authoritiesIn, certificatesIn, type PemFiles, systemAuthorities } from "./authorities.ts";
 import { connectSecurely } from "./connect.ts";
@@ -72,18 +73,27 @@ export type PeerPlace =
   /** A socket file. */
   | { readonly path: string };
 
+/** Parsing the key and the certificate costs about as much CPU time as the handshake itself. */
+const dialContexts = new WeakMap<SecureContextOptions, SecureContext>();
+
+function dialContextOf(dial: SecureContextOptions): SecureContext {
+  const context = dialContexts.get(dial) ?? lateBuiltin<typeof import("node:tls")>("node:tls").createSecureContext({ ...dial, ca: [] });
+  dialContexts.set(dial, context);
+  return context;
+}
+
 /**
  * Dials a peer with our certificate, and with the same demands on its certificate as on those of
  * peers that dial us.
  */
 export function connectToPeer(identity: TlsIdentity | undefined, where: PeerPlace, clock: Clock): TLSSocket {
-  const { ca, ...material } = identity?.current().dial ?? {};
+  const dial = identity?.current().dial;
   return connectSecurely({
-    ...(material as ConnectionOptions),
+    ...(dial === undefined ? {} : { secureContext: dialContextOf(dial) }),
     ...where,
     lookup: sharedLookup,
     clock,
-    ca: ca as PemFiles | undefined,
+    ca: dial?.ca as PemFiles | undefined,
     verifiedHost: identity?.memberName ?? ("path" in where ? "localhost" : where.host),
     verifies: identity?.selfSigned !== true,
     check: ({ certificate }) => {
