@@ -35,6 +35,8 @@ export interface DialledConnection {
 }
 
 const REFUSAL_TEXT_BYTES_MAX = 1024;
+/** An overloaded peer still pays for an abandoned TLS handshake, so an early retry slows it down. */
+const TLS_TIMEOUT_FACTOR = 5;
 
 /**
  * Opens a connection and upgrades it. Rejects with {@link PeerRefusedError} if the response is not
@@ -77,7 +79,7 @@ function upgrade(endpoint: PeerEndpoint, options: DialOptions, open: typeof open
         reject(error);
       });
     const onAbort = (): void => fail(signal.reason);
-    const timer = responseTimer(request, endpoint, options, fail);
+    const timer = responseTimer(request, endpoint, { ...options, tlsTimeoutMs: TLS_TIMEOUT_FACTOR * options.timeoutMs }, fail);
     addAbortListener(signal, onAbort);
 
     request.on("upgrade", (response, socket: Socket, head: Buffer) => {

@@ -39,6 +39,9 @@ const OLD_ATTEMPT_MS = 500;
 const STEADY_MS = 1000;
 /** A peer that another process claims to be must respond to a ping within this time. */
 const RIVAL_MS = 500;
+/** The pause after dialling a starting peer over TLS, as a multiple of that dial's duration. */
+const STARTING_RETRY_FACTOR = 20;
+const STARTING_RETRY_MS_MAX = 5000;
 
 type LinkState =
   /** Nothing to send yet (only for senders which are not members), or closed. */
@@ -285,7 +288,7 @@ export class PeerLink implements MemberLink {
         (error: unknown) => {
           if (this.#closed) return;
           this.#refused(error);
-          this.#retryLater(error);
+          this.#retryLater(error, this.#delayIfStarting(error));
         },
       );
   }
@@ -400,6 +403,13 @@ export class PeerLink implements MemberLink {
     this.#urlAt = Math.max(this.#urlAt - 1, 0);
     // Redial immediately, to detect whether the peer has exited.
     this.#retryLater(reason ?? new Error("closed by the peer"), wasSteady ? 0 : undefined);
+  }
+
+  /** Handshakes from all members slow a starting peer down. Its own dial ends this delay early. */
+  #delayIfStarting(error: unknown): number | undefined {
+    const { clock, limits, tls } = this.#context;
+    if (tls === undefined || !(error instanceof PeerRefusedError) || error.text !== "starting") return undefined;
+    return Math.min(STARTING_RETRY_MS_MAX, limits.reconnectMaxMs + STARTING_RETRY_FACTOR * (clock.monotonicMs() - this.#dialledMs));
   }
 
   #retryLater(error: unknown, afterMs?: number): void {

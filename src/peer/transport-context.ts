@@ -56,7 +56,10 @@ export interface PeerTransportLimits {
    */
   readonly reconnectMinMs: number;
   readonly reconnectMaxMs: number;
-  /** Longest wait for one attempt to connect, handshake included. Default 2000 ms. */
+  /**
+   * Longest wait for one attempt to connect, handshake included. Default 2000 ms. An upgrade over
+   * TLS gets five times as long once TCP has connected.
+   */
   readonly dialTimeoutMs: number;
   /** Each side sends something this often. Default a third of the read deadline. */
   readonly keepaliveMs: number;
