@@ -28,12 +28,13 @@ export interface PeerHttpRequest {
   readonly signal: AbortSignal;
   readonly tls?: TlsIdentity | undefined;
   readonly localAddress?: string | undefined;
+  /** Supplies the TLS connection. Default: the request has its own. */
+  readonly agent?: http.Agent | undefined;
 }
 
 /**
- * Sends one request on its own connection and resolves with the response headers. The caller must
- * read or destroy the body. Rejects with the platform's error if the peer is unreachable, or with
- * the signal's reason.
+ * Sends one request and resolves with the response headers. The caller must read or destroy the
+ * body. Rejects with the platform's error if the peer is unreachable, or with the signal's reason.
  */
 export function requestPeer(options: PeerHttpRequest): Promise<http.IncomingMessage> {
   // A repeated POST could carry a proposal twice.

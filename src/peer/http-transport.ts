@@ -416,6 +416,7 @@ class HttpTransport implements HttpPeerTransport {
   }
 
   #answer(request: http.IncomingMessage, response: http.ServerResponse): void {
+    if (request.socket.destroyed) return;
     if (this.#closing === undefined && this.#serveTunnel(request, response)) return;
     if (this.#closing === undefined && this.#etcd?.serve(request, response) === true) return;
     const joining = this.#closing === undefined ? (this.#handlers ?? this.#applicant) : undefined;
@@ -491,6 +492,7 @@ class HttpTransport implements HttpPeerTransport {
 
   #upgrade(request: http.IncomingMessage, socket: Duplex, head: Uint8Array): void {
     socket.on("error", () => socket.destroy());
+    if (socket.destroyed) return;
     this.#track(socket);
     if (this.#closing !== undefined) return;
     this.#handshake(upgradeHandshake(this.#options.clock, request, socket, head));

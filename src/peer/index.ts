@@ -4,6 +4,7 @@
  */
 
 export type { Announcement } from "./announcements.ts";
+export { ConnectionPool } from "./connection-pool.ts";
 export { PeerFrameError, PeerRefusedError, PeerTransportClosedError, PeerUnavailableError, SnapshotInProgressError } from "./errors.ts";
 export {
   AnnouncerRemovedError,

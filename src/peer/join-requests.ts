@@ -1,7 +1,8 @@
 /** Carries the join protocol over the peer port. The server gives the JSON its meaning. */
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Agent, IncomingMessage, ServerResponse } from "node:http";
 import { Deadline } from "../base/async/waiting.ts";
 import { utf8Bytes, utf8Text } from "../base/bytes/bytes.ts";
+import type { ConnectionPool } from "./connection-pool.ts";
 import { HttpRefusal, readBody, requireMethod } from "./etcd/bodies.ts";
 import type { FetchOptions } from "./fetch-members.ts";
 import { remoteTlsError } from "./handshake.ts";
@@ -39,22 +40,29 @@ export function serveJoinRequest(
   return true;
 }
 
+interface PostOptions extends FetchOptions {
+  readonly pool?: ConnectionPool | undefined;
+  /** See `ConnectionPool`. Default: no second connection. */
+  readonly hedgeMs?: number | undefined;
+}
+
 /** Resolves to the response's JSON, or to undefined if the peer has no such path. @throws why it failed */
-export async function postJson(url: string, path: string, json: string, options: FetchOptions): Promise<string | undefined> {
+export async function postJson(url: string, path: string, json: string, options: PostOptions): Promise<string | undefined> {
   const deadline = new Deadline<Error>(options.clock, options.timeoutMs, options.signal, {
     expired: () => new Error("no response"),
     aborted: () => options.signal.reason,
   });
+  const { pool, hedgeMs } = options;
+  const request = { url, path, headers: { "Content-Type": JSON_TYPE }, body: utf8Bytes(json) };
+  const send = async (agent: Agent | undefined, signal: AbortSignal) => {
+    const response = await requestPeer({ ...options, ...request, agent, signal, timeoutMs: undefined, method: "POST", isRepeatable: true });
+    return { status: response.statusCode, text: utf8Text(await readAnswer(response, BODY_BYTES_MAX)) };
+  };
   try {
-    const request = { url, path, headers: { "Content-Type": JSON_TYPE }, body: utf8Bytes(json), signal: deadline.signal };
-    const response = await requestPeer({ ...options, ...request, method: "POST", isRepeatable: true });
-    const text = utf8Text(await readAnswer(response, BODY_BYTES_MAX));
-    if (response.statusCode === 404) return undefined;
-    if (response.statusCode === 200) return text;
-    throw (
-      remoteTlsError(response.statusCode, text) ??
-      new Error(response.statusCode === 503 ? "it is starting" : `status ${response.statusCode}`)
-    );
+    const { status, text } = await (pool?.request({ url, hedgeMs, signal: deadline.signal, send }) ?? send(undefined, deadline.signal));
+    if (status === 404) return undefined;
+    if (status === 200) return text;
+    throw remoteTlsError(status, text) ?? new Error(status === 503 ? "it is starting" : `status ${status}`);
   } finally {
     deadline.done();
   }

@@ -12,6 +12,7 @@ interface Dialler {
   readonly clock: Clock;
   readonly tls?: TlsIdentity | undefined;
   readonly localAddress?: string | undefined;
+  readonly agent?: http.Agent | undefined;
 }
 
 /**
@@ -27,18 +28,17 @@ export function withEndpoint<T>({ url, tls }: Dialler, isRepeatable: boolean, at
   return secure.catch((error: unknown) => (isNotTls((error as Error | undefined)?.cause) ? attempt(endpoint) : Promise.reject(error)));
 }
 
-/** The request has a connection of its own. `fail` also receives late errors, after it is destroyed. */
+/** `fail` also receives late errors, after the request is destroyed. */
 export function openRequest(
   endpoint: PeerEndpoint,
-  { tls, clock, localAddress }: Dialler,
+  { tls, clock, localAddress, agent }: Dialler,
   options: Pick<http.RequestOptions, "method" | "path" | "headers">,
   fail: (error: Error) => void,
 ): http.ClientRequest {
+  const overTls = agent === undefined ? { createConnection: () => connectToPeer(tls, { ...endpoint, localAddress }, clock) } : { agent };
   const request = (endpoint.secure ? lateBuiltin<typeof import("node:https")>("node:https") : http).request({
     ...requestPlace(endpoint),
-    ...(endpoint.secure
-      ? { createConnection: () => connectToPeer(tls, { ...endpoint, localAddress }, clock) }
-      : { localAddress, agent: false, lookup: sharedLookup }),
+    ...(endpoint.secure ? overTls : { localAddress, agent: false, lookup: sharedLookup }),
     ...options,
   });
   request.on("error", (error) => fail(endpoint.secure ? new Error(tlsReason(error), { cause: error }) : error));

@@ -19,9 +19,9 @@ export interface TlsAcceptorOptions {
   readonly protocols: readonly string[];
   /**
    * Receives the verified socket and owns it from then on. `peer` is set if a certificate was
-   * required.
+   * required. `material` is the one that the handshake used.
    */
-  readonly onSecure: (socket: TLSSocket, peer: VerifiedPeer | undefined) => void;
+  readonly onSecure: (socket: TLSSocket, peer: VerifiedPeer | undefined, material: TlsMaterial) => void;
   readonly onRefused: (refusal: TlsRefusal) => void;
   /**
    * Written to a client whose certificate is rejected, since Node sends no TLS alert for that.
@@ -168,7 +168,7 @@ class Handshake {
     if (this.#over) return;
     this.#finish();
     socket.authorized = peer !== undefined;
-    onSecure(socket, peer);
+    onSecure(socket, peer, this.#material);
     socket.off("error", this.#onError);
   }
 

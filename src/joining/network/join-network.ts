@@ -2,9 +2,12 @@
 import type { Clock } from "../../base/clock.ts";
 import { NO_HANDSHAKE } from "../../base/net/tls-reasons.ts";
 import { type ParsedUrl, parseUrl } from "../../config/urls.ts";
-import { type FetchOptions, JOIN_PATH, postJson } from "../../peer/index.ts";
+import { ConnectionPool, type FetchOptions, JOIN_PATH, postJson } from "../../peer/index.ts";
 import { type JoinNetwork, type JoinRequest, type JoinResponse, MOVE_TO_TLS, parseResponse } from "../protocol.ts";
 import { type MemberApiAccess, UnmanagedCluster } from "./unmanaged-cluster.ts";
+
+/** Voters send once a second, and must reach a newcomer within its 1.5 s of listening. */
+const MEMBER_HEDGE_MS = 250;
 
 interface Dependencies {
   readonly clock: Clock;
@@ -19,9 +22,11 @@ export function httpJoinNetwork(
   urlsBehind: (url: ParsedUrl) => Promise<readonly string[]>,
 ): JoinNetwork {
   const unmanaged = new UnmanagedCluster(access);
+  const pool = tls.peer === undefined ? undefined : new ConnectionPool(clock, tls.peer, signal);
 
   async function send(url: string, request: JoinRequest, options: FetchOptions): Promise<JoinResponse> {
-    const json = await postJson(url, JOIN_PATH, JSON.stringify(request), options);
+    const hedgeMs = request.member === undefined ? undefined : MEMBER_HEDGE_MS;
+    const json = await postJson(url, JOIN_PATH, JSON.stringify(request), { ...options, pool, hedgeMs });
     if (json === undefined) return unmanaged.respond(url, request, options);
     const response = parseResponse(json);
     if (response.outcome !== "wait" || response.needsRoot !== true || access === undefined) return response;
