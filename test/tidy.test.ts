@@ -161,6 +161,17 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
   },
   joining: { base: "all", api: "all", wal: "entry", tls: "entry", peer: "entry", server: "all", config: "all", client: "entry" },
   autopilot: { base: "all", api: "all", raft: "entry", server: "all", joining: "all" },
+  recovery: {
+    base: "all",
+    api: "entry",
+    wal: "entry",
+    doctor: "types",
+    server: "all",
+    config: "all",
+    offline: "entry",
+    "continuous-backup": "all",
+    joining: "all",
+  },
   diagnostics: { base: "all", api: "all", wal: "entry", tls: "entry", doctor: "entry", server: "all", config: "types", metrics: "types" },
   "jobs-server": { base: "all", api: "all", mvcc: "entry", server: "all" },
   metrics: { base: "all", api: "all", peer: "types", server: "all", "jobs-server": "entry" },
@@ -206,6 +217,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     offline: "entry",
     "continuous-backup": "entry",
     joining: "entry",
+    recovery: "entry",
     autopilot: "entry",
     diagnostics: "entry",
     "jobs-server": "entry",
@@ -224,6 +236,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     offline: "entry",
     "continuous-backup": "entry",
     client: "all",
+    recovery: "entry",
     proxy: "entry",
     doctor: "entry",
     config: "entry",
@@ -252,7 +265,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
  * needs for TLS; and the version strings, which `--version` prints without anything else.
  */
 const ENTRY_POINT =
-  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|listeners\/console-url)\.ts$|^src\/((?:continuous-backup|offline)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/joining\/(network\/|member\/stateful-set\.ts$)|^src\/diagnostics\/process\/process-vitals\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
+  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|listeners\/console-url)\.ts$|^src\/((?:continuous-backup|offline|recovery)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/joining\/(network\/|member\/stateful-set\.ts$)|^src\/diagnostics\/process\/process-vitals\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
 
 /**
  * The folders of a root, from lowest to highest. A file imports only its own and lower folders, and
@@ -263,6 +276,7 @@ const FOLDER_ORDER: Readonly<Record<string, readonly string[]>> = {
     ...["config", "failures", "calls", "consensus", "state", "history-identity", "directory", "snapshots"],
     ...["member", "healing", "background", "space", "services", "start", "wiring", "."],
   ],
+  recovery: ["protocol", "replica", "steps", "command", "member", "tools", "."],
   embed: ["discovery", "link", "handle", "instance", "listeners", "transports", "replica", ".", "thread"],
 };
 

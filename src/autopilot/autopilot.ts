@@ -30,6 +30,8 @@ const STABLE_AFTER = 10;
 const FIRST_COOLDOWN = 60;
 /** The shortest time between the probes that requests cause. */
 const HURRY_MS = 40;
+/** Each probe of each member leads to a decision on all of them, so a large cluster hurries less. */
+const HURRY_MS_PER_PAIR = 1;
 
 export class Autopilot implements Steering {
   readonly admissions: Admissions;
@@ -81,7 +83,7 @@ export class Autopilot implements Steering {
   hurry(): void {
     const nowMs = this.#member.deps.clock.monotonicMs();
     this.#act("news");
-    if (nowMs - this.#hurriedMs < HURRY_MS) return;
+    if (nowMs - this.#hurriedMs < Math.max(HURRY_MS, HURRY_MS_PER_PAIR * this.#member.state.membership.size ** 2)) return;
     this.#hurriedMs = nowMs;
     this.#leading()?.probeAll(() => this.#act("news"));
   }
@@ -110,7 +112,8 @@ export class Autopilot implements Steering {
     const reason = closing.mayStop ? undefined : whyNeeded(member, observation, this.#policy);
     if (reason !== undefined) return { outcome: "wait", reason };
     closing.mayStop = true;
-    return { outcome: "stop", term: view.term, hasLeft: false };
+    const isLast = observation.members.every((one) => one === member || one.intent !== undefined || !peers.isConnected(one.id));
+    return { outcome: "stop", term: view.term, hasLeft: false, isLast: isLast && id === observation.leader };
   }
 
   #onLeader(leader: MemberId): void {

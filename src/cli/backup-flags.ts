@@ -40,12 +40,16 @@ export function archiveOptions({ flags, context }: Invocation<ToolIo>, url: stri
 
 /** @throws ExitError */
 export function pointOptions(call: Invocation<ToolIo>, url: string): PointOptions {
-  const { flags } = call;
+  return { ...archiveOptions(call, url), target: targetOf(call), timeline: call.flags.string("timeline") || undefined };
+}
+
+/** @throws ExitError */
+export function targetOf({ flags }: Invocation<ToolIo>): PointOptions["target"] {
   if (flags.has("to-revision") && flags.has("to-time"))
     throw new ExitError(BAD_ARGUMENTS, "--to-revision and --to-time cannot be combined");
   const revision = flags.has("to-revision") ? Number(flags.integer("to-revision")) : undefined;
   const timeMs = flags.has("to-time") ? parseTime(flags.string("to-time"), Date.now()) : undefined;
-  return { ...archiveOptions(call, url), target: { revision, timeMs }, timeline: flags.string("timeline") || undefined };
+  return { revision, timeMs };
 }
 
 /** Returns ms since 1970. A time without a zone is rejected, because a guess could be hours off. */

@@ -54,6 +54,12 @@ export const BACKUP_SETTINGS = {
     section: "Holdfast's own",
     help: "Encrypt the continuous backup to these age public keys (age1...). Each of their secret keys can restore it.",
   },
+  "backup-flush-timeout": {
+    kind: "duration",
+    default: 25_000,
+    section: "Holdfast's own",
+    help: "How long the last replica to stop keeps trying to upload. The default applies only with --backup-restore auto.",
+  },
 } as const satisfies Record<string, SettingSpec>;
 
 export type BucketAddress =
@@ -76,6 +82,7 @@ export interface BackupConfig {
   readonly identityFile?: string | undefined;
   /** Between the starts of two uploads. This plus one upload is the most that can be lost. */
   readonly intervalMs: number;
+  readonly flushTimeoutMs: number;
   /** 0: nothing is deleted. */
   readonly retentionMs: number;
   readonly snapshotIntervalMs: number;
@@ -87,6 +94,7 @@ interface BackupValues {
   readonly "backup-restore": string;
   readonly "backup-identity-file": string;
   readonly "backup-upload-interval": number;
+  readonly "backup-flush-timeout": number;
   readonly "backup-retention": number;
   readonly "backup-snapshot-interval": number;
   readonly "backup-recipient": readonly string[];
@@ -95,7 +103,7 @@ interface BackupValues {
 /** Undefined without `--backup-url`, or after a problem. */
 export function resolveBackup(
   values: BackupValues,
-  inMemory: boolean,
+  { inMemory, isGiven }: { readonly inMemory: boolean; readonly isGiven: (setting: keyof BackupValues) => boolean },
   problem: (setting: keyof BackupValues, message: string) => void,
 ): BackupConfig | undefined {
   const { "backup-retention": retentionMs, "backup-snapshot-interval": snapshotIntervalMs, "backup-recipient": recipients } = values;
@@ -105,6 +113,7 @@ export function resolveBackup(
   if (restores && values["backup-url"] === "") problem("backup-restore", "--backup-restore auto needs --backup-url");
   if (restores && inMemory)
     problem("backup-restore", "--backup-restore auto needs a data directory, so it cannot be combined with inMemory");
+  if (values["backup-flush-timeout"] < 0) problem("backup-flush-timeout", "--backup-flush-timeout must not be negative");
   if (retentionMs < 0) problem("backup-retention", "--backup-retention must not be negative");
   if (snapshotIntervalMs <= 0) problem("backup-snapshot-interval", "--backup-snapshot-interval must be greater than 0");
   // The value is not repeated, because it may be the secret key.
@@ -119,6 +128,7 @@ export function resolveBackup(
       restores,
       identityFile,
       intervalMs,
+      flushTimeoutMs: restores || isGiven("backup-flush-timeout") ? values["backup-flush-timeout"] : 0,
       retentionMs,
       snapshotIntervalMs,
       recipients,

@@ -36,6 +36,7 @@ import type { Discovery } from "./discovery.ts";
 import { type FeatureGates, resolveFeatureGates } from "./feature-gates.ts";
 import { ValueError } from "./go-values.ts";
 import { memoryBudget } from "./memory-budget.ts";
+import { type RecordConfig, resolveRecord } from "./recovery-settings.ts";
 import {
   type AuthTokens,
   type ConfigNotice,
@@ -158,6 +159,8 @@ export interface ResolvedConfig {
   readonly tracing: TracingConfig | undefined;
   /** Undefined: there is no continuous backup. */
   readonly backup: BackupConfig | undefined;
+  /** The cluster record. Undefined without `--backup-restore auto`. */
+  readonly record: RecordConfig | undefined;
   readonly authTokens: AuthTokens;
   readonly log: LogConfig;
   readonly featureGates: FeatureGates;
@@ -277,7 +280,8 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   const bcryptCost = resolveBcryptCost(values, notices);
   if (values["enable-pprof"]) notices.push({ level: "info", message: "pprof is enabled", fields: { path: "/debug/pprof" } });
   const tracing = resolveTracing(values, problem);
-  const backup = resolveBackup(values, input.inMemory === true, problem);
+  const backup = resolveBackup(values, { inMemory: input.inMemory === true, isGiven }, problem);
+  const record = resolveRecord(values, backup, problem);
   if (values["socket-reuse-port"] && !canReusePort()) warn("SO_REUSEPORT needs Node 22.12 or newer; listening without it");
 
   const threads = resolveThreads(values.threads, canReusePort(), problem, notices);
@@ -390,6 +394,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
       requests: { slowMs: values["warning-unary-request-duration"], all: log.level === "debug" },
       tracing,
       backup,
+      record,
       authTokens: withAbsolutePaths(authTokens, workingDirectory),
       log,
       featureGates,

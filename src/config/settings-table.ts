@@ -10,6 +10,7 @@ import { AUTOPILOT_SETTINGS } from "./autopilot-settings.ts";
 import { BACKUP_SETTINGS } from "./backup-settings.ts";
 import type { FeatureGate } from "./feature-gates.ts";
 import type { GoInteger } from "./go-values.ts";
+import { RECOVERY_SETTINGS } from "./recovery-settings.ts";
 import { SECRET_SETTINGS } from "./secret-settings.ts";
 
 export const SECTIONS = [
@@ -735,6 +736,7 @@ export const SETTINGS = {
 
   ...AUTOPILOT_SETTINGS,
   ...BACKUP_SETTINGS,
+  ...RECOVERY_SETTINGS,
   ...SECRET_SETTINGS,
 
   "value-cache-bytes": {

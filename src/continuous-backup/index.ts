@@ -1,6 +1,5 @@
 /** Continuous backup, as a member runs it. The restore commands use `tools/`. */
 
-import { dirname } from "node:path";
 import { Readable } from "node:stream";
 import { threadedCodec } from "../backend/segments/codec.ts";
 import { memoryBytes } from "../base/system/memory.ts";
@@ -8,26 +7,31 @@ import type { BackupConfig } from "../config/backup-settings.ts";
 import type { AddOns } from "../server/index.ts";
 import type { FoundingSite } from "../server/member/add-ons.contract.ts";
 import { openBucket } from "./bucket/open-bucket.ts";
-import { patientBucket } from "./bucket/patient-bucket.ts";
 import { TimedBucket } from "./bucket/timed-bucket.ts";
-import { ArchiveError, messageOf } from "./errors.ts";
+import { messageOf } from "./errors.ts";
 import type { Cipher } from "./format/object.ts";
 import { DEFAULT_LIMITS } from "./upload/context.ts";
 import { Uploader } from "./upload/uploader.ts";
 
 const HARDWARE_KEY = /^age1tag(pq)?1[^1]+$/;
 
+export interface PreparedBackup extends Pick<AddOns, "createBackup" | "restorer"> {
+  /** Why an automatic restore could not decrypt the backup. */
+  readonly keyProblem: string | undefined;
+}
+
 /**
  * Prepares the backup of one server instance. It sends no request, so a member starts while its
  * bucket is down. @throws ArchiveError for an invalid recipient
  */
-export async function prepareBackup(config: BackupConfig, signal: AbortSignal): Promise<Pick<AddOns, "createBackup" | "restorer">> {
+export async function prepareBackup(config: BackupConfig, signal: AbortSignal): Promise<PreparedBackup> {
   const { address, recipients } = config;
   const cipher = recipients.length === 0 ? undefined : (await import("./format/encryption.ts")).encryptTo(recipients);
   const keyProblem = cipher !== undefined && config.restores ? await tryKey(cipher, config.identityFile) : undefined;
   const opened = await openBucket(address, "member");
   const limits = { ...DEFAULT_LIMITS, journalBytes: Math.min(DEFAULT_LIMITS.journalBytes, memoryBytes() / 16) };
   return {
+    keyProblem,
     createBackup(member) {
       if (keyProblem !== undefined) {
         member.deps.logger.warn({ reason: keyProblem }, "an automatic restore would fail");
@@ -56,26 +60,10 @@ async function tryKey(encrypt: Cipher, identityFile: string | undefined): Promis
   }
 }
 
-const PROGRESS_MS = 2000;
-
-/** One attempt. It reads the key again, so that one that is mounted late ends the wait. */
 async function restore(config: BackupConfig, site: FoundingSite, signal: AbortSignal): Promise<boolean> {
-  const { address, identityFile } = config;
-  const { clock, disk, logger } = site.deps;
-  let reportedMs = clock.monotonicMs();
-  const onProgress = (status: string): void => {
-    signal.throwIfAborted();
-    if (clock.monotonicMs() - reportedMs < PROGRESS_MS) return;
-    reportedMs = clock.monotonicMs();
-    site.onProgress(status);
-  };
-  const onWarning = (reason: string): void => logger.warn({ reason }, "the backup has a defect");
-  if (address.kind === "file" && !(await disk.exists(dirname(address.directory)))) {
-    throw new ArchiveError(`${dirname(address.directory)} does not exist: mount it, or create it for a first deployment`);
-  }
-  const { restoreFounder } = await import("./restore/founding.ts");
-  const cipher = identityFile === undefined ? undefined : await (await import("./format/encryption.ts")).decryptWith(identityFile);
-  const bucket = patientBucket(new TimedBucket(await openBucket(address, "member"), address.url, clock), clock, onProgress);
-  const archive = { url: address.url, bucket, coding: { codec: threadedCodec, cipher }, signal, onProgress, onWarning };
-  return restoreFounder(archive, config, site).finally(() => bucket.close());
+  const [{ restoreFounder }, { withMemberArchive }] = await Promise.all([
+    import("./restore/founding.ts"),
+    import("./restore/member-archive.ts"),
+  ]);
+  return withMemberArchive(config, { ...site, signal, isPatient: true }, (archive) => restoreFounder(archive, config, site));
 }

@@ -104,6 +104,8 @@ export interface Vitals {
   readonly traffic?: Traffic | undefined;
   /** Absent without `--autopilot`. The actions are this member's since it started, newest first. */
   readonly autopilot?: { readonly actions: readonly AutopilotEvent[] } | undefined;
+  /** Absent unless it is a replica with `--backup-restore auto`. */
+  readonly recovery?: RecoveryState | undefined;
   /** Absent without `--backup-url`. */
   readonly backup?: BackupState | undefined;
 }
@@ -121,6 +123,15 @@ export interface Exposure {
   readonly peers?: "anyone" | "clients" | undefined;
   /** A client port needs neither a certificate nor a user. */
   readonly clients: boolean;
+}
+
+export interface RecoveryState {
+  readonly generation: number;
+  readonly failover: "off" | "active" | "inactive";
+  /** Why the cluster has no heartbeat in the bucket, or why failover is inactive. */
+  readonly problem?: string | undefined;
+  /** The bucket has no compare-and-swap. */
+  readonly isUnsupported?: boolean | undefined;
 }
 
 export interface BackupState {

@@ -5,7 +5,8 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
   [/is out of file descriptors/, "Raise its limit of open files, or stop the client that leaks connections. It then resumes by itself."],
   [/is being healed|has just joined|restarting to repair/, "Keep it running. It recovers by itself while the other members have a quorum."],
   [/the disk failed a read/, "It retries by itself. Check the kernel's log for disk errors."],
-  [/restarting as a standby/, "Keep it running. It rejoins by itself."],
+  [/no lease on the cluster record/, "Repair the access to the bucket. It then resumes by itself."],
+  [/restarting as a standby|a recovery replaced/, "Keep it running. It rejoins by itself."],
 ];
 
 /** Undefined for any other error. */

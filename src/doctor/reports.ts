@@ -23,7 +23,8 @@ export function restricted(report: ClusterReport): ClusterReport {
   return { ...report, members, isRestricted: true };
 }
 
-function restrictedVitals({ traffic: _, backup, ...vitals }: Vitals): Vitals {
+function restrictedVitals({ traffic: _, backup, recovery, ...rest }: Vitals): Vitals {
+  const vitals = { ...rest, recovery: recovery && { ...recovery, problem: recovery.problem && "only root can see the reason" } };
   if (backup === undefined) return vitals;
   const lastError = backup.lastError && { atMs: backup.lastError.atMs, message: "only root can see the error" };
   return { ...vitals, backup: { ...backup, url: undefined, lastError } };

@@ -47,6 +47,8 @@ export interface JoinRequest {
   readonly restored?: string | undefined;
   /** Present if it runs as a member. */
   readonly member?: RequestingMember | undefined;
+  /** A replica's status (src/recovery). Its responses have the same field. */
+  readonly recovery?: unknown;
 }
 
 export interface RequestingMember {
@@ -102,8 +104,11 @@ export type Decision =
   | { readonly outcome: "wait"; readonly reason: string; readonly needsRoot?: boolean; readonly isUnsupported?: boolean }
   /** `isForked`: the process has data that the cluster lacks. */
   | { readonly outcome: "reject"; readonly reason: string; readonly isForked?: boolean }
-  /** The quorum does not depend on this member. Valid in that term, or for good once it has left. */
-  | { readonly outcome: "stop"; readonly term: Term; readonly hasLeft: boolean };
+  /**
+   * The quorum does not depend on this member. Valid in that term, or for good once it has left.
+   * `isLast`: all other members have stopped, or may.
+   */
+  | { readonly outcome: "stop"; readonly term: Term; readonly hasLeft: boolean; readonly isLast?: boolean };
 
 export type MemberResponse = Decision & { readonly cluster: ClusterView };
 
@@ -168,10 +173,17 @@ export function parseResponse(json: string): JoinResponse {
 }
 
 /** Serves a request, from JSON to JSON. */
-export function serveJoin(json: string, instance: string, respond: (request: JoinRequest) => JoinResponse): string {
+export function serveJoin(
+  json: string,
+  instance: string,
+  respond: (request: JoinRequest) => JoinResponse,
+  recovery?: { status(): unknown; onRequest(status: unknown): void },
+): string {
   const request = parseRequest(json);
   if (typeof request === "string") return JSON.stringify({ outcome: "invalid", reason: `invalid join request: ${request}` });
-  return JSON.stringify(request.instance === instance ? { outcome: "self" } : respond(request));
+  if (request.instance === instance) return JSON.stringify({ outcome: "self" });
+  recovery?.onRequest(request.recovery);
+  return JSON.stringify({ ...respond(request), recovery: recovery?.status() });
 }
 
 export function fromMembers(responses: Responses): MemberResponse[] {

@@ -14,6 +14,8 @@ export interface ReplicaRecord {
   readonly pledge?: Pledge | undefined;
   /** The token of the cluster that it founds, from that decision until the cluster serves. */
   readonly founding?: string | undefined;
+  /** Belongs to src/recovery, and ends when the replica serves. Release 0.4.0 ignores it. */
+  readonly recovery?: object | undefined;
 }
 
 /** Stands for a cluster whose id is lost. The replica joins the next one of its service. */
@@ -29,7 +31,42 @@ interface Place {
   readonly deps: Pick<ServerDependencies, "disk" | "random" | "logger">;
 }
 
-export async function readRecord(place: Place): Promise<ReplicaRecord> {
+/** The record of one server instance, with one write at a time. */
+export class ReplicaFile {
+  /** As it is on disk. */
+  record: ReplicaRecord;
+  readonly #place: Place;
+  #writing: Promise<unknown> = Promise.resolve();
+
+  /** The directory must be locked. */
+  static async open(place: Place): Promise<ReplicaFile> {
+    return new ReplicaFile(place, await readRecord(place));
+  }
+
+  private constructor(place: Place, record: ReplicaRecord) {
+    this.#place = place;
+    this.record = record;
+  }
+
+  /** Durable when it resolves. */
+  update(change: (record: ReplicaRecord) => ReplicaRecord): Promise<void> {
+    const written = this.#writing.then(async () => {
+      const record = change(this.record);
+      if (JSON.stringify(record) === JSON.stringify(this.record)) return;
+      await writeRecord(this.#place, record);
+      this.record = record;
+    });
+    this.#writing = Promise.allSettled([written]);
+    return written;
+  }
+
+  /** Resolves when nothing is being written. */
+  async settled(): Promise<void> {
+    await this.#writing;
+  }
+}
+
+async function readRecord(place: Place): Promise<ReplicaRecord> {
   const { config, deps } = place;
   const id = deps.random.bits64().toString(16);
   try {
@@ -42,8 +79,7 @@ export async function readRecord(place: Place): Promise<ReplicaRecord> {
   }
 }
 
-/** Durable when it resolves. */
-export async function writeRecord({ config, deps }: Place, record: ReplicaRecord): Promise<void> {
+async function writeRecord({ config, deps }: Place, record: ReplicaRecord): Promise<void> {
   await writeSnapshotFile(deps.disk, config.dataDirectory, FILE, utf8Bytes(JSON.stringify(record)));
   await deps.disk.remove(`${config.dataDirectory}/${FOUNDING_FILE}`);
 }

@@ -4,6 +4,7 @@
  * no member starts on the directory until both are complete (server/start/restore-marker.ts).
  */
 
+import { dirname } from "node:path";
 import { encodeMemberChange, type MemberRecord } from "../api/member-change.ts";
 import { CLUSTER_VERSION, compareMinor } from "../api/versions.ts";
 import type { Backend } from "../backend/index.ts";
@@ -12,7 +13,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Disk } from "../base/disk.ts";
 import { makeDurableDirectories } from "../base/durable-directory.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
-import { type ClusterId, compareIds, type MemberId, NO_MEMBER, type Revision } from "../base/ids.ts";
+import { type ClusterId, compareIds, type MemberId, NO_MEMBER, type Revision, type Term } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
 import { BoltFile, type BoltSource } from "../etcd-compat/bolt/reader.ts";
 import { type ConfState, type Entry, encodeConfChange } from "../raft/index.ts";
@@ -27,7 +28,7 @@ import { type ClusterMetadata, type NewStoreOptions, writeStore } from "../serve
 import { FORMAT_LEVEL } from "../server/state/format-level.ts";
 import { EMPTY_CONF_STATE } from "../server/state/state.ts";
 import { Wal } from "../wal/index.ts";
-import { checkDigest } from "./backup-file.ts";
+import { checkDigest, hasDigest } from "./backup-file.ts";
 
 export interface RestoreOptions
   extends Pick<
@@ -68,6 +69,12 @@ export interface BackupInput {
   readonly source: BoltSource;
   /** The value of the row `Ms/restored-from` (docs/internals/formats.md). */
   readonly restoredFrom?: string | undefined;
+  /** The value of the row `Ms/generation`. */
+  readonly generation?: string | undefined;
+  /** A lower revision is raised to this one, and its history is marked as compacted. */
+  readonly revisionMin?: Revision | undefined;
+  /** The first leader's term is greater. Clients such as Patroni take a lower one for a stale member. */
+  readonly term?: Term | undefined;
   close?(): Promise<void>;
 }
 
@@ -112,6 +119,7 @@ export async function restoreFrom(open: (scratch: string) => Promise<BackupInput
     await refuseUsedDirectory(disk, walDirectory, `wal-dir "${walDirectory}" exists`);
   }
   const directories = await Promise.all([walDirectory, dataDirectory].map(async (path) => ({ path, existed: await disk.exists(path) })));
+  const madeParents = await missingParents(disk, dataDirectory);
   const lock = await options.lockDirectories({ data: dataDirectory, log: walDirectory });
   let mayCleanUp = false;
   try {
@@ -126,6 +134,7 @@ export async function restoreFrom(open: (scratch: string) => Promise<BackupInput
   } catch (error) {
     // The directories were empty except for the locks, so everything in them can be removed.
     for (const { path, existed } of mayCleanUp ? directories : []) await (existed ? removeContents(disk, path) : disk.removeTree(path));
+    for (const path of madeParents) if ((await disk.list(path))?.length === 0) await disk.removeTree(path);
     throw error;
   } finally {
     await lock.close();
@@ -143,11 +152,12 @@ export async function writeFounder(
   await write(input, { ...founders, members: founders.members.map((member) => ({ ...member, name: "" })) }, options);
 }
 
-async function write({ source, restoredFrom }: BackupInput, founders: Founders, options: Destination): Promise<Restored> {
+async function write(input: BackupInput, founders: Founders, options: Destination): Promise<Restored> {
+  const { source, restoredFrom, generation, revisionMin = 0, term = TERM } = input;
   const { own, clusterId, members, confState } = founders;
   if (!options.skipHashCheck) await checkDigest(source, { required: true });
   const file = await BoltFile.open(source);
-  const contents = await contentsOf(file, options);
+  const contents = await contentsOf(file, revisionMin, options);
   const clusterVersion = await versionToKeep(file, options.logger);
   await makeDurableDirectories(options.disk, [snapshotDirectory(options), options.walDirectory]);
   const metadata: ClusterMetadata = {
@@ -155,17 +165,27 @@ async function write({ source, restoredFrom }: BackupInput, founders: Founders, 
     confState,
     clusterVersion,
     restoredFrom,
+    generation,
     formatLevel: FORMAT_LEVEL,
     position: { index: members.length, term: TERM },
   };
   const store = { ...options, directory: `${snapshotDirectory(options)}/db` };
   await writeStore(file, contents, metadata, store);
   const keyCount = await readBack(contents, metadata, store);
-  await writeLog(founders, options);
+  await writeLog(founders, term, options);
   return { memberId: own.id, clusterId, members, revision: contents.revision, keyCount };
 }
 
 // -- validation --
+
+/** Makes the checks of a restore, and returns the backup's revision. @throws as {@link restoreBackup} */
+export async function checkBackup(source: BoltSource, options: Pick<Destination, "defer" | "logger">): Promise<Revision> {
+  if (!hasDigest(source)) throw new RestoreRefusedError("the file is truncated, or is not from `snapshot save`: it has no hash");
+  await checkDigest(source, { required: true });
+  const file = await BoltFile.open(source);
+  await versionToKeep(file, options.logger);
+  return (await readContents(file, options)).revision;
+}
 
 interface Founders {
   readonly own: MemberRecord;
@@ -211,8 +231,9 @@ async function refuseUsedDirectory(disk: Disk, directory: string, refusal: strin
 }
 
 /** What is to be in the new store: bumped, and marked as compacted, if that is wanted. */
-async function contentsOf(file: BoltFile, options: Destination): Promise<DatabaseContents> {
+async function contentsOf(file: BoltFile, revisionMin: Revision, options: Destination): Promise<DatabaseContents> {
   const contents = await readContents(file, options);
+  if (contents.revision < revisionMin) return { ...contents, revision: revisionMin, bump: revisionMin, compactAsked: revisionMin };
   const revision = contents.revision + options.bumpRevision;
   if (!Number.isSafeInteger(revision)) throw new RestoreRefusedError(`revision ${revision} is too large`);
   const bump = options.markCompacted && options.bumpRevision > 0 ? revision : contents.bump;
@@ -240,6 +261,12 @@ async function versionToKeep(file: BoltFile, logger: Logger): Promise<string | u
   return OLDEST_VERSION;
 }
 
+/** Innermost first. */
+async function missingParents(disk: Disk, path: string): Promise<string[]> {
+  const parent = dirname(path);
+  return parent === path || (await disk.exists(parent)) ? [] : [parent, ...(await missingParents(disk, parent))];
+}
+
 async function removeContents(disk: Disk, directory: string): Promise<void> {
   for (const name of (await disk.list(directory)) ?? []) await disk.removeTree(`${directory}/${name}`);
 }
@@ -254,7 +281,7 @@ function snapshotDirectory(options: Destination): string {
  * Writes the WAL of a newly founded cluster, with a snapshot marker because the store's data cannot
  * be replayed from entries.
  */
-async function writeLog(founders: Founders, options: Destination): Promise<void> {
+async function writeLog(founders: Founders, term: Term, options: Destination): Promise<void> {
   const { disk, clock, logger, walDirectory } = options;
   const { members, own, clusterId, confState } = founders;
   const index = members.length;
@@ -272,7 +299,7 @@ async function writeLog(founders: Founders, options: Destination): Promise<void>
     }));
     const append = (part: Parameters<Wal["append"]>[0]): Promise<void> =>
       new Promise((resolve, reject) => wal.append(part, (error) => (error === undefined ? resolve() : reject(error))));
-    await append({ hardState: { term: TERM, vote: NO_MEMBER, commit: index }, entries, mustSync: true });
+    await append({ hardState: { term, vote: NO_MEMBER, commit: index }, entries, mustSync: true });
     // A member that joins later must receive a snapshot, not these entries.
     await append({ snapshot: { index, term: TERM, confState }, entries: [], mustSync: true });
   } finally {

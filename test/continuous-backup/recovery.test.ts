@@ -94,6 +94,7 @@ describe.concurrent("--backup-restore auto", { timeout: 180_000 }, () => {
     await put(first, "new", "too");
     const last = await start(2);
     expect([await get(last, "old"), await get(last, "new")]).toEqual(["saved", "too"]);
+    expect(last.server.term).toBeGreaterThan(1e6);
   });
 });
 

@@ -1,4 +1,5 @@
 /** Enough of S3 on loopback to show that a build of holdfast can load and use the SDK. */
+import { createHash } from "node:crypto";
 import { createServer, type IncomingMessage } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { listening } from "../support/free-ports.ts";
@@ -27,6 +28,9 @@ export async function startS3Stub(): Promise<S3Stub> {
     const status = stub.reject?.(request, body);
     if (status !== undefined) return response.writeHead(status).end();
     if (request.method === "PUT") objects.set(key, body);
+    // Like some real servers, it has ETags but ignores the conditions of a PUT.
+    const object = objects.get(key);
+    if (object !== undefined) response.setHeader("ETag", `"${createHash("md5").update(object).digest("hex")}"`);
     if (prefix === null) return response.end(request.method === "GET" ? objects.get(key) : undefined);
     const names = new Set(
       [...objects.keys()].filter((one) => one.startsWith(prefix)).map((one) => one.slice(prefix.length).replace(/\/.*/, "/")),

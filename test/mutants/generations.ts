@@ -57,7 +57,7 @@ export const GENERATIONS_MUTANTS: readonly Mutant[] = [
   {
     name: "generations-ignores-backup-term",
     breaks: "the backup is newer than a longer log of an earlier term",
-    edits: [{ file: RECOVERY, from: " && newest.data.term >= (backup.term ?? 0)", to: "" }],
+    edits: [{ file: RECOVERY, from: " && term >= backup.term", to: "" }],
   },
   {
     name: "generations-forgets-ancestors",

@@ -25,6 +25,8 @@ export interface ToolInput {
   readonly isTerminal: boolean;
   /** Everything until the end. */
   readAll(): Promise<Uint8Array>;
+  /** The same for input that may not fit in memory. */
+  chunks(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /**
    * The next line without its terminator, including an unterminated last line; undefined at EOF.
    */
@@ -76,6 +78,7 @@ function processInput(): ToolInput {
   return {
     isTerminal,
     readLine,
+    chunks: () => process.stdin,
     async readAll() {
       const chunks: Buffer[] = [];
       for await (const chunk of process.stdin) chunks.push(chunk as Buffer);

@@ -45,7 +45,9 @@ export const salvage: Command<ToolIo> = {
           : `complete up to revision ${completeRevision}`,
       ...inDoubt.map((line) => `in doubt: ${line}`),
       ...found.map((line) => `found: ${line}`),
-      ...(members.length === 0 ? [] : [`the other members have all of it; prefer them while one is left: ${members.join(" ")}`]),
+      ...(members.length === 0
+        ? []
+        : [`unless a recovery has replaced them, the other members have all of it; prefer them while one is left: ${members.join(" ")}`]),
       `next: holdfastutl snapshot restore ${shellWord(path)} --data-dir {new directory}`,
     ];
     show(call, {

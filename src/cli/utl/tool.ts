@@ -7,6 +7,7 @@ import { versionText } from "../cobra/version.ts";
 import { backup } from "./backup-commands.ts";
 import { checkMigration } from "./check-migration-command.ts";
 import { GLOBAL_FLAGS } from "./context.ts";
+import { recover } from "./recover-command.ts";
 import { salvage } from "./salvage-command.ts";
 import { secret } from "./secret-commands.ts";
 import { snapshot } from "./snapshot-commands.ts";
@@ -28,6 +29,7 @@ const commands: readonly Command<ToolIo>[] = [
   downgrade,
   hashKv,
   migrate,
+  recover,
   salvage,
   secret,
   snapshot,

@@ -14,4 +14,22 @@ export interface Bucket {
   close(): void;
 }
 
+/** Small texts that change by compare-and-swap. A server may ignore the condition. */
+export interface ConditionalBucket extends Bucket {
+  /** Undefined if the object does not exist. */
+  read(path: string, signal: AbortSignal): Promise<VersionedText | undefined>;
+  /**
+   * Writes if the object has the version `expected`, or for undefined if it does not exist. A
+   * "conflict" may follow a write that took effect, such as one that the client has retried.
+   */
+  swap(path: string, text: string, expected: string | undefined, signal: AbortSignal): Promise<SwapResult>;
+}
+
+export interface VersionedText {
+  readonly text: string;
+  readonly version: string;
+}
+
+export type SwapResult = { readonly version: string } | "conflict" | "unsupported";
+
 export type BucketUser = "member" | "tool";

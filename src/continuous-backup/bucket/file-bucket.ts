@@ -12,13 +12,14 @@ import { unlessAborted } from "../../base/async/waiting.ts";
 import { systemDisk } from "../../base/system/disk.ts";
 import { openFile } from "../../base/system/open-file.ts";
 import { DamagedObjectError } from "../errors.ts";
-import type { Bucket, BucketUser } from "./bucket.ts";
+import type { BucketUser, ConditionalBucket, SwapResult, VersionedText } from "./bucket.ts";
+import { readVersioned, swapVersioned } from "./versioned-file.ts";
 
 const READ_BYTES = 256 * 1024;
 /** A large object is fsynced in steps, so that small ones need not wait long for their turn. */
 const SYNC_BYTES = 8 * 1024 * 1024;
 
-export class FileBucket implements Bucket {
+export class FileBucket implements ConditionalBucket {
   readonly #directory: string;
   readonly #isSerial: boolean;
   readonly #disk = systemDisk();
@@ -102,6 +103,20 @@ export class FileBucket implements Bucket {
       } catch (error) {
         if (!hasCode(error, "ENOTEMPTY", "EEXIST", "ENOENT")) throw error;
       }
+    });
+  }
+
+  read(path: string, signal: AbortSignal): Promise<VersionedText | undefined> {
+    return this.#call(signal, () => readVersioned(join(this.#directory, path)));
+  }
+
+  swap(path: string, text: string, expected: string | undefined, signal: AbortSignal): Promise<SwapResult> {
+    const folder = join(this.#directory, path);
+    return this.#call(signal, async () => {
+      await this.#makeFolder(folder);
+      const result = await swapVersioned(folder, text, expected);
+      await this.#disk.syncDirectory(folder);
+      return result;
     });
   }
 

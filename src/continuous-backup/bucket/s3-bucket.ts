@@ -1,21 +1,21 @@
 /** A bucket of S3 or a compatible server. The AWS SDK finds credentials and retries. */
 import { Readable } from "node:stream";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
-import { concatBytes } from "../../base/bytes/bytes.ts";
+import { concatBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { DamagedObjectError, httpStatusOf } from "../errors.ts";
 import { DeleteObjectCommand, GetObjectCommand, ListObjectsV2Command, PutObjectCommand, type S3Client, Upload } from "./aws-sdk.ts";
-import type { Bucket } from "./bucket.ts";
+import type { ConditionalBucket, SwapResult, VersionedText } from "./bucket.ts";
 import { type S3Address, type S3Clients, s3Clients } from "./s3-client.ts";
 
 /** S3 allows 10,000 parts, so an object may have 78 GiB. */
 const PART_BYTES = 8 * 1024 * 1024;
 const CONCURRENT_PARTS = 2;
 
-export async function openS3Bucket(address: S3Address): Promise<Bucket> {
+export async function openS3Bucket(address: S3Address): Promise<ConditionalBucket> {
   return new S3Bucket(address, await s3Clients(address));
 }
 
-class S3Bucket implements Bucket {
+class S3Bucket implements ConditionalBucket {
   readonly #address: S3Address;
   readonly #clients: S3Clients;
   #client: S3Client;
@@ -96,6 +96,30 @@ class S3Bucket implements Bucket {
 
   async remove(path: string, abortSignal: AbortSignal): Promise<void> {
     await this.#client.send(new DeleteObjectCommand(this.#object(path)), { abortSignal });
+  }
+
+  async read(path: string, abortSignal: AbortSignal): Promise<VersionedText | undefined> {
+    try {
+      const { Body, ETag = "" } = await this.#client.send(new GetObjectCommand(this.#object(path)), { abortSignal });
+      return { text: (await Body?.transformToString()) ?? "", version: ETag };
+    } catch (error) {
+      if ((error as Error).name === "NoSuchKey") return undefined;
+      throw error;
+    }
+  }
+
+  async swap(path: string, text: string, expected: string | undefined, abortSignal: AbortSignal): Promise<SwapResult> {
+    const condition = expected === undefined ? { IfNoneMatch: "*" } : { IfMatch: expected };
+    try {
+      const command = new PutObjectCommand({ ...this.#object(path), ...condition, Body: utf8Bytes(text) });
+      const { ETag } = await this.#client.send(command, { abortSignal });
+      return ETag === undefined ? "unsupported" : { version: ETag };
+    } catch (error) {
+      const [status, { name }] = [httpStatusOf(error), error as Error];
+      if (status === 412 || status === 409 || name === "NoSuchKey") return "conflict";
+      if (status === 501 || name === "NotImplemented" || name === "InvalidArgument") return "unsupported";
+      throw error;
+    }
   }
 
   close(): void {

@@ -7,7 +7,7 @@
  *
  * Invariant: the retention deletes no change that exists only in an older timeline.
  */
-import type { Revision } from "../../base/ids.ts";
+import type { Revision, Term } from "../../base/ids.ts";
 import type { Bucket } from "../bucket/bucket.ts";
 import { listLastObjects, listSnapshots, listTimelines, type Snapshots } from "./listing.ts";
 import { type ArchiveObject, creationTimeOf, newestOf, originPath } from "./names.ts";
@@ -15,6 +15,14 @@ import { type Header, intactHeader, type Origin } from "./object.ts";
 
 /** A restore raises the revision by this much, because clients saw some that the archive lacks. */
 export const BUMP_MARGIN: Revision = 1_000_000_000;
+/** The same for the Raft term. */
+export const TERM_MARGIN: Term = 1_000_000;
+
+/** The term for a restore that was bumped to `revision`, which also counts clusters without uploads. */
+export function termAfter(timelines: readonly Summary[], revision: Revision): Term {
+  const known = timelines.map(({ header }) => (header?.entry?.term ?? 0) + TERM_MARGIN);
+  return Math.max(1, Math.floor(revision / BUMP_MARGIN) * TERM_MARGIN, ...known);
+}
 
 /** What five requests show of a timeline of any length. */
 export interface Summary extends Snapshots {
@@ -50,6 +58,11 @@ export function endsUnfinished({ header }: Summary): boolean {
   return header !== undefined && header.snapshot === undefined;
 }
 
+/** False for a timeline that was never restorable, as opposed to a damaged one. */
+export function hadSnapshot(timeline: Summary): boolean {
+  return timeline.snapshots.length > 0 || timeline.prunedUpTo >= 0 || !endsUnfinished(timeline);
+}
+
 export function replaces(successor: Summary, { name, newest }: Summary): boolean {
   const { origin, first } = successor;
   const createdMs = creationTimeOf(successor.name);
@@ -69,7 +82,7 @@ export function absorbs({ origin }: Pick<Summary, "origin">, timeline: Summary):
 /** The timelines that may have the newest state. If there are several, an operator must choose. */
 export function currentTimelines(all: readonly Summary[]): readonly Summary[] {
   const withKeys = all.filter(({ newest }) => newest.revision > 1);
-  const usable = withKeys.filter((one) => one.snapshots.length > 0 || one.prunedUpTo >= 0 || !endsUnfinished(one));
+  const usable = withKeys.filter(hadSnapshot);
   const candidates = [usable, withKeys].find((some) => some.length > 0) ?? all.slice(-1);
   return candidates.filter((one) => !candidates.some((other) => replaces(other, one)));
 }

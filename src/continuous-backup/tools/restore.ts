@@ -42,7 +42,7 @@ export async function restoreToDirectory(
     const file = await openTemporaryFile(systemDisk(), `${scratch}/snapshot`);
     try {
       point = await download(file, `${scratch}/revisions`, options);
-      return { source: await sourceOf(file), restoredFrom: restoredFromText(point), close: () => file.close() };
+      return { source: await sourceOf(file), restoredFrom: restoredFromText(point), term: point.term, close: () => file.close() };
     } catch (error) {
       await file.close();
       throw error;

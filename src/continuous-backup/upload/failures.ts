@@ -25,7 +25,7 @@ export class Failures {
   readonly #logger: Logger;
   readonly #failing = new Map<
     Task,
-    { readonly count: number; readonly retryMs: number; readonly loggedMs: number; readonly warnMs: number }
+    { readonly count: number; readonly retryMs: number; readonly loggedMs: number; readonly warnMs: number; readonly isLasting: boolean }
   >();
   readonly #onWarning: (text: string) => void;
 
@@ -44,6 +44,11 @@ export class Failures {
     return this.#failing.get(task)?.count ?? 0;
   }
 
+  /** Whether retries cannot help. */
+  isLasting(task: Task): boolean {
+    return this.#failing.get(task)?.isLasting === true;
+  }
+
   /** The time until the task may be retried; 0 if it may run now. */
   waitMs(task: Task): number {
     return Math.max(0, (this.#failing.get(task)?.retryMs ?? 0) - this.#clock.monotonicMs());
@@ -60,6 +65,7 @@ export class Failures {
     if (now >= warnMs) this.#onWarning(`the continuous backup is failing: ${messageOf(error)}`);
     this.#failing.set(task, {
       warnMs: now >= warnMs ? Number.POSITIVE_INFINITY : warnMs,
+      isLasting: error instanceof ArchiveError,
       count: count + 1,
       retryMs: now + backoffMs(count, first, max),
       loggedMs: isLogged ? now : before.loggedMs,

@@ -68,6 +68,10 @@ export class Uploader implements ContinuousBackup {
   #unrestorableSinceMs: number | undefined;
   /** A follower's last check failed, or found the archive lagging. */
   #seemsLate = false;
+  #isReady = false;
+  #isDraining = false;
+  /** It drains, and has found the archive ahead of itself. */
+  #isOvertaken = false;
 
   constructor(context: Omit<UploadContext, "signal">) {
     const { member, limits } = context;
@@ -118,13 +122,30 @@ export class Uploader implements ContinuousBackup {
     if (ageMs < HEALTHY_LAG_MS) await this.#hurry(isArchived, HEALTHY_LAG_MS - Math.max(0, ageMs));
   }
 
-  async flush(): Promise<void> {
+  async flush(isFinal: boolean): Promise<void> {
     if (!this.#isResponsible || !this.#member.publisher.published) return;
     const index = this.#journal.last?.index ?? 0;
-    const isDone = (): boolean => this.#writer.snapshot !== undefined && this.#writer.canAppend && (this.#archived?.index ?? 0) >= index;
-    await this.#hurry(() => isDone() || this.#failures.count("changes") > 1, FLUSH_MS);
-    if (!isDone() && this.#isResponsible)
+    await this.#hurry(() => this.#hasSaved(index) || this.#failures.count("changes") > 1, FLUSH_MS);
+    if (isFinal && !this.#hasSaved(index) && this.#isResponsible)
       this.#warn(`the member stops before its last changes are in the backup: ${this.#failures.last?.message ?? "the upload is too slow"}`);
+  }
+
+  async drain(sinceMs: number): Promise<boolean> {
+    if (!this.#isReady) return false;
+    this.#isDraining = this.#context.config.flushTimeoutMs > 0;
+    const index = this.#journal.last?.index ?? 0;
+    const isSaved = (): boolean => this.#hasSaved(index) || this.#isOvertaken;
+    const leftMs = sinceMs + this.#context.config.flushTimeoutMs - this.#clock.monotonicMs();
+    await this.#hurry(() => isSaved() || this.#failures.isLasting("changes"), leftMs);
+    return isSaved();
+  }
+
+  get timeline(): string | undefined {
+    return this.#restorable && timelineOf(this.#restorable);
+  }
+
+  #hasSaved(index: LogIndex): boolean {
+    return this.#writer.snapshot !== undefined && this.#writer.canAppend && (this.#archived?.index ?? 0) >= index;
   }
 
   #warn(text: string): void {
@@ -152,15 +173,18 @@ export class Uploader implements ContinuousBackup {
 
   get #isResponsible(): boolean {
     const { driver } = this.#member.consensus;
-    return driver.isLeader || this.#takeover?.term === driver.term;
+    return driver.isLeader || this.#takeover?.term === driver.term || (this.#isDraining && !this.#isOvertaken);
   }
 
   async #run(): Promise<void> {
     const { signal } = this.#abort;
     // A member that is ready knows its history identity, if there is one.
     await Promise.allSettled([unlessAborted(this.#member.startup.ready, signal)]);
+    this.#isReady = true;
     while (!this.#isStopped) {
-      await this.#attempt("changes", () => (this.#isResponsible ? this.#upload() : this.#standBy()));
+      // The timeline of a cluster that may have been replaced must not grow.
+      if (!this.#isDraining && this.#member.whyFenced() !== undefined) await pauseUnlessAborted(this.#clock, LEADER_POLL_MS, signal);
+      else await this.#attempt("changes", () => (this.#isResponsible ? this.#upload() : this.#standBy()));
       const waitMs = this.#failures.waitMs("changes");
       if (waitMs > 0) await pauseUnlessAborted(this.#clock, waitMs, signal);
     }
@@ -273,7 +297,11 @@ export class Uploader implements ContinuousBackup {
     }
     // Without this, a point that a newer leader has written would look like another history.
     const isOwnTail = tail !== undefined && newestOf(recent.at(-1) ?? [])?.path === tail.path;
-    if (!isOwnTail && !(await this.#isCurrent())) return false;
+    if (this.#isDraining && !this.#member.consensus.driver.isLeader) {
+      // There is no quorum to confirm, but the member can judge every point that it has applied.
+      this.#isOvertaken = recent.flat().some(({ index }) => index > this.#member.state.appliedIndex);
+      if (this.#isOvertaken) return false;
+    } else if (!isOwnTail && !(await this.#isCurrent())) return false;
     this.#writer.moveTo(await chooseTail(this.#context, recent, tail), snapshot);
     this.#locatedMs = this.#clock.monotonicMs();
     this.#isCheckDue = true;
@@ -354,13 +382,13 @@ export class Uploader implements ContinuousBackup {
     }
     for (const task of ["snapshot", "retention", "check"] as const) this.#failures.forget(task);
     const { term } = driver;
-    await this.#waiters.until(() => driver.isLeader, STANDBY_MS);
-    if (driver.isLeader || this.#isStopped || this.#pendingSinceMs === undefined) return;
+    await this.#waiters.until(() => this.#isResponsible, STANDBY_MS);
+    if (this.#isResponsible || this.#isStopped || this.#pendingSinceMs === undefined) return;
     const before = this.#archived;
     const wasLate = this.#seemsLate && this.#failures.count("changes") === 0;
     const listing = findNewest(this.#context, before);
     // A hanging bucket must not delay this member when it becomes the leader.
-    while (!(await settlesWithin(this.#clock, LEADER_POLL_MS, listing))) if (driver.isLeader) return;
+    while (!(await settlesWithin(this.#clock, LEADER_POLL_MS, listing))) if (this.#isResponsible) return;
     this.#seemsLate = true;
     const tail = await listing;
     // A point past the committed log belongs to an earlier cluster with the same identity.

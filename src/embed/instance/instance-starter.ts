@@ -3,10 +3,12 @@
 import { autopilotAndJoining } from "../../autopilot/index.ts";
 import { DirectoryLostError } from "../../backend/index.ts";
 import type { MemberId } from "../../base/ids.ts";
+import type { PreparedBackup } from "../../continuous-backup/index.ts";
 import { diagnostics, type ProcessVitals } from "../../diagnostics/index.ts";
 import { jobAdmission } from "../../jobs-server/index.ts";
 import type { JoinNetwork } from "../../joining/index.ts";
 import { metricsObserver } from "../../metrics/index.ts";
+import type { PreparedRecovery } from "../../recovery/index.ts";
 import { holdsMember, Server, type ServerOptions, type Takeover } from "../../server/index.ts";
 import { discoverCluster } from "../discovery/index.ts";
 import type { EmbedContext } from "./context.ts";
@@ -46,6 +48,7 @@ export class InstanceStarter {
     }
     const { join, onWaiting } = options;
     const backupOptions = backup && (await (await import("../../continuous-backup/index.ts")).prepareBackup(backup, signal));
+    const recovery = await this.#recovery(backupOptions);
     const hasOpenPeerPort = !insecure && peerExposure(context) !== undefined;
     const transport = await peers.take();
     try {
@@ -57,10 +60,11 @@ export class InstanceStarter {
         discoverCluster: discovery && (() => discoverCluster({ discovery, config, clock, logger, signal })),
         suspectsDisk,
         addOns: {
-          ...autopilotAndJoining({ network: this.#joinNetwork(), replica: join?.replica }),
+          ...autopilotAndJoining({ network: this.#joinNetwork(), replica: join?.replica, createRecovery: recovery?.createRecovery }),
           ...diagnostics(processVitals),
           ...jobAdmission,
-          ...backupOptions,
+          createBackup: backupOptions?.createBackup,
+          restorer: recovery?.restorer,
           takeover,
         },
         observer: {
@@ -77,6 +81,17 @@ export class InstanceStarter {
       await transport.close();
       throw error;
     }
+  }
+
+  /** Loads its code only for a replica, or with `--backup-restore auto`. */
+  async #recovery(prepared: PreparedBackup | undefined): Promise<PreparedRecovery | undefined> {
+    const { context, options } = this.#parts;
+    const { backup, record, tls } = context.config;
+    const isReplica = options.join !== undefined;
+    if (!isReplica && record === undefined) return undefined;
+    const secrets = tls.peer?.secrets ?? tls.client?.secrets ?? [];
+    const { prepareRecovery } = await import("../../recovery/index.ts");
+    return prepareRecovery({ backup, record, secrets, isReplica, prepared, signal: context.signal });
   }
 
   /** Undefined with an injected transport, whose peer URLs are only names. Loads its code when used. */

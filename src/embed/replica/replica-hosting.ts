@@ -43,9 +43,14 @@ export class ReplicaHosting implements Hosting {
     );
   }
 
+  async isLeaving(clusterId: string): Promise<boolean> {
+    const { isLeavingCluster } = await import("../../recovery/tools/succession.ts");
+    // The host reports a directory that cannot be read.
+    return isLeavingCluster(this.#options.settings.dataDirectory, clusterId).catch(() => false);
+  }
+
   async handOver(member: EtcdServer, mustLeave: boolean): Promise<boolean> {
-    if (this.#options.settings.peers === undefined) return false;
-    const intent = mustLeave || (await this.#endsForGood()) ? "leave" : "close";
+    const intent = this.#options.settings.peers !== undefined && (mustLeave || (await this.#endsForGood())) ? "leave" : "close";
     return (await member.handOver?.(intent, HAND_OVER_MS)) === true;
   }
 

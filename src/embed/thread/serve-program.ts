@@ -76,11 +76,11 @@ export function serveProgram(): void {
 
     let posted = "";
     const postStatus = (changed: boolean): void => {
-      const { leader, isLeader, status } = running;
-      const now = `${leader} ${isLeader} ${status}`;
+      const { leader, isLeader, status, id, clusterId } = running;
+      const now = `${leader} ${isLeader} ${status} ${id}`;
       if (now === posted && !changed) return;
       posted = now;
-      post({ is: "status", status, id: running.id });
+      post({ is: "status", status, id, clusterId });
       post({ is: "leader", leader, isLeader, changed });
     };
     running.onLeaderChanged(() => postStatus(true));

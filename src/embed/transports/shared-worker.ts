@@ -2,8 +2,8 @@
  * Reaches the member that the processes of one data directory share. One of them, the host, runs
  * the member. The others call it through its worker port, and one of them takes over when it ends.
  *
- * Invariant: a process only ever uses one cluster. Once it has seen a cluster it creates no other,
- * and it fails if its data directory turns out to hold another one.
+ * Invariant: a process only ever uses one cluster and those that recoveries replace it with. It
+ * creates no other, and it fails if its data directory turns out to hold another one.
  */
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
@@ -46,6 +46,8 @@ export interface SharedWorkerOptions extends Pick<Connection, "credentials" | "e
 export interface Hosting {
   /** Resolves before the member is ready. The member must have a worker port. */
   start(options: HostingStart): Promise<EtcdServer>;
+  /** Whether a recovery is moving the data directory from that cluster to its successor. */
+  isLeaving(clusterId: string): Promise<boolean>;
   /** Runs before a graceful shutdown. Resolves to true if the member has left the cluster. */
   handOver(member: EtcdServer, mustLeave: boolean): Promise<boolean>;
 }
@@ -79,6 +81,8 @@ export class SharedWorkerTransport implements MemberTransport {
   #wasReady = false;
   #mustLeave = false;
   #clusterId: string | undefined;
+  /** The last cluster that a recovery was seen to replace while there was no host. */
+  #replacedId: string | undefined;
   /** The member, if this process is the host. */
   #member: EtcdServer | undefined;
 
@@ -153,7 +157,8 @@ export class SharedWorkerTransport implements MemberTransport {
       const member = host?.instance === confirmed && host !== undefined ? this.#usableMember(host) : undefined;
       confirmed = host?.instance ?? confirmed;
       if (member !== undefined) {
-        this.#requireSameCluster(member);
+        // Only a recovery changes the cluster of a running host.
+        if (connected !== confirmed) this.#requireSameCluster(member);
         this.#setFacts(member);
         if (connected !== confirmed) this.#connect(channelTo(member.workerAccess));
         connected = confirmed;
@@ -161,6 +166,7 @@ export class SharedWorkerTransport implements MemberTransport {
       } else if (host !== undefined) {
         this.#channel.switchTo(undefined);
         connected = undefined;
+        await this.#lookForRecovery();
         const user = `process ${host.pid} on ${host.hostname} uses ${this.#options.dataDirectory}`;
         this.#setWaitingFor(host.waitingFor === undefined ? user : `${user}: ${host.waitingFor}`);
       }
@@ -194,6 +200,7 @@ export class SharedWorkerTransport implements MemberTransport {
       if (!isServing && reason !== undefined && !signal.aborted) report(undefined, reason);
     };
     report(undefined, "the member is starting");
+    await this.#lookForRecovery();
     const { onWarning } = this.#events;
     const member = await this.#options.hosting.start({ signal, knownCluster: this.#clusterId, onWaiting, onWarning });
     this.#member = member;
@@ -264,6 +271,7 @@ export class SharedWorkerTransport implements MemberTransport {
   #setFacts(facts: MemberFacts): void {
     const before = this.identity?.leader;
     this.identity = facts;
+    this.#clusterId = facts.clusterId;
     if (facts.leader !== undefined && facts.leader !== before) this.#events.onLeaderChanged(facts.leader);
   }
 
@@ -273,9 +281,14 @@ export class SharedWorkerTransport implements MemberTransport {
     this.waitingFor = reason;
   }
 
+  async #lookForRecovery(): Promise<void> {
+    const id = this.#clusterId;
+    if (id !== undefined && (await this.#options.hosting.isLeaving(id))) this.#replacedId = id;
+  }
+
   #requireSameCluster({ clusterId }: Pick<MemberFacts, "clusterId">): void {
     this.#clusterId ??= clusterId;
-    if (clusterId === this.#clusterId) return;
+    if (clusterId === this.#clusterId || this.#replacedId === this.#clusterId) return;
     const { dataDirectory } = this.#options;
     const message = `this process has used cluster ${this.#clusterId}, but ${dataDirectory} now belongs to ${clusterId}; restart it to use that one`;
     throw new ServerFailedError("other-history", message);

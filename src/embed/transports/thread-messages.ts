@@ -36,7 +36,7 @@ export type FromThread =
   | { readonly is: "ready" }
   | { readonly is: "not-ready"; readonly error: ErrorFacts }
   | { readonly is: "failed"; readonly error: ErrorFacts }
-  | { readonly is: "status"; readonly status: EtcdStatus; readonly id: string }
+  | { readonly is: "status"; readonly status: EtcdStatus; readonly id: string; readonly clusterId: string }
   | { readonly is: "leader"; readonly leader: string | undefined; readonly isLeader: boolean; readonly changed: boolean }
   | { readonly is: "waiting"; readonly reason: string | undefined }
   | { readonly is: "handed-over"; readonly hasLeft: boolean }

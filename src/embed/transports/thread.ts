@@ -133,7 +133,7 @@ export class ThreadTransport implements MemberTransport {
         this.#events.onFailed(errorFrom(message.error) as ServerFailedError);
         return;
       case "status":
-        this.identity &&= { ...this.identity, id: message.id };
+        this.identity &&= { ...this.identity, id: message.id, clusterId: message.clusterId };
         if (message.status === "ready" || message.status === "waiting") this.status = message.status;
         return;
       case "leader":

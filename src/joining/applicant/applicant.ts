@@ -20,7 +20,8 @@ import {
   type Responses,
   serveJoin,
 } from "../protocol.ts";
-import { type ReplicaRecord, readRecord, writeRecord } from "../replica-record.ts";
+import type { Recovery, Verdict } from "../recovery.contract.ts";
+import type { ReplicaFile, ReplicaRecord } from "../replica-record.ts";
 import { hasAddress, serviceMismatch } from "../service.ts";
 import { type ApplicantStep, applicantStep, founderOf } from "./applicant-step.ts";
 import { RecentUrls } from "./recent-urls.ts";
@@ -31,29 +32,43 @@ const KEEP_MS = 10_000;
 const DEFAULT_TOKEN = "etcd-cluster";
 const PAUSE_MIN_MS = 25;
 const PAUSE_MAX_MS = 500;
+/** Many replicas may start together on little CPU, so each one sends less often. */
+const PAUSE_MS_PER_FOUNDER = 30;
+/** A busy leader may miss a few requests. After this, the others get them too. */
+const LEADER_MS = 4000;
 /** The steps of an ordinary start take less, and are not worth a warning. */
 const QUIET_MS = 1000;
 
-type Outcome = Extract<Decision, { outcome: "join" }> | { readonly outcome: "found"; readonly token: string };
+type Outcome =
+  | Extract<Decision, { outcome: "join" }>
+  | { readonly outcome: "found"; readonly token: string }
+  | { readonly outcome: "recover" };
 
 interface Site {
   readonly config: ServerConfig;
   readonly deps: ServerDependencies;
   readonly joinClient: JoinClient;
   readonly transport: Pick<PeerTransport, "serveApplicant">;
+  /** A standby's flags name its cluster, so it has no file. */
+  readonly file: ReplicaFile | undefined;
+  readonly recovery: Recovery | undefined;
 }
 
-/** Reads a replica's record, so the directory must be locked. */
-export async function applicantAt(site: Site): Promise<Applicant> {
-  const { deps, joinClient } = site;
-  const record = joinClient.replica === undefined ? undefined : await readRecord(site);
+export function applicantAt(site: Site): Applicant {
+  const { deps, joinClient, recovery } = site;
+  const record = site.file?.record;
   const config = record === undefined ? site.config : replicaFlags(site.config, record.founding);
   return {
     config,
     canApply: joinClient.hasNetwork,
+    recovery: recovery?.pending(),
     asFounder: () => replicaFlags(config, newClusterToken(config, deps)),
     async place(founding) {
-      const placed = await new Application({ ...site, config }, record, founding).run();
+      const placed = await new Application({ ...site, config }, record, founding).run().catch(async (error: unknown) => {
+        await recovery?.close();
+        throw error;
+      });
+      if (placed.outcome === "recover") return placed;
       if (placed.outcome === "join") return { outcome: "join", identity: identityFromJson(placed.identity), byLog: placed.byLog === true };
       while ((await founding.prepare?.()) === false);
       return { outcome: "found", config: replicaFlags(config, placed.token) };
@@ -74,6 +89,8 @@ class Application {
   /** Members of 8cbfb4d1 whose DNS name resolves to this process. */
   readonly #announcers: RecentUrls;
   #contactedBy: string | undefined;
+  /** Where and when the leader last responded. Only it can admit this process. */
+  #leader: { readonly url: string; readonly atMs: number } | undefined;
 
   constructor(options: Site, stored: ReplicaRecord | undefined, { restored, prepare }: Founding) {
     const { deps, joinClient } = options;
@@ -83,27 +100,30 @@ class Application {
     this.#options = options;
     this.#restored = restored;
     this.#prepare = prepare;
-    this.#record = known === undefined ? record : { id: record.id, clusters: [known] };
+    const isRecovered = record.founding !== undefined && record.recovery !== undefined;
+    this.#record = known === undefined || isRecovered ? record : { id: record.id, clusters: [known] };
     this.#founders = new RecentUrls(deps.clock, KEEP_MS);
     this.#leads = new RecentUrls(deps.clock, KEEP_MS);
     this.#announcers = new RecentUrls(deps.clock, KEEP_MS);
   }
 
   async run(): Promise<Outcome> {
-    const { deps, joinClient, transport } = this.#options;
+    const { deps, joinClient, transport, recovery } = this.#options;
     const replica = this.#replica;
     if (this.#record.founding !== undefined) return { outcome: "found", token: this.#record.founding };
     if (replica !== undefined && !hasPeers(replica)) return this.#foundAlone();
     if (!joinClient.hasNetwork) throw new BootstrapError("a standby joins over the peer URLs, so it cannot use a custom transport");
     transport.serveApplicant?.({
-      onJoinRequest: (json) => serveJoin(json, joinClient.instance, (request) => this.#respond(request)),
+      onJoinRequest: (json) => serveJoin(json, joinClient.instance, (request) => this.#respond(request), recovery),
       onContact: (sender, how) => this.#onContact(sender, how),
     });
     const startedMs = deps.clock.monotonicMs();
     let step: ApplicantStep | undefined;
     let progressMs = startedMs;
     for (;;) {
-      step = await this.#round(step?.applyTo, deps.clock.monotonicMs() - startedMs >= LISTEN_MS);
+      const next = await this.#round(step?.applyTo, deps.clock.monotonicMs() - startedMs >= LISTEN_MS);
+      if (next === "recover") return { outcome: "recover" };
+      step = next;
       const { record, action } = step;
       // It prepares before the pledges, because a founder that is lost after them blocks the others.
       if (record.pledge?.to === record.id && this.#record.pledge === undefined && (await this.#prepare?.()) === false) continue;
@@ -115,31 +135,62 @@ class Application {
       const stuckMs = deps.clock.monotonicMs() - progressMs;
       if (stuckMs >= QUIET_MS) joinClient.report(action.reason);
       const pauseMs = action.reason === undefined ? PAUSE_MAX_MS / 4 : PAUSE_MIN_MS + stuckMs / 2;
-      await pause(deps.clock, Math.min(PAUSE_MAX_MS, pauseMs), undefined);
+      await pause(
+        deps.clock,
+        Math.max(Math.min(PAUSE_MAX_MS, pauseMs), PAUSE_MS_PER_FOUNDER * (this.#founders.urls().length - 3)),
+        undefined,
+      );
     }
   }
 
-  async #round(clusterId: string | undefined, hasListened: boolean): Promise<ApplicantStep> {
-    const { config, deps, joinClient } = this.#options;
+  async #round(clusterId: string | undefined, hasListened: boolean): Promise<ApplicantStep | "recover"> {
+    const { config, deps, joinClient, recovery } = this.#options;
     const [replica, ownUrls] = [this.#replica, config.initialAdvertisePeerUrls];
     const seeds = await joinClient.seeds();
     this.#founders.add(seeds);
     const founders = replica?.dns === undefined ? seeds : this.#founders.urls().sort();
-    const received = await joinClient.send([...founders, ...ownUrls, ...this.#leads.urls()], { clusterId, restored: this.#restored });
+    const state = { clusterId, restored: this.#restored, recovery: recovery?.status() };
+    const received = await joinClient.send(
+      this.#leader === undefined ? [...founders, ...ownUrls, ...this.#leads.urls()] : [this.#leader.url],
+      state,
+    );
     const responses: Responses = new Map([...received].map(([url, response]) => [url, this.#checked(url, response, seeds)]));
     for (const { cluster } of fromMembers(responses)) this.#leads.add(cluster.peerUrls);
     if (replica === undefined && fromMembers(responses).length === 0) {
       return { record: this.#record, action: { outcome: "wait", reason: "no member of --initial-cluster has responded" } };
     }
-    return applicantStep(this.#record, {
+    recovery?.onResponses(responses);
+    const successor = recovery?.successorIn(responses, this.#record.clusters);
+    if (successor !== undefined) await this.#store({ id: this.#record.id, clusters: [successor] });
+    const verdict = await this.#verdict();
+    if (verdict.outcome === "recover") return "recover";
+    const step = applicantStep(this.#record, {
       ...{ ownUrls, founders, responses, restored: this.#restored },
       // An address that made contact during this round has not been checked yet.
       hasListened: hasListened && this.#leads.urls().every((url) => responses.has(url)),
       expect: replica?.dns?.expect ?? founders.length,
       contactedBy: this.#contactedBy === undefined ? [] : [this.#contactedBy],
-      bootstrap: replica?.bootstrap === true,
+      bootstrap: replica?.bootstrap === true && verdict.outcome === "no-record",
       nonce: deps.random.bits64().toString(16),
     });
+    this.#followLeader(responses, step.applyTo);
+    if (verdict.outcome !== "wait" || verdict.reason === undefined || step.action.outcome !== "wait") return step;
+    const ofMember = step.applyTo === undefined ? undefined : step.action.reason;
+    return { ...step, action: { outcome: "wait", reason: ofMember === undefined ? verdict.reason : `${ofMember}; ${verdict.reason}` } };
+  }
+
+  #followLeader(responses: Responses, applyTo: string | undefined): void {
+    const atMs = this.#options.deps.clock.monotonicMs();
+    const [url] = [...responses].find(([, one]) => "cluster" in one && one.cluster.fromLeader && one.cluster.id === applyTo) ?? [];
+    const last = responses.get(this.#leader?.url ?? "");
+    const isBusy = last?.outcome === "silent" && last.reason === "no response" && atMs - (this.#leader?.atMs ?? 0) < LEADER_MS;
+    if (!isBusy) this.#leader = url === undefined ? undefined : { url, atMs };
+  }
+
+  /** An operator's restore into this directory comes before any recovery. */
+  async #verdict(): Promise<Verdict> {
+    const { recovery } = this.#options;
+    return recovery === undefined || this.#restored !== undefined ? { outcome: "no-record" } : recovery.withoutData(this.#record.clusters);
   }
 
   /** etcd and earlier releases state no service, so several facts together must stand in for it. */
@@ -187,7 +238,7 @@ class Application {
     if (how === "announcement") this.#announcers.add(peerUrls);
   }
 
-  #foundAlone(): Promise<Outcome> {
+  async #foundAlone(): Promise<Outcome> {
     const [{ dataDirectory }, replica] = [this.#options.config, this.#replica];
     const because =
       replica?.knownCluster !== undefined
@@ -195,8 +246,14 @@ class Application {
         : this.#record.clusters.length > 0
           ? `it belonged to cluster ${this.#record.clusters}; if that is gone for good, empty the directory`
           : replica?.bootstrap === false && "bootstrap is disabled";
-    if (because === false || this.#restored !== undefined) return this.#found();
-    throw new BootstrapError(`${dataDirectory} has no data, and no new cluster is created because ${because}`);
+    if (because !== false && this.#restored === undefined)
+      throw new BootstrapError(`${dataDirectory} has no data, and no new cluster is created because ${because}`);
+    for (;;) {
+      const verdict = await this.#verdict();
+      if (verdict.outcome !== "wait") return verdict.outcome === "recover" ? verdict : this.#found();
+      this.#options.joinClient.report(verdict.reason);
+      await pause(this.#options.deps.clock, PAUSE_MAX_MS / 4, undefined);
+    }
   }
 
   async #found(): Promise<Outcome> {
@@ -207,10 +264,10 @@ class Application {
     return { outcome: "found", token };
   }
 
-  /** Returns true if the record has changed. A standby's flags name its cluster, so it has no file. */
+  /** Returns true if the record has changed. */
   async #store(record: ReplicaRecord): Promise<boolean> {
     if (JSON.stringify(record) === JSON.stringify(this.#record)) return false;
-    if (this.#replica !== undefined) await writeRecord(this.#options, record);
+    await this.#options.file?.update(() => record);
     this.#record = record;
     return true;
   }

@@ -101,6 +101,15 @@ export class Admissions {
     return this.decide(request);
   }
 
+  /** A member of a replaced cluster admits no process, and is no founder either. */
+  respondAsSuperseded({ service, clusterId }: JoinRequest): JoinResponse {
+    const { peers, memberId } = this.#member;
+    const own = this.#replica?.service;
+    const reason = service && own && serviceMismatch(service, own, peers.runningUrls());
+    if (reason !== undefined && clusterId !== hexId(this.#member.clusterId)) return { outcome: "other-service", reason };
+    return { outcome: "no-cluster", founder: { id: hexId(memberId), knowsCluster: true } };
+  }
+
   /** For a request that belongs to this cluster. */
   decide(request: JoinRequest): MemberResponse {
     const { state, consensus, clusterId, memberId, config, peers } = this.#member;

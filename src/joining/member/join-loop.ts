@@ -9,30 +9,33 @@ import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { hexId, type MemberId, NO_MEMBER, type Term } from "../../base/ids.ts";
 import { CallDeadline } from "../../server/calls/call-deadline.ts";
 import { dataPathsOf } from "../../server/config/directories.ts";
-import { admissionMarker, writeHealMarker } from "../../server/directory/heal-marker.ts";
+import { admissionMarker, NEW_MEMBER, writeHealMarker } from "../../server/directory/heal-marker.ts";
 import { type Identity, identityFromJson, idFromHex } from "../../server/directory/identity-file.ts";
 import { asideNames } from "../../server/directory/set-aside.ts";
-import { ServerFailedError } from "../../server/failures/server-failed.ts";
-import type { Quarantine } from "../../server/healing/quarantine.ts";
+import { ServerFailedError, SupersededError } from "../../server/failures/server-failed.ts";
 import type { Intent } from "../../server/member/add-ons.contract.ts";
-import type { Parts } from "../../server/member/parts.ts";
 import { isLearner } from "../../server/member/parts.ts";
-import type { Peers } from "../../server/member/peers.ts";
+import type { ServingMember } from "../../server/wiring/add-ons.ts";
 import type { JoinClient } from "../join-client.ts";
 import type { Admissions } from "../leader/admissions.ts";
 import { fromMembers, hasPeers, type JoinRequest, type MemberResponse, mostDecisive, parseResponse, type Responses } from "../protocol.ts";
-import { readRecord, writeRecord } from "../replica-record.ts";
+import type { MemberRecovery, Recovery } from "../recovery.contract.ts";
+import type { ReplicaFile } from "../replica-record.ts";
 import { memberStep, rivalsIn } from "./member-step.ts";
 
-interface JoinLoopParts extends Parts<"startup" | "shutdown" | "consensus" | "publisher" | "backup"> {
-  readonly peers: Peers;
-  readonly quarantine: Quarantine;
+export interface JoinLoopOptions {
+  readonly client: JoinClient;
+  /** Only a replica has these two. */
+  readonly file: ReplicaFile | undefined;
+  readonly recovery: Recovery | undefined;
 }
 
 /** Less than the time for which a founder listens. */
 const REPLICA_ROUND_MS = 1000;
 /** A member that an operator has configured checks for its removal only after so many rounds. */
 const ROUNDS_ALONE = 10;
+/** The same for a replica without a vote, whose leader has its address and is usually just busy. */
+const LEARNER_ROUNDS_ALONE = 5;
 const POLL_MS = 50;
 const POLL_MAX_MS = 500;
 /** In election timeouts: how long a closing member waits for a leader, if a quorum is connected. */
@@ -47,7 +50,9 @@ export class JoinLoop {
   /** Whether its advertised URLs may replace those in the membership. */
   followsAddress: boolean;
   readonly client: JoinClient;
-  readonly #member: JoinLoopParts;
+  readonly recovery: MemberRecovery | undefined;
+  readonly #options: JoinLoopOptions;
+  readonly #member: ServingMember;
   readonly #admissions: () => Admissions | undefined;
   readonly #hasPeers: boolean;
   /** Stops the member as removed. Defined once it knows of its removal. */
@@ -60,11 +65,15 @@ export class JoinLoop {
   /** Why the leader has not let this learner serve yet. */
   #unsettled: string | undefined;
   #rivals: string | undefined;
+  /** The ID of the responding cluster that has replaced this one. */
+  #successor: string | undefined;
   /** The leader of this term speaks the join protocol. */
   #managedTerm: Term = 0;
   #tookOverMs = Number.NEGATIVE_INFINITY;
 
-  constructor(member: JoinLoopParts, client: JoinClient, admissions: () => Admissions | undefined) {
+  constructor(member: ServingMember, options: JoinLoopOptions, admissions: () => Admissions | undefined) {
+    const { client } = options;
+    this.#options = options;
     this.#admissions = admissions;
     this.#member = member;
     this.client = client;
@@ -72,6 +81,11 @@ export class JoinLoop {
     this.#hasPeers = replica !== undefined && hasPeers(replica);
     this.followsAddress = this.#hasPeers && replica?.isStandalone === false;
     if (replica !== undefined) member.consensus.leadership.onChanged(() => void (this.#hasResumed && this.#report()));
+    this.recovery = options.recovery?.attach(member, this);
+  }
+
+  get isClosing(): boolean {
+    return this.intent !== undefined;
   }
 
   get hasResumed(): boolean {
@@ -82,11 +96,20 @@ export class JoinLoop {
     const { timers, config, shutdown } = this.#member;
     if (shutdown.stopped !== undefined || !this.#canRejoin) return;
     timers.after(this.client.replica === undefined ? config.electionMs : REPLICA_ROUND_MS, () => {
-      this.#roundsAlone = this.#hasLeader ? 0 : this.#roundsAlone + 1;
+      this.#roundsAlone = this.hasLeader ? 0 : this.#roundsAlone + 1;
       this.#report();
       this.start();
     });
-    if (this.client.replica !== undefined || this.#giveUp !== undefined || this.#roundsAlone >= ROUNDS_ALONE) void this.#round();
+    if (this.#isRoundDue) void this.#round();
+  }
+
+  get #isRoundDue(): boolean {
+    if (this.#giveUp !== undefined || this.recovery?.isSuperseded === true) return true;
+    if (this.client.replica === undefined) return this.#roundsAlone >= ROUNDS_ALONE;
+    // Until it has the data, a new member does not know that it is a learner.
+    const isNew = this.#member.booted.healing === NEW_MEMBER && this.#member.quarantine.healer !== undefined;
+    const waits = isNew || (this.#hasResumed && isLearner(this.#member) && !this.hasLeader);
+    return !waits || this.#roundsAlone >= LEARNER_ROUNDS_ALONE;
   }
 
   /** This member was removed. It joins again, or `stop` is called. */
@@ -101,37 +124,40 @@ export class JoinLoop {
   /** Reports why the member cannot serve, or that it can. One round without a leader is an election. */
   #report(): void {
     const { startup } = this.#member;
-    if (this.#hasLeader) this.#roundsAlone = 0;
+    if (this.hasLeader) this.#roundsAlone = 0;
     const waits = this.#giveUp !== undefined || (this.client.replica !== undefined && (!this.#hasResumed || this.#roundsAlone > 1));
-    this.client.report(waits ? (this.#reason ?? this.#unsettled ?? this.#rivals ?? startup.obstacle) : undefined);
+    const isFenced =
+      this.recovery?.isSuperseded === true ||
+      (this.hasLeader && this.#member.publisher.published && this.#member.whyFenced() !== undefined);
+    const obstacle = isFenced || !waits ? undefined : (this.#unsettled ?? this.#rivals ?? startup.obstacle);
+    const reasons = [this.#reason ?? obstacle, this.recovery?.advice];
+    this.client.report(waits || isFenced ? reasons.filter((one) => one !== undefined).join("; ") : undefined);
   }
 
   /**
    * Resolves when a replica that has caught up may serve. A learner first takes the vote that the
    * leader has for it, so a deploy that waits for readiness never outruns the voters.
    */
-  async untilResumed(): Promise<void> {
+  async untilResumed(file: ReplicaFile): Promise<void> {
     const member = this.#member;
     const wasLearner = isLearner(member);
     const fail = (error: unknown): never => {
       member.shutdown.onError(error);
       throw member.shutdown.stopped;
     };
-    const record = await readRecord(member).catch(fail);
+    const { record } = file;
     const cluster = hexId(member.clusterId);
     const isConfirmed = record.clusters.includes(cluster);
-    for (let pauseMs = POLL_MS; !(await this.#mayResume(isConfirmed, wasLearner)); pauseMs = Math.min(POLL_MAX_MS, pauseMs * 1.2)) {
+    const isFenced = (): boolean => member.whyFenced() !== undefined;
+    for (let pauseMs = POLL_MS; ; pauseMs = Math.min(POLL_MAX_MS, pauseMs * 1.2)) {
+      if (!isFenced() && (await this.#mayResume(isConfirmed, wasLearner)) && !isFenced()) break;
       await pause(member.deps.clock, pauseMs, undefined);
       if (member.shutdown.stopped !== undefined) throw member.shutdown.stopped;
     }
     if (member.shutdown.stopped !== undefined) throw member.shutdown.stopped;
     // A store of one machine has not met the other replicas that it may get later.
     const clusters = this.#hasPeers ? [cluster] : record.clusters;
-    if (record.founding !== undefined || record.clusters.join() !== clusters.join()) {
-      const writing = writeRecord(member, { id: record.id, clusters }).catch(fail);
-      member.shutdown.waitForMarker(Promise.allSettled([writing]));
-      await writing;
-    }
+    await file.update((now) => (this.recovery?.isSuperseded === true ? now : { id: now.id, clusters })).catch(fail);
     this.#hasResumed = true;
     this.#unsettled = undefined;
     this.#report();
@@ -139,20 +165,35 @@ export class JoinLoop {
 
   /** Waits until the quorum does not depend on this member. Returns true if it has left. */
   async handOver(intent: Intent, withinMs: number): Promise<boolean> {
-    const { deps, config, shutdown, consensus, quarantine, backup } = this.#member;
+    const { deps, backup } = this.#member;
     const startedMs = deps.clock.monotonicMs();
     // Only the leader uploads, and the next one may be closing too.
-    if (shutdown.stopped === undefined) await backup?.flush();
+    if (this.#counts) await backup?.flush(false);
     this.intent = intent;
+    const consent = this.#hasPeers ? await this.#requestConsent(intent, startedMs + withinMs) : { hasLeft: false, isLast: true };
+    this.isStopping = true;
+    if (consent?.hasLeft === true || this.#giveUp !== undefined) return true;
+    if (!this.#counts) return false;
+    // Without a leader, each replica may be the last one.
+    const isSaved = (consent === undefined ? !this.hasLeader : consent.isLast) === true ? await backup?.drain(startedMs) : undefined;
+    if (consent !== undefined) await this.recovery?.onConsent(isSaved);
+    return false;
+  }
+
+  /** False for a member on which no quorum and no backup depends. */
+  get #counts(): boolean {
+    const { shutdown, quarantine } = this.#member;
+    return (shutdown.stopped ?? this.#giveUp ?? quarantine.healer) === undefined && this.recovery?.isSuperseded !== true;
+  }
+
+  async #requestConsent(intent: Intent, untilMs: number): Promise<{ hasLeft: boolean; isLast?: boolean } | undefined> {
+    const { deps, config, consensus } = this.#member;
     let heardMs = deps.clock.monotonicMs();
-    let hasLeft = false;
-    // A member in quarantine counts in no quorum.
-    while (shutdown.stopped === undefined && this.#giveUp === undefined && quarantine.healer === undefined) {
+    while (this.#counts) {
       const response = await this.#requestFromLeader();
       if (response?.outcome === "stop") {
-        hasLeft = response.hasLeft;
         // The leader of a later term may count on this member already.
-        if (hasLeft || response.term === consensus.driver.term || response.cluster.unchecked !== undefined) break;
+        if (response.hasLeft || response.term === consensus.driver.term || response.cluster.unchecked !== undefined) return response;
       }
       // Such a leader would take this member's vote if it waited any longer.
       const wouldShrink = response?.cluster.fromLeader === true && response.cluster.canKeepVoters !== true;
@@ -162,15 +203,14 @@ export class JoinLoop {
       // A vote that never returns may cost the quorum for good, so its holder waits as long as it may.
       const isPatient = intent === "leave" && !isLearner(this.#member);
       const isLeaderless = nowMs - heardMs > config.electionMs * (this.#reachesQuorum ? ELECTIONS_MAX : 1);
-      if (nowMs - startedMs > withinMs || (isLeaderless && !isPatient)) {
+      if (nowMs > untilMs || (isLeaderless && !isPatient)) {
         const reason = response !== undefined && "reason" in response ? response.reason : "no leader responds";
         deps.logger.warn({ reason }, "closing without the leader's consent; the cluster may need this member's data directory");
         break;
       }
       await pause(deps.clock, POLL_MS, undefined);
     }
-    this.isStopping = true;
-    return hasLeft || this.#giveUp !== undefined;
+    return undefined;
   }
 
   /** A member in memory has no place to keep its new id across the restart. */
@@ -183,8 +223,9 @@ export class JoinLoop {
     return replica !== undefined && !(replica.isStandalone && this.#hasResumed);
   }
 
-  get #hasLeader(): boolean {
+  get hasLeader(): boolean {
     const { leader, isLeader } = this.#member.consensus.driver;
+    if (this.recovery?.isSuperseded === true) return false;
     return isLeader || (leader !== NO_MEMBER && this.#member.transport.activeSince(leader) !== undefined);
   }
 
@@ -211,15 +252,19 @@ export class JoinLoop {
 
   async #round(): Promise<Responses> {
     const { shutdown, deps, observer } = this.#member;
-    const responses = await this.#send(await this.#targets());
-    if (shutdown.stopped !== undefined || this.intent !== undefined) return responses;
+    const isSuperseded = (): boolean => this.recovery?.isSuperseded === true;
+    if (isSuperseded()) return this.#applyToSuccessor();
+    const received = await this.#send(await this.#targets());
+    if (shutdown.stopped !== undefined || this.intent !== undefined) return received;
+    const responses = this.#options.recovery?.onResponses(received) ?? received;
+    if (isSuperseded()) return responses;
     const rivals = this.client.replica === undefined ? undefined : rivalsIn(responses);
     if (rivals !== undefined && rivals !== this.#rivals) {
       deps.logger.error({ reason: rivals }, "this service has two clusters");
       observer.onWarning?.("HOLDFAST_TWO_CLUSTERS", rivals);
     }
     this.#rivals = rivals;
-    const step = memberStep({ isRemoved: this.#giveUp !== undefined, hasLeader: this.#hasLeader, returns: this.#returns }, responses);
+    const step = memberStep({ isRemoved: this.#giveUp !== undefined, hasLeader: this.hasLeader, returns: this.#returns }, responses);
     this.#reason = step.outcome === "wait" ? step.reason : undefined;
     if (step.outcome === "join") this.#restartAs(identityFromJson(step.identity));
     else if (step.outcome === "resume" && this.#hasResumed) await this.#ensureManaged();
@@ -231,11 +276,30 @@ export class JoinLoop {
     return responses;
   }
 
+  /** It applies as a replica without data, and keeps its data in place until it is admitted. */
+  async #applyToSuccessor(): Promise<Responses> {
+    const { shutdown, clusterId } = this.#member;
+    const { recovery } = this.#options;
+    const state = { clusterId: this.#successor, recovery: recovery?.status() };
+    const urls = [...(await this.#targets()), ...(this.recovery?.leads ?? [])];
+    const responses = await this.client.send(urls, state).catch((): Responses => new Map());
+    if (shutdown.stopped !== undefined || this.intent !== undefined) return responses;
+    recovery?.onResponses(responses);
+    const successor = recovery?.successorIn(responses, [hexId(clusterId)]);
+    const response = mostDecisive(fromMembers(responses).filter(({ cluster }) => cluster.id === successor));
+    // A round that began before the successor was known must not make the member forget it.
+    if (successor !== undefined || state.clusterId === this.#successor) this.#successor = successor;
+    this.#learnedUrls = response?.cluster.peerUrls ?? this.#learnedUrls;
+    this.#reason = response !== undefined && "reason" in response ? response.reason : undefined;
+    if (response?.outcome === "join") this.#restartAs(identityFromJson(response.identity));
+    return responses;
+  }
+
   async #targets(): Promise<readonly string[]> {
     const member = this.#member;
     const { peers, state, config, memberId } = member;
     const own = config.initialAdvertisePeerUrls;
-    if (!this.#hasLeader || this.#giveUp !== undefined) {
+    if (!this.hasLeader || this.#giveUp !== undefined) {
       const known = peers.ids().flatMap((id) => peers.urlsOf(id));
       return [...(await this.client.seeds()), ...known, ...this.#learnedUrls].filter((url) => !own.includes(url));
     }
@@ -309,10 +373,11 @@ export class JoinLoop {
     return responses;
   }
 
-  #state(): Pick<JoinRequest, "clusterId" | "member"> {
+  #state(): Pick<JoinRequest, "clusterId" | "member" | "recovery"> {
     const { memberId, clusterId, consensus, publisher, config } = this.#member;
     return {
       clusterId: hexId(clusterId),
+      recovery: this.#options.recovery?.status(),
       member: {
         id: hexId(memberId),
         commitIndex: consensus.driver.commit,
@@ -327,13 +392,19 @@ export class JoinLoop {
   #restartAs(identity: Identity): void {
     const { shutdown, config, deps, memberId, consensus } = this.#member;
     const paths = dataPathsOf(config);
-    const reason = `member ${hexId(memberId)} was removed; it rejoins as ${hexId(identity.memberId)}`;
+    const isSuperseded = this.recovery?.isSuperseded === true;
     const isCompared = consensus.driver.commit === 0 || (consensus.guard.historyIdentity !== undefined && identity.history !== undefined);
     const marking = asideNames(deps.disk, paths)
-      .then((taken) => writeHealMarker(deps.disk, paths.member, admissionMarker(identity, isCompared ? "replaced" : "kept", taken)))
+      .then((taken) =>
+        writeHealMarker(deps.disk, paths.member, admissionMarker(identity, isCompared && !isSuperseded ? "replaced" : "kept", taken)),
+      )
       // The next instance requests its admission again.
       .catch((error: unknown) => deps.logger.warn({ error: String(error) }, "failed to record the new member id"));
     shutdown.waitForMarker(marking);
-    shutdown.fail(new ServerFailedError("replaced", reason));
+    shutdown.fail(
+      isSuperseded
+        ? new SupersededError(`this replica joins the recovered cluster ${hexId(identity.clusterId)}`)
+        : new ServerFailedError("replaced", `member ${hexId(memberId)} was removed; it rejoins as ${hexId(identity.memberId)}`),
+    );
   }
 }

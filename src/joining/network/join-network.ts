@@ -30,7 +30,8 @@ export function httpJoinNetwork(
     if (json === undefined) return unmanaged.respond(url, request, options);
     const response = parseResponse(json);
     if (response.outcome !== "wait" || response.needsRoot !== true || access === undefined) return response;
-    return { ...(await unmanaged.addAsRoot(url, request, options)), cluster: response.cluster };
+    const { outcome: _outcome, reason: _reason, needsRoot: _needsRoot, ...ofResponder } = response;
+    return { ...(await unmanaged.addAsRoot(url, request, options)), ...ofResponder };
   }
 
   return {

@@ -63,18 +63,19 @@ export function secretDigest(secret: string): string {
 }
 
 /** `--backup-adopt` names one cluster, so that a forgotten setting adopts no other. */
-export function isAdopted({ generation }: ClusterRecord, adopt: string | undefined): boolean {
-  return adopt === generation.cluster.slice(0, 8);
+export function adoptionValue({ generation }: ClusterRecord): string {
+  return `cluster-${generation.cluster.slice(0, 8)}`;
 }
 
-export function adoptionOption({ generation }: ClusterRecord): string {
-  const value = generation.cluster.slice(0, 8);
+export function adoptionOption(record: ClusterRecord): string {
+  const value = adoptionValue(record);
   return `backupAdopt: "${value}" (--backup-adopt=${value})`;
 }
 
 /** Undefined if the record is of the same service, has one of its secrets, or is adopted. */
 export function whyForeign(record: ClusterRecord, { service, secrets }: Owner, adopt: string | undefined): string | undefined {
-  if (isAdopted(record, adopt) || secrets.some((one) => record.secrets.includes(one)) || isSameService(service, record)) return undefined;
+  if (adopt === adoptionValue(record) || secrets.some((one) => record.secrets.includes(one)) || isSameService(service, record))
+    return undefined;
   const owner = [...(record.service?.names ?? []), ...(record.service?.peers ?? [])].join() || "a single machine";
   const advice = `give this service its own backup URL, or take that backup over with ${adoptionOption(record)}`;
   return `the backup belongs to another service (${owner}); ${advice}`;

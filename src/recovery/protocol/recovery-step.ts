@@ -83,7 +83,7 @@ export function whyNotRecover(record: ClusterRecord, staleMs: number, survey: Su
   const failsOver = policy.failover && record.failover && survivors[0]?.data.hasEarlierRelease !== true;
   if (survivors.length > 0 && !failsOver) return `${policy.failover ? "failover is not active; " : ""}${quorumLossAdvice(policy)}`;
   if (staleMs < record.leaseMs) return `generation ${current.number} may still run; a recovery begins when its heartbeat has stopped`;
-  if (mayLackLastWrites(record, survivors) && staleMs < policy.volumeTimeoutMs) {
+  if (mayLackLastWrites(record, all) && staleMs < policy.volumeTimeoutMs) {
     const wait = `a recovery waits ${Math.round(policy.volumeTimeoutMs / 1000)} s for its volume`;
     return `the replica that closed last may have the only copy of some writes, so ${wait}; ${quorumLossAdvice(policy)}`;
   }
@@ -100,9 +100,9 @@ function areQuorum(survivors: readonly Survivor[]): boolean {
 }
 
 /** If the bucket was down at a full stop, only the replicas that closed earlier know of that stop. */
-function mayLackLastWrites({ stop, index }: ClusterRecord, survivors: readonly Survivor[]): boolean {
-  if (stop === undefined) return survivors.length > 0 && survivors.every(({ data }) => data.closedEarly);
-  return stop === "unsaved" && !survivors.some(({ data }) => data.index >= index);
+function mayLackLastWrites({ stop, term, index }: ClusterRecord, survivors: readonly Survivor[]): boolean {
+  if (stop === undefined) return survivors[0]?.data.closedEarly === true;
+  return stop === "unsaved" && !survivors.some(({ data }) => data.index >= index && data.term >= term);
 }
 
 /** A few new replicas that are cut off must not replace a cluster whose credentials have expired. */
@@ -120,7 +120,8 @@ export function newestSurvivor(current: Generation, survey: Survey, backup: Back
   if (newest === undefined || backup === undefined) return newest;
   const lead = rankIn(current, newest.generation.cluster) - rankIn(current, backup.cluster);
   // The backup's point is committed. A log that is longer but has an earlier term lacks it.
-  const hasPoint = newest.data.index >= backup.index && newest.data.term >= (backup.term ?? 0);
+  const { index, term, commit } = newest.data;
+  const hasPoint = backup.term === undefined ? commit >= backup.index : index >= backup.index && term >= backup.term;
   return lead > 0 || (lead === 0 && hasPoint) ? newest : undefined;
 }
 

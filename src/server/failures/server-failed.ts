@@ -7,7 +7,7 @@ import { EtcdError, GrpcCode } from "../../base/errors.ts";
  * - "storage": the disk or an fsync failed. A failed fsync is never retried.
  * - "invariant": a bug.
  * - "removed": it was removed from the cluster.
- * - "replaced": autopilot removed it. It can restart from the same directory as a standby.
+ * - "replaced": autopilot or a recovery replaced it. It can restart from the same directory.
  * - "state-lost": it lost acknowledged state and cannot be healed.
  * - "other-history": its data and the other members' have different histories.
  * - "duplicate": another process runs as this member.
@@ -33,10 +33,21 @@ export class ServerFailedError extends EtcdError {
   }
 }
 
+/** A recovery has replaced the whole cluster. */
+export class SupersededError extends ServerFailedError {
+  constructor(message: string) {
+    super("replaced", message);
+  }
+}
+
 /** What clients get after the failure "replaced", until the restart. They may retry at another member. */
 export class RejoiningError extends EtcdError {
   constructor(options?: { cause?: unknown }) {
-    super("rejoining", GrpcCode.Unavailable, "holdfast: autopilot replaced this member; it is restarting as a standby", options);
+    const message =
+      options?.cause instanceof SupersededError
+        ? "holdfast: a recovery replaced this member's cluster; it is restarting in the new one"
+        : "holdfast: autopilot replaced this member; it is restarting as a standby";
+    super("rejoining", GrpcCode.Unavailable, message, options);
     this.name = "RejoiningError";
   }
 }

@@ -6,13 +6,14 @@ import type * as api from "../../api/index.ts";
 import type { MemberChange } from "../../api/member-change.ts";
 import type { BackendBatch } from "../../backend/index.ts";
 import type { ClusterId, Revision } from "../../base/ids.ts";
-import type { ClusterReport, Vitals } from "../../doctor/doctor.contract.ts";
+import type { ClusterReport, RecoveryState, Vitals } from "../../doctor/doctor.contract.ts";
 import type { JoinHandlers } from "../../peer/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { ServerConfig, ServerDependencies } from "../config/config.ts";
 import type { Identity } from "../directory/identity-file.ts";
+import type { MemberData } from "./booted.ts";
 
-// -- joining (src/joining) and autopilot (src/autopilot) --
+// -- joining (src/joining), autopilot (src/autopilot) and recovery (src/recovery) --
 
 /** Finds a place in a cluster for a member that has none. */
 export interface Applicant {
@@ -20,6 +21,7 @@ export interface Applicant {
   readonly config: ServerConfig;
   /** False with a custom transport, whose peer URLs are only names. */
   readonly canApply: boolean;
+  readonly recovery?: PendingRecovery | undefined;
   /** The settings with which it would found a cluster of its own. */
   asFounder(): ServerConfig;
   /**
@@ -27,6 +29,16 @@ export interface Applicant {
    * @throws BootstrapError if the leader rejects the member; the reason why the start was canceled
    */
   place(founding: Founding): Promise<Placement>;
+}
+
+/** A replica has won the next generation of its service. Each step can be repeated after a crash. */
+export interface PendingRecovery {
+  /** The new cluster starts from this member's data, which `save` has not copied yet. */
+  readonly needsOwnData: boolean;
+  /** Without usable files, it gives the recovery up. */
+  save(files: Pick<MemberData, "storage" | "state"> | undefined): Promise<void>;
+  /** Moves any data aside, and writes the new cluster as a restore does. The files must be closed. */
+  found(): Promise<void>;
 }
 
 export interface Founding {
@@ -40,7 +52,9 @@ export type Placement =
   /** `config` lists the member as the only founder. */
   | { readonly outcome: "found"; readonly config: ServerConfig }
   /** `byLog`: the leader may be etcd, which cannot heal a member. */
-  | { readonly outcome: "join"; readonly identity: Identity; readonly byLog: boolean };
+  | { readonly outcome: "join"; readonly identity: Identity; readonly byLog: boolean }
+  /** The next inspection finds a pending recovery. */
+  | { readonly outcome: "recover" };
 
 /** "close": the member may return with its data. "leave": it is removed. */
 export type Intent = "close" | "leave";
@@ -60,6 +74,13 @@ export interface ClusterManager extends Pick<JoinHandlers, "onJoinRequest" | "on
   servesAsLearner?(): boolean;
   /** An entry for the errors of Status. */
   statusError?(): string | undefined;
+  /** Why the member must not serve, although it may have a quorum. Called for each request. */
+  whyFenced?(): string | undefined;
+  /** Another cluster has replaced this one, so the member takes no part in Raft. */
+  isSuperseded?(): boolean;
+  recoveryState?(): RecoveryState | undefined;
+  /** Resolves when it no longer uses the directory. */
+  close?(): Promise<void>;
   /** See `Server.handOver`. */
   handOver?(intent: Intent, withinMs: number): Promise<boolean>;
 }
@@ -118,8 +139,15 @@ export interface ContinuousBackup {
   onEntry(batch: BackendBatch): void;
   /** Resolves when the archive can be expected to have `revision`, after at most a second. */
   beforeCompaction(revision: Revision): Promise<void>;
-  /** Uploads the remaining changes before a graceful shutdown, for at most a few seconds. */
-  flush(): Promise<void>;
+  /** Uploads the remaining changes, for at most a few seconds. The final one warns if it fails. */
+  flush(isFinal: boolean): Promise<void>;
+  /**
+   * For the last replica to stop. It uploads, also without a quorum, until `--backup-flush-timeout`
+   * after `sinceMs`. True if the backup has all that the member has applied.
+   */
+  drain(sinceMs: number): Promise<boolean>;
+  /** The timeline of `status.archivedRevision`. */
+  readonly timeline: string | undefined;
   /** Resolves when the backup no longer reads the store. */
   close(): Promise<void>;
 }

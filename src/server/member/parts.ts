@@ -43,6 +43,8 @@ export interface MemberBase {
   /** Replaced when a snapshot is installed, so read it again after every `await`. */
   state: State;
   readonly autopilotActions: AutopilotActions;
+  /** See `ClusterManager.whyFenced`. */
+  whyFenced(): string | undefined;
 }
 
 export interface Consensus {

@@ -25,6 +25,12 @@ import type { SpaceGuard } from "../space/space-guard.ts";
 import type { State } from "../state/state.ts";
 import type { Access } from "./access.ts";
 
+export interface AdmitOptions {
+  readonly learnerMay?: boolean;
+  readonly healingMay?: boolean;
+  readonly fencedMay?: boolean;
+}
+
 export interface ServiceCore {
   readonly config: ServerConfig;
   readonly clock: Clock;
@@ -61,9 +67,10 @@ export interface ServiceCore {
   raftStatus(): RaftStatus;
   /**
    * Throws if the member cannot serve the call: it is stopped, is being healed (unless
-   * `healingMay`), is a learner (unless `learnerMay`), or has no leader and the call requires one.
+   * `healingMay`), is fenced (unless `healingMay` or `fencedMay`), is a learner (unless
+   * `learnerMay`), or has no leader and the call requires one.
    */
-  admit(context: CallContext, options?: { learnerMay?: boolean; healingMay?: boolean }): void;
+  admit(context: CallContext, options?: AdmitOptions): void;
   /** Why this running member cannot serve clients. Undefined if it can. */
   readonly outage: string | undefined;
   /** See `ClusterManager.statusError`. */

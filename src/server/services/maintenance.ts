@@ -127,7 +127,7 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
   }
 
   async function* snapshot(_request: api.SnapshotRequest, context: CallContext): AsyncGenerator<api.SnapshotResponse> {
-    core.admit(context, { learnerMay: true });
+    core.admit(context, { learnerMay: true, fencedMay: true });
     await core.access.requireRoot(context);
     // A backup should have every acknowledged write, but it must be possible without a quorum too.
     if (core.leader !== NO_MEMBER) await core.linearizable(endingOf(context))?.catch(() => undefined);

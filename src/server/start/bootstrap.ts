@@ -50,7 +50,7 @@ async function attempt(given: BootstrapOptions): Promise<MemberData | "inspect-a
     discovers: options.discoverCluster !== undefined,
     suspectsDisk: options.suspectsDisk === true,
   };
-  const { directory, files } = await inspect(options);
+  const { directory, files } = await inspect(options, applicant?.recovery);
   try {
     // The setting may be in a unit file from the first start, when there is nothing to force.
     if (config.forceNewCluster && !config.inMemory && isEmpty(directory))
@@ -58,7 +58,8 @@ async function attempt(given: BootstrapOptions): Promise<MemberData | "inspect-a
     const inquiry = new Inquiry(options, applicant);
     for (;;) {
       const plan = decide(settings, directory, inquiry.responses);
-      if (plan.kind !== "wait") return await execute(plan, { ...options, directory, files, restore: inquiry.restore });
+      if (plan.kind !== "wait")
+        return await execute(plan, { ...options, directory, files, restore: inquiry.restore, recovery: applicant?.recovery });
       await inquiry.gather(plan.question);
     }
   } catch (error) {

@@ -101,6 +101,8 @@ function directoriesOf(cluster: Cluster): Directory[] {
   ];
   return [
     ...dataOf(cluster).map((data) => ({ ...NO_FILES, data, spared: [98n as MemberId], owner: identity })),
+    ...dataOf(cluster).map((data): Directory => ({ ...NO_FILES, recovery: "save", identity, data })),
+    { ...NO_FILES, recovery: "found", data: { kind: "unopened" } },
     { ...NO_FILES, hasEtcdFiles: true, data: { kind: "unopened" } },
     { ...NO_FILES, interruptedRestore: "member", data: { kind: "unopened" } },
     { ...NO_FILES, interruptedRestore: "tool", data: { kind: "unopened" } },
@@ -137,7 +139,8 @@ function responsesTo(question: Question, { config, identity, own, others }: Clus
       return [{ matchedMembers: question.remote.members.map((member, at) => (at === 0 ? { ...member, name: "a" } : member)) }];
     case "placement": {
       const joins = BOTH.map((byLog) => ({ outcome: "join" as const, identity: admitted, byLog }));
-      const placement = settings.config.isReplica === true ? [...joins, { outcome: "found" as const, config }] : joins;
+      const placement =
+        settings.config.isReplica === true ? [...joins, { outcome: "found" as const, config }, { outcome: "recover" as const }] : joins;
       return product({ placement, backup: settings.restores ? ["restored" as const, null] : [null] });
     }
     case "backup":
@@ -198,6 +201,8 @@ const BREACHES: Readonly<Record<string, (start: Start) => boolean>> = {
     if ((plan.kind !== "heal" && plan.kind !== "join") || plan.marker?.phase !== "set-aside") return false;
     return plan.marker !== directory.marker && !isHealable(plan.marker.identity) && responses.placement?.outcome !== "join";
   },
+  "starts on its old data after a claim, or recovers from damaged data": ({ plan, directory: { recovery, data } }) =>
+    recovery !== undefined && (plan.kind !== "recover" || (plan.step === "save" && data.kind !== "open")),
   "spares other members than those of a running quorum": ({ plan, directory: { identity, spared }, responses }) => {
     if (plan.kind !== "restart" && plan.kind !== "force") return false;
     const expected = new Set([...(identity?.spared ?? []), ...spared, ...(responses.quorum?.others ?? [])]);
@@ -215,7 +220,7 @@ describe("the startup decision", () => {
       for (const [name, isBreach] of Object.entries(BREACHES)) if (!breaches.has(name) && isBreach(start)) breaches.set(name, start);
     }
     expect(breaches).toEqual(new Map());
-    expect([...kinds].sort()).toEqual(["clear", "force", "found", "heal", "join", "reject", "restart", "restore", "take-over"]);
+    expect([...kinds].sort()).toEqual(["clear", "force", "found", "heal", "join", "recover", "reject", "restart", "restore", "take-over"]);
   });
 
   const three = clusterOf(3);
@@ -225,7 +230,7 @@ describe("the startup decision", () => {
 
   it.each<[string, Cluster, Partial<ServerConfig>, Partial<Directory>, string]>([
     ["an empty single node", one, {}, {}, "found reject"],
-    ["an empty replica", three, { isReplica: true }, {}, "found join"],
+    ["an empty replica", three, { isReplica: true }, {}, "found join recover"],
     ["an empty standby", three, { standby: true }, {}, "join"],
     ["an empty added member", three, { initialClusterState: "existing" }, {}, "join reject"],
     ["etcd's files", three, {}, { hasEtcdFiles: true }, "take-over"],

@@ -6,7 +6,8 @@
  * - Only a directory without a member's data founds a cluster, restores a backup or joins by log.
  * - A member that may have lost acknowledged data does not vote among others before it is healed,
  *   unless it runs with `--unsafe-no-fsync`.
- * - Data is set aside only if the other voters are a quorum, or a leader has admitted the member.
+ * - Data is set aside only if the other voters are a quorum, a leader has admitted the member, or
+ *   the member has won a recovery.
  * - A member never reports their removal to members that it was forced beside. The report would stop
  *   their healthy quorum. It reports all other removals.
  */
@@ -42,10 +43,11 @@ export type Plan =
   /** Decide again when this question has its response. */
   | { readonly kind: "wait"; readonly question: Question }
   | { readonly kind: "reject"; readonly error: Error }
-  // These three change the directory, which is then inspected again.
+  // These four change the directory, which is then inspected again.
   | { readonly kind: "take-over" }
   | { readonly kind: "clear"; readonly leftovers: "restore" | "former-member" }
   | { readonly kind: "restore" }
+  | { readonly kind: "recover"; readonly step: "begin" | "save" | "give-up" | "found" }
   | { readonly kind: "found"; readonly identity: Identity }
   /** With a marker, the member waits in quarantine for a snapshot. Otherwise it gets the log. */
   | { readonly kind: "join"; readonly identity: Identity; readonly marker?: HealMarker }
@@ -77,6 +79,10 @@ function anyStart(facts: Facts): Plan {
   const { config, directory } = facts;
   const { identity, marker, data } = directory;
   if (directory.hasEtcdFiles) return { kind: "take-over" };
+  if (directory.recovery !== undefined) {
+    const isUsable = data.kind === "open" && data.mixed === undefined && data.gap?.kind !== "store-behind";
+    return { kind: "recover", step: directory.recovery === "save" && !isUsable ? "give-up" : directory.recovery };
+  }
   if (directory.interruptedRestore !== undefined) {
     const mayRepeat = directory.interruptedRestore === "member" && facts.restores;
     return mayRepeat ? { kind: "clear", leftovers: "restore" } : reject(errors.interruptedRestore(config));
@@ -131,6 +137,7 @@ function withoutData(facts: Facts, store: string): Plan {
 function applicant({ responses: { placement, backup } }: Facts): Plan {
   if (placement === undefined) return wait({ for: "placement" });
   if (placement.outcome === "join") return join(placement);
+  if (placement.outcome === "recover") return { kind: "recover", step: "begin" };
   return backup === "restored" ? { kind: "restore" } : { kind: "found", identity: foundingIdentity(placement.config) };
 }
 

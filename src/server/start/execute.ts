@@ -13,6 +13,7 @@ import { removeEarlierReplaced, setAside } from "../directory/set-aside.ts";
 import { removeSpared, writeSpared } from "../directory/spared-files.ts";
 import { FOUNDING_TERM, settledHistoryIdentity } from "../history-identity/history-identity.ts";
 import { FOUNDED_EMPTY, randomHistoryIdentity } from "../history-identity/new-identity.ts";
+import type { PendingRecovery } from "../member/add-ons.contract.ts";
 import type { MemberData } from "../member/booted.ts";
 import { peersOf } from "../member/peers.ts";
 import { appendDurably, type DataFiles, type OpenFiles } from "./data-files.ts";
@@ -26,6 +27,7 @@ interface Site extends BootstrapOptions {
   readonly directory: Directory;
   readonly files: DataFiles;
   readonly restore: FoundingRestore | undefined;
+  readonly recovery: PendingRecovery | undefined;
 }
 
 type PlanOf<Kind> = Extract<Plan, { kind: Kind }>;
@@ -41,6 +43,9 @@ export async function execute(plan: Exclude<Plan, { kind: "wait" }>, site: Site)
       await clear(site, plan);
       return "inspect-again";
     case "restore":
+      return "inspect-again";
+    case "recover":
+      await recover(site, plan);
       return "inspect-again";
     case "found":
       return found(site, plan);
@@ -62,6 +67,14 @@ async function clear({ config, deps: { disk } }: Site, { leftovers }: PlanOf<"cl
   await removeSpared(disk, memberDirectory(config));
   await disk.remove(`${memberDirectory(config)}/${IDENTITY_FILE}`);
   await removeHealMarker(disk, memberDirectory(config));
+}
+
+async function recover({ recovery, files, directory: { owner } }: Site, { step }: PlanOf<"recover">): Promise<void> {
+  if (step === "begin") return;
+  assert(recovery !== undefined, "the plan continues a recovery that has not begun");
+  if (step === "found") return recovery.found();
+  await recovery.save(step === "save" && owner !== undefined ? await files.use(owner) : undefined);
+  await files.close();
 }
 
 /** The log of a new cluster begins with its members, committed from the start and equal on all. */

@@ -17,6 +17,7 @@ import { readSpared } from "../directory/spared-files.ts";
 import { isDamage } from "../failures/damage.ts";
 import { FOUNDING_TERM, type HistoryIdentity } from "../history-identity/history-identity.ts";
 import { foundedOn } from "../history-identity/new-identity.ts";
+import type { PendingRecovery } from "../member/add-ons.contract.ts";
 import type { State } from "../state/state.ts";
 import { DataFiles } from "./data-files.ts";
 import type { BootstrapOptions } from "./options.ts";
@@ -24,6 +25,8 @@ import { type LogGap, logGapOf } from "./restore-log.ts";
 
 export interface Directory {
   readonly hasEtcdFiles: boolean;
+  /** The next step of a recovery that this replica has won. */
+  readonly recovery?: "save" | "found" | undefined;
   /** Who began a restore that did not finish. */
   readonly interruptedRestore: Restorer | undefined;
   /** The file `identity`. Undefined if it is missing or damaged. */
@@ -85,11 +88,17 @@ export function isEmpty({ hasEtcdFiles, interruptedRestore, identity, marker, da
 }
 
 /** `files` is open if the data is of the kind "open". */
-export async function inspect(options: BootstrapOptions): Promise<{ readonly directory: Directory; readonly files: DataFiles }> {
+export async function inspect(
+  options: BootstrapOptions,
+  pending: PendingRecovery | undefined,
+): Promise<{ readonly directory: Directory; readonly files: DataFiles }> {
   const { config, deps } = options;
   const { disk } = deps;
   const files = new DataFiles(options);
   if (config.inMemory) return { directory: EMPTY, files };
+  const recovery = pending && (pending.needsOwnData ? "save" : "found");
+  // The files may be half moved or half written.
+  if (recovery === "found") return { directory: { ...EMPTY, recovery, data: { kind: "unopened" } }, files };
   const hasEtcdFiles = (await options.takeover?.isNeeded()) === true;
   const interruptedRestore = await new RestoreMarker(disk, config).read();
   if (hasEtcdFiles || interruptedRestore !== undefined)
@@ -97,7 +106,7 @@ export async function inspect(options: BootstrapOptions): Promise<{ readonly dir
   const marker = await readHealMarker(disk, memberDirectory(config));
   const identity = await readIdentity(disk, memberDirectory(config), deps.logger);
   const asides = await asideNames(disk, dataPathsOf(config));
-  const found = { ...EMPTY, marker, identity, asides, spared: await readSpared(disk, memberDirectory(config)) };
+  const found: Directory = { ...EMPTY, recovery, marker, identity, asides, spared: await readSpared(disk, memberDirectory(config)) };
   if (!(await Wal.exists(disk, config.walDirectory))) {
     const hasFiles = ((await disk.list(snapshotDirectory(config))) ?? []).length > 0;
     // Even an empty directory gets its store now, so that a member that cannot open one fails before

@@ -15,3 +15,5 @@ export const DOWNGRADE_KEY = metaKey("downgrade");
 export const ETCD_RULES_KEY = metaKey("etcd-rules");
 /** The timeline of the continuous backup from which this cluster was restored. */
 export const RESTORED_FROM_KEY = metaKey("restored-from");
+/** The clusters that a recovery has replaced with this one. */
+export const GENERATION_KEY = metaKey("generation");

@@ -63,6 +63,7 @@ export function assemble(
     ids: new RequestIdGenerator(memberId, deps.random),
     state: booted.state,
     autopilotActions: new AutopilotActions({ ...deps, onAction: (kind) => observer.onAutopilotAction?.(kind) }),
+    whyFenced: () => whole.manager?.whyFenced?.(),
   };
   add(member, { startup: new Startup(assembled), shutdown: new Shutdown(assembled) });
   add(member, { installer: new SnapshotInstaller(assembled, { ...stateOptions, indexPlace: indexPlace(config, deps) }) });

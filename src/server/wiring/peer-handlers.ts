@@ -37,7 +37,7 @@ export interface PeerHandlerOptions {
   membership(): Membership;
   onRemoved(by: MemberId): void;
   onDuplicate(finding: string): void;
-  /** False during the checks at the start, when the member neither votes nor follows. */
+  /** False while the member neither votes nor follows, as during the checks at the start. */
   takesPart(): boolean;
   /** True if new log entries may be replicated to etcd members. */
   byEtcdRules(): boolean;
@@ -60,7 +60,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
   ): Uint8Array | Promise<Uint8Array> {
     if (!guard.admitsPeer(from, stamp)) throw new OtherHistoryError();
     const core = options.core();
-    core.admit({}, { learnerMay: true });
+    core.admit({}, { learnerMay: true, fencedMay: true });
     return kind === "lease-renew" ? keepAliveForPeer(core, body, endingOf(request)) : handle(core, from, kind, body, request);
   }
 

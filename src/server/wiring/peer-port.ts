@@ -25,7 +25,7 @@ export function peerHandlersOf(member: Member): PeerHandlers {
       // A learner that knows of the removal cannot help the voters commit it.
       member.consensus.ownRemoval.onRemoved(!membership.isRemoved(member.memberId) || confState.voters.includes(by));
     },
-    takesPart: () => member.startup.takesPart,
+    takesPart: () => member.startup.takesPart && manager?.isSuperseded?.() !== true,
     byEtcdRules: () => member.peers.amongEtcd,
     healer: () => member.quarantine.healer,
     onJoinRequest: (body) => utf8Bytes(manager?.onJoinRequest?.(utf8Text(body)) ?? ""),

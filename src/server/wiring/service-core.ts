@@ -4,13 +4,15 @@ import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { isReadFault } from "../../backend/index.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
+import { pause } from "../../base/async/waiting.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { CallDeadline } from "../calls/call-deadline.ts";
 import type { CallContext } from "../calls/services.contract.ts";
+import type { RaftRequest } from "../consensus/raft-request.ts";
 import { damageIn } from "../failures/damage.ts";
 import { isLearner, realWallMs } from "../member/parts.ts";
 import type { Access } from "../services/access.ts";
-import type { ServiceCore } from "../services/core.ts";
+import type { AdmitOptions, ServiceCore } from "../services/core.ts";
 import type { Reads } from "../services/reads.ts";
 import type { Writes } from "../services/writes.ts";
 import { FORMAT_LEVEL } from "../state/format-level.ts";
@@ -19,6 +21,8 @@ import type { Assembled, Built } from "./member.ts";
 import { type Member, rejectsAsLearner } from "./member.ts";
 
 type Earlier = Built<"consensus" | "watches" | "peers" | "quarantine" | "background" | "backup" | "admission">;
+
+const FENCE_POLL_MS = 50;
 
 export function createCore(
   member: Earlier,
@@ -61,7 +65,7 @@ export function createCore(
       return rejectsAsLearner(assembled());
     }
     get outage() {
-      return member.quarantine.outage;
+      return member.quarantine.outage ?? (assembled().publisher.published ? member.whyFenced() : undefined);
     }
     get pressure() {
       return member.background.space.pressure;
@@ -69,6 +73,10 @@ export function createCore(
     get commitIndex() {
       return driver.commit;
     }
+  }
+  /** The member may have been paused since it accepted the write. */
+  function unlessFenced<Result>(result: Result): Result | Promise<Result> {
+    return member.whyFenced() === undefined ? result : untilUnfenced(assembled()).then(() => result);
   }
   const fixed: Omit<ServiceCore, keyof Getters> = {
     config: member.config,
@@ -88,9 +96,12 @@ export function createCore(
     access,
     requestTimeoutMs: member.requestTimeoutMs,
     raftStatus: () => driver.status(),
-    admit: (context, options) => admit(assembled(), context, options?.learnerMay ?? false, options?.healingMay ?? false),
+    admit: (context, options) => admit(assembled(), context, options),
     linearizable: (signal) => reads.linearizable(signal),
-    propose: (request, context) => writes.propose(request, context),
+    propose:
+      member.config.isReplica === true
+        ? <Result>(request: RaftRequest, context: CallContext) => writes.propose<Result>(request, context).then(unlessFenced)
+        : (request, context) => writes.propose(request, context),
     proposeMemberChange: (change, context) => writes.proposeMemberChange(change, context),
     requestPeer: (to, kind, body, options) =>
       transport.request(to, kind, body, transport.takesEnding === true ? options : { signal: options.signal, token: options.token }),
@@ -101,14 +112,27 @@ export function createCore(
     reading: (signal, read) => readState(assembled(), signal, read),
     header: (revision) => ({ clusterId: member.clusterId, memberId: member.memberId, revision, raftTerm: driver.term }),
     report: (context) => assembled().diagnostics?.report(context) ?? Promise.reject(rpcError("unknown-method")),
-    // The core itself needs these two of its peers.
-    vitals: async () => ({ ...(await assembled().diagnostics?.vitals()), formatLevel: FORMAT_LEVEL, now: realWallMs(member) }),
+    vitals: async () => ({
+      ...(await assembled().diagnostics?.vitals()),
+      recovery: assembled().manager?.recoveryState?.(),
+      // The core itself needs these two of its peers.
+      formatLevel: FORMAT_LEVEL,
+      now: realWallMs(member),
+    }),
     yieldNow: () => new Promise<void>((resolve) => member.deps.defer(resolve)),
     onRead: (kind, ok, milliseconds) => observer.onRead?.(kind, ok, milliseconds),
     onTimed: (work, milliseconds) => observer.onTimed?.(work, milliseconds),
     onPromotion: (rejection) => observer.onPromotion?.(rejection),
   };
   return Object.setPrototypeOf(fixed, Getters.prototype) as typeof fixed & Getters;
+}
+
+/** Rejects with an error that leaves a write's outcome unknown. */
+async function untilUnfenced(member: Member): Promise<void> {
+  for (let waitedMs = 0; member.whyFenced() !== undefined; waitedMs += FENCE_POLL_MS) {
+    if (waitedMs >= member.requestTimeoutMs || member.shutdown.stopped !== undefined) throw rpcError("timeout");
+    await pause(member.deps.clock, FENCE_POLL_MS, undefined);
+  }
 }
 
 /** A read that finds damage, or that the disk fails, stops the member. Its client may retry. */
@@ -122,7 +146,8 @@ export function readState<Result>(member: Member, signal: Ending | undefined, re
 
 /** The read behind the health endpoints. */
 export async function probeRead(member: Member, options: { serializable: boolean; signal?: AbortSignal }): Promise<void> {
-  admit(member, {}, true, false);
+  // A fenced member is alive, and a restart would not help it.
+  admit(member, {}, { learnerMay: true, fencedMay: options.serializable });
   if (!options.serializable) {
     const { problem } = member.consensus.watchdog;
     if (problem !== undefined) throw new EtcdError("slow-disk", GrpcCode.Unavailable, problem);
@@ -135,9 +160,13 @@ export async function probeRead(member: Member, options: { serializable: boolean
   member.observer.onRead?.("Range", true, member.deps.clock.monotonicMs() - started);
 }
 
-function admit(member: Member, context: CallContext, learnerMay: boolean, healingMay: boolean): void {
+function admit(member: Member, context: CallContext, options: AdmitOptions | undefined): void {
   if (member.shutdown.stopped !== undefined) throw member.shutdown.stopped;
-  if (member.quarantine.healer !== undefined && !healingMay) throw member.quarantine.healer.error;
-  if (!learnerMay && rejectsAsLearner(member)) throw rpcError("not-supported-for-learner");
+  if (options?.healingMay !== true) {
+    if (member.quarantine.healer !== undefined) throw member.quarantine.healer.error;
+    // Every etcd client knows that nothing has happened after this error.
+    if (options?.fencedMay !== true && member.whyFenced() !== undefined) throw rpcError("no-leader");
+  }
+  if (options?.learnerMay !== true && rejectsAsLearner(member)) throw rpcError("not-supported-for-learner");
   if (context.requireLeader === true && member.consensus.leadership.isLeaderless) throw rpcError("no-leader");
 }

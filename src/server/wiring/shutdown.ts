@@ -88,11 +88,12 @@ export class Shutdown {
   async #close(transfer: boolean): Promise<void> {
     const member = this.#member();
     const isGraceful = this.#stopped === undefined;
-    if (isGraceful && member.backup !== undefined) await member.backup.flush();
+    if (isGraceful && member.backup !== undefined) await member.backup.flush(true);
     if (transfer && this.#stopped === undefined) await member.consensus.leadership.handOver();
     this.#stop(rpcError("server-stopped"));
     member.consensus.driver.stop();
     await member.transport.close();
+    if (member.manager?.close !== undefined) await member.manager.close();
     await member.background.scrubber.close();
     if (member.backup !== undefined) await member.backup.close();
     await member.background.ages.close();

@@ -53,6 +53,7 @@ export class BackupTrial {
         address: ADDRESS,
         recipients: [],
         restores: false,
+        flushTimeoutMs: 25_000,
         intervalMs: 500,
         retentionMs: isFaulty ? dice.pick([0, 3000, 20_000]) : 0,
         snapshotIntervalMs: dice.pick([2000, 10_000, 1e9]),

@@ -1,7 +1,7 @@
 /** An object store in memory that fails, hangs, loses responses and applies requests late. */
 
-import { concatBytes } from "../../../src/base/bytes/bytes.ts";
-import type { Bucket } from "../../../src/continuous-backup/bucket/bucket.ts";
+import { concatBytes, utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
+import type { ConditionalBucket } from "../../../src/continuous-backup/bucket/bucket.ts";
 import { DamagedObjectError } from "../../../src/continuous-backup/errors.ts";
 import type { Dice } from "./dice.ts";
 import type { Machine } from "./machine.ts";
@@ -25,6 +25,10 @@ export class FaultyBucket {
   /** Requests that change something. */
   writes = 0;
   snapshotReads = 0;
+  /** Replaces the random fate of a process's request. */
+  fateFor: ((life: Process) => Fate | undefined) | undefined;
+  /** Called when a compare-and-swap takes effect. True loses its response. */
+  onSwap: ((path: string, text: string, previous: string | undefined) => boolean) | undefined;
   readonly #world: World;
   readonly #dice: Dice;
   readonly #faultPercent: number;
@@ -39,7 +43,7 @@ export class FaultyBucket {
   }
 
   /** The bucket as one process sees it. Without a process, it responds immediately. */
-  view(owner?: { readonly machine?: Machine; readonly life: Process }): Bucket {
+  view(owner?: { readonly machine?: Machine; readonly life: Process }): ConditionalBucket {
     const { objects } = this;
     const request = async <T>(effect: () => T): Promise<T> => (owner === undefined ? effect() : this.#request(owner.life, effect));
     const read = (path: string): StoredObject | undefined => {
@@ -68,15 +72,33 @@ export class FaultyBucket {
         this.writes += 1;
         await request(() => objects.delete(path));
       },
+      read: (path) => request(() => this.#versioned(path)),
+      swap: async (path, text, expected) => {
+        const result = await request(() => {
+          if (this.#versioned(path)?.version !== expected) return "conflict";
+          objects.set(path, { bytes: utf8Bytes(text), byOutsider: false });
+          return this.onSwap?.(path, text, expected) === true ? "lost" : { version: text };
+        });
+        if (result !== "lost") return result;
+        this.#world.count("responses to a compare-and-swap lost");
+        // The SDK's own retry turns a lost response into a conflict.
+        return this.#dice.percent(50) ? "conflict" : Promise.reject(new Error("the connection was reset"));
+      },
       close: () => undefined,
     };
+  }
+
+  /** Like an ETag, the version depends only on the bytes. */
+  #versioned(path: string): { text: string; version: string } | undefined {
+    const object = this.objects.get(path);
+    return object && { text: utf8Text(object.bytes), version: utf8Text(object.bytes) };
   }
 
   /** A request takes effect even if its process dies meanwhile. */
   #request<T>(life: Process, effect: () => T): Promise<T> {
     const world = this.#world;
     const dice = this.#dice;
-    const fate = life.dead ? "hung" : this.#fate();
+    const fate = life.dead ? "hung" : (this.fateFor?.(life) ?? this.#fate());
     if (fate !== "done" && !life.dead) world.count(`bucket request ${fate}`);
     return new Promise((resolve, reject) => {
       const respond = (settle: () => void): void => void world.scheduler.after(dice.between(1, 20), settle, life, Phase.input);

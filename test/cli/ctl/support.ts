@@ -47,6 +47,7 @@ export function recordingIo(options: RunOptions = {}): {
     environment: options.environment ?? {},
     stdin: {
       isTerminal: options.terminal ?? false,
+      chunks: () => [Buffer.from(rest)],
       readAll: async () => Buffer.from(rest),
       readLine,
       readSecret: async (prompt) => {

@@ -156,8 +156,10 @@ export class Generations implements Model<State> {
     // Concurrent claims may share an ID, because at most one takes effect.
     const generation = nextGeneration(current, String(clusters.length));
     const write = this.#write(generation, Math.max(record.leaseMs, this.#leaseMs(replica.at)), record.size);
+    // It keeps `stop` and the log position, in case its owner dies before the founding.
+    const claimed = { ...record, ...write.record };
     const parent = latestCluster(state, heard);
-    const next = change(state, replica, { write: { ...write, ancestors: [...clusters[parent]!.ancestors, parent] } });
+    const next = change(state, replica, { write: { ...write, record: claimed, ancestors: [...clusters[parent]!.ancestors, parent] } });
     const label = `${replica.at} hears [${heard.map(({ at }) => at)}] and claims with ${survivor ? "its data" : "the backup"}`;
     return fair(label, next, breachOfClaim(state, this.#bounds, heard, survivor ? sourceOf(replica) : backup));
   }

@@ -164,4 +164,34 @@ export const JOINING_SCENARIOS: readonly JoiningScenario[] = [
     faultsMax: 1,
     finds: ["generations-skips-volume-wait"],
   },
+  {
+    name: "generations, stop, then a crash",
+    mode: "failover",
+    machines: [
+      { log: 3, process: "down" },
+      { log: 1, process: "down" },
+    ],
+    stop: "recorded",
+    faults: ["crash"],
+    faultsMax: 1,
+  },
+  {
+    name: "generations, stop without bucket, then a crash",
+    mode: "failover",
+    machines: [
+      { log: 3, process: "down" },
+      { log: 2, process: "down", closedEarly: true },
+    ],
+    stop: "unrecorded",
+    faults: ["crash"],
+    faultsMax: 1,
+  },
+  {
+    name: "generations, stop after a crash",
+    mode: "failover",
+    machines: [{ log: 3, process: "down" }, { log: 2, closedEarly: true }, { log: 0 }, { log: 2, closedEarly: true, process: "down" }],
+    stop: "unrecorded",
+    faults: [],
+    faultsMax: 0,
+  },
 ];

@@ -1,0 +1,160 @@
+/** The cluster record in a real directory, and on an S3 server that ignores conditions. */
+import { mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { FileBucket } from "../../src/continuous-backup/bucket/file-bucket.ts";
+import { diagnose } from "../../src/doctor/diagnose.ts";
+import { type JoinConfig, type Replica, startEtcd } from "../../src/index.ts";
+import { S3_ENVIRONMENT, startS3Stub } from "../continuous-backup/s3-stub.ts";
+import { archived } from "../continuous-backup/support.ts";
+import { Deployment, LONG, read } from "../embed/deployment.ts";
+import { eventually } from "../support/waiting.ts";
+import { autoIn, crash, untilRecovered, untilWaiting, wipe } from "./support.ts";
+
+const FAILOVER: JoinConfig = { failover: true, failoverLease: "5s", electionTimeout: 500, heartbeatInterval: 50 };
+
+async function findingsOf({ server }: Replica): Promise<string> {
+  return JSON.stringify(diagnose(await server.serviceCore.report({})).findings);
+}
+
+function untilFailoverIs(state: string, { server }: Replica): Promise<unknown> {
+  return eventually(`failover is ${state}`, async () => (await server.serviceCore.vitals()).recovery?.failover === state);
+}
+
+/** Makes the bucket a link, which changes atomically between a directory and a file. */
+function setBucket({ root }: Deployment, state: "up" | "down"): void {
+  mkdirSync(`${root}/up`, { recursive: true });
+  writeFileSync(`${root}/down`, "");
+  symlinkSync(`${root}/${state}`, `${root}/link`);
+  renameSync(`${root}/link`, `${root}/bucket`);
+}
+
+it("lets one of several concurrent swaps in a directory win", async () => {
+  const bucket = new FileBucket((await Deployment.create()).root, "tool");
+  const { signal } = new AbortController();
+  for (let round = 0; round < 12; round++) {
+    const before = await bucket.read("record", signal);
+    const results = await Promise.all(["a", "b", "c"].map((text) => bucket.swap("record", text, before?.version, signal)));
+    expect(results.filter((result) => result !== "conflict")).toEqual([{ version: (await bucket.read("record", signal))?.version }]);
+  }
+  expect(await bucket.swap("record", "late", undefined, signal)).toBe("conflict");
+});
+
+it("fails over only once all members enforce the lease", LONG, async () => {
+  const deployment = await Deployment.create();
+  const start = (at: number, failover: boolean): Promise<Replica> =>
+    deployment.start(at, [0, 1], { ...autoIn(deployment), ...FAILOVER, failover });
+  const [survivor, without] = await Promise.all([start(0, true), start(1, false)]);
+  const old = survivor.clusterId;
+  await survivor.client.put("k", "v");
+  await untilFailoverIs("inactive", survivor);
+  expect(await findingsOf(survivor)).toContain("failover-inactive");
+  await deployment.untilVoters(survivor, [0, 1]);
+  await crash(without);
+  await untilWaiting(survivor, "failover is not active");
+  const other = await start(1, true);
+  await untilFailoverIs("active", survivor);
+  await crash(other);
+  await untilRecovered(old, survivor);
+  expect(await read(survivor, "k")).toBe("v");
+});
+
+it("pauses without its bucket, stays alive, and resumes in the same cluster", LONG, async () => {
+  const deployment = await Deployment.create();
+  setBucket(deployment, "up");
+  const replica = await deployment.join({ ...autoIn(deployment), ...FAILOVER });
+  const { services, client } = replica;
+  await archived(replica);
+  setBucket(deployment, "down");
+  await untilWaiting(replica, "no lease on the cluster record; cannot");
+  await expect(client.put("k", "v", { retry: "never" })).rejects.toMatchObject({ reason: "no-leader" });
+  await expect(services.health.probeRead({ serializable: false })).rejects.toMatchObject({ reason: "no-leader" });
+  await services.health.probeRead({ serializable: true });
+  const put = client.put("k", "v", { timeoutMs: 60_000 });
+  setBucket(deployment, "up");
+  expect((await put).revision).toBe(2);
+});
+
+it("restarts without its bucket unless it has failover, and uploads when the bucket returns during close", LONG, async () => {
+  const deployment = await Deployment.create();
+  const config = { ...autoIn(deployment), backupFlushTimeout: "2m" };
+  setBucket(deployment, "up");
+  await (await deployment.join(config)).close();
+  setBucket(deployment, "down");
+  const replica = await deployment.join(config);
+  const { server } = replica;
+  await replica.client.put("last", "write");
+  const failures = server.backupStatus?.failures ?? 0;
+  const closed = replica.close();
+  await eventually("it keeps trying", () => (server.backupStatus?.failures ?? 0) > failures + 3);
+  setBucket(deployment, "up");
+  await closed;
+  wipe(deployment, 0);
+  expect(await read(await deployment.join(config), "last")).toBe("write");
+});
+
+it("restores for the same secret, and for another service only with the printed option", LONG, async () => {
+  const deployment = await Deployment.create();
+  const config = { ...autoIn(deployment), backupFlushTimeout: "1m", secret: "0123456789abcdef".repeat(4) };
+  const first = await deployment.start(0, [0], { ...config, service: "app" });
+  await first.client.put("k", "v");
+  const renamed = { ...config, service: "renamed" };
+  await expect(deployment.reasonToWait(1, [1], "may still run", renamed)).resolves.toContain("generation 1");
+  await first.close();
+  await (await deployment.start(1, [1], renamed)).close();
+
+  const staging = { ...config, service: "staging", secret: undefined, backupAdopt: "cluster-00000000" };
+  const reason = String(await deployment.reasonToWait(2, [2], "belongs to another service (renamed", staging));
+  const backupAdopt = /backupAdopt: "(.*?)"/.exec(reason)?.[1];
+  expect(await read(await deployment.start(2, [2], { ...staging, backupAdopt }), "k")).toBe("v");
+});
+
+it("starts empty beside a record that shows data only after the record is deleted", LONG, async () => {
+  const deployment = await Deployment.create();
+  const [config, bucket] = [autoIn(deployment), `${deployment.root}/bucket`];
+  const old = await deployment.start(0, [0], config);
+  await old.client.put("k", "v");
+  await archived(old);
+  await old.close();
+  wipe(deployment, 0);
+  for (const name of readdirSync(bucket)) if (name !== "cluster-record") rmSync(`${bucket}/${name}`, { recursive: true });
+  await expect(deployment.reasonToWait(0, [0], "it has no data", config)).resolves.toContain("had reached revision 2");
+  rmSync(`${bucket}/cluster-record`, { recursive: true });
+  expect((await deployment.start(0, [0], config)).server.store.revision).toBe(1);
+});
+
+it("starts the next generation empty if the last one was lost before it had any data", LONG, async () => {
+  const deployment = await Deployment.create();
+  const [config, bucket] = [autoIn(deployment), `${deployment.root}/bucket`];
+  const old = await deployment.join(config);
+  await archived(old);
+  await old.close();
+  wipe(deployment, 0);
+  for (const name of readdirSync(bucket)) if (name !== "cluster-record") rmSync(`${bucket}/${name}`, { recursive: true });
+  expect((await (await deployment.join(config)).client.put("k", "v")).revision).toBe(1e9 + 2);
+});
+
+it("keeps no record on a server that ignores conditions, and says so", LONG, async () => {
+  for (const [name, value] of Object.entries(S3_ENVIRONMENT)) vi.stubEnv(name, value);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  using s3 = await startS3Stub();
+  const deployment = await Deployment.create();
+  const config = { ...autoIn(deployment), ...FAILOVER, backupUrl: s3.url };
+  const replica = await deployment.join(config);
+  await replica.client.put("k", "v");
+  expect(await findingsOf(replica)).toContain("does not support conditional writes");
+  expect(s3.objects.has("prefix/cluster-record")).toBe(false);
+  await replica.close();
+  const withOwnUrl = await deployment.join({ ...config, backupRecordUrl: autoIn(deployment).backupUrl });
+  await untilFailoverIs("active", withOwnUrl);
+  await withOwnUrl.close();
+});
+
+it("rejects failover without its requirements", async () => {
+  const deployment = await Deployment.create();
+  const config = { ...autoIn(deployment), failover: true };
+  await expect(deployment.join({ failover: true })).rejects.toThrow("needs backupUrl");
+  await expect(deployment.join({ ...config, failoverLease: 30 })).rejects.toThrow("ten election timeouts");
+  await expect(deployment.join({ ...config, backupRecipient: ["age1key"] })).rejects.toThrow("backupIdentityFile");
+  const server = { ...config, dataDir: deployment.dataDir(0), listenClientUrls: [], listenPeerUrls: [] };
+  await expect(startEtcd(server)).rejects.toThrow("use joinCluster");
+});
