@@ -56,7 +56,7 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     reason: "A later release reworded this log message, and tests for the new text.",
     failures: {
-      "0bc424f": ["tls/client-port.test.ts:106", "cli/process.test.ts:179", "cli/process.test.ts:227", "embed/tracing.test.ts:182"],
+      "0bc424f": ["tls/client-port.test.ts:106", "cli/process.test.ts:179", "cli/process.test.ts:227", "embed/tracing.test.ts:198"],
       "5de6f9a": [
         "cli/join.test.ts:115",
         "embed/tracing.test.ts:199",
