@@ -77,7 +77,52 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-founds-without-backup",
     breaks: "a service that has lost all its disks restores its backup",
-    edits: [{ file: "src/continuous-backup/restore/founding.ts", from: "newest.revision <= 1 && snapshots.length === 0", to: "true" }],
+    edits: [
+      {
+        file: "src/recovery/steps/automatic.ts",
+        from: "return { timelines, timeline, target",
+        to: "return { timelines, timeline: undefined, target",
+      },
+    ],
+  },
+  {
+    name: "deploy-serves-without-lease",
+    breaks: "with failover, two generations never serve concurrently",
+    edits: [{ file: "src/recovery/member/fence.ts", from: "if (heartbeat.enforces) return NO_LEASE;", to: "" }],
+  },
+  {
+    name: "deploy-serves-unchecked",
+    breaks: "an old volume or a paused member checks for a successor before it serves",
+    edits: [
+      { file: "src/recovery/member/fence.ts", from: "if (this.#sinceTick.elapsedMs > PAUSE_MS) this.tick();", to: "return undefined;" },
+    ],
+  },
+  {
+    name: "deploy-only-leader-beats",
+    breaks: "one member that reaches the bucket keeps its cluster current",
+    edits: [{ file: "src/recovery/member/heartbeat.ts", from: "WRITE_AFTER = 1.75", to: "WRITE_AFTER = 1000" }],
+  },
+  {
+    name: "deploy-drops-log-tail",
+    breaks: "a recovery keeps the acknowledged writes at the end of a survivor's log",
+    edits: [
+      { file: "src/recovery/steps/found-generation.ts", from: "storage.lastIndex();", to: "storage.initialState().hardState.commit;" },
+    ],
+  },
+  {
+    name: "deploy-term-falls",
+    breaks: "a recovery raises the term",
+    edits: [{ file: "src/offline/restore.ts", from: "writeLog(founders, term, options)", to: "writeLog(founders, TERM, options)" }],
+  },
+  {
+    name: "deploy-revision-falls",
+    breaks: "a recovery raises the revision",
+    edits: [{ file: "src/offline/restore.ts", from: "contents.revision < revisionMin", to: "false" }],
+  },
+  {
+    name: "deploy-superseded-data-expires",
+    breaks: "a superseded replica never deletes its data",
+    edits: [{ file: "src/joining/member/join-loop.ts", from: "isCompared && !isSuperseded", to: "isCompared" }],
   },
   {
     name: "deploy-backup-keeps-hole",

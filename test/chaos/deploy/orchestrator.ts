@@ -3,6 +3,7 @@
 import type { JoinConfig } from "../../../src/embed/start.ts";
 import { totalLoss } from "./scenarios/disaster.ts";
 import { crashDuringUpdate, crashLoop, loseVolumes, partition, reschedule } from "./scenarios/faults.ts";
+import { automaticRestore, failover } from "./scenarios/generations.ts";
 import { blueGreen, dnsOutage, evict, rollback, rollingUpdate, scale, stopAll } from "./scenarios/graceful.ts";
 import { forcedMinority, forgottenCluster, founding, neighbour, partialDns, restoreEach, wipedFounder } from "./scenarios/identity.ts";
 import { blockingJobs, changingCron, drainingJobs, fullQuota, poisonJob } from "./scenarios/jobs.ts";
@@ -47,6 +48,8 @@ const SCENARIOS = {
   "restore-each": { weight: 1, run: restoreEach },
   "forced-minority": { weight: 1, run: forcedMinority },
   "total-loss": { weight: 1, run: totalLoss },
+  failover: { weight: 1, run: failover },
+  "automatic-restore": { weight: 1, run: automaticRestore },
   "blocking-jobs": { weight: 1, run: blockingJobs },
   "poison-job": { weight: 1, run: poisonJob },
   "full-quota": { weight: 1, run: fullQuota },

@@ -1,0 +1,169 @@
+/** A service with a cluster record, under constant requests, with the tools that disasters need. */
+import { EtcdError } from "../../../src/base/errors.ts";
+import type { EtcdClient } from "../../../src/client/index.ts";
+import { type RecoveryWish, recover } from "../../../src/recovery/tools/recover.ts";
+import { FaultyBucket } from "../sim/faulty-bucket.ts";
+import { DATA } from "../sim/machine.ts";
+import { GenerationChecks } from "./checks/generations.ts";
+import type { Pod, PodOptions } from "./pod.ts";
+import type { Service } from "./service.ts";
+import type { Container, Host } from "./system/container.ts";
+import type { World } from "./world.ts";
+
+export const RECORD = "cluster-record";
+const REQUEST_EVERY_MS = 1500;
+const TIMEOUT_MS = 3000;
+/** The two surveys before a claim take less. */
+const SURVEYS_MS = 15_000;
+
+export class BackedService {
+  readonly service: Service;
+  readonly world: World;
+  readonly checks: GenerationChecks;
+  readonly bucket: FaultyBucket;
+  /** How the bucket fails for a machine. */
+  outage: (host: Host) => "rejected" | "hung" | undefined = () => undefined;
+  /** The bucket fails at random, loses responses and applies requests late. */
+  isFlaky = false;
+  /** When a partition, a pause or a DNS record last changed. */
+  changedMs = 0;
+  /** Called with the pod whose claim has just taken effect. */
+  onClaim: ((pod: Pod) => void) | undefined;
+  readonly #servedMs = new WeakMap<Host, number>();
+
+  constructor(service: Service) {
+    const { world } = service;
+    this.service = service;
+    this.world = world;
+    this.checks = new GenerationChecks(world);
+    this.bucket = new FaultyBucket(world, world.dice, 5, () => !this.isFlaky);
+    world.bucket = this.bucket;
+    this.bucket.fateFor = (life) => this.outage((life as Container).host);
+    this.bucket.onSwap = (path, text, previous) => path === RECORD && this.#onRecord(text, previous);
+    service.program = (client, container) => {
+      container.spawn(() => this.#sendRequests(client, container));
+      return [];
+    };
+  }
+
+  get hasFailover(): boolean {
+    return this.service.config.failover === true;
+  }
+
+  start(options: Partial<PodOptions> = {}): Pod {
+    this.changedMs = this.world.now;
+    return this.service.create(options).start();
+  }
+
+  /** Waits until the pods acknowledge writes in one cluster. */
+  untilServing(pods: readonly Pod[] = this.service.pods): Promise<void> {
+    const sinceMs = this.world.now;
+    const serves = (pod: Pod): boolean =>
+      pod.isReady && (this.#servedMs.get(pod) ?? -1) > sinceMs && pod.replica?.server.clusterId === this.checks.latest?.id;
+    return this.until("not all replicas serve", () => pods.every(serves));
+  }
+
+  /** Waits for full health, and judges the writes since the last call. */
+  async settle(): Promise<void> {
+    const { service } = this;
+    await this.untilServing();
+    await service.untilFaultTolerant();
+    const judge = this.checks.beginVerdict();
+    await this.call(async (client) => {
+      const { kvs } = await client.range("key-", { prefix: true });
+      judge(kvs.map(({ key }) => key));
+    });
+    await this.untilArchived();
+    await this.until("the record is not up to date", () => {
+      const { size, failover } = JSON.parse(Buffer.from(this.bucket.objects.get(RECORD)?.bytes ?? "{}").toString());
+      return size === service.pods.length && failover === this.hasFailover;
+    });
+  }
+
+  /** Returns a revision that the backup has. */
+  async untilArchived(): Promise<number> {
+    const revision = this.checks.latest?.revision ?? 0;
+    await this.until("the backup lags", () => (this.service.leader?.replica?.server.backupStatus?.archivedRevision ?? 0) >= revision);
+    return revision;
+  }
+
+  /** Runs `holdfastutl recover` in the pod. */
+  runCommand(pod: Pod, from: RecoveryWish["from"]): Promise<void> {
+    this.world.count("recovery commands");
+    const onProgress = (text: string): void => this.world.trace(pod.name, `== recover: ${text}`);
+    const confirm = async (lines: readonly string[]): Promise<boolean> => lines.map(onProgress).length > 0;
+    const options = {
+      dataDirectory: DATA,
+      wish: { from, withoutBackup: false },
+      waitMs: 90_000,
+      disk: pod.volume.disk,
+      onProgress,
+      confirm,
+    };
+    return this.runIn(pod, ({ clock, random }) => recover({ ...options, clock, random }));
+  }
+
+  call(work: (client: EtcdClient) => Promise<unknown>): Promise<void> {
+    const pod = this.world.dice.pick(this.service.pods);
+    return this.runIn(pod, () => work(pod.replica?.client as EtcdClient));
+  }
+
+  until(problem: string, isDone: () => boolean): Promise<void> {
+    return this.world.until(isDone, () => [problem, ...this.service.pods.map((pod) => pod.describe())].join("\n  "));
+  }
+
+  /** One checked write, from inside the pod. */
+  async write(client: EtcdClient, pod: Pod): Promise<void> {
+    const [key, sentMs, check] = [`key-${this.world.count("puts around disasters")}`, this.world.now, this.checks.beginRequest(pod.name)];
+    const { header } = await client.put(key, "", { timeoutMs: TIMEOUT_MS });
+    check(header);
+    this.#servedMs.set(pod, sentMs);
+    const server = pod.replica?.server;
+    if (server === undefined) return;
+    const index = server.appliedIndex;
+    this.checks.onWritten({
+      key,
+      header,
+      index,
+      holders: server.raftStatus().progress.flatMap(({ id, match }) => (match >= index ? id : [])),
+    });
+    this.checks.onArchived(server);
+  }
+
+  async runIn({ container, name }: Pod, work: (container: Container) => Promise<unknown>): Promise<void> {
+    let isDone = false;
+    container?.spawn(async () => {
+      await work(container);
+      isDone = true;
+    });
+    await this.until(`a call in ${name} has no result`, () => isDone);
+  }
+
+  async #sendRequests(client: EtcdClient, container: Container): Promise<void> {
+    const { dice } = this.world;
+    const read = async (): Promise<void> => {
+      const check = this.checks.beginRequest(container.host.name);
+      check((await client.range("none", { timeoutMs: TIMEOUT_MS })).header);
+    };
+    while (!container.dead) {
+      await (dice.percent(70) ? this.write(client, container.host as Pod) : read()).catch((error: unknown) => {
+        if (!EtcdError.is(error)) throw error;
+      });
+      await container.sleep(dice.below(2 * REQUEST_EVERY_MS));
+    }
+  }
+
+  /** Returns true to lose the response. */
+  #onRecord(text: string, previous: string | undefined): boolean {
+    const { world, service } = this;
+    const { generation, peerUrls } = JSON.parse(text);
+    const isClaim = !generation.cluster.includes("-") && previous?.includes(generation.cluster) !== true;
+    if (!isClaim) return world.dice.percent(3);
+    const claimant = service.pods.find(({ name, address }) => [address, `${name}.${service.name}`].includes(new URL(peerUrls[0]).hostname));
+    const isReached = ({ partition, container }: Pod): boolean =>
+      partition === claimant?.partition && Math.max(this.changedMs, container?.blockedUntil ?? 0) < world.now - SURVEYS_MS;
+    this.checks.onClaim(service.pods.filter(isReached).flatMap(({ replica }) => replica?.server ?? []));
+    if (claimant !== undefined) this.onClaim?.(claimant);
+    return world.dice.percent(30);
+  }
+}
