@@ -6,6 +6,9 @@ import { promisify } from "node:util";
 
 const PROBE = "ip link add hub type bridge; ip link add type veth; mount --bind /dev/null /etc/hosts; nsenter -V; unshare --uts hostname a";
 
+/** The address at which `namedMachines` reach the test's own process. */
+export const HUB_ADDRESS = "10.77.0.1";
+
 /** Whether `namedMachines` can run under `unshare -rnm`. */
 export function hasNamespaces(): boolean {
   return spawnSync("unshare", ["-rnm", "sh", "-ec", PROBE]).status === 0;
@@ -21,8 +24,9 @@ export interface Machine {
 export interface Machines {
   /** The entry of replica `at` in a list of peers. */
   peer(at: number): string;
-  boot(at: number): Promise<Machine>;
-  halt(at: number): Promise<void>;
+  /** `service` is the DNS name that lists the machine, `app` by default. */
+  boot(at: number, service?: string): Promise<Machine>;
+  halt(at: number, dns?: "updated" | "stale"): Promise<void>;
 }
 
 /** Needs two ports for each replica. */
@@ -47,21 +51,18 @@ export async function namedMachines(directory: string): Promise<Machines> {
   const shell = (script: string): Promise<unknown> => promisify(execFile)("sh", ["-ec", script]);
   const hosts = join(directory, "hosts");
   const numbers = new Map<number, number>();
-  const writeHosts = (): void =>
-    writeFileSync(
-      hosts,
-      ["127.0.0.1 localhost\n", ...[...numbers].map(([at, number]) => `10.77.0.${number} app-${at}.app\n10.77.0.${number} app\n`)].join(""),
-    );
+  const entries = new Map<number, string>();
+  const writeHosts = (): void => writeFileSync(hosts, ["127.0.0.1 localhost\n", ...entries.values()].join(""));
   writeHosts();
   // Without its own MAC address a bridge takes a port's, and is unreachable when that changes.
   await shell(
     `mount --bind '${hosts}' /etc/hosts; ip link set lo up; ip link add hub address 02:00:00:00:00:01 type bridge
-    ip addr add 10.77.0.1/24 dev hub; ip link set hub up`,
+    ip addr add ${HUB_ADDRESS}/24 dev hub; ip link set hub up`,
   );
   let last = 1;
   return {
     peer: (at) => `app-${at}.app`,
-    async boot(at) {
+    async boot(at, service = "app") {
       const number = ++last;
       const network = join(directory, `network-${number}`);
       writeFileSync(network, "");
@@ -70,13 +71,15 @@ export async function namedMachines(directory: string): Promise<Machines> {
           ip addr add 10.77.0.${number}/24 dev eth0; ip link set eth0 up'
         ip link set port${number} master hub up`);
       numbers.set(at, number);
+      entries.set(at, `10.77.0.${number} app-${at}.${service}\n10.77.0.${number} ${service}\n`);
       writeHosts();
       const command = ["nsenter", `--net=${network}`, "unshare", "--uts", "sh", "-ec", `hostname app-${at}; exec "$@"`, "sh"];
       return { command, environment: { HOST: "0.0.0.0" }, url: `http://10.77.0.${number}:8080` };
     },
-    async halt(at) {
+    async halt(at, dns) {
       await shell(`ip link delete port${numbers.get(at)}`);
       numbers.delete(at);
+      if (dns !== "stale") entries.delete(at);
       writeHosts();
     },
   };
