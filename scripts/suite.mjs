@@ -22,6 +22,10 @@ const { args, options, isolated } = chooseProgram("suite", {
     about: "deploys, scales and upgrades examples/service as real processes under load",
     args: typescript("test/examples/rollouts/main.ts"),
   },
+  disasters: {
+    about: "destroys some or all machines of examples/service, with a real S3 server and under load",
+    args: typescript("test/examples/disasters/main.ts"),
+  },
   compatibility: {
     about: "runs each release's own public-API tests and doc examples against this build",
     args: typescript("test/released/compatibility/main.ts"),

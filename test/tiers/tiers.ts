@@ -175,6 +175,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   "rolling-upgrade": { run: "chaos --only rolling-upgrade --rounds 1 --seed 2" },
   compatibility: { run: "suite compatibility", ci: "--short", countsAsOne: true },
   rollouts: { run: "suite rollouts", ci: "--only short,upgrade-stop-first", needs: [NAMESPACES] },
+  disasters: { run: "suite disasters", ci: "--only two-of-three", needs: [NAMESPACES, "HOLDFAST_SEAWEEDFS"] },
   soak: { run: "suite soak", ci: "--short" },
   memory: { run: "suite memory", ci: "--shape long-keys", needs: [NAMESPACES] },
   "memory-without-restarts": { run: "suite memory --skip-restarts", ci: false, needs: [NAMESPACES] },

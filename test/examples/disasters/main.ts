@@ -1,0 +1,5 @@
+/** `npm run suite -- disasters [--only NAME,NAME] [--keep]`. docs/internals/testing.md describes it. */
+import { runSuite } from "../suite.ts";
+import { SCENARIOS } from "./scenarios.ts";
+
+await runSuite(SCENARIOS, new URL("scenario-run.ts", import.meta.url));
