@@ -34,8 +34,8 @@ const PAUSE_MIN_MS = 25;
 const PAUSE_MAX_MS = 500;
 /** Many replicas may start together on little CPU, so each one sends less often. */
 const PAUSE_MS_PER_FOUNDER = 30;
-/** A busy leader may miss a few requests. After this, the others get them too. */
-const LEADER_MS = 4000;
+/** With more founders, requests from each new replica to all others would overload them. */
+const FEW_FOUNDERS = 8;
 /** The steps of an ordinary start take less, and are not worth a warning. */
 const QUIET_MS = 1000;
 
@@ -89,8 +89,10 @@ class Application {
   /** Members of 8cbfb4d1 whose DNS name resolves to this process. */
   readonly #announcers: RecentUrls;
   #contactedBy: string | undefined;
-  /** Where and when the leader last responded. Only it can admit this process. */
-  #leader: { readonly url: string; readonly atMs: number } | undefined;
+  /** The members that have made contact. Voters do so once a second. */
+  readonly #voters: RecentUrls;
+  /** Where the leader responded in the last round. Only it can admit this process. */
+  #leaderUrl: string | undefined;
 
   constructor(options: Site, stored: ReplicaRecord | undefined, { restored, prepare }: Founding) {
     const { deps, joinClient } = options;
@@ -104,6 +106,7 @@ class Application {
     this.#record = known === undefined || isRecovered ? record : { id: record.id, clusters: [known] };
     this.#founders = new RecentUrls(deps.clock, KEEP_MS);
     this.#leads = new RecentUrls(deps.clock, KEEP_MS);
+    this.#voters = new RecentUrls(deps.clock, KEEP_MS);
     this.#announcers = new RecentUrls(deps.clock, KEEP_MS);
   }
 
@@ -150,10 +153,9 @@ class Application {
     this.#founders.add(seeds);
     const founders = replica?.dns === undefined ? seeds : this.#founders.urls().sort();
     const state = { clusterId, restored: this.#restored, recovery: recovery?.status() };
-    const received = await joinClient.send(
-      this.#leader === undefined ? [...founders, ...ownUrls, ...this.#leads.urls()] : [this.#leader.url],
-      state,
-    );
+    const targets = this.#targets(founders, hasListened);
+    if (targets.length === 0) return { record: this.#record, action: { outcome: "wait" } };
+    const received = await joinClient.send(targets, state);
     const responses: Responses = new Map([...received].map(([url, response]) => [url, this.#checked(url, response, seeds)]));
     for (const { cluster } of fromMembers(responses)) this.#leads.add(cluster.peerUrls);
     if (replica === undefined && fromMembers(responses).length === 0) {
@@ -173,18 +175,19 @@ class Application {
       bootstrap: replica?.bootstrap === true && verdict.outcome === "no-record",
       nonce: deps.random.bits64().toString(16),
     });
-    this.#followLeader(responses, step.applyTo);
+    [this.#leaderUrl] =
+      [...responses].find(([, one]) => "cluster" in one && one.cluster.fromLeader && one.cluster.id === step.applyTo) ?? [];
     if (verdict.outcome !== "wait" || verdict.reason === undefined || step.action.outcome !== "wait") return step;
     const ofMember = step.applyTo === undefined ? undefined : step.action.reason;
     return { ...step, action: { outcome: "wait", reason: ofMember === undefined ? verdict.reason : `${ofMember}; ${verdict.reason}` } };
   }
 
-  #followLeader(responses: Responses, applyTo: string | undefined): void {
-    const atMs = this.#options.deps.clock.monotonicMs();
-    const [url] = [...responses].find(([, one]) => "cluster" in one && one.cluster.fromLeader && one.cluster.id === applyTo) ?? [];
-    const last = responses.get(this.#leader?.url ?? "");
-    const isBusy = last?.outcome === "silent" && last.reason === "no response" && atMs - (this.#leader?.atMs ?? 0) < LEADER_MS;
-    if (!isBusy) this.#leader = url === undefined ? undefined : { url, atMs };
+  /** Invariant: a round that may lead to a founding goes to all addresses. */
+  #targets(founders: readonly string[], hasListened: boolean): readonly string[] {
+    if (this.#leaderUrl !== undefined) return [this.#leaderUrl];
+    const voters = this.#voters.urls();
+    if (founders.length > FEW_FOUNDERS && (voters.length > 0 || !hasListened)) return voters;
+    return [...founders, ...this.#options.config.initialAdvertisePeerUrls, ...this.#leads.urls()];
   }
 
   /** An operator's restore into this directory comes before any recovery. */
@@ -223,7 +226,10 @@ class Application {
     if (serviceMismatch(own, service, peerUrls) === undefined) {
       this.#leads.add(peerUrls);
       if (member === undefined) this.#founders.add(peerUrls);
-      else this.#contactedBy ??= clusterId;
+      else {
+        this.#contactedBy ??= clusterId;
+        this.#voters.add(peerUrls);
+      }
     }
     const reason = serviceMismatch(service, own, this.#options.config.initialAdvertisePeerUrls);
     if (reason !== undefined) return { outcome: "other-service", reason };
