@@ -125,6 +125,11 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     edits: [{ file: "src/joining/member/join-loop.ts", from: "isCompared && !isSuperseded", to: "isCompared" }],
   },
   {
+    name: "deploy-survivor-keeps-writes",
+    breaks: "a survivor without a quorum uploads its last writes",
+    edits: [{ file: "src/joining/member/join-loop.ts", from: "this.#member.backup?.uploadWithoutLeader()", to: "0" }],
+  },
+  {
     name: "deploy-backup-keeps-hole",
     breaks: "a backup with a missing object gets a new snapshot",
     edits: [{ file: "src/continuous-backup/upload/audit.ts", from: "this.#writer.abandonSnapshot();", to: "" }],

@@ -10,7 +10,7 @@ import type { BackendBatch } from "../../backend/index.ts";
 import { InvariantError } from "../../base/assert.ts";
 import { pauseUnlessAborted, settlesWithin, unlessAborted } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
-import type { LogIndex, Revision, Term } from "../../base/ids.ts";
+import { type LogIndex, NO_MEMBER, type Revision, type Term } from "../../base/ids.ts";
 import { damageIn } from "../../server/failures/damage.ts";
 import type { BackupStatus, ContinuousBackup } from "../../server/member/add-ons.contract.ts";
 import { type ArchiveObject, newestOf, timelineOf } from "../format/names.ts";
@@ -69,7 +69,9 @@ export class Uploader implements ContinuousBackup {
   /** A follower's last check failed, or found the archive lagging. */
   #seemsLate = false;
   #isReady = false;
-  #isDraining = false;
+  /** Set by `drain` and by `uploadWithoutLeader`. */
+  #isLast = false;
+  #isStranded = false;
   /** It drains, and has found the archive ahead of itself. */
   #isOvertaken = false;
 
@@ -130,14 +132,32 @@ export class Uploader implements ContinuousBackup {
       this.#warn(`the member stops before its last changes are in the backup: ${this.#failures.last?.message ?? "the upload is too slow"}`);
   }
 
-  async drain(sinceMs: number): Promise<boolean> {
+  drain(sinceMs: number): Promise<boolean> {
+    this.#isLast = this.#context.config.flushTimeoutMs > 0;
+    return this.#untilSaved(sinceMs);
+  }
+
+  async uploadWithoutLeader(): Promise<void> {
+    if (this.#isStranded || this.#pendingSinceMs === undefined || this.#context.config.flushTimeoutMs === 0) return;
+    this.#isStranded = true;
+    await this.#untilSaved(this.#clock.monotonicMs());
+    this.#isStranded = false;
+    this.#waiters.check();
+  }
+
+  async #untilSaved(sinceMs: number): Promise<boolean> {
     if (!this.#isReady) return false;
-    this.#isDraining = this.#context.config.flushTimeoutMs > 0;
+    this.#isOvertaken = false;
     const index = this.#journal.last?.index ?? 0;
     const isSaved = (): boolean => this.#hasSaved(index) || this.#isOvertaken;
     const leftMs = sinceMs + this.#context.config.flushTimeoutMs - this.#clock.monotonicMs();
     await this.#hurry(() => isSaved() || this.#failures.isLasting("changes"), leftMs);
     return isSaved();
+  }
+
+  /** It uploads without a quorum. */
+  get #isDraining(): boolean {
+    return this.#isLast || (this.#isStranded && this.#member.consensus.driver.leader === NO_MEMBER);
   }
 
   get timeline(): string | undefined {
@@ -183,7 +203,7 @@ export class Uploader implements ContinuousBackup {
     this.#isReady = true;
     while (!this.#isStopped) {
       // The timeline of a cluster that may have been replaced must not grow.
-      if (!this.#isDraining && this.#member.whyFenced() !== undefined) await pauseUnlessAborted(this.#clock, LEADER_POLL_MS, signal);
+      if (!this.#isLast && this.#member.whyFenced() !== undefined) await pauseUnlessAborted(this.#clock, LEADER_POLL_MS, signal);
       else await this.#attempt("changes", () => (this.#isResponsible ? this.#upload() : this.#standBy()));
       const waitMs = this.#failures.waitMs("changes");
       if (waitMs > 0) await pauseUnlessAborted(this.#clock, waitMs, signal);

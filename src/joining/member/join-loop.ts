@@ -36,6 +36,8 @@ const REPLICA_ROUND_MS = 1000;
 const ROUNDS_ALONE = 10;
 /** The same for a replica without a vote, whose leader has its address and is usually just busy. */
 const LEARNER_ROUNDS_ALONE = 5;
+/** An election is over by then. */
+const ROUNDS_STRANDED = 3;
 const POLL_MS = 50;
 const POLL_MAX_MS = 500;
 /** In election timeouts: how long a closing member waits for a leader, if a quorum is connected. */
@@ -97,6 +99,7 @@ export class JoinLoop {
     if (shutdown.stopped !== undefined || !this.#canRejoin) return;
     timers.after(this.client.replica === undefined ? config.electionMs : REPLICA_ROUND_MS, () => {
       this.#roundsAlone = this.hasLeader ? 0 : this.#roundsAlone + 1;
+      if (this.#roundsAlone === ROUNDS_STRANDED && this.#hasResumed && this.#counts) void this.#member.backup?.uploadWithoutLeader();
       this.#report();
       this.start();
     });
@@ -130,7 +133,7 @@ export class JoinLoop {
       this.recovery?.isSuperseded === true ||
       (this.hasLeader && this.#member.publisher.published && this.#member.whyFenced() !== undefined);
     const obstacle = isFenced || !waits ? undefined : (this.#unsettled ?? this.#rivals ?? startup.obstacle);
-    const reasons = [this.#reason ?? obstacle, this.recovery?.advice];
+    const reasons = [this.#reason ?? obstacle, isFenced || this.#roundsAlone > ROUNDS_STRANDED ? this.recovery?.advice : undefined];
     this.client.report(waits || isFenced ? reasons.filter((one) => one !== undefined).join("; ") : undefined);
   }
 

@@ -146,6 +146,8 @@ export interface ContinuousBackup {
    * after `sinceMs`. True if the backup has all that the member has applied.
    */
   drain(sinceMs: number): Promise<boolean>;
+  /** The same for a replica that has lost its leader and keeps running, because it may be lost next. */
+  uploadWithoutLeader(): Promise<void>;
   /** The timeline of `status.archivedRevision`. */
   readonly timeline: string | undefined;
   /** Resolves when the backup no longer reads the store. */

@@ -67,6 +67,7 @@ const HUNTS: readonly Hunt[] = [
   { name: "deploy-term-falls", deploy: deploying(4, "failover") },
   { name: "deploy-revision-falls", deploy: deploying(4, "failover") },
   { name: "deploy-superseded-data-expires", deploy: deploying(4, "failover") },
+  { name: "deploy-survivor-keeps-writes", deploy: deploying(4, "failover") },
   { name: "deploy-jobs-start-together", deploy: deploying(4, "blocking-jobs") },
   { name: "deploy-poison-not-isolated", deploy: deploying(4, "poison-job") },
   { name: "deploy-producers-fill-quota", deploy: deploying(4, "full-quota") },

@@ -27,6 +27,7 @@ const DISASTERS: Readonly<Record<string, readonly [weight: number, run: Disaster
   "slow volume": [4, slowVolume],
   "lost record": [3, loseRecord],
   "full disk": [2, fullDisk],
+  "last survivor": [4, lastSurvivor],
   staging: [2, staging],
 };
 
@@ -62,11 +63,13 @@ function someOf({ world: { dice }, service: { pods } }: BackedService): Pod[] {
 /** Without failover, survivors that have no quorum must wait, until an operator runs the command. */
 async function operateIfNeeded(site: BackedService, hasSurvivors: boolean): Promise<void> {
   const { world, service, checks } = site;
-  if (site.hasFailover || !hasSurvivors) return;
-  checks.forbidsClaim = "data survives, and failover is off";
+  if (site.hasFailover) return;
+  if (hasSurvivors) checks.forbidsClaim = "data survives, and failover is off";
   await world.sleep(45_000);
   checks.forbidsClaim = undefined;
-  if (service.leader === undefined) await site.runCommand(world.dice.pick(service.pods), { kind: "newest" });
+  // A replacement may have got the data without becoming ready.
+  const hasLostQuorum = hasSurvivors || service.pods.some((pod) => /there is no quorum.*holdfastutl recover/.test(pod.describe()));
+  if (service.leader === undefined && hasLostQuorum) await site.runCommand(world.dice.pick(service.pods), { kind: "newest" });
 }
 
 /** Any subset dies with its disks, in any order. DNS may keep the dead addresses. */
@@ -248,17 +251,36 @@ async function slowVolume(site: BackedService): Promise<void> {
   for (const pod of others) pod.start();
 }
 
+/** A follower has the only copy of some writes when the bucket returns, and dies a little later. */
+async function lastSurvivor(site: BackedService): Promise<void> {
+  const { world, service } = site;
+  const { pods, leader } = service;
+  const survivor = pods.find((pod) => pod !== leader && pod.replica?.server.isLearner === false) as Pod;
+  const value = String(world.now);
+  site.outage = () => "rejected";
+  await site.runIn(survivor, async () => survivor.replica?.client.put("last", value));
+  for (const pod of pods) if (pod !== survivor) pod.delete("power-loss");
+  site.outage = () => undefined;
+  await world.sleep(10_000);
+  survivor.delete("power-loss");
+  for (const _ of pods) site.start();
+  await site.untilServing();
+  await site.call(async (client) => {
+    if ((await client.get("last"))?.value !== value) world.violate("D19", "a survivor without a quorum has not uploaded its writes");
+  });
+}
+
 /** The only survivor has too little space for a second store, until its volume is enlarged. */
 async function fullDisk(site: BackedService): Promise<void> {
   const { world, service } = site;
   const survivor = service.leader as Pod;
   for (const pod of service.pods) if (pod !== survivor) pod.delete("power-loss");
   while (service.pods.length < service.shape.founders) site.start();
-  Object.assign(survivor.volume.disk, { freeBytes: async () => 1e6 });
+  survivor.volume.disk.faults.freeBytes = 10e6;
   site.checks.forbidsClaim = "its disk is too full to found it";
   await world.sleep(LONG_MS);
   site.checks.forbidsClaim = undefined;
-  Reflect.deleteProperty(survivor.volume.disk, "freeBytes");
+  survivor.volume.disk.faults.freeBytes = undefined;
   await operateIfNeeded(site, true);
 }
 
