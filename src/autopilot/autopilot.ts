@@ -30,7 +30,9 @@ const STABLE_AFTER = 10;
 const FIRST_COOLDOWN = 60;
 /** The shortest time between the probes that requests cause. */
 const HURRY_MS = 40;
-/** Each probe of each member leads to a decision on all of them, so a large cluster hurries less. */
+/**
+ * Each probe of each member leads to a decision on all of them, so a large cluster hurries less.
+ */
 const HURRY_MS_PER_PAIR = 1;
 
 export class Autopilot implements Steering {

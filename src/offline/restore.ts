@@ -73,7 +73,10 @@ export interface BackupInput {
   readonly generation?: string | undefined;
   /** A lower revision is raised to this one, and its history is marked as compacted. */
   readonly revisionMin?: Revision | undefined;
-  /** The first leader's term is greater. Clients such as Patroni take a lower one for a stale member. */
+  /**
+   * The first leader's term is greater. Clients such as Patroni take a lower one for a stale
+   * member.
+   */
   readonly term?: Term | undefined;
   close?(): Promise<void>;
 }
@@ -178,7 +181,10 @@ async function write(input: BackupInput, founders: Founders, options: Destinatio
 
 // -- validation --
 
-/** Makes the checks of a restore, and returns the backup's revision. @throws as {@link restoreBackup} */
+/**
+ * Makes the checks of a restore, and returns the backup's revision. @throws as {@link
+ * restoreBackup}
+ */
 export async function checkBackup(source: BoltSource, options: Pick<Destination, "defer" | "logger">): Promise<Revision> {
   if (!hasDigest(source)) throw new RestoreRefusedError("the file is truncated, or is not from `snapshot save`: it has no hash");
   await checkDigest(source, { required: true });

@@ -35,7 +35,9 @@ export interface DialledConnection {
 }
 
 const REFUSAL_TEXT_BYTES_MAX = 1024;
-/** An overloaded peer still pays for an abandoned TLS handshake, so an early retry slows it down. */
+/**
+ * An overloaded peer still pays for an abandoned TLS handshake, so an early retry slows it down.
+ */
 const TLS_TIMEOUT_FACTOR = 5;
 
 /**

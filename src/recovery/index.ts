@@ -72,7 +72,10 @@ function createRecovery(options: RecoveryOptions, site: ReplicaSite, bucket: Con
   });
 }
 
-/** A member with `--initial-cluster` keeps no record, but must not restore beside one that is in use. */
+/**
+ * A member with `--initial-cluster` keeps no record, but must not restore beside one that is in
+ * use.
+ */
 async function respectRecord(
   { secrets, signal }: RecoveryOptions,
   { address, adopt }: RecordConfig,

@@ -1,4 +1,6 @@
-/** recover: replaces the cluster of a running replica, after a lost quorum or with an earlier state. */
+/**
+ * recover: replaces the cluster of a running replica, after a lost quorum or with an earlier state.
+ */
 import { open, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 import { systemClock } from "../../base/system/clock.ts";

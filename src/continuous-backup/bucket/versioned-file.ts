@@ -1,7 +1,7 @@
 /**
  * Compare-and-swap in a directory, without a lock that a dead writer could keep. Each version is a
- * numbered file, and the greatest number counts. A hard link creates the next one, which fails if it
- * exists, also over NFS.
+ * numbered file, and the greatest number counts. A hard link creates the next one, which fails if
+ * it exists, also over NFS.
  */
 import { createHash, randomUUID } from "node:crypto";
 import { link, readdir, readFile, rm, writeFile } from "node:fs/promises";

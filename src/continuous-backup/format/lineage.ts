@@ -18,7 +18,9 @@ export const BUMP_MARGIN: Revision = 1_000_000_000;
 /** The same for the Raft term. */
 export const TERM_MARGIN: Term = 1_000_000;
 
-/** The term for a restore that was bumped to `revision`, which also counts clusters without uploads. */
+/**
+ * The term for a restore that was bumped to `revision`, which also counts clusters without uploads.
+ */
 export function termAfter(timelines: readonly Summary[], revision: Revision): Term {
   const known = timelines.map(({ header }) => (header?.entry?.term ?? 0) + TERM_MARGIN);
   return Math.max(1, Math.floor(revision / BUMP_MARGIN) * TERM_MARGIN, ...known);

@@ -36,7 +36,10 @@ export async function greatestRevision({ bucket, signal }: Archive, timelines: r
   return Math.max(0, ...(await bucket.list("", signal)).map(reservedRevisionOf), ...timelines.map(({ newest }) => newest.revision));
 }
 
-/** A cluster may serve and be lost before its first upload. The next one must not repeat its revisions. */
+/**
+ * A cluster may serve and be lost before its first upload. The next one must not repeat its
+ * revisions.
+ */
 export function reserveRevision({ bucket, coding, signal }: Archive, revision: Revision): Promise<void> {
   const path = reservationPath(revision);
   return bucket.put(path, encodeObject({ path }, [], { codec: coding.codec }), signal);

@@ -51,7 +51,9 @@ export class CommandHandler {
     await mailbox.write("response", { id, ...response });
   }
 
-  /** Carries out a recovery that an operator has confirmed at another replica. @throws why it cannot */
+  /**
+   * Carries out a recovery that an operator has confirmed at another replica. @throws why it cannot
+   */
   async obey(withoutBackup: boolean, onProgress: OnProgress): Promise<void> {
     const context = this.#context;
     const { instance } = context.client;

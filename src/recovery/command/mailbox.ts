@@ -1,6 +1,6 @@
 /**
- * The files through which `holdfastutl recover` calls a running replica. The command writes a request,
- * and the replica removes it and writes responses with the same ID.
+ * The files through which `holdfastutl recover` calls a running replica. The command writes a
+ * request, and the replica removes it and writes responses with the same ID.
  */
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";

@@ -90,7 +90,9 @@ export class Heartbeat {
     }
   }
 
-  /** For the last replica to close. A restore then need not wait, unless members rely on the lease. */
+  /**
+   * For the last replica to close. A restore then need not wait, unless members rely on the lease.
+   */
   async writeStop(isSaved: boolean): Promise<void> {
     const view = await readRecord(this.#context, this.#access);
     const { record } = view;

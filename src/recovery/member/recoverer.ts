@@ -1,6 +1,6 @@
 /**
- * Decides when a replica attempts a recovery. It serves the command, and without a leader it watches
- * the record. The code of an attempt is loaded on first use.
+ * Decides when a replica attempts a recovery. It serves the command, and without a leader it
+ * watches the record. The code of an attempt is loaded on first use.
  */
 import { backoffMs } from "../../base/async/backoff.ts";
 import { settlesWithin } from "../../base/async/waiting.ts";

@@ -40,7 +40,9 @@ export function recordText(record: ClusterRecord, nonce: string): string {
   return `${JSON.stringify({ ...record, format: FORMAT, nonce })}\n`;
 }
 
-/** Undefined for a damaged record, which counts as missing. @throws ArchiveError for a later format */
+/**
+ * Undefined for a damaged record, which counts as missing. @throws ArchiveError for a later format
+ */
 export function parseRecord(text: string): ClusterRecord | undefined {
   let record: ClusterRecord & { readonly format: number };
   try {

@@ -99,13 +99,17 @@ function areQuorum(survivors: readonly Survivor[]): boolean {
   return 2 * voters.filter((id) => survivors.some(({ data }) => data.voter === id)).length > voters.length;
 }
 
-/** If the bucket was down at a full stop, only the replicas that closed earlier know of that stop. */
+/**
+ * If the bucket was down at a full stop, only the replicas that closed earlier know of that stop.
+ */
 function mayLackLastWrites({ stop, term, index }: ClusterRecord, survivors: readonly Survivor[]): boolean {
   if (stop === undefined) return survivors[0]?.data.closedEarly === true;
   return stop === "unsaved" && !survivors.some(({ data }) => data.index >= index && data.term >= term);
 }
 
-/** A few new replicas that are cut off must not replace a cluster whose credentials have expired. */
+/**
+ * A few new replicas that are cut off must not replace a cluster whose credentials have expired.
+ */
 function whyNotRestore(record: ClusterRecord, staleMs: number, { replicas, silent }: Survey, policy: RecoveryPolicy): string | undefined {
   if (!policy.bootstrap) return `no member of a cluster responds, and bootstrap is disabled; ${quorumLossAdvice(policy)}`;
   const needed = Math.floor(Math.min(policy.expect, record.size) / 2) + 1;

@@ -8,7 +8,9 @@ export interface ReplicaStatus {
   readonly name: string;
   /** Undefined unless it is a member. */
   readonly generation?: Generation | undefined;
-  /** The generation that has replaced its own. Without one of its own, the latest that it knows of. */
+  /**
+   * The generation that has replaced its own. Without one of its own, the latest that it knows of.
+   */
   readonly successor?: Generation | undefined;
   /** Undefined unless a recovery could use its data. */
   readonly data?: ReplicaData | undefined;

@@ -47,8 +47,8 @@ export class LocalReplica {
     const { member } = this;
     if (member === undefined) return undefined;
     const history = member.consensus.guard.historyIdentity;
-    // Until its history is settled, a recovered cluster has the name from its claim. An offline restore
-    // may repeat the ID of a replaced cluster, so it needs a name that matches no other.
+    // Until its history is settled, a recovered cluster has the name from its claim. An offline
+    // restore may repeat the ID of a replaced cluster, so it needs a name that matches no other.
     const unsettled = history === undefined || this.#lineage.replaces.length > 0 ? "" : "-new";
     const suffix = history?.settled === true ? `-${historyIdentityDigest(member)}` : unsettled;
     return { ...this.#lineage, cluster: clusterDigest(member.clusterId) + suffix };

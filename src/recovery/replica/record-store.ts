@@ -56,7 +56,9 @@ export class RecordStore {
     return typeof result === "string" ? undefined : this.#see(record, result.version);
   }
 
-  /** If the bucket rejects writes, a running cluster could not have renewed its heartbeat either. */
+  /**
+   * If the bucket rejects writes, a running cluster could not have renewed its heartbeat either.
+   */
   onWriteFailed(): void {
     this.view &&= { ...this.view, staleMs: 0 };
   }

@@ -60,7 +60,8 @@ function doubtIn({ record }: RecoveryContext, response: JoinResponse, isSeed: bo
     case "invalid":
       return undefined;
     case "silent":
-      // Outside the configuration, another secret more likely belongs to a service with a reused address.
+      // Outside the configuration, another secret more likely belongs to a service with a reused
+      // address.
       return response.reason === "it is starting" || (isSeed && response.isTls === true) ? response.reason : undefined;
     case "no-cluster":
       return response.founder.restored === undefined ? undefined : "an operator has restored a backup there";

@@ -1,4 +1,6 @@
-/** One attempt at an automatic restore or failover, once the record has been stale for its lease. */
+/**
+ * One attempt at an automatic restore or failover, once the record has been stale for its lease.
+ */
 import { pause } from "../../base/async/waiting.ts";
 import { ArchiveError } from "../../continuous-backup/errors.ts";
 import { BUMP_MARGIN } from "../../continuous-backup/format/lineage.ts";

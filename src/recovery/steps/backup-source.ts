@@ -67,8 +67,8 @@ function isOfCluster({ name, header }: Summary, cluster: string): boolean {
 }
 
 /**
- * The timeline of the latest of `clusters` that has one. An unrelated timeline counts too if it began
- * after the last heartbeat, or if the recorded cluster began beside it, as a drill would.
+ * The timeline of the latest of `clusters` that has one. An unrelated timeline counts too if it
+ * began after the last heartbeat, or if the recorded cluster began beside it, as a drill would.
  */
 function candidatesIn(timelines: readonly Summary[], clusters: readonly string[], record: ClusterRecord | undefined): readonly Summary[] {
   const related = clusters.map((cluster) => timelines.filter((one) => isOfCluster(one, cluster)));

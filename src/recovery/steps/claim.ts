@@ -34,7 +34,10 @@ export interface Situation {
   /** The generation to replace, if one is known. */
   readonly current: Generation | undefined;
   readonly backup: BackupView | undefined;
-  /** An operator replaces this replica's running cluster, so further heartbeats do not stop the claim. */
+  /**
+   * An operator replaces this replica's running cluster, so further heartbeats do not stop the
+   * claim.
+   */
   readonly isRunning?: boolean;
 }
 
@@ -155,7 +158,9 @@ function claimRecord(context: RecoveryContext, access: RecordAccess, previous: C
   };
 }
 
-/** Each request makes its receiver stop serving and check. Unreachable members learn of it later. */
+/**
+ * Each request makes its receiver stop serving and check. Unreachable members learn of it later.
+ */
 async function notifyMembers(context: RecoveryContext): Promise<void> {
   for (let round = 0; round < NOTIFY_ROUNDS; round += 1) {
     if ((await takeSurvey(context)).replicas.every(({ generation, successor }) => generation === undefined || successor !== undefined))

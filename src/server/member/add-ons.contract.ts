@@ -31,13 +31,17 @@ export interface Applicant {
   place(founding: Founding): Promise<Placement>;
 }
 
-/** A replica has won the next generation of its service. Each step can be repeated after a crash. */
+/**
+ * A replica has won the next generation of its service. Each step can be repeated after a crash.
+ */
 export interface PendingRecovery {
   /** The new cluster starts from this member's data, which `save` has not copied yet. */
   readonly needsOwnData: boolean;
   /** Without usable files, it gives the recovery up. */
   save(files: Pick<MemberData, "storage" | "state"> | undefined): Promise<void>;
-  /** Moves any data aside, and writes the new cluster as a restore does. The files must be closed. */
+  /**
+   * Moves any data aside, and writes the new cluster as a restore does. The files must be closed.
+   */
   found(): Promise<void>;
 }
 
@@ -146,7 +150,9 @@ export interface ContinuousBackup {
    * after `sinceMs`. True if the backup has all that the member has applied.
    */
   drain(sinceMs: number): Promise<boolean>;
-  /** The same for a replica that has lost its leader and keeps running, because it may be lost next. */
+  /**
+   * The same for a replica that has lost its leader and keeps running, because it may be lost next.
+   */
   uploadWithoutLeader(): Promise<void>;
   /** The timeline of `status.archivedRevision`. */
   readonly timeline: string | undefined;

@@ -92,7 +92,9 @@ export class Deployment {
     });
   }
 
-  /** Only this permits a loss: of the writes so far that neither `survivors` nor the backup have. */
+  /**
+   * Only this permits a loss: of the writes so far that neither `survivors` nor the backup have.
+   */
   async crash(numbers: readonly number[], survivors: readonly number[], staleInDns?: number): Promise<void> {
     await this.#end(numbers, ({ child, drained }) => child.kill().then(() => drained), staleInDns);
     const earlier = [...this.writes];
@@ -116,7 +118,9 @@ export class Deployment {
     });
   }
 
-  /** Checks all replicas and all writes, and prints the outage and the loss since the last check. */
+  /**
+   * Checks all replicas and all writes, and prints the outage and the loss since the last check.
+   */
   async check(step: string): Promise<void> {
     const numbers = [...this.#replicas.keys()];
     await this.untilServing(numbers);

@@ -1,4 +1,6 @@
-/** `npm run suite -- disasters [--only NAME,NAME] [--keep]`. docs/internals/testing.md describes it. */
+/**
+ * `npm run suite -- disasters [--only NAME,NAME] [--keep]`. docs/internals/testing.md describes it.
+ */
 import { runSuite } from "../suite.ts";
 import { SCENARIOS } from "./scenarios.ts";
 

@@ -1,4 +1,6 @@
-/** `scenario-run NAME DIRECTORY RELEASED` runs one scenario, in the namespaces that main.ts makes. */
+/**
+ * `scenario-run NAME DIRECTORY RELEASED` runs one scenario, in the namespaces that main.ts makes.
+ */
 import assert from "node:assert/strict";
 import { namedMachines } from "../machines.ts";
 import { startBucket } from "./bucket.ts";

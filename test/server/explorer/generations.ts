@@ -1,8 +1,8 @@
 /**
  * Replicas that run the real functions of src/recovery/protocol, checked against ADR 19.
  *
- * Time passes in ticks, and a quorum sends one heartbeat per tick. A tick waits for all steps of the
- * protocol, unless a fault delays them. A repair may come at any time, or never.
+ * Time passes in ticks, and a quorum sends one heartbeat per tick. A tick waits for all steps of
+ * the protocol, unless a fault delays them. A repair may come at any time, or never.
  */
 import { type Generation, latestOf, nextGeneration } from "../../../src/recovery/protocol/generation.ts";
 import { heartbeatStep } from "../../../src/recovery/protocol/heartbeat-step.ts";

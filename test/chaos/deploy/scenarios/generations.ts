@@ -1,6 +1,6 @@
 /**
- * Partial disasters of a service with a cluster record. With failover, none of them has an operator.
- * Without it, an operator runs the recovery command where data survives without a quorum.
+ * Partial disasters of a service with a cluster record. With failover, none of them has an
+ * operator. Without it, an operator runs the recovery command where data survives without a quorum.
  */
 import type { EtcdClient } from "../../../../src/client/index.ts";
 import { DATA } from "../../sim/machine.ts";
@@ -60,7 +60,9 @@ function someOf({ world: { dice }, service: { pods } }: BackedService): Pod[] {
   return dice.shuffled(pods).slice(0, dice.between(1, pods.length));
 }
 
-/** Without failover, survivors that have no quorum must wait, until an operator runs the command. */
+/**
+ * Without failover, survivors that have no quorum must wait, until an operator runs the command.
+ */
 async function operateIfNeeded(site: BackedService, hasSurvivors: boolean): Promise<void> {
   const { world, service, checks } = site;
   if (site.hasFailover) return;
@@ -78,7 +80,8 @@ async function loseMachines(site: BackedService): Promise<void> {
   const { dice } = world;
   const lost = someOf(site);
   const gapMs = dice.pick([0, 0, 3000, 45_000]);
-  // The last writes are then only on the survivors, which do not know that the very last is committed.
+  // The last writes are then only on the survivors, which do not know that the very last is
+  // committed.
   if (dice.percent(50)) site.outage = () => "rejected";
   await world.sleep(2000);
   const leader = service.leader as Pod;
@@ -180,7 +183,9 @@ async function pauseSome(site: BackedService): Promise<void> {
   await retire(site, added);
 }
 
-/** Some replicas are cut off from the others and from any newcomers, and perhaps from the bucket. */
+/**
+ * Some replicas are cut off from the others and from any newcomers, and perhaps from the bucket.
+ */
 async function cutOff(site: BackedService): Promise<void> {
   const { world, service, checks } = site;
   const { dice } = world;
