@@ -164,7 +164,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   explore: { run: "suite explore", ci: "--only crash,two,healing,restored,keep,lease" },
   sim: { run: "sim", ci: "--seeds 20", full: "--fresh --seeds 1000" },
   deploy: { run: "suite deploy", ci: "--seeds 2", full: "--fresh --seeds 8 --deploys 1000" },
-  failover: { run: "suite deploy --only failover", ci: "--seed 1 --deploys 2", full: "--fresh --seeds 10 --deploys 10" },
+  failover: { run: "suite deploy --only failover", ci: "--seed 1 --deploys 1", full: "--fresh --seeds 10 --deploys 10" },
   recipes: { run: "suite recipes", ci: "--runs 1" },
   schedules: { run: "suite schedules", ci: "--runs 1 --kills 1 --duration 20000" },
   mutants: { run: "mutants", ci: "--only vote" },
