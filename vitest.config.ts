@@ -9,7 +9,12 @@ const IS_FAST = TIER === "fast";
  * share a few processes, because importing the sources again takes longer than most tests. They
  * must close what they open and undo what they change.
  */
-const ALONE = ["src/backend/level/slice.test.ts", "test/serving/http/profiling.test.ts", "test/server/turn-work.test.ts"];
+const ALONE = [
+  "src/backend/level/slice.test.ts",
+  "test/peer/connection-reuse.test.ts",
+  "test/serving/http/profiling.test.ts",
+  "test/server/turn-work.test.ts",
+];
 
 /** Short tests end before optimized code repays its compilation, a fifth of their CPU time. */
 const LESS_INLINING = ["--max-inlined-bytecode-size=60", "--max-inlined-bytecode-size-cumulative=200"];
