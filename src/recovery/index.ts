@@ -6,13 +6,14 @@ import { ConfigError } from "../config/config-error.ts";
 import type { RecordConfig } from "../config/recovery-settings.ts";
 import type { ConditionalBucket } from "../continuous-backup/bucket/bucket.ts";
 import { openBucket } from "../continuous-backup/bucket/open-bucket.ts";
+import { TimedBucket } from "../continuous-backup/bucket/timed-bucket.ts";
 import { ArchiveError } from "../continuous-backup/errors.ts";
 import type { PreparedBackup } from "../continuous-backup/index.ts";
 import type { Recovery, ReplicaSite } from "../joining/recovery.contract.ts";
 import type { BackupRestorer, FoundingSite } from "../server/member/add-ons.contract.ts";
 import { secretDigest, whyForeign } from "./protocol/record.ts";
 import { LocalReplica } from "./replica/local-replica.ts";
-import { RecordStore } from "./replica/record-store.ts";
+import { RECORD_PATH, RecordStore } from "./replica/record-store.ts";
 import { ReplicaRecovery } from "./replica-recovery.ts";
 
 export interface RecoveryOptions {
@@ -83,6 +84,8 @@ async function respectRecord(
 ): Promise<void> {
   const bucket = await openBucket(address, "member");
   try {
+    // Most of these backups have no record, and their restore should depend only on the archive.
+    if (!(await new TimedBucket(bucket, address.url, deps.clock).list("", signal)).includes(RECORD_PATH)) return;
     const store = new RecordStore(bucket, address.url, deps, signal);
     const first = await store.read();
     const foreign = first.record && whyForeign(first.record, { service: undefined, secrets: secrets.map(secretDigest) }, adopt);

@@ -3,7 +3,8 @@ import { mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync 
 import { expect, it, onTestFinished, vi } from "vitest";
 import { FileBucket } from "../../src/continuous-backup/bucket/file-bucket.ts";
 import { diagnose } from "../../src/doctor/diagnose.ts";
-import { type JoinConfig, type Replica, startEtcd } from "../../src/index.ts";
+import { startEtcd } from "../../src/embed/start-etcd.ts";
+import type { JoinConfig, Replica } from "../../src/index.ts";
 import { S3_ENVIRONMENT, startS3Stub } from "../continuous-backup/s3-stub.ts";
 import { archived } from "../continuous-backup/support.ts";
 import { Deployment, LONG, read } from "../embed/deployment.ts";
@@ -105,6 +106,10 @@ it("restores for the same secret, and for another service only with the printed 
   const staging = { ...config, service: "staging", secret: undefined, backupAdopt: "cluster-00000000" };
   const reason = String(await deployment.reasonToWait(2, [2], "belongs to another service (renamed", staging));
   const backupAdopt = /backupAdopt: "(.*?)"/.exec(reason)?.[1];
+  const cancel = new AbortController();
+  const onWaiting = (text?: string): void => void (text?.includes("belongs to another service") && cancel.abort(text));
+  const server = { ...autoIn(deployment), dataDir: deployment.dataDir(3), listenClientUrls: [], listenPeerUrls: [] };
+  await expect(startEtcd(server, { signal: cancel.signal, onWaiting })).rejects.toContain(backupAdopt);
   expect(await read(await deployment.start(2, [2], { ...staging, backupAdopt }), "k")).toBe("v");
 });
 

@@ -14,7 +14,7 @@ export interface RecordView {
 }
 
 export const RECORD_TIMEOUT_MS = 5000;
-const RECORD_PATH = "cluster-record";
+export const RECORD_PATH = "cluster-record";
 const PROBE_PATH = "cluster-record-probe";
 /** The bucket may have been down for the rest of a longer time between two reads. */
 const GAP_MS_MAX = 3000;
