@@ -36,12 +36,27 @@ const listed = rows.filter((row) => !isHeading(row));
 interface Reference {
   readonly id: string;
   readonly path: string;
-  readonly name: string | undefined;
+  readonly name?: string | undefined;
+  /** The id in the test's title, if it is not the row's. */
+  readonly carries?: string | undefined;
 }
 
-const references: Reference[] = listed.flatMap(({ id, where }) =>
-  [...where.matchAll(/`((?:src|test)\/[^`]+)`(?: "([^"]+)")?/g)].map(([, path = "", name]) => ({ id, path, name })),
-);
+const SIMULATOR = { path: "test/chaos/sim/sim.test.ts", name: "seed %i passes all checks" };
+const REFERENCE = /`((?:src|test)\/[^`]+)`(?: "([^"]+)"| \((\w+)\))?/g;
+
+const references = listed.flatMap(({ id, where }): Reference[] => [
+  ...[...where.matchAll(REFERENCE)].map(([, path = "", name, carries]) => ({ id, path, name, carries })),
+  ...(where.split("; ").includes("simulator") ? [{ id, ...SIMULATOR }] : []),
+]);
+
+/** Includes the ids within a range, such as "W1 to W8". */
+function idsInTitles(source: string): string[] {
+  return [...source.matchAll(/(?:\b(?:it|test|describe)(?:\.\w+)*|\))\(\s*"([^"\n]+)"/g)]
+    .flatMap(([, title = ""]) => [...title.matchAll(/\b([A-Z]{1,2})([0-9]+)(?: to \1([0-9]+))?\b/g)])
+    .flatMap(([, part, first, last = first]) =>
+      Array.from({ length: Number(last) - Number(first) + 1 }, (_, i) => `${part}${Number(first) + i}`),
+    );
+}
 
 function textOf(path: string): string {
   return existsSync(join(ROOT, path)) ? readFileSync(join(ROOT, path), "utf8") : "";
@@ -63,9 +78,10 @@ describe("the table of the failure catalogue", () => {
 
   it("names files that exist, and tests that are in them", () => {
     expect(references.length).toBeGreaterThan(250);
-    const missing = references.filter(({ path, name }) => {
+    const missing = references.filter(({ id, path, name, carries = id }) => {
       const text = textOf(path);
-      return text === "" || (name !== undefined && !text.includes(name)) || (name === undefined && /\.test\.ts$/.test(path));
+      if (name !== undefined) return !text.includes(name);
+      return path.endsWith(".test.ts") ? !idsInTitles(text).includes(carries) : text === "";
     });
     expect(missing).toEqual([]);
   });
