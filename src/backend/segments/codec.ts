@@ -1,6 +1,6 @@
 /**
  * Block compression with Brotli at its fastest setting
- * (docs/internals/adr/0014-segment-store.md has the measurements).
+ * (docs/internals/adr/0014-segment-store.md has the reasons).
  *
  * Bulk work goes to one worker thread per process, many blocks to a message. zlib's asynchronous
  * functions would need one job per block in libuv's thread pool, where the WAL's fsync would wait
