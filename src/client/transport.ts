@@ -67,6 +67,8 @@ export interface Embedding {
   memberId(): string;
   /** Resolves when the member has failed permanently. */
   readonly failed: Promise<EtcdError>;
+  /** Equal for all clients of the same member in this process. */
+  readonly store?: unknown;
   /** Names this process. It contains no space or slash. */
   readonly process: string;
   /** False if `name` is this process or one that has certainly exited. */

@@ -101,6 +101,11 @@ export interface PutOp<V = unknown, K = unknown> {
   readonly key: KeyInput<K>;
   readonly value: ValueInput<V>;
   readonly options: Omit<PutOptions, keyof CallOptions> | undefined;
+  /**
+   * In a nested transaction: it is left out if the request would have too many operations.
+   * @internal
+   */
+  readonly isOptional?: true;
 }
 export interface DeleteOp<K = unknown> {
   readonly op: "delete";
@@ -222,8 +227,12 @@ export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter:
   const run: TxnRunner<V, K> = async (conditions, success, failure, options) => {
     const request = txnRequest(coding, conditions, success, failure);
     const kind = success.every(reads) && failure.every(reads) ? "read" : "write";
-    const response = await caller.unary(api.KvService.txn, request, options, kind);
-    return txnResult(coding, response, success, failure);
+    try {
+      return txnResult(coding, await caller.unary(api.KvService.txn, request, options, kind), success, failure);
+    } catch (error) {
+      if (!api.isRpcError(error, "too-many-ops") || ![...success, ...failure].some(hasOptional)) throw error;
+      return run(conditions, required(success), required(failure), options);
+    }
   };
   return (conditions, success, failure, options) => {
     const ttls = ttlsIn(failure, ttlsIn(success, []));
@@ -234,6 +243,18 @@ export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter:
       (leaseFor, call) => run(conditions, withLeases(success, leaseFor), withLeases(failure, leaseFor), call),
     );
   };
+}
+
+function hasOptional(operation: Op): boolean {
+  if (operation.op === "txn") return ([...operation.do, ...operation.else] as Op[]).some(hasOptional);
+  return operation.op === "put" && operation.isOptional === true;
+}
+
+function required<O extends Op>(ops: readonly O[]): O[] {
+  return ops.flatMap((one) => {
+    if (one.op === "txn") return { ...one, do: required(one.do as Op[]), else: required(one.else as Op[]) };
+    return hasOptional(one) ? [] : one;
+  });
 }
 
 function reads(operation: Op): boolean {

@@ -95,6 +95,8 @@ it("lowers the concurrency of handlers that stall together, and raises it when t
 describe("a job that crashes its process", { timeout: 60_000 }, () => {
   it.each([
     [1, 500],
+    [1, 40_000],
+    [2, 500],
     [3, 500],
     [3, 40_000],
   ])("is the only dead letter with %i redeliveries, beside jobs of %i ms in two queues", (redeliveries, ms) =>
@@ -118,6 +120,54 @@ describe("a job that crashes its process", { timeout: 60_000 }, () => {
       await run.sleep(20_000 + 2 * ms);
       const dead = (await Promise.all(queues.map((queue) => queue.deadLetters()))).flat().map(({ value }) => value);
       expect({ dead, done: done.sort() }).toEqual({ dead: ["poison"], done: ["a", "b"] });
+    }),
+  );
+
+  /** Runs 40 jobs of 10 s with one redelivery. The process restarts whenever `crashes` says so. */
+  async function withCrashes(run: FaultRun, names: string[], crashes: (id: string, attempt: number) => number | undefined) {
+    const producers = names.map((name) => new WorkQueue(run.client(), name));
+    for (let at = 0; at < 40; at++) await producers[at % names.length]?.add("", { id: `${at}`, delayMs: 2000 });
+    const startedMs = run.clock.monotonicMs();
+    const outcome = { crashes: 0, done: 0, seconds: 0 };
+    const start = (): void => {
+      const client = run.client();
+      const handler = async ({ id, attempt }: Job): Promise<void> => {
+        const crashMs = crashes(id, attempt);
+        await run.sleep(crashMs ?? 10_000);
+        if (client.closed) return;
+        if (crashMs === undefined)
+          return void Object.assign(outcome, { done: outcome.done + 1, seconds: (run.clock.monotonicMs() - startedMs) / 1000 });
+        outcome.crashes += 1;
+        client.close();
+        start();
+      };
+      for (const name of names)
+        new WorkQueue(client, name, { ...quiet, redeliveries: 1, ttlSeconds: 2 }).work(handler, { concurrency: 40 });
+    };
+    start();
+    await run.sleep(400_000);
+    const dead = (await Promise.all(producers.map((queue) => queue.deadLetters()))).flat().map(({ id }) => id);
+    return { ...outcome, dead };
+  }
+
+  it.each([1, 20])("does not make the last redeliveries of %i queues run one at a time after a single crash", (queues) =>
+    simulated(async (run) => {
+      const names = Array.from({ length: queues }, (_, at) => `q${at}`);
+      const { seconds, ...outcome } = await withCrashes(run, names, (id, attempt) => (id === "7" && attempt === 1 ? 3000 : undefined));
+      expect(outcome).toEqual({ crashes: 1, done: 40, dead: [] });
+      // In simulated time. One at a time, they take 400 s.
+      expect(seconds).toBeLessThan(35);
+    }),
+  );
+
+  it.each([
+    [50, 3, 75],
+    [6100, 4, 200],
+  ])("is the only dead letter among 40 long jobs if it crashes after %i ms", (crashMs, crashes, secondsMax) =>
+    simulated(async (run) => {
+      const { seconds, ...outcome } = await withCrashes(run, ["q"], (id) => (id === "17" ? crashMs : undefined));
+      expect(outcome).toEqual({ crashes, done: 39, dead: ["17"] });
+      expect(seconds).toBeLessThan(secondsMax);
     }),
   );
 

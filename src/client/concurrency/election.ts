@@ -6,7 +6,7 @@
 import type { EtcdError } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import type { KeyValue, ValueInput } from "../coding.ts";
-import { type CallOptions, Deadline } from "../deadline.ts";
+import { type CallOptions, Deadline, linked } from "../deadline.ts";
 import { canceledError } from "../errors.ts";
 import { stringifiable } from "../ids.ts";
 import { CALL_OPTIONS, SIGNAL_OPTION } from "../option-names.ts";
@@ -14,6 +14,7 @@ import { op, type TxnBuilder } from "../txn.ts";
 import type { View } from "../view.ts";
 import { type Claim, type ClaimQueue, claim, isSessionKey } from "./claim.ts";
 import { despiteOutages } from "./outages.ts";
+import { enlist, neverSettled, type ReplaceOptions } from "./replacement.ts";
 import type { Session, WaitOptions } from "./session.ts";
 
 /** The current leader and its latest value. */
@@ -39,15 +40,33 @@ export class Election<V = string, K = string> {
   }
 
   /**
-   * Becomes a candidate and waits until elected.
+   * Becomes a candidate and waits until elected. When a later campaign replaces this one, its
+   * leadership is resigned. If it is still waiting, it is withdrawn and never settles.
    * @throws `canceled`, `deadline-exceeded`, `lease-lost`, LockLostError. The candidacy is then
    * withdrawn.
    */
-  async campaign(value: ValueInput<V>, options?: WaitOptions): Promise<Leadership<V, K>> {
+  async campaign(value: ValueInput<V>, options?: WaitOptions & ReplaceOptions): Promise<Leadership<V, K>> {
     const encoded = encodeValue(this.#session.client, value);
     const ahead = `${this.name}/`;
     const place = { key: ahead + this.#session.suffix, ahead, isClaim: isSessionKey(ahead), value: encoded };
-    return new Leadership(this.#session, await claim(this.#session, place, options));
+    const { replace, ...wait } = options ?? {};
+    const replaced = new AbortController();
+    const forget = enlist(this.#session.client, "campaign", this.name, { replace }, () => replaced.abort());
+    const { signal, done } = linked(wait.signal, replaced.signal);
+    try {
+      const leadership = new Leadership(this.#session, await claim(this.#session, place, { ...wait, signal }));
+      // If the request fails, the session's end removes the key.
+      const resign = (): void => void leadership.resign().catch(() => undefined);
+      whenAborted(replaced.signal, resign);
+      whenAborted(leadership.signal, forget);
+      return leadership;
+    } catch (error) {
+      forget();
+      if (replaced.signal.aborted && wait.signal?.aborted !== true) return neverSettled();
+      throw error;
+    } finally {
+      done();
+    }
   }
 
   leader(options?: CallOptions): Promise<Leader<V> | undefined> {
@@ -121,6 +140,11 @@ export class Leadership<V = string, K = string> {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.resign();
   }
+}
+
+function whenAborted(signal: AbortSignal, listener: () => void): void {
+  if (signal.aborted) listener();
+  else signal.addEventListener("abort", listener, { once: true });
 }
 
 /** Encodes the value up front, so that later steps need no codec. */

@@ -47,6 +47,7 @@ export {
 } from "./rate-limit/stores.ts";
 export type { RateLimitStoreOptions } from "./rate-limit/windows.ts";
 export { type Provider, type RegisterOptions, type Registration, ServiceRegistry, type ServiceView } from "./registry.ts";
+export type { ReplaceOptions } from "./replacement.ts";
 export { type LeaderContext, type LeaderOptions, runWhileLeader } from "./run-while-leader.ts";
 export type { RwMutex } from "./rw-mutex.ts";
 export type { MissedPolicy, OverlapPolicy } from "./schedule/plan.ts";

@@ -10,6 +10,7 @@ import { warn } from "../warning.ts";
 import { LockLostError } from "./errors.ts";
 import { isOutage, needsNewSession } from "./outages.ts";
 import { revokePreviousInstance } from "./previous-instance.ts";
+import { enlist, neverSettled, type ReplaceOptions } from "./replacement.ts";
 import { openSession } from "./session.ts";
 
 export interface LeaderContext<V = string, K = string> {
@@ -25,7 +26,7 @@ export interface LeaderContext<V = string, K = string> {
   readonly proclaim: (value: ValueInput<V>) => Promise<void>;
 }
 
-export interface LeaderOptions<V> {
+export interface LeaderOptions<V> extends ReplaceOptions {
   /** The session's TTL: how long other candidates wait if this process dies. Default 15. */
   readonly ttlSeconds?: number | undefined;
   /** The candidate's value. Default: empty. */
@@ -41,7 +42,7 @@ export interface LeaderOptions<V> {
   readonly signal?: AbortSignal | undefined;
 }
 
-const OPTIONS = new OptionNames<LeaderOptions<unknown>>({ ttlSeconds: true, value: true, identity: true, signal: true });
+const OPTIONS = new OptionNames<LeaderOptions<unknown>>({ ttlSeconds: true, value: true, identity: true, signal: true, replace: true });
 const CAMPAIGN_PAUSE_MS = 500;
 /** Shorter than the session default, so that failover does not take a minute. */
 const LEADER_TTL_SECONDS = 15;
@@ -55,7 +56,8 @@ const LEADER_TTL_SECONDS = 15;
  *
  * An outage does not end the call. If `fn` throws an `EtcdError` because the cluster is unavailable
  * or a request timed out, the process resigns and campaigns again. The call rejects with
- * `server-failed` if the client's embedded member has failed permanently.
+ * `server-failed` if the client's embedded member has failed permanently. A call that a later one
+ * has replaced signals `fn` to stop, resigns, and never settles.
  */
 export async function runWhileLeader<V, K, T>(
   client: EtcdClient<V, K>,
@@ -64,6 +66,26 @@ export async function runWhileLeader<V, K, T>(
   options: LeaderOptions<V> = {},
 ): Promise<T> {
   OPTIONS.warn("runWhileLeader", options);
+  const replaced = new AbortController();
+  const forget = enlist(client, "leader", name, options, () => replaced.abort());
+  const { signal, done } = linked(options.signal, replaced.signal);
+  try {
+    return await leadRepeatedly(client, name, fn, { ...options, signal });
+  } catch (error) {
+    if (replaced.signal.aborted && options.signal?.aborted !== true) return neverSettled();
+    throw error;
+  } finally {
+    done();
+    forget();
+  }
+}
+
+async function leadRepeatedly<V, K, T>(
+  client: EtcdClient<V, K>,
+  name: string,
+  fn: (leader: LeaderContext<V, K>) => Promise<T> | T,
+  options: LeaderOptions<V>,
+): Promise<T> {
   const { signal } = options;
   const throwIfOver = (): void => {
     if (signal?.aborted === true) throw canceledError(signal);

@@ -21,6 +21,7 @@ export function embeddingOf(member: Member): Embedding {
   return {
     memberId: () => member.id,
     failed: member.failed,
+    store: member,
     process: `${process.pid}@${host}`,
     mayBeAnotherLiveProcess(name) {
       const [pid, otherHost] = name.split("@");
@@ -36,7 +37,7 @@ export function embeddingOf(member: Member): Embedding {
  * therefore counts only within its PID namespace, and this process's ID only within this thread.
  * @internal
  */
-export function sharedEmbeddingOf(member: Member): Embedding {
+export function sharedEmbeddingOf(member: Member, dataDirectory?: string): Embedding {
   const globals = globalThis as { [SCOPE]?: string };
   globals[SCOPE] ??= randomUUID().slice(0, 8);
   const scope = globals[SCOPE];
@@ -44,6 +45,7 @@ export function sharedEmbeddingOf(member: Member): Embedding {
   return {
     memberId: () => member.id,
     failed: member.failed,
+    store: dataDirectory,
     process: `${process.pid}@${place}@${scope}`,
     mayBeAnotherLiveProcess(name) {
       const [pid, otherPlace, otherScope] = name.split("@");

@@ -171,7 +171,7 @@ export class MemberHandle<Transport extends MemberTransport = MemberTransport> i
     const { clock, connection } = this.#transport;
     const { isShared, credentials } = connection;
     const channel = explainingChannel(connection.channel, connection.explain);
-    const embedding = isShared ? sharedEmbeddingOf(this) : embeddingOf(this);
+    const embedding = isShared ? sharedEmbeddingOf(this, connection.dataDirectory) : embeddingOf(this);
     const transport = { local: !isShared, connect: () => channel, embedding };
     return createClient({ endpoints: [channel.endpoint], transport, credentials, clock });
   }

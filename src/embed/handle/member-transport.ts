@@ -67,6 +67,8 @@ export interface Connection {
   readonly channel: Channel;
   /** Other processes call the member too, and it may run in one of them. */
   readonly isShared: boolean;
+  /** Of a shared member. */
+  readonly dataDirectory?: string;
   readonly credentials?: Credentials | undefined;
   /** Rethrows the error of a call, with the limit that the call hit. */
   readonly explain: (error: unknown) => never;

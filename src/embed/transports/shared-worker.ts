@@ -93,7 +93,7 @@ export class SharedWorkerTransport implements MemberTransport {
     this.#options = options;
     this.#events = events;
     this.#directory = new HostDirectory(options.dataDirectory);
-    this.connection = { channel: this.#channel, isShared: true, credentials, explain };
+    this.connection = { channel: this.#channel, isShared: true, dataDirectory: options.dataDirectory, credentials, explain };
     const health = switchingHealth(() => this.#hosted("services.health").services.health);
     this.services = { ...linkedServices(explainingChannel(this.#channel, explain)), health };
   }

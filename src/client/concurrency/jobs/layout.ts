@@ -5,7 +5,7 @@
  *     ready/<due>-<order>/<id>   the job waits for a worker, or for its due time
  *     active/<worker>/<id>       a worker runs the job
  *     dead/<id>                  the job has used up its attempts
- *     due/<id>                   a hint that finds the `ready` key of a delayed job; it may be stale
+ *     due/<id>                   a hint that finds the `ready` key; it may be stale or missing
  *     workers/<worker>           attached to the worker's lease, whose ID is its name
  *
  * Invariants:
@@ -16,7 +16,8 @@
  * 3. A claim requires the worker's key. Another process moves an `active` key only after that key
  *    is gone, and it never returns.
  *
- * The payload has its own key so that moves and watch events stay small.
+ * The payload has its own key so that moves and watch events stay small. A generated ID ends with
+ * the position of its first `ready` key, so that most jobs need no hint.
  */
 import { utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { verbatim } from "../../coding.ts";
@@ -38,12 +39,16 @@ export interface JobRecord {
 export interface ReadyRecord extends JobRecord {
   /** The job has a `due` key, which its claim deletes. */
   readonly hinted?: boolean;
+  /** A later suspect had started when its last attempt crashed: see isolation.ts. */
+  readonly bystander?: true | undefined;
 }
 
 export interface ActiveRecord extends JobRecord {
   readonly dueAt: number;
   /** The mod revision of the `ready` key. A retried claim recognizes its own success by it. */
   readonly from: number;
+  /** It is a suspect that runs beside others, so a crash does not make it a dead letter. */
+  readonly accompanied?: true | undefined;
 }
 
 export interface DeadRecord extends JobRecord {
@@ -63,6 +68,8 @@ const TIME_DIGITS = 15;
 const ORDER_DIGITS = 4;
 const NEW: JobRecord = { attempt: 0, failures: 0 };
 const NEW_RECORD = verbatim(encodeRecord(NEW));
+const NEW_HINTED_RECORD = verbatim(encodeRecord({ ...NEW, hinted: true } satisfies ReadyRecord));
+const POSITION_IN_ID = /-([0-9a-z]{1,10})-([0-9a-z]{1,4})$/;
 
 /** Formats Unix milliseconds so that keys sort by time. */
 export function sortableTime(ms: number): string {
@@ -75,7 +82,13 @@ export function jobRecord<T extends JobRecord>(value: Uint8Array): JobRecord & P
 
 /** Much faster than {@link jobRecord}, which matters because every worker sees every job. */
 export function isNewRecord(value: Uint8Array): boolean {
-  return value.length === NEW_RECORD.length && value.every((byte, at) => byte === NEW_RECORD[at]);
+  const known = value.length === NEW_RECORD.length ? NEW_RECORD : NEW_HINTED_RECORD;
+  return value.length === known.length && value.every((byte, at) => byte === known[at]);
+}
+
+/** Appends a job's position to a unique name: see {@link QueueLayout.readyKeyIn}. */
+export function idWithPosition(name: string, dueAt: number, order: number): string {
+  return `${name}-${dueAt.toString(36)}-${order.toString(36)}`;
 }
 
 export class QueueLayout {
@@ -102,6 +115,12 @@ export class QueueLayout {
     return `${this.ready}${sortableTime(dueAt)}-${order.toString(36).padStart(ORDER_DIGITS, "0")}/${id}`;
   }
 
+  /** The first `ready` key of a job with a generated ID. For other IDs, it may be any key or none. */
+  readyKeyIn(id: string): string | undefined {
+    const [, dueAt, order = ""] = POSITION_IN_ID.exec(id) ?? [];
+    return dueAt === undefined ? undefined : this.readyKey(id, Number.parseInt(dueAt, 36), Number.parseInt(order, 36));
+  }
+
   dueAtOf(readyKey: string): number {
     return Number(readyKey.slice(this.ready.length, this.ready.length + TIME_DIGITS));
   }
@@ -111,10 +130,10 @@ export class QueueLayout {
   }
 
   /** Creates a job, unless one with this ID exists. */
-  add(id: string, payload: Uint8Array, dueAt: number, order = 0, isDelayed = false): TxnOp {
+  add(id: string, payload: Uint8Array, dueAt: number, order = 0, isHinted = false): TxnOp {
     const key = this.jobs + id;
     const readyKey = this.readyKey(id, dueAt, order);
-    const ready = isDelayed ? this.hinted(readyKey, NEW) : [op.put(readyKey, NEW_RECORD)];
+    const ready = isHinted ? this.hinted(readyKey, NEW) : [op.put(readyKey, NEW_RECORD)];
     return op.txn({ if: [compare.absent(key)], do: [op.put(key, payload), ...ready] });
   }
 
@@ -126,15 +145,15 @@ export class QueueLayout {
   }
 
   /** Writes a `ready` key with its hint. */
-  hinted(readyKey: string, record: JobRecord): readonly Op<never, never>[] {
+  hinted(readyKey: string, record: ReadyRecord): readonly Op<never, never>[] {
     const position = utf8Bytes(readyKey.slice(this.ready.length, readyKey.lastIndexOf("/")));
-    const value = encodeRecord({ ...record, hinted: true } satisfies ReadyRecord);
+    const value = record === NEW ? NEW_HINTED_RECORD : encodeRecord({ ...record, hinted: true } satisfies ReadyRecord);
     return [op.put(readyKey, verbatim(value)), op.put(this.due + this.idOf(readyKey), verbatim(position))];
   }
 
   /** Makes a dead job ready, with all its attempts. */
   revive(id: string, nowMs: number): readonly Op<never, never>[] {
-    return [op.delete(this.dead + id), op.put(this.readyKey(id, nowMs), NEW_RECORD)];
+    return [op.delete(this.dead + id), ...this.hinted(this.readyKey(id, nowMs), NEW)];
   }
 
   /** Deletes the job's `active` key and applies `ops`, if this claim of the job still stands. */

@@ -29,9 +29,11 @@ export class JobLookup {
   /** All reads use one revision, so a job that moves meanwhile is still found. */
   async find(id: string, options: CallOptions | undefined): Promise<FoundJob | undefined> {
     const { jobs, dead, due, ready, active } = this.#layout;
-    const txn = this.#client.txn().do(op.get(jobs + id), op.get(dead + id), op.get(due + id));
+    // Without a position in the ID, this reads a key that never exists.
+    const firstKey = this.#layout.readyKeyIn(id) ?? ready;
+    const txn = this.#client.txn().do(op.get(jobs + id), op.get(dead + id), op.get(due + id), op.get(firstKey));
     const { results, revision } = await txn.commit(options);
-    const [payload, letter, hint] = results;
+    const [payload, letter, hint, first] = results;
     if (payload === undefined) return undefined;
     const at = { ...options, revision };
     const found = (folder: FoundJob["folder"], entry: Entry | undefined): FoundJob | undefined =>
@@ -39,9 +41,10 @@ export class JobLookup {
     const added = payload.modRevision;
     return (
       found("dead", letter) ??
+      found("ready", first) ??
       found("ready", hint && (await this.#client.get(`${ready}${utf8Text(hint.value)}/${id}`, at))) ??
       found("active", await this.#search(active, id, at)) ??
-      // Until its first claim, a job's key has the revision of its payload.
+      // An earlier release wrote no hint. Until its first claim, the key has the payload's revision.
       found("ready", await this.#search(ready, id, { ...at, minModRevision: added, maxModRevision: added })) ??
       found("ready", await this.#search(ready, id, at))
     );

@@ -5,6 +5,7 @@ import { Batcher } from "../batcher.ts";
 import { Counter } from "../counter.ts";
 import { untilAnswered } from "../outages.ts";
 import { encodeRecord, type RecordClient } from "../records.ts";
+import type { Suspect } from "./isolation.ts";
 import { type ActiveJob, type ActiveRecord, jobRecord, type QueueLayout, type ReadyRecord } from "./layout.ts";
 import { processStateOf } from "./process-state.ts";
 import type { ReadyJob } from "./ready-window.ts";
@@ -52,10 +53,11 @@ export class Moves {
   }
 
   /** Returns undefined if another worker was first. */
-  async claim(ready: ReadyJob): Promise<Claim | undefined> {
+  async claim(ready: ReadyJob, suspect: Suspect | undefined): Promise<Claim | undefined> {
     const { id, dueAt, revision: from } = ready;
     const { attempt, failures, returns, error, hinted } = jobRecord<ReadyRecord>(ready.record);
-    const record: ActiveRecord = { attempt: attempt + 1, failures, returns, error, dueAt, from };
+    const accompanied = Number.isFinite(suspect?.probationMs) || undefined;
+    const record: ActiveRecord = { attempt: attempt + 1, failures, returns, error, dueAt, from, accompanied };
     const key = `${this.#layout.active}${this.#worker}/${id}`;
     const payloadKey = this.#layout.jobs + id;
     const ops: Op[] = [op.get(payloadKey), op.delete(ready.key), op.put(key, encodeRecord(record))];
@@ -88,7 +90,7 @@ export class Moves {
   async acknowledgeLate({ job, payload }: Claim, ops: readonly Op[]): Promise<boolean> {
     const isSameJob = compare.modRevision(this.#layout.jobs + job.id, "=", payload?.modRevision ?? 0);
     for (const key of [this.#layout.readyKey(job.id, job.record.dueAt), this.#layout.dead + job.id]) {
-      const removal = op.txn({ if: [compare.exists(key)], do: [op.delete(key), ...ops] });
+      const removal = op.txn({ if: [compare.exists(key)], do: [op.delete(key), op.delete(this.#layout.due + job.id), ...ops] });
       const { succeeded, results } = await this.#batcher.submit(op.txn({ if: [isSameJob], do: [removal] }));
       if (!succeeded || (results[0] as MoveResult).succeeded) return true;
     }

@@ -3,8 +3,8 @@ import { backoffMs } from "../../../base/async/backoff.ts";
 import { type Op, op } from "../../txn.ts";
 import { warn } from "../../warning.ts";
 import { callback, integer, milliseconds } from "../recipe-input.ts";
-import { encodeRecord } from "../records.ts";
-import type { ActiveJob, DeadRecord, JobRecord, QueueLayout } from "./layout.ts";
+import type { Suspicion } from "./isolation.ts";
+import type { ActiveJob, DeadRecord, QueueLayout, ReadyRecord } from "./layout.ts";
 
 /** Identifies the attempt that an error belongs to. */
 export interface FailedAttempt {
@@ -22,7 +22,8 @@ export interface RetryOptions {
   readonly backoffMaxMs?: number | undefined;
   /**
    * How many times a job is delivered again after its worker died, lost its lease or was closed.
-   * The limit stops a job that crashes every process that runs it. Default 10.
+   * The limit stops a job that crashes every process that runs it. With 1, a job that has crashed
+   * twice together with other jobs is delivered up to twice more, to find the culprit. Default 10.
    */
   readonly redeliveries?: number | undefined;
   /** Seconds until the jobs of a dead process are delivered again. Default 10. */
@@ -98,11 +99,15 @@ export class JobPolicy {
     return hasSuccessor ? ops.flatMap((one) => this.layout.additionIn(one, job.id) ?? one) : [...this.succeeded(job), ...ops];
   }
 
-  /** For how long the next attempt runs in isolation: see isolation.ts. 0 if it is no suspect. */
-  probationMs({ attempt, failures, returns = 0 }: JobRecord): number {
+  /** How the next attempt is isolated: see isolation.ts. Undefined if the job is no suspect. */
+  suspicionOf({ attempt, failures, returns = 0, bystander }: ReadyRecord): Suspicion | undefined {
     const crashes = attempt - failures - returns;
-    if (crashes > 0 && attempt - failures >= this.#redeliveries) return Number.POSITIVE_INFINITY;
-    return crashes < SUSPECT_CRASHES ? 0 : PROBATION.firstMs * PROBATION.factor ** (crashes - SUSPECT_CRASHES);
+    const isLast = attempt - failures >= this.#redeliveries;
+    const isRepeated = crashes >= SUSPECT_CRASHES;
+    if (!isRepeated && !(isLast && crashes > 0)) return undefined;
+    const runsAlone = isLast && isRepeated && bystander !== true;
+    const probationMs = runsAlone ? Number.POSITIVE_INFINITY : PROBATION.firstMs * PROBATION.factor ** (crashes - SUSPECT_CRASHES);
+    return { probationMs, isLast, pausesOthers: isRepeated };
   }
 
   failed(job: ActiveJob, error: unknown, nowMs: number): readonly Op[] {
@@ -112,11 +117,18 @@ export class JobPolicy {
     return this.#ready(job, nowMs + backoffMs(failures, this.#backoffMs, this.#backoffMaxMs), record);
   }
 
-  /** The job keeps its due time, so it returns to the front of the queue. */
-  interrupted(job: ActiveJob, nowMs: number, worker: "alive" | "gone"): readonly Op[] {
-    const { attempt, failures, error, dueAt } = job.record;
+  /**
+   * The job keeps its due time, so it returns to the front of the queue.
+   * @param isBystander its worker had started another suspect after it
+   */
+  interrupted(job: ActiveJob, nowMs: number, worker: "alive" | "gone", isBystander = false): readonly Op[] {
+    const { attempt, failures, error, dueAt, accompanied } = job.record;
     const returns = worker === "alive" ? (job.record.returns ?? 0) + 1 : job.record.returns;
-    if (attempt - failures <= this.#redeliveries) return this.#ready(job, dueAt, { attempt, failures, returns, error });
+    const record = { attempt, failures, returns, error };
+    if (attempt - failures <= this.#redeliveries) return this.#ready(job, dueAt, record);
+    // Only once, so that the limit is exceeded by two deliveries at most.
+    const bystander = (isBystander && attempt - failures === this.#redeliveries + 1) || undefined;
+    if (worker === "gone" && accompanied === true) return this.#ready(job, dueAt, { ...record, bystander });
     const text = `interrupted ${attempt - failures} times, because its worker died, lost its lease or was closed`;
     return this.#endings.exhausted(job, { attempt, failures, error: text, failedAt: nowMs });
   }
@@ -127,8 +139,8 @@ export class JobPolicy {
     return this.#ready(job, dueAt, { attempt: attempt - 1, failures, returns, error });
   }
 
-  #ready(job: ActiveJob, dueAt: number, record: JobRecord): readonly Op[] {
-    return [op.put(this.layout.readyKey(job.id, dueAt), encodeRecord(record))];
+  #ready(job: ActiveJob, dueAt: number, record: ReadyRecord): readonly Op[] {
+    return this.layout.hinted(this.layout.readyKey(job.id, dueAt), record);
   }
 }
 

@@ -4,7 +4,8 @@
  * A job's own key cannot show whether a request with a lost response was applied, because a worker
  * may have finished the job since. Each transaction therefore also creates a receipt, and does
  * nothing if that exists. The receipt has a lease. A request that arrives after the receipt has
- * expired names the same lease, so the cluster rejects it.
+ * expired names the same lease, so the cluster rejects it. For a caller that wants to know whether
+ * its job was a duplicate, a key under the receipt records that.
  */
 
 import { isRpcError, rpcError } from "../../../api/index.ts";
@@ -13,11 +14,12 @@ import { Deadline } from "../../deadline.ts";
 import { mayHaveHappened } from "../../errors.ts";
 import { ExpiringLeases } from "../../expiring-leases.ts";
 import { randomName } from "../../random.ts";
+import type { RangeResult } from "../../results.ts";
 import { compare, type Op, op, type TxnOp } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
 import { untilAnswered } from "../outages.ts";
 import type { RecordClient } from "../records.ts";
-import type { QueueLayout } from "./layout.ts";
+import { idWithPosition, type QueueLayout } from "./layout.ts";
 
 /** With the receipt and nested operations, this fits the default limit of 128 operations. */
 const BATCH_OPS_MAX = 120;
@@ -26,16 +28,25 @@ const BATCH_BYTES_MAX = 512 * 1024;
 const TIMEOUT_MS = 15_000;
 const RECEIPT_LIFETIME = { ttlSeconds: 30, slackSeconds: 30 };
 
-interface Addition {
-  readonly ops: readonly Op<never, never>[];
+export interface NewJob {
+  readonly id: string;
+  /** Adds the job, unless its ID is in use. */
+  readonly operation: TxnOp;
   readonly bytes: number;
+}
+
+/** "skip": the ID is generated, so it needs no check. */
+export type DuplicateCheck = "skip" | "ignore" | "report";
+
+interface Addition extends NewJob {
+  readonly check: DuplicateCheck;
 }
 
 export class Producer {
   readonly #client: RecordClient;
   readonly #layout: QueueLayout;
   readonly #leases: ExpiringLeases;
-  readonly #batcher: Batcher<Addition, undefined>;
+  readonly #batcher: Batcher<Addition, boolean>;
   /** Makes this producer's IDs unique. */
   readonly #name = randomName();
   #ids = 0;
@@ -47,56 +58,79 @@ export class Producer {
     this.#layout = layout;
     this.#leases = new ExpiringLeases(client.leases, client.clock);
     this.#batcher = new Batcher({
-      share: ({ ops, bytes }) => Math.max(ops.length / BATCH_OPS_MAX, bytes / BATCH_BYTES_MAX),
+      share: ({ operation, bytes, check }) =>
+        Math.max((check === "skip" ? operation.do.length : 1) / BATCH_OPS_MAX, bytes / BATCH_BYTES_MAX),
       send: (additions) => this.#send(additions),
       clock: client.clock,
     });
   }
 
-  newId(): string {
+  /** Jobs without a delay sort in the order of the calls. */
+  job(chosenId: string | undefined, payload: Uint8Array, delayMs: number): NewJob {
+    const nowMs = Math.floor(this.#client.clock.wallMs());
+    this.#order = nowMs === this.#lastMs ? this.#order + 1 : 0;
+    this.#lastMs = nowMs;
+    const id = chosenId ?? idWithPosition(this.#uniqueName(), nowMs + delayMs, this.#order);
+    // Release 0.4.0 also looks a delayed job up by its hint.
+    const operation = this.#layout.add(id, payload, nowMs + delayMs, this.#order, chosenId !== undefined || delayMs > 0);
+    return { id, operation, bytes: payload.length };
+  }
+
+  /** Returns false if `check` is "report" and the job was a duplicate. */
+  add(job: NewJob, check: DuplicateCheck): Promise<boolean> {
+    return this.#batcher.submit({ id: job.id, operation: job.operation, bytes: job.bytes, check });
+  }
+
+  #uniqueName(): string {
     this.#ids += 1;
     return `${this.#name}-${this.#ids.toString(36)}`;
   }
 
-  /** Returns the operation that adds a job. Jobs without a delay sort in the order of the calls. */
-  operation(id: string, payload: Uint8Array, delayMs: number): TxnOp {
-    const nowMs = Math.floor(this.#client.clock.wallMs());
-    this.#order = nowMs === this.#lastMs ? this.#order + 1 : 0;
-    this.#lastMs = nowMs;
-    return this.#layout.add(id, payload, nowMs + delayMs, this.#order, delayMs > 0);
-  }
-
-  /** @param isNew the ID comes from {@link newId}, so the check for a duplicate can be left out */
-  add(id: string, isNew: boolean, payload: Uint8Array, delayMs: number): Promise<void> {
-    const operation = this.operation(id, payload, delayMs);
-    return this.#batcher.submit({ ops: isNew ? (operation.do as Op<never, never>[]) : [operation], bytes: payload.length });
-  }
-
-  async #send(additions: readonly Addition[]): Promise<undefined[]> {
+  async #send(additions: readonly Addition[]): Promise<boolean[]> {
     const { clock } = this.#client;
-    const receipt = `${this.#layout.prefix}added/${this.newId()}`;
+    const receipt = `${this.#layout.prefix}added/${this.#uniqueName()}`;
     const deadline = new Deadline(clock, TIMEOUT_MS, undefined);
-    const operations = additions.flatMap(({ ops }) => ops);
+    const duplicateKey = (index: number): string => `${receipt}/${index}`;
+    const operationsOf = ({ operation, check }: Addition, index: number, lease: bigint | undefined): readonly Op[] => {
+      if (check === "skip") return operation.do as Op[];
+      return [check === "ignore" ? operation : { ...operation, else: [op.put(duplicateKey(index), EMPTY_BYTES, { lease })] }];
+    };
+    const reports = additions.some(({ check }) => check === "report");
+    // Read in the same request, because the keys expire.
+    const readDuplicates = reports ? [op.range(`${receipt}/`, { prefix: true })] : [];
+    const outcomes = (results: readonly unknown[]): boolean[] => {
+      const duplicates = new Set(reports ? (results.at(-1) as RangeResult<Uint8Array>).kvs.map(({ key }) => key) : []);
+      return additions.map((_, index) => !reports || !duplicates.has(duplicateKey(index)));
+    };
     let uncertain = false;
-    const commit = (lease: bigint | undefined): Promise<unknown> => {
+    const commit = (lease: bigint | undefined): Promise<boolean[]> => {
+      const operations = additions.flatMap((addition, index) => operationsOf(addition, index, lease)) as Op<never, never>[];
       const txn = this.#client
         .txn()
         .if(compare.absent(receipt))
-        .do(op.put(receipt, EMPTY_BYTES, { lease }), ...operations);
-      return untilAnswered(clock, deadline.signal, (options) =>
-        txn.commit(options).catch(async (error: unknown) => {
+        .do(op.put(receipt, EMPTY_BYTES, { lease }), ...operations, ...readDuplicates)
+        .else(...readDuplicates);
+      return untilAnswered(clock, deadline.signal, async (options) => {
+        try {
+          return outcomes((await txn.commit(options)).results);
+        } catch (error) {
           // Without the receipt, another attempt could add the jobs a second time.
           if (uncertain && isRpcError(error, "lease-not-found")) throw rpcError("canceled", { cause: error });
           // The rejection of a retry does not show that the jobs were not added.
-          if (uncertain && isRpcError(error, "no-space") && (await this.#client.get(receipt, options)) !== undefined) return;
+          if (uncertain && isRpcError(error, "no-space")) {
+            const read = this.#client.txn().if(compare.exists(receipt));
+            const { succeeded, results } = await read.do(...readDuplicates).commit(options);
+            if (succeeded) return outcomes(results);
+          }
           uncertain ||= mayHaveHappened(error);
           throw error;
-        }),
-      );
+        }
+      });
     };
     try {
-      await untilAnswered(clock, deadline.signal, (options) => this.#leases.use([RECEIPT_LIFETIME], options, ([lease]) => commit(lease)));
-      return [];
+      return await untilAnswered(clock, deadline.signal, (options) =>
+        this.#leases.use([RECEIPT_LIFETIME], options, ([lease]) => commit(lease)),
+      );
     } finally {
       deadline.done();
     }

@@ -11,13 +11,14 @@ import { warnOnce } from "../../warning.ts";
 import { QueueFullError } from "../errors.ts";
 import { callback, integer, milliseconds, prefixOf } from "../recipe-input.ts";
 import { encodeRecord, type RecordClient } from "../records.ts";
+import { enlist, type ReplaceOptions } from "../replacement.ts";
 import type { WaitOptions } from "../session.ts";
 import type { AttemptContext } from "./attempt.ts";
-import { Dispatcher, type Worker } from "./dispatcher.ts";
-import { type DeadRecord, jobRecord, QueueLayout, sortableTime } from "./layout.ts";
+import { type CloseOptions, Dispatcher, type Worker } from "./dispatcher.ts";
+import { type DeadRecord, jobRecord, QueueLayout, type ReadyRecord, sortableTime } from "./layout.ts";
 import { type FoundJob, JobLookup } from "./lookup.ts";
 import { type Endings, JobPolicy, RETRY_NAMES, type RetryOptions } from "./policy.ts";
-import { Producer } from "./producer.ts";
+import { type DuplicateCheck, type NewJob, Producer } from "./producer.ts";
 
 /** A job, as its handler receives it. */
 export interface Job<V = string, K = string> extends AttemptContext<V, K> {
@@ -37,7 +38,7 @@ export interface JobOptions {
   readonly id?: string | undefined;
 }
 
-export interface WorkOptions {
+export interface WorkOptions extends ReplaceOptions {
   /** How many jobs this handler runs concurrently. Default 1. */
   readonly concurrency?: number | undefined;
   /** After this time, an attempt counts as failed and its signal is aborted. Default: no limit. */
@@ -95,7 +96,7 @@ const JOB_NAMES = { delayMs: true, id: true } as const;
 const QUEUE_OPTIONS = new OptionNames<WorkQueueOptions>(RETRY_NAMES);
 const JOB_OPTIONS = new OptionNames<JobOptions>(JOB_NAMES);
 const ADD_OPTIONS = new OptionNames<JobOptions & WaitOptions>({ ...JOB_NAMES, ...WAIT_NAMES });
-const WORK_OPTIONS = new OptionNames<WorkOptions>({ concurrency: true, timeoutMs: true });
+const WORK_OPTIONS = new OptionNames<WorkOptions>({ concurrency: true, timeoutMs: true, replace: true });
 const RESCHEDULE_OPTIONS = new OptionNames<RescheduleOptions>({ ...CALL_NAMES, delayMs: true });
 const DEAD_LETTER_OPTIONS = new OptionNames<DeadLetterOptions>({ ...CALL_NAMES, limit: true, after: true });
 
@@ -136,23 +137,24 @@ export class WorkQueue<V = string, K = string> {
    */
   async add(value: ValueInput<V>, options: JobOptions & WaitOptions = {}): Promise<string> {
     ADD_OPTIONS.check("add", options);
-    const { id = this.#producer.newId(), delayMs = 0, signal, timeoutMs } = options;
-    if (delayMs > 0 && this.#dispatcher?.holds(encodeId(id)) === true) {
+    const { id, delayMs = 0 } = options;
+    if (id !== undefined && delayMs > 0 && this.#dispatcher?.holds(encodeId(id)) === true) {
       const remedy = "to add a successor, call job.finish(queue.addOp(value, { id: job.id }))";
       warnOnce("HOLDFAST_JOB_EXISTS", `queue ${this.name}: add does nothing while a job with the same ID runs; ${remedy}`);
     }
-    const add = (): Promise<void> =>
-      this.#producer.add(encodeId(id), options.id === undefined, this.#client.encodeValue(value), milliseconds("delayMs", delayMs));
-    const deadline = signal === undefined && timeoutMs === undefined ? undefined : new Deadline(this.#client.clock, timeoutMs ?? 0, signal);
-    try {
-      deadline?.throwIfOver();
-      await (deadline === undefined ? add() : deadline.race(add()));
-      return id;
-    } catch (error) {
-      throw isRpcError(error, "no-space") ? new QueueFullError(this.name, { cause: error }) : error;
-    } finally {
-      deadline?.done();
-    }
+    const job = this.#job(this.#client.encodeValue(value), options);
+    await this.#add(job, id === undefined ? "skip" : "ignore", options);
+    return id ?? job.id;
+  }
+
+  /**
+   * Like {@link add}, but returns whether the job was added. False means that an unfinished or dead
+   * job has this ID, and keeps its value.
+   */
+  async tryAdd(value: ValueInput<V>, options: JobOptions & WaitOptions & { readonly id: string }): Promise<boolean> {
+    ADD_OPTIONS.check("tryAdd", options);
+    if (options?.id === undefined) throw new InvalidUseError("tryAdd needs the option id; a job without one is never a duplicate");
+    return this.#add(this.#job(this.#client.encodeValue(value), options), "report", options);
   }
 
   /**
@@ -162,8 +164,10 @@ export class WorkQueue<V = string, K = string> {
    */
   addOp(value: ValueInput<V>, options: JobOptions = {}): Op<never, never> {
     JOB_OPTIONS.check("addOp", options);
-    const { id = this.#producer.newId(), delayMs = 0 } = options;
-    return this.#producer.operation(encodeId(id), verbatim(copyBytes(this.#client.encodeValue(value))), milliseconds("delayMs", delayMs));
+    const { operation } = this.#job(verbatim(copyBytes(this.#client.encodeValue(value))), options);
+    // The hint only speeds a lookup up, so it must not make the caller's transaction too long.
+    const [payload, ready, hint] = operation.do as Op[];
+    return hint === undefined ? operation : { ...operation, do: [payload, ready, { ...hint, isOptional: true }] };
   }
 
   /**
@@ -175,14 +179,20 @@ export class WorkQueue<V = string, K = string> {
     callback("the handler", handler);
     const concurrency = integer("concurrency", options.concurrency ?? 1, 1);
     const timeoutMs = milliseconds("timeoutMs", options.timeoutMs ?? 0);
+    const forget = enlist(this.#client, "worker", this.name, options, () => void close());
     if (this.#dispatcher?.stopped !== false) this.#dispatcher = new Dispatcher(this.#client, this.#policy);
-    return this.#dispatcher.start({
+    const worker = this.#dispatcher.start({
       handler: (attempt) => handler(attempt.context({ id: decodeId(attempt.job.id), value: this.#client.decodeValue(attempt.payload) })),
       concurrency,
       timeoutMs,
       lingerMs: 0,
       describe: decodeId,
     });
+    const close = (closing?: CloseOptions): Promise<void> => {
+      forget();
+      return worker.close(closing);
+    };
+    return { ready: worker.ready, close, [Symbol.asyncDispose]: () => close() };
   }
 
   /** Looks a job up. Undefined if it has finished or never existed. */
@@ -215,7 +225,7 @@ export class WorkQueue<V = string, K = string> {
     const key = this.#layout.readyKey(name, this.#client.clock.wallMs() + milliseconds("delayMs", delayMs));
     const plan = ({ folder, entry }: FoundJob): Op<never, never>[] | undefined => {
       if (folder !== "ready") return undefined;
-      return entry.key === key ? [] : [op.delete(entry.key), ...this.#layout.hinted(key, jobRecord(entry.value))];
+      return entry.key === key ? [] : [op.delete(entry.key), ...this.#layout.hinted(key, jobRecord<ReadyRecord>(entry.value))];
     };
     return this.#lookup.change(name, plan, call);
   }
@@ -264,6 +274,23 @@ export class WorkQueue<V = string, K = string> {
     CALL_OPTIONS.check("discard", options);
     const id = encodeId(letter);
     return this.#ifDead(id, [op.delete(this.#layout.dead + id), op.delete(this.#layout.jobs + id)], options);
+  }
+
+  #job(payload: Uint8Array, { id, delayMs = 0 }: JobOptions): NewJob {
+    return this.#producer.job(id === undefined ? undefined : encodeId(id), payload, milliseconds("delayMs", delayMs));
+  }
+
+  async #add(job: NewJob, check: DuplicateCheck, { signal, timeoutMs }: WaitOptions): Promise<boolean> {
+    const deadline = signal === undefined && timeoutMs === undefined ? undefined : new Deadline(this.#client.clock, timeoutMs ?? 0, signal);
+    try {
+      deadline?.throwIfOver();
+      const added = this.#producer.add(job, check);
+      return await (deadline?.race(added) ?? added);
+    } catch (error) {
+      throw isRpcError(error, "no-space") ? new QueueFullError(this.name, { cause: error }) : error;
+    } finally {
+      deadline?.done();
+    }
   }
 
   async #ifDead(id: string, ops: readonly Op<never, never>[], options: CallOptions | undefined): Promise<boolean> {

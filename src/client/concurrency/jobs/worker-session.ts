@@ -19,7 +19,7 @@ import { encodeRecord, type RecordClient } from "../records.ts";
 import type { Session } from "../session.ts";
 import { Attempt, type AttemptHost, type Ending } from "./attempt.ts";
 import type { Consumer } from "./consumer.ts";
-import type { IsolatedWorker } from "./isolation.ts";
+import type { IsolatedWorker, Suspect } from "./isolation.ts";
 import { type ActiveRecord, jobRecord, type QueueLayout } from "./layout.ts";
 import { type Claim, Moves } from "./moves.ts";
 import type { JobPolicy } from "./policy.ts";
@@ -83,7 +83,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     this.#records = session.raw.withTextKeys();
     this.#layout = policy.layout;
     this.#owner = owner;
-    this.#window = new ReadyWindow(policy.layout, (record) => policy.probationMs(record));
+    this.#window = new ReadyWindow(policy.layout, (record) => policy.suspicionOf(record));
     this.#moves = new Moves(this.#records, policy.layout, session.suffix, stopped);
     this.#shared = processStateOf(this.client.clock);
     this.#shared.isolation.add(this);
@@ -94,6 +94,10 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
 
   get heldCount(): number {
     return this.#held.size;
+  }
+
+  get waitingSuspects(): number {
+    return this.#window.suspects;
   }
 
   holds(id: string): boolean {
@@ -182,14 +186,20 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   /** Returns the jobs of dead workers under `prefix` to the queue. Every live worker tries this. */
   async #reclaim(prefix: string, signal: AbortSignal): Promise<void> {
     const { kvs } = await this.#request(signal, (options) => this.#records.range(prefix, { ...options, prefix: true }));
-    const moves = kvs.flatMap(({ key, value, modRevision }) => {
+    const orphans = kvs.flatMap(({ key, value, modRevision }) => {
       const worker = this.#layout.workers + key.slice(this.#layout.active.length, key.lastIndexOf("/"));
       if (this.#workers.includes(worker)) return [];
       const record = { dueAt: 0, from: 0, ...jobRecord<ActiveRecord>(value) };
-      const job = { id: this.#layout.idOf(key), key, revision: modRevision, record };
-      return [this.#moves.reclaim(job, worker, this.policy.interrupted(job, this.client.clock.wallMs(), "gone"))];
+      return [{ worker, job: { id: this.#layout.idOf(key), key, revision: modRevision, record } }];
     });
-    await Promise.all(moves);
+    const suspects = orphans.filter(({ job }) => job.record.accompanied === true).sort((a, b) => a.job.revision - b.job.revision);
+    const lastSuspects = new Map(suspects.map(({ worker, job }) => [worker, job]));
+    const nowMs = this.client.clock.wallMs();
+    await Promise.all(
+      orphans.map(({ worker, job }) =>
+        this.#moves.reclaim(job, worker, this.policy.interrupted(job, nowMs, "gone", lastSuspects.get(worker) !== job)),
+      ),
+    );
   }
 
   #dispatch(): void {
@@ -209,12 +219,13 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     const workers = this.#workers.length;
     const times = { writeMs: this.#moves.writeMs, wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const demand = { count, capacity, rank, workers, held: this.#held, ...times };
-    const { jobs: ordinary, suspect, waitMs } = this.#window.choose(demand);
-    const jobs = suspect !== undefined && isolation.admits(suspect) ? [suspect, ...ordinary] : ordinary;
+    const { jobs: ordinary, suspect: first, waitMs } = this.#window.choose(demand);
+    const suspect = first?.suspicion && isolation.admit(first.suspicion);
+    const jobs = suspect === undefined ? ordinary : [first, ...ordinary];
     let next = 0;
     for (const consumer of this.#owner.consumers)
       for (; consumer.free > 0 && next < jobs.length && !isolation.isPaused; next += 1)
-        void this.#process(jobs[next] as ReadyJob, consumer);
+        void this.#process(jobs[next] as ReadyJob, consumer, next === 0 ? suspect : undefined);
     if (jobs.length < count && waitMs !== Number.POSITIVE_INFINITY)
       this.#timer = clock.timer(Math.min(Math.ceil(waitMs), SLEEP_MAX_MS), () => this.#dispatch());
   }
@@ -223,7 +234,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     return !this.#retired.signal.aborted && !this.stopped.aborted;
   }
 
-  async #process(ready: ReadyJob, consumer: Consumer<V, K>): Promise<void> {
+  async #process(ready: ReadyJob, consumer: Consumer<V, K>, suspect: Suspect | undefined): Promise<void> {
     const { isolation } = this.#shared;
     this.#held.add(ready.id);
     consumer.begin();
@@ -232,9 +243,9 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       let ending: Ending | undefined;
       try {
         // A suspect waits before its claim, because a crash counts against every claimed job.
-        if (ready.probationMs === 0 || (await isolation.acquire(this, ready, () => this.#mayClaim && !ready.tried && !consumer.closing))) {
+        if (suspect === undefined || (await isolation.acquire(this, suspect, () => this.#mayClaim && !ready.tried && !consumer.closing))) {
           ready.tried = true;
-          claim = await this.#moves.claim(ready);
+          claim = await this.#moves.claim(ready, suspect);
         }
         if (claim !== undefined) ending = await this.#attempt(claim, consumer);
       } finally {
@@ -247,7 +258,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       this.#retired.abort(error);
     }
     this.#held.delete(ready.id);
-    if (ready.probationMs > 0) isolation.release(ready);
+    if (suspect !== undefined) isolation.release(suspect);
     consumer.settle();
     this.dispatchSoon();
     this.#endIfDrained();

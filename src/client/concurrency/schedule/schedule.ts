@@ -12,6 +12,7 @@ import { type Endings, JobPolicy, RETRY_NAMES, type RetryOptions } from "../jobs
 import { abortWhenUnusable } from "../outages.ts";
 import { callback, milliseconds, oneOf, prefixOf } from "../recipe-input.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
+import { enlist, type ReplaceOptions } from "../replacement.ts";
 import { signatureOf } from "./definition.ts";
 import { type Definition, type MissedPolicy, type OverlapPolicy, UNFINISHED_MAX } from "./plan.ts";
 import { stateIn, Ticker } from "./ticker.ts";
@@ -23,7 +24,7 @@ export interface ScheduledRun<V = string, K = string> extends AttemptContext<V, 
   readonly scheduledAt: Date;
 }
 
-export interface ScheduleOptions extends RetryOptions {
+export interface ScheduleOptions extends RetryOptions, ReplaceOptions {
   /** An IANA name such as "Europe/Berlin". Default "UTC", whatever the machine's time zone is. */
   readonly timeZone?: string | undefined;
   /** Default "latest". */
@@ -78,6 +79,7 @@ const OPTIONS = new OptionNames<ScheduleOptions>({
   graceMs: true,
   overlap: true,
   timeoutMs: true,
+  replace: true,
 });
 
 /**
@@ -112,6 +114,7 @@ export function schedule<V, K>(
   const layout = new QueueLayout(prefixOf("schedules", name));
   const policy = new JobPolicy(`schedule ${name}`, layout, endingsOf(records, layout), options);
 
+  const delist = enlist(client, "schedule", name, options, () => void close());
   const stop = new AbortController();
   const ticker: Ticker = new Ticker({
     client: records,
@@ -138,6 +141,7 @@ export function schedule<V, K>(
   const ready = Promise.all([worker.ready, defined]).then(() => undefined);
   ready.catch(() => undefined);
   const close = async (closing?: CloseOptions): Promise<void> => {
+    delist();
     stop.abort(new ClosedError("the schedule"));
     await Promise.all([worker.close(closing), ticking]);
   };
