@@ -82,8 +82,10 @@ function storedBytes(
   keysMax: number,
 ): number {
   const from = keyStringOf(range.key);
+  const { rangeEnd = EMPTY_BYTES } = range;
+  if (rangeEnd.length === 0) return index.findAt(from, revision) ? rows.bytesAt(index.main, index.sub) : 0;
   const positions = new PositionList();
-  index.collectSlice(from, endOf(range.rangeEnd ?? EMPTY_BYTES, from), revision, positions, keysMax, Number.POSITIVE_INFINITY);
+  index.collectSlice(from, endOf(rangeEnd, from), revision, positions, keysMax, Number.POSITIVE_INFINITY);
   let bytes = 0;
   for (let i = 0; i < positions.length; i += 1) bytes += rows.bytesAt(positions.mainAt(i), positions.subAt(i));
   return bytes;
