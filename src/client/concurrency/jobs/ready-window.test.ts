@@ -98,3 +98,14 @@ it("lets one worker take every job, also delayed ones, if the other workers are 
   });
   fc.assert(property, { numRuns: amount(50) });
 });
+
+it("takes the newest jobs of another worker, unless older ones have waited long", () => {
+  const model = new Model();
+  model.refill();
+  for (const key of KEYS.slice(0, 40)) model.put(key);
+  const choose = (rank: number, monotonicMs: number, count: number): number[] =>
+    model.window.choose({ ...ALL, count, workers: 2, rank, monotonicMs }).jobs.map(({ dueAt }) => dueAt);
+  for (const dueAt of choose(0, 0, 40)) model.delete(KEYS[dueAt] as string);
+  const others = choose(1, 0, 40);
+  expect([choose(0, 0, 3), choose(0, 50, 3), choose(0, 500, 3)]).toEqual([[], others.slice(-3).reverse(), others.slice(0, 3)]);
+});

@@ -11,6 +11,7 @@ export const WINDOW_SIZE = 1024;
 /** Bounds the time that each worker gets to claim a job before the next one in line may. */
 const STEAL_STEP_MS = { min: 10, max: 100 } as const;
 const STEAL_STEPS_MAX = 5;
+const NEGLECTED_MS = STEAL_STEPS_MAX * STEAL_STEP_MS.max;
 /** The front of the queue has this many jobs for each that the workers can run concurrently. */
 const LOOK_AHEAD = 2;
 
@@ -106,13 +107,15 @@ export class ReadyWindow {
    *
    * If all workers tried the first job, all but one would waste a write. The hash of its ID
    * therefore assigns each job to one worker. A worker takes its own jobs near the front first. If
-   * there are too few, it takes the oldest jobs of other workers, which may be busy or dead. This
+   * there are too few, it takes those of other workers: first the ones that have waited long, whose
+   * worker is busy or dead, and then the newest, because their workers are claiming the oldest. This
    * only affects efficiency and order: the claim's transaction decides who runs a job. The first
    * suspect is returned separately.
    */
   choose(demand: Demand): { readonly jobs: readonly ReadyJob[]; readonly suspect: ReadyJob | undefined; readonly waitMs: number } {
     const { count, rank, workers, held, wallMs, monotonicMs } = demand;
     const own: ReadyJob[] = [];
+    const neglected: ReadyJob[] = [];
     const others: ReadyJob[] = [];
     let suspect: ReadyJob | undefined;
     let waitMs = Number.POSITIVE_INFINITY;
@@ -131,12 +134,14 @@ export class ReadyWindow {
       job.seenMs ??= monotonicMs;
       lookAhead -= 1;
       const distance = (job.hash + rank) % workers;
-      const leftMs = Math.min(distance, STEAL_STEPS_MAX) * stepMs - (monotonicMs - job.seenMs);
+      const waitedMs = monotonicMs - job.seenMs;
+      const leftMs = Math.min(distance, STEAL_STEPS_MAX) * stepMs - waitedMs;
       if (distance === 0) own.push(job);
+      else if (waitedMs >= NEGLECTED_MS) neglected.push(job);
       else if (leftMs <= 0) others.push(job);
       else waitMs = Math.min(waitMs, leftMs);
     }
-    return { jobs: own.concat(others.slice(0, count - own.length)), suspect, waitMs };
+    return { jobs: own.concat(neglected, others.reverse()).slice(0, count), suspect, waitMs };
   }
 
   /** The index of the first job whose key is not less than `key`. */
