@@ -1,12 +1,15 @@
 /** What the README and the tour print is what happens. */
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
+import { freePorts } from "../support/free-ports.ts";
+import { eventually } from "../support/waiting.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
@@ -83,7 +86,7 @@ describe("the tour", () => {
   });
 });
 
-describe("the README's embedding example", () => {
+describe("the README's embedding example", { timeout: 120_000 }, () => {
   /** A project outside the checkout, with the example as `app.mjs`. */
   function createProject(): string {
     const project = mkdtempSync(join(tmpdir(), "holdfast-readme-"));
@@ -94,23 +97,42 @@ describe("the README's embedding example", () => {
     return project;
   }
 
-  function expectToRun(cwd: string, env: NodeJS.ProcessEnv): void {
-    const { status, stdout, stderr } = spawnSync(process.execPath, ["app.mjs"], { cwd, env, encoding: "utf8", timeout: 60_000 });
-    expect([status, stderr]).toEqual([0, ""]);
-    expect(stdout).toMatch(/^green\n(put report\/last\n)+$/);
+  /** Returns the first response that `isExpected` accepts, and stops the program. */
+  async function serve(cwd: string, env: NodeJS.ProcessEnv, isExpected: RegExp): Promise<string> {
+    const port = await freePorts(1);
+    const child = spawn(process.execPath, ["app.mjs"], { cwd, env: { ...env, PORT: `${port}` } });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    const [closed, errors] = [once(child, "close"), child.stderr.toArray()];
+    let text = "";
+    const responds = async (): Promise<boolean> => {
+      text = await (await fetch(`http://127.0.0.1:${port}/`)).text();
+      return isExpected.test(text);
+    };
+    await eventually("the program responds", responds, 60_000);
+    child.kill("SIGTERM");
+    expect([(await closed)[0], (await errors).join("")]).toEqual([0, ""]);
+    return text;
   }
 
-  it("runs as printed, without variables", () => {
-    expectToRun(createProject(), {});
+  it("runs as printed, without variables", async () => {
+    expect(await serve(createProject(), {}, /Z\n/)).toMatch(/^last report: \d{4}-.*[05]\.000Z\n$/);
   });
 
-  it("runs and restarts with a secret and a backup", () => {
+  it("keeps its data across a restart, with a secret and a backup", async () => {
     const project = createProject();
     const backup = join(project, "backup");
     const env = { CLUSTER_SECRET: randomBytes(32).toString("base64"), BACKUP_URL: pathToFileURL(backup).href };
-    expectToRun(project, env);
+    const before = await serve(project, env, /Z\n/);
     expect(readdirSync(backup)).not.toEqual([]);
-    expectToRun(project, env);
+    const after = await serve(project, env, /^last report/);
+    expect(after).not.toContain("none");
+    expect(after >= before).toBe(true);
+  });
+
+  it("does not start in production without its variables", () => {
+    const options = { cwd: createProject(), env: { NODE_ENV: "production" }, encoding: "utf8", timeout: 60_000 } as const;
+    const { status, stderr } = spawnSync(process.execPath, ["app.mjs"], options);
+    expect([status, stderr]).toEqual([1, expect.stringContaining("Error: set PEERS_DNS")]);
   });
 });
 

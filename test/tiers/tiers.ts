@@ -42,6 +42,7 @@ const FROM_CI = [
   "test/console/page.test.ts",
   "test/continuous-backup/**",
   "test/docs/guide.test.ts",
+  "test/docs/readme.test.ts",
   "test/embed/client-threads.test.ts",
   "test/embed/client.test.ts",
   "test/embed/discovery.test.ts",
