@@ -7,5 +7,14 @@ export type { Random } from "./base/random.ts";
 // The types and helpers needed for `server.client`. The rest of the client is in `holdfast/client`.
 export { compare, type EtcdClient, type KeyValue, mayHaveHappened, op, type View, type WatchBatch, type Watcher } from "./client/index.ts";
 export type { ConfigProblem, EtcdConfig } from "./config/index.ts";
-export { ConfigError, type JoinConfig, type JoinOptions, joinCluster, type Replica, startEtcd } from "./embed/start.ts";
+export {
+  type AttachOptions,
+  attach,
+  ConfigError,
+  type JoinConfig,
+  type JoinOptions,
+  joinCluster,
+  type Replica,
+  startEtcd,
+} from "./embed/start.ts";
 export type { EtcdServer, EtcdStatus } from "./embed/start-etcd.ts";

@@ -265,7 +265,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
  * needs for TLS; and the version strings, which `--version` prints without anything else.
  */
 const ENTRY_POINT =
-  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|listeners\/console-url)\.ts$|^src\/((?:continuous-backup|offline|recovery)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/joining\/(network\/|member\/stateful-set\.ts$)|^src\/diagnostics\/process\/process-vitals\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
+  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(attach|start|start-etcd|start-in-cluster|listeners\/console-url)\.ts$|^src\/((?:continuous-backup|offline|recovery)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/joining\/(network\/|member\/stateful-set\.ts$)|^src\/diagnostics\/process\/process-vitals\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
 
 /**
  * The folders of a root, from lowest to highest. A file imports only its own and lower folders, and

@@ -34,7 +34,8 @@ function start(settings: JoinSettings, options: JoinOptions): Promise<Replica> {
   const { config, dataDirectory, peers, cluster, explain } = settings;
   const { clock = systemClock(), logger = silentLogger } = config;
   const hosting = new ReplicaHosting({ settings, lockTimeoutMs, clock, logger, startInCluster });
-  const shared = { dataDirectory, address: peers?.own?.text, hosting, credentials: cluster.credentials, explain, clock, logger, onStatus };
+  const own = { address: peers?.own?.text, options: settings.hostOptions, credentials: cluster.credentials };
+  const shared = { ...own, dataDirectory, hosting, explain, clock, logger, onStatus };
   const handleOptions = { signal, abortsUntilReady: true, readyTimeoutMs, onWarning, reword: nameOptionsIn };
   return new ReplicaHandle((events) => new SharedWorkerTransport(shared, events), handleOptions).start();
 }

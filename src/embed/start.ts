@@ -1,11 +1,14 @@
-/** The public ways to start a member. The server code is loaded on the first call. */
+/** The public ways to start or reach a member. Their code is loaded on the first call. */
 // Fixes the module's exports before a test can fake them: see `base/system/timers.ts`.
 import "node:timers";
+import type { EtcdClient } from "../client/index.ts";
 import type { EtcdConfig } from "../config/config.ts";
+import type { AttachOptions } from "./attach.contract.ts";
 import type { EtcdServer, StartOptions } from "./handle/etcd-server.ts";
 import type { JoinConfig, JoinOptions, Replica } from "./replica/replica.contract.ts";
 
 export { ConfigError } from "../config/config-error.ts";
+export type { AttachOptions } from "./attach.contract.ts";
 export type { JoinConfig, JoinOptions, Replica } from "./replica/replica.contract.ts";
 
 /**
@@ -36,6 +39,17 @@ export async function joinCluster(config: JoinConfig = {}, options: JoinOptions 
     throw error;
   }
   return replica;
+}
+
+/**
+ * Returns a client of the member that {@link joinCluster} runs in `dataDir`, for scripts. It never
+ * hosts the member and only reads the directory. The client follows restarts and takeovers of the
+ * host. Close it to let the process exit.
+ * @throws EtcdError whose `reason` is "member-not-running", "not-ready", "not-a-data-directory",
+ * "data-directory-unreadable", "member-elsewhere" or "member-not-shared"
+ */
+export async function attach(options: AttachOptions = {}): Promise<EtcdClient> {
+  return (await import("./attach.ts")).attach(options);
 }
 
 /** Like {@link joinCluster}, but resolves before the member is ready. Calls wait for it. */

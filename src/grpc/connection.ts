@@ -22,7 +22,7 @@ export interface ConnectionOptions {
   readonly clock: Clock;
   /** Used if the address is secure. */
   readonly tls?: TlsOptions | undefined;
-  /** Opens the socket, instead of connecting to the address. */
+  /** Opens the socket, instead of connecting to the address. It throws if there is no server. */
   readonly dial?: (() => Socket) | undefined;
   readonly connectTimeoutMs: number;
   /** The maximum size of a received message. */
@@ -223,7 +223,7 @@ export class Connection {
   #open(): Promise<void> {
     const { clock, connectTimeoutMs, failed } = this.#options;
     return new Promise((resolve, reject) => {
-      const socket = this.#options.dial?.() ?? this.#socket();
+      const socket = this.#dial() ?? this.#socket();
       const session = connect(`${this.#scheme}://${authorityOf(this.#address)}`, {
         createConnection: () => socket,
         settings: { enablePush: false, initialWindowSize: WINDOW_BYTES, customSettings: { [OUT_OF_SERVICE_SETTING]: 1 } },
@@ -273,6 +273,15 @@ export class Connection {
         session.close();
       });
     });
+  }
+
+  #dial(): Socket | undefined {
+    const { dial, failed } = this.#options;
+    try {
+      return dial?.();
+    } catch (cause) {
+      throw failed({ kind: "unreachable", timedOut: false, afterHandshake: false, cause: cause as Error });
+    }
   }
 
   #socket(): Socket {

@@ -18,7 +18,8 @@ function loadedWith(file: string, texts = new Map<string, string>()): ReadonlyMa
   if (texts.has(file)) return texts;
   const text = readFileSync(file, "utf8");
   texts.set(file, text);
-  for (const [, path = ""] of text.matchAll(/^(?:import|export|\})[^;"]*"(\.[^"]+)";$/gm)) loadedWith(join(dirname(file), path), texts);
+  for (const [, path = ""] of text.matchAll(/(?:^|;)(?:import|export|\})[^;"(]*"(\.[^"]+)"(?=;)/gm))
+    loadedWith(join(dirname(file), path), texts);
   return texts;
 }
 
@@ -28,6 +29,13 @@ it("importing the package loads the client but not the server", () => {
   expect(classes.filter((name) => new RegExp(`class ${name}\\b|${name}=class`).test(texts))).toEqual(["EtcdClient"]);
   // Half as much as this is the API's messages.
   expect(texts.replace(/^\s*(\/\/|\/?\*).*\n/gm, "").length).toBeLessThan(550_000);
+});
+
+it("attach does not load the server", () => {
+  const files = loadedWith(join(DIST, "member/embed-attach.js"));
+  const texts = [...files.values()].join("\n");
+  expect(texts).toContain("PSK-AES128-GCM-SHA256");
+  expect(["RawNode", "LevelBackend", "ServerMetrics", "fs-native-extensions"].filter((name) => texts.includes(name))).toEqual([]);
 });
 
 it("a member is loaded on demand, and shares its classes with the program", async () => {

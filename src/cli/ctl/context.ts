@@ -12,8 +12,9 @@ import type { ToolIo } from "../cobra/tool-io.ts";
 import { SECRET_FLAG, secretsOf } from "../secret-flags.ts";
 import { Client } from "./client.ts";
 import type { Credentials } from "./credentials.ts";
+import { attachTo, type DirectoryUse } from "./data-dir.ts";
 import { discoverEndpoints } from "./discovery.ts";
-import type { ConnectOptions } from "./endpoint.ts";
+import type { AttachedMember, ConnectOptions } from "./endpoint.ts";
 import { GrpcError, inEtcdctlWords } from "./grpc-error.ts";
 import { isFormat, type Printer, printerOf } from "./printer.ts";
 
@@ -32,6 +33,7 @@ export type Call = Invocation<ToolIo>;
 
 export const GLOBAL_FLAGS: readonly FlagSpec[] = [
   { name: "endpoints", kind: "strings", default: ["127.0.0.1:2379"], help: "server endpoints" },
+  { name: "data-dir", kind: "string", help: "the dataDir of a running joinCluster on this machine, instead of --endpoints" },
   { name: "debug", kind: "bool", help: "enable client debug logging" },
   {
     name: "write-out",
@@ -108,6 +110,10 @@ function readVariables(io: ToolIo, flags: FlagSet): void {
   }
 }
 
+function hasEndpoints(flags: FlagSet): boolean {
+  return flags.has("endpoints") || flags.has("discovery-srv");
+}
+
 /**
  * Everything that talks to servers goes through here, after a command's own arguments were checked.
  */
@@ -117,12 +123,19 @@ export class Ctl {
   readonly printer: Printer;
   readonly #clients = new Set<Client>();
   #secretTls: TlsOptions | undefined;
+  readonly #dataDir: string;
+  #attached: AttachedMember | undefined;
 
   /** @throws ExitError when variables or the output format are invalid */
   constructor(call: Call) {
     this.io = call.context;
     this.flags = call.flags;
+    const isTyped = this.flags.has("data-dir");
+    if (isTyped && hasEndpoints(this.flags)) throw badArguments("--data-dir cannot be combined with --endpoints or --discovery-srv");
+    if (isTyped && this.flags.string("data-dir") === "") throw badArguments("--data-dir must not be empty");
     readVariables(this.io, this.flags);
+    // etcdctl 3.5 has this variable for `snapshot restore`, so it may be set beside the endpoints.
+    this.#dataDir = isTyped || !hasEndpoints(this.flags) ? this.flags.string("data-dir") : "";
     const format = this.flags.string("write-out");
     if (!isFormat(format)) throw new ExitError(Status.badFeature, "unsupported output format");
     this.printer = printerOf(format, this.flags.bool("hex"), this.io);
@@ -135,12 +148,23 @@ export class Ctl {
     if (secrets !== undefined) this.#secretTls = (await import("../../tls/secret/client.ts")).withCertificates({ secrets }, "root");
   }
 
+  /** Finds the member of `--data-dir`, if that is set. @throws ExitError */
+  async useDataDir(use: DirectoryUse): Promise<void> {
+    if (this.#dataDir !== "") this.#attached = await attachTo(this.#dataDir, this.flags.durationMs("dial-timeout"), use);
+  }
+
+  /** The endpoint that stands for `--data-dir`. */
+  get attachedEndpoint(): string | undefined {
+    return this.#attached?.endpoint;
+  }
+
   get timeoutMs(): number {
     return this.flags.durationMs("command-timeout");
   }
 
   /** The endpoints to use. @throws ExitError when discovery fails */
   endpoints(): Promise<readonly string[]> {
+    if (this.#attached !== undefined) return Promise.resolve([this.#attached.endpoint]);
     const domain = this.flags.string("discovery-srv");
     const secured = (url: string): string => (this.#secretTls === undefined ? url : url.replace(/^http:/, "https:"));
     if (domain === "") return Promise.resolve(this.flags.strings("endpoints").map(secured));
@@ -193,6 +217,7 @@ export class Ctl {
       keepaliveTimeoutMs: flags.durationMs("keepalive-timeout"),
       connectTimeoutMs: 20_000,
       maxRecvBytes: Number(flags.integer("max-recv-bytes")) || MESSAGE_BYTES_MAX,
+      attached: this.#attached,
     };
   }
 
@@ -270,10 +295,11 @@ function readFile(path: string): Buffer {
 }
 
 /** Runs a command that talks to servers; a failure becomes its exit status. */
-export async function withCtl(call: Call, work: (ctl: Ctl) => Promise<void>): Promise<void> {
+export async function withCtl(call: Call, work: (ctl: Ctl) => Promise<void>, use: Partial<DirectoryUse> = {}): Promise<void> {
   const ctl = new Ctl(call);
   try {
     await ctl.useSecret();
+    await ctl.useDataDir({ need: "started", status: Status.badConnection, ...use });
     await work(ctl);
   } catch (failure) {
     const error = inEtcdctlWords(failure);

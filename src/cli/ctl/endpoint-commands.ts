@@ -16,10 +16,11 @@ export async function endpointsOf(ctl: Ctl): Promise<readonly string[]> {
   const given = await ctl.endpoints();
   if (!ctl.flags.bool("cluster")) return given;
   const client = await ctl.connect(given);
-  const { members } = await client.call(api.ClusterService.memberList, api.MemberListRequest.create({ linearizable: true }), {
+  const { header, members } = await client.call(api.ClusterService.memberList, api.MemberListRequest.create({ linearizable: true }), {
     timeoutMs: ctl.timeoutMs,
   });
-  return members.flatMap((member) => member.clientUrls);
+  // The member of `--data-dir` may have no client URL.
+  return members.flatMap(({ id, clientUrls }) => (id === header?.memberId ? (ctl.attachedEndpoint ?? clientUrls) : clientUrls));
 }
 
 /** Runs `work` for one endpoint; a failure comes back as its text. */
@@ -160,52 +161,56 @@ const status: Command<ToolIo> = {
   use: "status",
   short: "Prints out the status of endpoints specified in `--endpoints` flag",
   run: (call) =>
-    withCtl(call, async (ctl) => {
-      const { printer, io, timeoutMs } = ctl;
-      const answers: { endpoint: string; status: api.StatusResponse }[] = [];
-      let failed = false;
-      for (const endpoint of await endpointsOf(ctl)) {
-        const answer = await ask(ctl, endpoint, (client) =>
-          client.call(api.MaintenanceService.status, api.StatusRequest.create(), { timeoutMs }),
-        );
-        if (answer instanceof GrpcError) {
-          io.stderr(`Failed to get the status of endpoint ${endpoint} (${answer.message})\n`);
-          failed = true;
-        } else {
-          answers.push({ endpoint, status: answer });
+    withCtl(
+      call,
+      async (ctl) => {
+        const { printer, io, timeoutMs } = ctl;
+        const answers: { endpoint: string; status: api.StatusResponse }[] = [];
+        let failed = false;
+        for (const endpoint of await endpointsOf(ctl)) {
+          const answer = await ask(ctl, endpoint, (client) =>
+            client.call(api.MaintenanceService.status, api.StatusRequest.create(), { timeoutMs }),
+          );
+          if (answer instanceof GrpcError) {
+            io.stderr(`Failed to get the status of endpoint ${endpoint} (${answer.message})\n`);
+            failed = true;
+          } else {
+            answers.push({ endpoint, status: answer });
+          }
         }
-      }
-      printer.show({
-        simple: () => answers.map((answer) => statusRow(answer.endpoint, answer.status).join(", ")),
-        table: () =>
-          table(
-            STATUS_COLUMNS,
-            answers.map((answer) => statusRow(answer.endpoint, answer.status)),
-          ),
-        json: () =>
-          `[${answers.map((answer) => `{"Endpoint":${goString(answer.endpoint)},"Status":${goJson(api.StatusResponse, answer.status)}}`).join(",")}]`,
-        fields: () =>
-          answers.flatMap(({ endpoint, status: one }) => [
-            ...printer.header(one.header),
-            `"Version" : ${goString(one.version)}`,
-            `"StorageVersion" : ${goString(one.storageVersion)}`,
-            `"DBSize" : ${one.dbSize}`,
-            `"DBSizeInUse" : ${one.dbSizeInUse}`,
-            `"DBSizeQuota" : ${one.dbSizeQuota}`,
-            `"Leader" : ${printer.id(one.leader)}`,
-            `"IsLearner" : ${one.isLearner}`,
-            `"RaftIndex" : ${one.raftIndex}`,
-            `"RaftTerm" : ${one.raftTerm}`,
-            `"RaftAppliedIndex" : ${one.raftAppliedIndex}`,
-            `"Errors" : [${one.errors.map(goString).join(" ")}]`,
-            `"Endpoint" : ${goString(endpoint)}`,
-            `"DowngradeTargetVersion" : ${goString(one.downgradeInfo?.targetVersion ?? "")}`,
-            `"DowngradeEnabled" : ${one.downgradeInfo?.enabled ?? false}`,
-            "",
-          ]),
-      });
-      if (failed) throw new ExitError(Status.error);
-    }),
+        printer.show({
+          simple: () => answers.map((answer) => statusRow(answer.endpoint, answer.status).join(", ")),
+          table: () =>
+            table(
+              STATUS_COLUMNS,
+              answers.map((answer) => statusRow(answer.endpoint, answer.status)),
+            ),
+          json: () =>
+            `[${answers.map((answer) => `{"Endpoint":${goString(answer.endpoint)},"Status":${goJson(api.StatusResponse, answer.status)}}`).join(",")}]`,
+          fields: () =>
+            answers.flatMap(({ endpoint, status: one }) => [
+              ...printer.header(one.header),
+              `"Version" : ${goString(one.version)}`,
+              `"StorageVersion" : ${goString(one.storageVersion)}`,
+              `"DBSize" : ${one.dbSize}`,
+              `"DBSizeInUse" : ${one.dbSizeInUse}`,
+              `"DBSizeQuota" : ${one.dbSizeQuota}`,
+              `"Leader" : ${printer.id(one.leader)}`,
+              `"IsLearner" : ${one.isLearner}`,
+              `"RaftIndex" : ${one.raftIndex}`,
+              `"RaftTerm" : ${one.raftTerm}`,
+              `"RaftAppliedIndex" : ${one.raftAppliedIndex}`,
+              `"Errors" : [${one.errors.map(goString).join(" ")}]`,
+              `"Endpoint" : ${goString(endpoint)}`,
+              `"DowngradeTargetVersion" : ${goString(one.downgradeInfo?.targetVersion ?? "")}`,
+              `"DowngradeEnabled" : ${one.downgradeInfo?.enabled ?? false}`,
+              "",
+            ]),
+        });
+        if (failed) throw new ExitError(Status.error);
+      },
+      { need: "listening" },
+    ),
 };
 
 const hashKv: Command<ToolIo> = {

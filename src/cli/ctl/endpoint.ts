@@ -1,5 +1,6 @@
 /** Endpoints as they are typed, with or without a scheme, and connections to them. */
 
+import type { Socket } from "node:net";
 import { UnavailableError } from "../../client/errors.ts";
 import { errorOfFailure as libraryErrorOf } from "../../client/grpc/failures.ts";
 import { GrpcChannel } from "../../client/grpc/grpc-channel.ts";
@@ -17,6 +18,14 @@ export interface ConnectOptions {
   readonly keepaliveTimeoutMs: number;
   readonly connectTimeoutMs: number;
   readonly maxRecvBytes: number;
+  /** With `--data-dir`. */
+  readonly attached?: AttachedMember | undefined;
+}
+
+/** The member of a data directory. Its endpoint is only a name. */
+export interface AttachedMember {
+  readonly endpoint: string;
+  readonly dial: () => Socket;
 }
 
 const USER_AGENT = "holdfastctl";
@@ -24,7 +33,7 @@ const USER_AGENT = "holdfastctl";
 /** A channel for the library's client. The cause of each error has etcdctl's text for it. */
 export function channelTo(endpoint: string, options: ConnectOptions): GrpcChannel {
   const address = parseEndpoint(endpoint, options.tls !== undefined);
-  return new GrpcChannel(endpoint, address, connectionOptions(options), (_, failure) => {
+  return new GrpcChannel(endpoint, address, connectionOptions(endpoint, options), (_, failure) => {
     const error = libraryErrorOf(endpoint, failure);
     if (failure.kind === "canceled") return error;
     const cause = errorOfFailure(address, failure);
@@ -37,14 +46,15 @@ export function channelTo(endpoint: string, options: ConnectOptions): GrpcChanne
 /** A bare connection, without retries. */
 export function connectionTo(endpoint: string, options: ConnectOptions): Connection {
   const address = parseEndpoint(endpoint, options.tls !== undefined);
-  return new Connection(address, { ...connectionOptions(options), failed: (failure) => errorOfFailure(address, failure) });
+  return new Connection(address, { ...connectionOptions(endpoint, options), failed: (failure) => errorOfFailure(address, failure) });
 }
 
-function connectionOptions(options: ConnectOptions): Omit<ConnectionOptions, "failed"> {
-  const { keepaliveMs, keepaliveTimeoutMs, connectTimeoutMs, maxRecvBytes } = options;
+function connectionOptions(endpoint: string, options: ConnectOptions): Omit<ConnectionOptions, "failed"> {
+  const { keepaliveMs, keepaliveTimeoutMs, connectTimeoutMs, maxRecvBytes, attached } = options;
   return {
     clock,
     tls: options.tls ?? options.secureTls,
+    dial: endpoint === attached?.endpoint ? attached.dial : undefined,
     connectTimeoutMs,
     messageBytesMax: maxRecvBytes,
     headers: { "user-agent": USER_AGENT },
@@ -55,7 +65,7 @@ function connectionOptions(options: ConnectOptions): Omit<ConnectionOptions, "fa
 export function parseEndpoint(endpoint: string, secure: boolean): Address {
   const match = /^(?:([a-z]+):(?:\/\/)?)?(.*)$/.exec(endpoint);
   const scheme = match?.[1];
-  if (scheme === "unix" || scheme === "unixs") {
+  if (scheme === "unix" || scheme === "unixs" || endpoint.startsWith("dir://")) {
     return { path: match?.[2] ?? "", host: "localhost", port: 0, secure: scheme === "unixs" };
   }
   const isUrl = scheme === "http" || scheme === "https";

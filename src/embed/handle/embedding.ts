@@ -63,7 +63,7 @@ function pidNamespace(): string | undefined {
   }
 }
 
-function mayExist(pid: number): boolean {
+export function mayExist(pid: number): boolean {
   try {
     // Signal 0 is not delivered.
     return process.kill(pid, 0);

@@ -9,6 +9,7 @@ import { ValueError } from "../../config/go-values.ts";
 import { isSecure, isSocketFile, type ParsedUrl, parseUrl, withAddress } from "../../config/urls.ts";
 import { isScaledAway, SERVICE_ACCOUNT } from "../../joining/member/stateful-set.ts";
 import { limitExplainer } from "../handle/program-errors.ts";
+import { type HostOptions, hostOptionsOf } from "../transports/host-options.ts";
 import { type ClusterToJoin, maxVotersProblem } from "./cluster-to-join.ts";
 import type { OwnAddress, Peers } from "./own-address.ts";
 import type { DecidedSetting, JoinConfig, JoinOptions } from "./replica.contract.ts";
@@ -46,6 +47,7 @@ export interface JoinSettings {
   /** Undefined for a store that only this machine uses. */
   readonly peers: Peers | undefined;
   readonly cluster: ClusterToJoin;
+  readonly hostOptions: HostOptions;
   endsForGood(): Promise<boolean>;
   /** Rethrows the error of a call, with the limit that it hit. */
   explain(error: unknown): never;
@@ -98,6 +100,7 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
     dataDirectory,
     peers,
     cluster,
+    hostOptions: hostOptionsOf(input),
     endsForGood,
     explain: limitExplainer(server),
   };

@@ -6,30 +6,10 @@
  *
  * The member locks its data as always. Safety therefore does not depend on this election.
  */
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { DataDirectoryLockedError, type DirectoryLock, lockDirectories, systemFileLocks } from "../../backend/index.ts";
-import type { EtcdStatus, WorkerAccess } from "../handle/etcd-server.ts";
-import type { MemberIdentity } from "../handle/member-transport.ts";
-
-/** A member as the other processes see it. */
-export interface MemberFacts extends MemberIdentity {
-  readonly workerAccess: WorkerAccess;
-  readonly leader: string | undefined;
-  readonly status: EtcdStatus;
-}
-
-export interface HostFacts {
-  /** Unique for each start of a member. */
-  readonly instance: string;
-  readonly hostname: string;
-  readonly pid: number;
-  /** The host's `address` option. */
-  readonly address: string | undefined;
-  /** Undefined until the member is ready. */
-  readonly member: MemberFacts | undefined;
-  readonly waitingFor: string | undefined;
-}
+import { type HostFacts, hostFileOf } from "./host-file.ts";
 
 export class HostDirectory {
   readonly #directory: string;
@@ -39,8 +19,8 @@ export class HostDirectory {
   #published: string | undefined;
 
   constructor(dataDirectory: string) {
-    this.#directory = join(dataDirectory, "host");
-    this.#file = join(this.#directory, "host.json");
+    this.#file = hostFileOf(dataDirectory);
+    this.#directory = dirname(this.#file);
   }
 
   /** Returns false if another process is the host. @throws the system's error */
@@ -61,16 +41,6 @@ export class HostDirectory {
     const text = JSON.stringify(facts);
     if (text !== this.#published) writeFileSync(this.#file, text, { mode: 0o600 });
     this.#published = text;
-  }
-
-  /** Undefined if the file is missing or is being written. */
-  read(): HostFacts | undefined {
-    try {
-      return JSON.parse(readFileSync(this.#file, "utf8")) as HostFacts;
-    } catch (error) {
-      if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-      throw error;
-    }
   }
 
   async release(): Promise<void> {

@@ -23,42 +23,30 @@ import { explainingChannel } from "../handle/program-errors.ts";
 import { switchingHealth } from "../instance/switching-services.ts";
 import { linkedServices } from "../link/channel.ts";
 import { dialWorkerPort } from "../listeners/worker-port.ts";
-import { HostDirectory, type HostFacts, type MemberFacts } from "./host-directory.ts";
+import { HostDirectory } from "./host-directory.ts";
+import { HostElection } from "./host-election.ts";
+import { type HostFacts, type MemberFacts, readHostFile } from "./host-file.ts";
+import { type HostOptions, hasPeers } from "./host-options.ts";
+import type { Hosting } from "./hosting.ts";
 import { SwitchingChannel } from "./switching-channel.ts";
 
 /** How often the other processes check the host, and the host updates its file. */
 const POLL_MS = 100;
 /** A start that takes longer emits a process warning, because most programs pass no logger. */
 const WARN_MS = 20_000;
+/** How long a host that yields waits for the responses to its own calls. */
+const DRAIN_MS = 2000;
 
 export interface SharedWorkerOptions extends Pick<Connection, "credentials" | "explain"> {
   readonly dataDirectory: string;
-  /** The `address` option. All processes of the directory must have the same one. */
+  /** The `address` option. All processes of the directory that have peers must have the same one. */
   readonly address: string | undefined;
+  readonly options: HostOptions;
   readonly hosting: Hosting;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Receives the reason for waiting whenever it changes. */
   readonly onStatus: ((status: string) => void) | undefined;
-}
-
-/** How a process runs the member once it is the host. */
-export interface Hosting {
-  /** Resolves before the member is ready. The member must have a worker port. */
-  start(options: HostingStart): Promise<EtcdServer>;
-  /** Whether a recovery is moving the data directory from that cluster to its successor. */
-  isLeaving(clusterId: string): Promise<boolean>;
-  /** Runs before a graceful shutdown. Resolves to true if the member has left the cluster. */
-  handOver(member: EtcdServer, mustLeave: boolean): Promise<boolean>;
-}
-
-export interface HostingStart {
-  readonly signal: AbortSignal;
-  /** The cluster that this process has used, if any. */
-  readonly knownCluster: string | undefined;
-  /** Receives the reason why the member cannot serve, and undefined when it can. */
-  readonly onWaiting: (reason: string | undefined) => void;
-  readonly onWarning: MemberEvents["onWarning"];
 }
 
 export class SharedWorkerTransport implements MemberTransport {
@@ -73,6 +61,7 @@ export class SharedWorkerTransport implements MemberTransport {
   readonly #options: SharedWorkerOptions;
   readonly #events: MemberEvents;
   readonly #directory: HostDirectory;
+  readonly #election: HostElection;
   readonly #channel = new SwitchingChannel(() => this.waitingFor ?? "the member is not ready");
   readonly #closing = new AbortController();
   /** Settles when this process has released its member and the host's lock. */
@@ -93,6 +82,7 @@ export class SharedWorkerTransport implements MemberTransport {
     this.#options = options;
     this.#events = events;
     this.#directory = new HostDirectory(options.dataDirectory);
+    this.#election = new HostElection({ ...options, directory: this.#directory, onWarning: events.onWarning });
     this.connection = { channel: this.#channel, isShared: true, credentials, explain };
     const health = switchingHealth(() => this.#hosted("services.health").services.health);
     this.services = { ...linkedServices(explainingChannel(this.#channel, explain)), health };
@@ -143,17 +133,21 @@ export class SharedWorkerTransport implements MemberTransport {
 
   /** Rejects with a fatal error, or after `close`. */
   async #run(): Promise<never> {
-    await this.#followHost(() => this.#directory.tryToHost());
-    throw await this.#host();
+    for (;;) {
+      await this.#followHost();
+      await this.#hostUntilOutranked();
+      await this.#yield();
+    }
   }
 
-  /** Calls the member of another process, until `isElected` makes this process the host. */
-  async #followHost(isElected: () => Promise<boolean>): Promise<void> {
+  /** Calls the member of another process, until this process is the host. */
+  async #followHost(): Promise<void> {
+    const { dataDirectory } = this.#options;
     // The file of a dead host remains until the next host has locked the directory and replaced it.
     let confirmed: string | undefined;
     let connected: string | undefined;
-    while (!(await isElected())) {
-      const host = this.#directory.read();
+    while (!(await this.#tryToHost())) {
+      const host = readHostFile(dataDirectory);
       const member = host?.instance === confirmed && host !== undefined ? this.#usableMember(host) : undefined;
       confirmed = host?.instance ?? confirmed;
       if (member !== undefined) {
@@ -167,26 +161,65 @@ export class SharedWorkerTransport implements MemberTransport {
         this.#channel.switchTo(undefined);
         connected = undefined;
         await this.#lookForRecovery();
-        const user = `process ${host.pid} on ${host.hostname} uses ${this.#options.dataDirectory}`;
+        const user = `process ${host.pid} on ${host.hostname} uses ${dataDirectory}`;
         this.#setWaitingFor(host.waitingFor === undefined ? user : `${user}: ${host.waitingFor}`);
+      } else if (this.#mustNotFound) {
+        this.#setWaitingFor(`${dataDirectory} belongs to a replica that has stopped, and this process has neither peers nor dns`);
       }
       await pause(this.clock, POLL_MS, this.#closing.signal);
     }
     this.#channel.switchTo(undefined);
   }
 
+  get #mustNotFound(): boolean {
+    return this.#clusterId === undefined && this.#election.lacksPeers;
+  }
+
+  async #tryToHost(): Promise<boolean> {
+    return !this.#mustNotFound && this.#election.tryToHost();
+  }
+
   #usableMember(host: HostFacts): MemberFacts | undefined {
-    const { address, dataDirectory } = this.#options;
+    const { address, options, dataDirectory } = this.#options;
     // Another container on the same volume. Its loopback interface is not this one's.
     if (host.hostname !== hostname()) return undefined;
-    if (host.address === address) return host.member;
+    // A script without peers may follow a replica, unless that could never get the member back.
+    const mustMatch = host.options === undefined || (hasPeers(options) && hasPeers(host.options));
+    if (host.address === address || !mustMatch) return this.#election.follow(host) ? undefined : host.member;
     const message = `process ${host.pid} uses ${dataDirectory} with another address (${host.address ?? "none"}); give each replica its own dataDir`;
     throw new ConfigError([{ setting: "dataDir", message }]);
   }
 
+  /** Resolves if another process should host instead. */
+  async #hostUntilOutranked(): Promise<void> {
+    const outranked = new AbortController();
+    const stopWatching = this.#election.onOutranked(() => outranked.abort());
+    try {
+      throw await this.#host(AbortSignal.any([this.#closing.signal, outranked.signal]));
+    } catch (error) {
+      if (this.#closing.signal.aborted || !(outranked.signal.aborted || this.#election.retreat(error))) throw error;
+    } finally {
+      stopWatching();
+    }
+  }
+
+  /** Stops the member, but not this process's client, whose new calls wait for the next host. */
+  async #yield(): Promise<void> {
+    this.#channel.switchTo(undefined);
+    this.#setWaitingFor("the member is moving to another process");
+    const untilMs = this.clock.monotonicMs() + DRAIN_MS;
+    while (this.#channel.isBusy && this.clock.monotonicMs() < untilMs) await pause(this.clock, POLL_MS, this.#closing.signal);
+    if (this.#member !== undefined) await this.#options.hosting.handOver(this.#member, "yield");
+    await this.#release();
+    this.#member = undefined;
+  }
+
+  #release(): Promise<void> {
+    return Promise.resolve(this.#member?.close()).finally(() => this.#directory.release());
+  }
+
   /** Starts the member and offers it to this process and the others, until it fails. */
-  async #host(): Promise<ServerFailedError> {
-    const { signal } = this.#closing;
+  async #host(signal: AbortSignal): Promise<ServerFailedError> {
     signal.throwIfAborted();
     const instance = randomUUID();
     let isServing = false;
@@ -205,8 +238,10 @@ export class SharedWorkerTransport implements MemberTransport {
     const member = await this.#options.hosting.start({ signal, knownCluster: this.#clusterId, onWaiting, onWarning });
     this.#member = member;
     this.#requireSameCluster(member);
+    report(undefined, this.waitingFor);
     await unlessAborted(member.ready, signal);
 
+    this.#election.settle();
     isServing = true;
     let failure: ServerFailedError | undefined;
     void member.failed.then((error) => {
@@ -229,8 +264,10 @@ export class SharedWorkerTransport implements MemberTransport {
   }
 
   #publish(instance: string, member: MemberFacts | undefined, waitingFor: string | undefined): void {
+    const { address, options } = this.#options;
+    const startingAccess = member === undefined ? this.#member?.workerAccess : undefined;
     try {
-      this.#directory.publish({ instance, hostname: hostname(), pid: process.pid, address: this.#options.address, member, waitingFor });
+      this.#directory.publish({ instance, hostname: hostname(), pid: process.pid, address, options, member, startingAccess, waitingFor });
     } catch (error) {
       // The member survives a full disk, and the next call writes the file again.
       this.logger.debug({ error: String(error) }, "failed to publish the member to the other processes");
@@ -240,13 +277,14 @@ export class SharedWorkerTransport implements MemberTransport {
   /** A failed host stops without `close`, so that another process can take over. */
   async #stop(error: unknown): Promise<void> {
     this.#slowStartWarning?.cancel();
+    this.#election.settle();
     const member = this.#member;
     try {
       if (!this.#closing.signal.aborted) return this.#fail(error);
       this.#channel.end(rpcError("server-stopped"));
-      if (member !== undefined) this.hasLeft = await this.#options.hosting.handOver(member, this.#mustLeave);
+      if (member !== undefined) this.hasLeft = await this.#options.hosting.handOver(member, this.#mustLeave ? "leave" : "close");
     } finally {
-      await Promise.resolve(member?.close()).finally(() => this.#directory.release());
+      await this.#release();
     }
   }
 

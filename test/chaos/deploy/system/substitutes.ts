@@ -77,3 +77,9 @@ export class HostDirectory {
   readonly publish = (): void => undefined;
   readonly release = async (): Promise<void> => undefined;
 }
+
+export class YieldRequests {
+  readonly isOutranked = (): boolean => false;
+  readonly withdraw = (): void => undefined;
+  readonly watch = (): (() => void) => this.withdraw;
+}

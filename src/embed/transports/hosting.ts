@@ -1,0 +1,25 @@
+/** What the transport of a shared member needs from the code that starts and stops the member. */
+import type { EtcdServer } from "../handle/etcd-server.ts";
+import type { MemberEvents } from "../handle/member-transport.ts";
+
+/** How a process runs the member once it is the host. */
+export interface Hosting {
+  /** Resolves before the member is ready. The member must have a worker port. */
+  start(options: HostingStart): Promise<EtcdServer>;
+  /** Whether a recovery is moving the data directory from that cluster to its successor. */
+  isLeaving(clusterId: string): Promise<boolean>;
+  /** Runs before a graceful shutdown. Resolves to true if the member has left the cluster. */
+  handOver(member: EtcdServer, cause: HostingEnd): Promise<boolean>;
+}
+
+/** After "yield", another process continues to run the member. */
+export type HostingEnd = "close" | "leave" | "yield";
+
+export interface HostingStart {
+  readonly signal: AbortSignal;
+  /** The cluster that this process has used, if any. */
+  readonly knownCluster: string | undefined;
+  /** Receives the reason why the member cannot serve, and undefined when it can. */
+  readonly onWaiting: (reason: string | undefined) => void;
+  readonly onWarning: MemberEvents["onWarning"];
+}
