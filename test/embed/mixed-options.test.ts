@@ -2,8 +2,10 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
+import { AuthUserAddRequest } from "../../src/api/index.ts";
 import type { HostFacts } from "../../src/embed/transports/host-file.ts";
 import { hostOptionsOf, outranks } from "../../src/embed/transports/host-options.ts";
 import type { JoinConfig, Replica } from "../../src/index.ts";
@@ -50,6 +52,27 @@ it("a host without the backup and the port yields to the application, and none o
   await app.replica.close();
   expect(await read(script.replica, "k")).toBe("other");
   expect(script.warnings).toEqual([expect.stringContaining("backupUrl, listenClientUrls")]);
+});
+
+it("a host that yields first lets its own slow call finish", async () => {
+  const deployment = await Deployment.create();
+  let isYielding = false;
+  const hash = async (): Promise<string> => {
+    await eventually("the host yields", () => isYielding);
+    // A host that did not wait would have stopped its member by then.
+    await sleep(500);
+    return "hash";
+  };
+  const onStatus = (status: string): void => {
+    isYielding ||= status.includes("moving");
+  };
+  const passwords = { hash, verify: async () => true, close: async () => undefined };
+  const script = await deployment.join({ passwords }, { onStatus, onWarning: () => undefined });
+  const adding = script.services.auth.userAdd(AuthUserAddRequest.create({ name: "u", password: "p" }), {
+    signal: AbortSignal.timeout(60_000),
+  });
+  const [app] = await Promise.all([deployment.join(portOf(deployment)), adding]);
+  expect(app.isHost).toBe(true);
 });
 
 it("processes that each have what the other lacks keep their host, and warn of each option", async () => {
