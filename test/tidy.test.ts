@@ -191,6 +191,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     "jobs-server": "entry",
     serving: "all",
     console: ["src/console/contract.ts"],
+    client: ["src/client/concurrency/jobs/layout.ts", "src/client/txn.ts"],
   },
   client: { base: "all", api: "all", grpc: "entry", tls: "entry" },
   proxy: {
@@ -301,6 +302,7 @@ const PACKAGES: Readonly<Record<string, RegExp>> = {
   "prom-client": /^src\/metrics\//,
   pino: /^src\/cli\//,
   "msgpackr/pack": /^src\/client\/msgpack\.ts$/,
+  "msgpackr/unpack-no-eval": /^src\/console\/jobs\/msgpack\.ts$/,
   croner: /^src\/client\/concurrency\/schedule\/timetable\.ts$/,
   fastify: /^src\/(fastify\/|serving\/(http|profiling)\/|console-server\/http\/|proxy\/http\.ts$)/,
   koffi: /^src\/base\/system\/koffi\.ts$/,

@@ -87,6 +87,11 @@ export interface ConsoleCalls {
   locks: [LocksRequest, LocksResponse];
   leases: [LeasesRequest, LeasesResponse];
   jobs: [JobsRequest, JobsResponse];
+  queue: [QueueRequest, QueueResponse];
+  job: [JobRequest, JobResponse];
+  deadJobs: [DeadJobsRequest, DeadJobsResponse];
+  jobTxn: [JobTxnRequest, JobTxnResponse];
+  retryAllTxn: [RetryAllTxnRequest, JobTxnResponse];
   members: [MembersRequest, MembersResponse];
   series: [SeriesRequest, SeriesResponse];
   times: [TimesRequest, TimesResponse];
@@ -388,7 +393,8 @@ export type TicketRequest = Record<string, never>;
 
 /** A single-use ticket that opens one socket as the requesting user. It expires in ten seconds. */
 export interface TicketResponse {
-  readonly ticket: string;
+  /** Absent if a proxy that forwards no WebSockets has responded. The page then only polls. */
+  readonly ticket?: string;
 }
 
 /**
@@ -536,17 +542,103 @@ export interface JobsResponse extends Page {
 }
 
 /** A schedule keeps its unfinished runs in a queue, so both have the same counts. */
-export interface JobsRow {
+export interface JobsRow extends JobCounts {
   readonly name: Bytes;
-  readonly waiting: number;
-  readonly delayed: number;
-  readonly active: number;
-  readonly dead: number;
-  readonly workers: number;
   /** A schedule's JSON records, up to 16 KiB each. Any client can write anything there. */
   readonly state?: Bytes | undefined;
   readonly lastSuccess?: Bytes | undefined;
   readonly lastFailure?: Bytes | undefined;
+}
+
+export const JOB_STATES = ["waiting", "delayed", "active", "dead"] as const;
+export type JobState = (typeof JOB_STATES)[number];
+export type JobCounts = Readonly<Record<JobState | "workers", number>>;
+
+/**
+ * The calls about one queue need read permission on all its keys. They always read the current
+ * revision, also with a cursor.
+ */
+export interface QueueName {
+  /** The namespace of its clients. Default: none. */
+  readonly prefix?: Bytes;
+  readonly name: Bytes;
+}
+
+/** A field is absent if it does not apply, or if another program has overwritten it. */
+export interface JobRow {
+  /** Without the percent-encoding that it has in keys. */
+  readonly id: Bytes;
+  readonly state: JobState;
+  /** The job's `ready`, `active` or `dead` key. */
+  readonly key: Bytes;
+  readonly modRevision: Int64;
+  readonly attempts?: number | undefined;
+  readonly error?: string | undefined;
+  readonly dueAt?: Time | undefined;
+  readonly failedAt?: Time | undefined;
+  /** With the first 1024 bytes of the value. */
+  readonly payload?: KeyRow | undefined;
+}
+
+export interface QueueRequest extends QueueName {
+  readonly state: JobState;
+  /** The zero-based position of the first job. Default 0. */
+  readonly rank?: number;
+  /** 0 to 50, default 20. */
+  readonly limit?: number;
+}
+
+export interface QueueResponse extends AtRevision {
+  readonly counts: JobCounts;
+  /** In key order: by due time, by worker if active, and by ID if dead. */
+  readonly jobs: readonly JobRow[];
+}
+
+export interface JobRequest extends QueueName {
+  readonly id: Bytes;
+  readonly from?: Next | undefined;
+}
+
+/** Only a waiting job of an earlier release needs a scan, and so can need `next`. */
+export interface JobResponse extends Page {
+  /** The job, if it was found. */
+  readonly jobs: readonly JobRow[];
+}
+
+export interface DeadJobsRequest extends QueueName {
+  /** Found in the ID or the error, ignoring case. 1 to 1024 characters. */
+  readonly text: string;
+  /** 1 to 50, default 20. */
+  readonly limit?: number;
+  readonly from?: Next | undefined;
+}
+
+export interface DeadJobsResponse extends JobResponse {
+  /** The number of dead jobs after the cursor. */
+  readonly left: number;
+}
+
+/** `retry` applies to a dead job, `run` to a delayed one, and `remove` to any that is not active. */
+export const JOB_ACTIONS = ["retry", "run", "remove"] as const;
+export type JobAction = (typeof JOB_ACTIONS)[number];
+
+export interface JobTxnRequest extends QueueName, Pick<JobRow, "key" | "modRevision"> {
+  readonly action: JobAction;
+}
+
+/** Selects the next batch of dead jobs. Each is retried by its own nested transaction. */
+export interface RetryAllTxnRequest extends QueueName {
+  /** Jobs that died after this revision are left out. */
+  readonly upTo: Int64;
+  readonly from?: Next | undefined;
+}
+
+export interface JobTxnResponse extends Page {
+  /**
+   * A request for `call/kv/txn`, which writes only if the job is unchanged. Absent if it has
+   * changed already, or if the batch is empty.
+   */
+  readonly txn?: object;
 }
 
 // -- Cluster --

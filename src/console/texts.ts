@@ -123,7 +123,7 @@ export const texts = {
 
   // Value viewer.
   showAs: "Show as",
-  forms: { json: "JSON", yaml: "YAML", text: "Text", hex: "Hex" },
+  forms: { json: "JSON", yaml: "YAML", msgpack: "MessagePack", text: "Text", hex: "Hex" },
   download: "Download",
   emptyValue: "The value is empty.",
   secretHidden: "Value hidden because the key name suggests a secret.",
@@ -281,34 +281,9 @@ export const texts = {
   revokeEffect: (keys: number) =>
     keys === 0 ? "No keys are attached to this lease." : `${plural(keys, "key")} will be deleted. Locks held with this lease are released.`,
 
-  // Jobs page.
-  namespace: "Client namespace",
-  noNamespace: "(none)",
-  otherNamespaces: "Workers also run in:",
-  schedules: "Schedules",
+  // The other texts of the Jobs page are in jobs/texts.ts.
   failingSchedules: (schedules: number) => `${plural(schedules, "schedule")} failing`,
-  noSchedules: "No schedules. A schedule runs a cron job on one of your processes:",
-  queues: "Work queues",
-  noQueues: "No work queues. A queue runs each job on one worker, and retries it:",
-  cron: "Cron",
-  nextRun: "Next run",
-  nextRunIn: (time: string) => `in ${time}`,
-  overdue: (time: string) => `overdue by ${time}`,
-  lastSuccess: "Last success",
-  lastFailure: "Last failure",
-  never: "never",
-  jobCounts: { waiting: "Waiting", delayed: "Delayed", active: "Running", dead: "Dead letters", workers: "Workers" },
-  noWorkers: "none",
-  deadLettersOf: (queue: ByteText) => `Dead letters of ${shown(queue)}`,
-  whatDeadLettersAre: "These jobs have used up their attempts. Select an ID to see the job's payload.",
-  noDeadLetters: "No dead letters.",
-  attempts: "Attempts",
-  failedAt: "Failed",
-  lastError: "Last error",
-  retry: "Retry",
-  retryEffect: "The job is queued again with all its attempts. A worker runs it immediately.",
-  discardEffect: "The job and its payload are deleted.",
-  jobChanged: "another client has retried or discarded this job",
+  reloadPage: "this page failed to load; reload the console",
 
   // Cluster page.
   health: "Health",

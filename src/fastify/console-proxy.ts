@@ -3,7 +3,8 @@
  * this thread, in another one, or in another worker process. Nothing outside `/console/` is
  * reachable through it.
  *
- * WebSocket upgrades are not forwarded, because they bypass the app's hooks. The page then polls.
+ * WebSocket upgrades are not forwarded, because they bypass the app's hooks. The page gets no
+ * ticket for one, and polls.
  */
 import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
@@ -42,6 +43,7 @@ export function mountConsole(scope: FastifyInstance, { guard, target, hasCredent
     // The page uses relative URLs, so its address must end with a slash.
     if (path === "" && !request.url.split("?", 1)[0]?.endsWith("/")) return reply.redirect("console/");
     if (!CONSOLE_PATH.test(path)) return reply.code(404).send("Not Found\n");
+    if (path === "api/ticket") return reply.send({});
     if (path.endsWith("/auth/enable") && !(await hasCredentials())) return reply.code(409).send({ message: WOULD_LOCK_OUT });
     const member = target();
     if (member === undefined) return reply.code(503).send("The member is not ready, or has no http:// client URL.\n");

@@ -2,6 +2,9 @@
  * The console's page in a real Chromium, used with the keyboard alone. Whatever breaks its policy,
  * calls another host or throws is kept, for the test to look at.
  */
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import type { AxeResults } from "axe-core";
 import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
 import { expect } from "vitest";
 import type { SocketRequest } from "../../src/console/contract.ts";
@@ -31,6 +34,8 @@ export class ConsolePage implements AsyncDisposable {
   readonly faults: string[] = [];
   /** The names of the console's calls that were made, whichever way they went. */
   readonly calls: string[] = [];
+  /** The number of WebSockets that the page has tried to open. */
+  sockets = 0;
 
   private constructor(context: BrowserContext, page: Page, origin: string) {
     this.#context = context;
@@ -49,6 +54,7 @@ export class ConsolePage implements AsyncDisposable {
       if (request.method() === "POST") this.calls.push(to.pathname.replace(/^.*?\/api\//, ""));
     });
     page.on("websocket", (socket) => {
+      this.sockets += 1;
       if (new URL(socket.url()).host !== new URL(origin).host) this.faults.push(`opened ${socket.url()}`);
       socket.on("framesent", ({ payload }) => {
         const said = JSON.parse(String(payload)) as SocketRequest;
@@ -115,6 +121,16 @@ export class ConsolePage implements AsyncDisposable {
   async button(name: string | RegExp): Promise<void> {
     await this.tabTo(this.page.getByRole("button", { name }));
     await this.press("Enter");
+  }
+
+  /** The serious accessibility violations that axe finds. */
+  async violations(): Promise<unknown[]> {
+    // Not as an element of the page, which would refuse it.
+    if (await this.page.evaluate("globalThis.axe === undefined"))
+      await this.page.evaluate(readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"));
+    const { violations } = (await this.page.evaluate("axe.run(document, { resultTypes: ['violations'] })")) as AxeResults;
+    const serious = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
+    return serious.map(({ id, nodes }) => [id, nodes.map(({ html }) => html.slice(0, 200))]);
   }
 
   /** Another place of the same page, as from a bookmark. */

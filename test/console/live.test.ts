@@ -21,7 +21,7 @@ afterAll(() => etcd.close());
 async function ticket(): Promise<string> {
   const headers = { "Content-Type": "application/json", "X-Holdfast-Console": "1" };
   const response = await fetch(`${url}ticket`, { method: "POST", headers, body: "{}" });
-  return ((await response.json()) as TicketResponse).ticket;
+  return ((await response.json()) as TicketResponse).ticket as string;
 }
 
 class Live {

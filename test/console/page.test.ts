@@ -3,8 +3,6 @@
  */
 import { createHash, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
-import type { AxeResults } from "axe-core";
 import { fastify } from "fastify";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
@@ -477,8 +475,8 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.press("Enter");
       await page.sees(page.page.getByRole("row", { name: /^nightly 0 3 1 1 \* Europe\/Berlin .*:00 [A-Z]{3}.* never/ }));
       await page.sees(page.page.getByRole("row", { name: /^odd / }));
-      await page.sees(page.page.getByRole("row", { name: /^mails 0 1 0 .*2 1$/ }));
-      await page.tabTo(page.page.getByRole("link", { name: "Dead letters of mails: 2" }));
+      await page.sees(page.page.getByRole("row", { name: /^mails 0 .*1 0 .*2 1$/ }));
+      await page.tabTo(page.page.getByRole("link", { name: "Dead jobs of mails: 2" }));
       await page.press("Enter");
       await page.sees(MARKUP[1] as string);
       await page.button("Retry a/b é");
@@ -490,7 +488,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.button("Discard c");
       await page.sees("Discard c?");
       await page.press("Enter");
-      await page.sees("No dead letters.");
+      await page.sees("No dead jobs.");
       await page.go("#/locks/");
       await page.sees("No locks are held.");
     });
@@ -796,7 +794,6 @@ describe("the console's page", { timeout: 300_000 }, () => {
   });
 
   it("has no serious accessibility violation, wide or narrow, light or dark", async () => {
-    const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
     await client.put("wide/a", '{"a": [1, true]}');
     const places = ["keys/wide/?key=wide/a", "keys/?view=bin", "keys/", "changes/", "locks/", "jobs/", "cluster/", "storage/", "access/"];
     const found: unknown[] = [];
@@ -805,14 +802,10 @@ describe("the console's page", { timeout: 300_000 }, () => {
         `#/${places[0]}`,
         async (page) => {
           await page.page.emulateMedia({ colorScheme: at === 0 ? "light" : "dark" });
-          // Not as an element of the page, which would refuse it.
-          await page.page.evaluate(axe);
           for (const place of places) {
             await page.go(`#/${place}`);
             await eventually("everything is read", async () => (await page.page.locator("main .waiting").count()) === 0);
-            const findings = (await page.page.evaluate("axe.run(document, { resultTypes: ['violations'] })")) as AxeResults;
-            const serious = findings.violations.filter(({ impact }) => impact === "serious" || impact === "critical");
-            found.push(...serious.map(({ id, nodes }) => [place, size.width, id, nodes.map(({ html }) => html.slice(0, 200))]));
+            found.push(...(await page.violations()).map((violation) => [place, size.width, violation]));
             expect(
               await page.page.evaluate("document.documentElement.scrollWidth - innerWidth"),
               `${place} is too wide`,

@@ -40,6 +40,7 @@ const FROM_CI = [
   "test/client/schedule.test.ts",
   "test/client/watch-connections.test.ts",
   "test/console/page.test.ts",
+  "test/console/queue-page.test.ts",
   "test/continuous-backup/**",
   "test/docs/guide.test.ts",
   "test/embed/client-threads.test.ts",

@@ -20,6 +20,10 @@ import { jobs } from "./jobs.ts";
 import { leases } from "./leases.ts";
 import { locks } from "./locks.ts";
 import { members } from "./members.ts";
+import { queue } from "./queues/list.ts";
+import { job } from "./queues/lookup.ts";
+import { deadJobs } from "./queues/search.ts";
+import { jobTxn, retryAllTxn } from "./queues/transactions.ts";
 import { series, times } from "./recorded-history.ts";
 import { ResponseCache } from "./response-cache.ts";
 import { LowPriorityScheduler } from "./scheduler.ts";
@@ -38,6 +42,11 @@ const HANDLERS = {
   locks,
   leases,
   jobs,
+  queue,
+  job,
+  deadJobs,
+  jobTxn,
+  retryAllTxn,
   members,
   storage,
   access,
@@ -62,6 +71,8 @@ const SHARED: ReadonlySet<ConsoleHandler> = new Set([
   locks,
   leases,
   jobs,
+  queue,
+  job,
   members,
   storage,
   series,
@@ -85,7 +96,9 @@ export function createConsole(parts: ConsoleParts): ConsoleService {
   const searches = new ConcurrencyLimiter(SEARCHES);
   const shared = new ResponseCache(core.member.clock);
   const work = (handler: ConsoleHandler, request: unknown, context: ConsoleContext): Promise<object> =>
-    (handler === search ? searches : calls).pass(context.caller, endingOf(context), () => handler(core, request, context));
+    (handler === search || handler === deadJobs ? searches : calls).pass(context.caller, endingOf(context), () =>
+      handler(core, request, context),
+    );
   return {
     follow: (subscriber, context) =>
       follow(core, calls, subscriber, context).catch((error) => Promise.reject(toClientError(core, "live", error))),

@@ -11,7 +11,7 @@ import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { foldersBelow } from "./folders.ts";
 import { leasedKeys } from "./locks.ts";
-import { encoded, Fields, nextPage, wrongRequest } from "./request.ts";
+import { encoded, Fields, nextPage } from "./request.ts";
 
 const RECORD_BYTES = 16 * 1024;
 const NAMESPACES_MAX = 20;
@@ -21,12 +21,11 @@ const SEARCHED_MAX = 10_000;
 
 export const jobs: ConsoleHandler = async (core, request, context) => {
   const fields = new Fields(request);
-  const kind = fields.text("kind");
+  const kind = fields.choice("kind", ["schedules", "queues"]);
   const namespace = fields.bytes("prefix") ?? "";
   const limit = fields.number("limit", { least: 1, most: 200, otherwise: 100 });
   const page = fields.next();
   fields.end();
-  if (kind !== "schedules" && kind !== "queues") throw wrongRequest('"kind" must be "schedules" or "queues"');
   const root = `${namespace}holdfast/${kind}/` as KeyString;
   const reader = await Reader.of(core, context);
   await core.member.access.requireUser(context);

@@ -41,6 +41,12 @@ export class Fields {
     throw wrongRequest(`"${name}" must be a string`);
   }
 
+  choice<Choice extends string>(name: string, choices: readonly Choice[]): Choice {
+    const value = this.#take(name) as Choice;
+    if (choices.includes(value)) return value;
+    throw wrongRequest(`"${name}" must be ${choices.map((choice) => `"${choice}"`).join(" or ")}`);
+  }
+
   /** Decodes base64 into a string with one character per byte. */
   bytes(name: string): KeyString | undefined {
     const text = this.text(name);

@@ -4,7 +4,7 @@
  */
 import { type ByteText, toText } from "./byte-text.ts";
 
-export type Form = "text" | "json" | "yaml" | "hex";
+export type Form = "text" | "json" | "yaml" | "msgpack" | "hex";
 
 export interface Recognised {
   readonly form: Form;

@@ -1,10 +1,8 @@
 /** The layout around every page: member status, navigation, revision timeline and write lock. */
 import type { FunctionComponent } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
-import { AccessPage } from "../access/page.tsx";
 import { ChangesPage } from "../changes/page.tsx";
 import { ClusterPage } from "../cluster/page.tsx";
-import { JobsPage } from "../jobs/page.tsx";
 import { KeysPage } from "../keys/page.tsx";
 import { LocksPage } from "../locks/page.tsx";
 import { about, setAbout } from "../member/about.ts";
@@ -19,6 +17,7 @@ import { UnlockDialog, WriteLock } from "../parts/write-lock.tsx";
 import { StoragePage } from "../storage/page.tsx";
 import { texts } from "../texts.ts";
 import { Help } from "./help.tsx";
+import { lazyPage } from "./lazy-page.tsx";
 import { Notices } from "./notices.tsx";
 import { SearchDialog } from "./search-dialog.tsx";
 import { CurrentUser, SignIn } from "./sign-in.tsx";
@@ -33,10 +32,10 @@ const PAGE_OF: Readonly<Record<PageName, FunctionComponent>> = {
   keys: KeysPage,
   changes: ChangesPage,
   locks: LocksPage,
-  jobs: JobsPage,
+  jobs: lazyPage(async () => (await import("../jobs/page.tsx")).JobsPage),
   cluster: ClusterPage,
   storage: StoragePage,
-  access: AccessPage,
+  access: lazyPage(async () => (await import("../access/page.tsx")).AccessPage),
 };
 
 export function Frame() {

@@ -2,7 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { count } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64, typed } from "../bytes/byte-text.ts";
-import type { JobsResponse, JobsRow } from "../contract.ts";
+import { JOB_STATES, type JobState, type JobsResponse, type JobsRow } from "../contract.ts";
 import { addressOf } from "../member/address.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import type { Fresh } from "../member/polling.ts";
@@ -11,9 +11,9 @@ import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { Table } from "../parts/table.tsx";
-import { texts } from "../texts.ts";
-import { DeadLetters } from "./dead-letters.tsx";
+import { QueuePage } from "./queue-page.tsx";
 import { SCHEDULE_COLUMNS, ScheduleCells } from "./schedule-cells.tsx";
+import { texts } from "./texts.ts";
 
 const EVERY_MS = 2000;
 const SHOWN = 200;
@@ -22,6 +22,10 @@ const QUEUE_COUNTS = [waiting, delayed, active, dead, workers];
 
 export function JobsPage() {
   const { prefix, view } = route.value;
+  return view === undefined ? <Overview prefix={prefix} /> : <QueuePage key={`${prefix} ${view}`} prefix={prefix} name={view} />;
+}
+
+function Overview({ prefix }: { readonly prefix: ByteText }) {
   const request = { prefix: toBase64(prefix), limit: SHOWN };
   const schedules = useFullPage("jobs", { kind: "schedules", ...request }, { every: EVERY_MS });
   const queues = useFullPage("jobs", { kind: "queues", ...request }, { every: EVERY_MS });
@@ -37,7 +41,11 @@ export function JobsPage() {
       >
         <Table label={texts.schedules} columns={[texts.lockName, ...SCHEDULE_COLUMNS, waiting, active, workers]} numbers={QUEUE_COUNTS}>
           {schedules.value?.rows.map((row) => (
-            <Row key={row.name} row={row} folder={`${prefix}holdfast/schedules/`}>
+            <Row
+              key={row.name}
+              row={row}
+              href={addressOf({ page: "keys", prefix: `${prefix}holdfast/schedules/${fromBase64(row.name)}/` })}
+            >
               <ScheduleCells row={row} />
               <td class="number">{count(row.waiting + row.delayed)}</td>
               <td class="number">{count(row.active)}</td>
@@ -48,13 +56,12 @@ export function JobsPage() {
       <Section title={texts.queues} list={queues} empty={texts.noQueues} example={'new WorkQueue(client, "mails").work(sendMail);'}>
         <Table label={texts.queues} columns={[texts.lockName, ...QUEUE_COUNTS]} numbers={QUEUE_COUNTS}>
           {queues.value?.rows.map((row) => (
-            <Row key={row.name} row={row} folder={`${prefix}holdfast/queues/`}>
+            <Row key={row.name} row={row} href={queueAddress(prefix, row, JOB_STATES.find((state) => row[state] > 0) ?? "waiting")}>
               <QueueCells row={row} prefix={prefix} />
             </Row>
           ))}
         </Table>
       </Section>
-      {view !== undefined && <DeadLetters key={`${prefix} ${view}`} name={view} folder={`${prefix}holdfast/queues/${view}/`} />}
     </div>
   );
 }
@@ -62,7 +69,7 @@ export function JobsPage() {
 function Namespace({ prefix, others }: { readonly prefix: ByteText; readonly others: readonly ByteText[] }) {
   const submit = (event: Event & { readonly currentTarget: HTMLFormElement }): void => {
     event.preventDefault();
-    go({ prefix: typed(String(new FormData(event.currentTarget).get("namespace"))), view: undefined });
+    go({ prefix: typed(String(new FormData(event.currentTarget).get("namespace"))) });
   };
   return (
     <form class="tools prefix-field" onSubmit={submit}>
@@ -108,12 +115,12 @@ function Section({ title, list: { value, error, at }, empty, example, children }
   );
 }
 
-function Row({ row, folder, children }: { readonly row: JobsRow; readonly folder: ByteText; readonly children: ComponentChildren }) {
+function Row({ row, href, children }: { readonly row: JobsRow; readonly href: string; readonly children: ComponentChildren }) {
   const name = fromBase64(row.name);
   return (
     <tr>
       <th scope="row">
-        <a class="name" href={addressOf({ page: "keys", prefix: `${folder}${name}/` })}>
+        <a class="name" href={href}>
           <KeyName bytes={name} />
         </a>
       </th>
@@ -123,22 +130,28 @@ function Row({ row, folder, children }: { readonly row: JobsRow; readonly folder
   );
 }
 
+function queueAddress(prefix: ByteText, row: JobsRow, tab: JobState): string {
+  return addressOf({ page: "jobs", prefix, view: fromBase64(row.name), tab });
+}
+
 function QueueCells({ row, prefix }: { readonly row: JobsRow; readonly prefix: ByteText }) {
-  const name = fromBase64(row.name);
   return (
     <>
-      <td class="number">{count(row.waiting)}</td>
-      <td class="number">{count(row.delayed)}</td>
-      <td class="number">{count(row.active)}</td>
-      <td class="number">
-        {row.dead === 0 ? (
-          0
-        ) : (
-          <a class="bad" href={addressOf({ page: "jobs", prefix, view: name })} aria-label={`${texts.deadLettersOf(name)}: ${row.dead}`}>
-            <u>{count(row.dead)}</u>
-          </a>
-        )}
-      </td>
+      {JOB_STATES.map((state) => (
+        <td key={state} class="number">
+          {row[state] === 0 ? (
+            0
+          ) : (
+            <a
+              class={state === "dead" ? "bad" : undefined}
+              href={queueAddress(prefix, row, state)}
+              aria-label={`${texts.jobsIn(texts.jobCounts[state])} of ${shown(fromBase64(row.name))}: ${count(row[state])}`}
+            >
+              <u>{count(row[state])}</u>
+            </a>
+          )}
+        </td>
+      ))}
     </>
   );
 }

@@ -1,4 +1,4 @@
-/** Reads the JSON records of schedules and jobs. Any client can write them, so nothing is assumed. */
+/** Reads the JSON records of schedules. Any client can write them, so nothing is assumed. */
 import { fromBase64, toText } from "../bytes/byte-text.ts";
 import type { Bytes } from "../contract.ts";
 

@@ -3,8 +3,8 @@
 import { duration } from "../bytes/amounts.ts";
 import type { JobsRow } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
-import { texts } from "../texts.ts";
 import { recordOf } from "./records.ts";
+import { texts } from "./texts.ts";
 import { zonedMoment } from "./zoned-time.ts";
 
 export const SCHEDULE_COLUMNS = [texts.cron, texts.nextRun, texts.lastSuccess, texts.lastFailure];

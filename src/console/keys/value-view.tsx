@@ -14,11 +14,13 @@ const FIRST_BYTES = 64 * 1024;
 
 interface ValueViewProps {
   readonly found: StoredKey;
+  /** The value as JSON, if the caller has decoded it as MessagePack. */
+  readonly msgpack?: ByteText | undefined;
   /** Action buttons. */
-  readonly children: ComponentChildren;
+  readonly children?: ComponentChildren;
 }
 
-export function ValueView({ found, children }: ValueViewProps) {
+export function ValueView({ found, msgpack, children }: ValueViewProps) {
   const { key, value } = found;
   const known = recognise(value);
   const [form, setForm] = useState<Form | undefined>(undefined);
@@ -30,9 +32,10 @@ export function ValueView({ found, children }: ValueViewProps) {
     setUncovered(!isSecret(key));
   }, [key]);
   const yaml = useYaml(value);
-  const forms = yaml === undefined ? [known.form] : formsOf(known.form === "yaml" && yaml === "" ? "hex" : known.form, value);
+  const plainForms = yaml === undefined ? [known.form] : formsOf(known.form === "yaml" && yaml === "" ? "hex" : known.form, value);
+  const forms: readonly Form[] = msgpack === undefined ? plainForms : ["msgpack", ...plainForms];
   const chosen = form ?? (forms[0] as Form);
-  const whole = chosen === "yaml" ? (yaml ?? "") : value;
+  const whole = chosen === "yaml" ? (yaml ?? "") : chosen === "msgpack" ? (msgpack ?? "") : value;
   const isCut = !all && whole.length > FIRST_BYTES;
   const part = isCut ? whole.slice(0, FIRST_BYTES) : whole;
   return (
@@ -61,7 +64,9 @@ export function ValueView({ found, children }: ValueViewProps) {
         <p class="muted">{texts.emptyValue}</p>
       ) : uncovered ? (
         // biome-ignore lint/a11y/noNoninteractiveTabindex: must be keyboard-scrollable.
-        <pre tabIndex={0}>{chosen === "hex" ? hexLines(part) : <Text bytes={part} isJson={chosen === "json" && !isCut} />}</pre>
+        <pre tabIndex={0}>
+          {chosen === "hex" ? hexLines(part) : <Text bytes={part} isJson={(chosen === "json" || chosen === "msgpack") && !isCut} />}
+        </pre>
       ) : (
         <p>
           {texts.secretHidden}{" "}

@@ -15,9 +15,17 @@ export interface Route {
   readonly key?: ByteText | undefined;
   /** The selected revision; undefined for the current one. */
   readonly at?: string | undefined;
-  /** An alternative view within the page. */
+  /** An alternative view within the page. On the Jobs page, the name of a queue. */
   readonly view?: string | undefined;
+  /** The state whose jobs a queue's page lists. */
+  readonly tab?: string | undefined;
+  /** The text that is searched for in a queue. */
+  readonly find?: ByteText | undefined;
+  /** The ID of the open job. */
+  readonly job?: ByteText | undefined;
 }
+
+const TEXT_FIELDS = ["key", "view", "tab", "find", "job"] as const;
 
 /** Percent-encodes bytes for a URL. Slashes are kept for readability. */
 function encode(bytes: ByteText): string {
@@ -33,22 +41,19 @@ export function readAddress(fragment: string): Route {
   const slash = path.indexOf("/");
   const name = slash < 0 ? path : path.slice(0, slash);
   const fields = new Map(query.split("&").map((field) => field.split("=", 2) as [string, string | undefined]));
-  const key = fields.get("key");
   const at = fields.get("at");
-  const view = fields.get("view");
+  const named = TEXT_FIELDS.filter((field) => fields.get(field) !== undefined);
   return {
     page: PAGES.find((page) => page === name) ?? "keys",
     prefix: slash < 0 ? "" : decode(path.slice(slash + 1)),
-    ...(key === undefined ? {} : { key: decode(key) }),
+    ...Object.fromEntries(named.map((field) => [field, decode(fields.get(field) ?? "")])),
     ...(at === undefined || !/^\d{1,19}$/.test(at) ? {} : { at }),
-    ...(view === undefined ? {} : { view: decode(view) }),
   };
 }
 
-export function addressOf({ page, prefix, key, at, view }: Route): string {
+export function addressOf({ page, prefix, at, ...rest }: Route): string {
   const fields = [
-    ...(key === undefined ? [] : [`key=${encode(key)}`]),
-    ...(view === undefined ? [] : [`view=${encode(view)}`]),
+    ...TEXT_FIELDS.flatMap((field) => (rest[field] === undefined ? [] : [`${field}=${encode(rest[field])}`])),
     ...(at === undefined ? [] : [`at=${at}`]),
   ];
   return `#/${page}/${encode(prefix)}${fields.length === 0 ? "" : `?${fields.join("&")}`}`;

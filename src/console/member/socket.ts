@@ -22,7 +22,7 @@ export interface SocketListener {
 }
 
 export class PageSocket {
-  readonly #ticket: () => Promise<string>;
+  readonly #ticket: () => Promise<string | undefined>;
   /** Resolvers of pending calls. They receive undefined if the socket closes. */
   readonly #calls = new Map<number, (outcome: Outcome | undefined) => void>();
   listener: SocketListener | undefined;
@@ -34,7 +34,7 @@ export class PageSocket {
   #backoffTimer: number | undefined;
   #ids = 0;
 
-  constructor(ticket: () => Promise<string>) {
+  constructor(ticket: () => Promise<string | undefined>) {
     this.#ticket = ticket;
   }
 
@@ -88,8 +88,10 @@ export class PageSocket {
     const attempt = {};
     this.#attempt = attempt;
     try {
-      const address = new URL(`${LIVE_PATH}?ticket=${encodeURIComponent(await this.#ticket())}`, document.baseURI);
-      if (this.#attempt !== attempt) return;
+      const ticket = await this.#ticket();
+      // Without a ticket, the attempt stays pending, which prevents further ones.
+      if (this.#attempt !== attempt || ticket === undefined) return;
+      const address = new URL(`${LIVE_PATH}?ticket=${encodeURIComponent(ticket)}`, document.baseURI);
       address.protocol = address.protocol.replace("http", "ws");
       this.#socket = Object.assign(new WebSocket(address), {
         onopen: () => {

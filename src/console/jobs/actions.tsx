@@ -1,0 +1,105 @@
+/** Retry, run now, cancel and discard. The member builds each transaction, and the page commits it. */
+import { useEffect, useState } from "preact/hooks";
+import { fromBase64 } from "../bytes/byte-text.ts";
+import type { JobAction, JobRow, JobState, QueueName } from "../contract.ts";
+import { CallError, call, callV3 } from "../member/calls.ts";
+import { inWords } from "../parts/commands.ts";
+import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
+import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
+import { texts } from "./texts.ts";
+
+const ABORTED = 10;
+
+type Button = keyof typeof texts.jobActions;
+
+const BUTTONS: Readonly<Record<JobState, readonly Button[]>> = {
+  waiting: ["cancel"],
+  delayed: ["run", "cancel"],
+  active: [],
+  dead: ["retry", "discard"],
+};
+const ACTIONS: Readonly<Record<Button, JobAction>> = { retry: "retry", run: "run", cancel: "remove", discard: "remove" };
+
+/** An action that awaits confirmation. `job` stays as the user saw it. */
+export interface Task {
+  readonly button: Button;
+  readonly job: JobRow;
+}
+
+interface TxnResult {
+  readonly succeeded?: boolean;
+  readonly responses?: readonly { readonly response_txn?: TxnResult }[];
+}
+
+export function JobButtons({ job, choose }: { readonly job: JobRow; readonly choose: (task: Task) => void }) {
+  return (
+    <span class="buttons">
+      {BUTTONS[job.state].map((button) => (
+        <button
+          key={button}
+          type="button"
+          aria-label={`${texts.jobActions[button].verb} ${inWords(fromBase64(job.id))}`}
+          disabled={!allowWriting.value}
+          onClick={() => whenUnlocked(() => choose({ button, job }))}
+        >
+          {texts.jobActions[button].verb}
+        </button>
+      ))}
+    </span>
+  );
+}
+
+interface DialogProps {
+  readonly queue: QueueName;
+  /** Receives a sentence about what was written. */
+  readonly report: (outcome: string) => void;
+  readonly close: () => void;
+}
+
+export function TaskDialog({ queue, task: { button, job }, report, close }: DialogProps & { readonly task: Task }) {
+  const { verb, done, effect } = texts.jobActions[button];
+  const id = inWords(fromBase64(job.id));
+  const run = async (): Promise<void> => {
+    const { txn } = await call("jobTxn", { ...queue, action: ACTIONS[button], key: job.key, modRevision: job.modRevision });
+    const result = txn && (await callV3<TxnResult>("kv/txn", txn));
+    if (result?.succeeded !== true) throw new CallError({ code: ABORTED, message: texts.jobChanged });
+    report(`${done} ${id}.`);
+  };
+  return (
+    <ConfirmDialog title={`${verb} ${id}?`} verb={verb} run={run} close={close}>
+      <p>{effect}</p>
+    </ConfirmDialog>
+  );
+}
+
+/** The dead jobs that the user saw counted. Jobs that die later are not retried. */
+export interface DeadJobs {
+  readonly count: number;
+  readonly revision: string;
+}
+
+export function RetryAllDialog({ queue, dead, report, close }: DialogProps & { readonly dead: DeadJobs }) {
+  const [retried, setRetried] = useState(0);
+  const [closed] = useState(() => new AbortController());
+  useEffect(() => () => closed.abort(), []);
+  const run = async (): Promise<void> => {
+    let total = retried;
+    let from: string | undefined;
+    do {
+      const { txn, next } = await call("retryAllTxn", { ...queue, upTo: dead.revision, from });
+      if (txn !== undefined && !closed.signal.aborted) {
+        const { responses = [] } = await callV3<TxnResult>("kv/txn", txn);
+        total += responses.filter(({ response_txn: one }) => one?.succeeded === true).length;
+        setRetried(total);
+      }
+      from = next;
+    } while (from !== undefined && !closed.signal.aborted);
+    report(texts.retriedJobs(total));
+  };
+  return (
+    <ConfirmDialog title={texts.confirmRetryAll(dead.count)} verb={texts.retryAll} run={run} close={close}>
+      <p>{texts.retryAllEffect}</p>
+      {retried > 0 && <p class="muted">{texts.retriedJobs(retried)}</p>}
+    </ConfirmDialog>
+  );
+}

@@ -1,0 +1,137 @@
+/** One work queue: its jobs by state, a search, and the open job. The URL holds all three. */
+import { useEffect, useRef, useState } from "preact/hooks";
+import { count } from "../bytes/amounts.ts";
+import { type ByteText, shown, toBase64, typed } from "../bytes/byte-text.ts";
+import { JOB_STATES, type JobCounts, type JobRow, type JobState, type QueueName } from "../contract.ts";
+import { addressOf } from "../member/address.ts";
+import { useResponse } from "../member/polling.ts";
+import { go, route } from "../member/route.ts";
+import { ErrorMessage, Loading } from "../parts/error-message.tsx";
+import { KeyName } from "../parts/key-name.tsx";
+import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
+import { type DeadJobs, RetryAllDialog, type Task, TaskDialog } from "./actions.tsx";
+import { JobList } from "./job-list.tsx";
+import { JobView } from "./job-view.tsx";
+import { Pager, PER_PAGE } from "./pager.tsx";
+import { SearchResults } from "./search-results.tsx";
+import { texts } from "./texts.ts";
+
+const EVERY_MS = 2000;
+
+export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonly name: ByteText }) {
+  const { tab, job, find } = route.value;
+  // In earlier releases, a queue's address had no tab and showed its dead jobs.
+  const state = JOB_STATES.find((one) => one === tab) ?? "dead";
+  const queue: QueueName = { prefix: toBase64(prefix), name: toBase64(name) };
+  const [position, setPosition] = useState({ state, rank: 0 });
+  const rank = position.state === state ? position.rank : 0;
+  const request = { ...queue, state, rank, limit: find === undefined ? PER_PAGE : 0 };
+  const { value, error, at, reload } = useResponse("queue", request, { every: EVERY_MS });
+  // The tabs and the pager stay while another page loads, so that they keep the focus.
+  const latest = useRef(value);
+  latest.current = value ?? latest.current;
+  const counts = latest.current?.counts;
+
+  const [task, setTask] = useState<Task>();
+  const [dead, setDead] = useState<DeadJobs>();
+  const [changed, setChanged] = useState<readonly JobRow[]>([]);
+  const [searches, setSearches] = useState(0);
+  const [outcome, setOutcome] = useState<{ readonly text: string }>();
+  const report = (text: string): void => {
+    setOutcome({ text });
+    setChanged(task === undefined ? [...changed] : [...changed, task.job]);
+    reload();
+  };
+  const label = texts.jobCounts[state];
+  return (
+    <div class="page queue-page">
+      <header class="tools">
+        <h1>
+          <a href={addressOf({ page: "jobs", prefix })}>{texts.pages.jobs}</a> <span class="muted">/</span> <KeyName bytes={name} />
+        </h1>
+        {prefix !== "" && <span class="name muted">{shown(prefix)}</span>}
+        {counts !== undefined && <span class={counts.workers === 0 ? "warning" : "muted"}>{texts.workerCount(counts.workers)}</span>}
+        <a href={addressOf({ page: "keys", prefix: `${prefix}holdfast/queues/${name}/` })}>{texts.showKeys}</a>
+        {outcome !== undefined && <Outcome outcome={outcome} />}
+      </header>
+      <div class={job === undefined ? "two-panels" : "two-panels opened"}>
+        <section class="panel job-panel" aria-label={find === undefined ? texts.jobsIn(label) : texts.searchResults}>
+          <div class="tabs">
+            <Tabs counts={counts} current={find === undefined ? state : undefined} />
+            <SearchField onSearch={() => setSearches(searches + 1)} />
+          </div>
+          <ErrorMessage error={error} at={at} />
+          {find !== undefined && <SearchResults key={`${searches} ${find}`} queue={queue} text={find} choose={setTask} changed={changed} />}
+          {find === undefined && counts !== undefined && (
+            <Pager state={state} rank={rank} total={counts[state]} move={(to) => setPosition({ state, rank: to })}>
+              {state === "dead" && (
+                <button
+                  type="button"
+                  disabled={!allowWriting.value}
+                  onClick={() => whenUnlocked(() => setDead({ count: counts.dead, revision: latest.current?.revision ?? "0" }))}
+                >
+                  {texts.retryAll}
+                </button>
+              )}
+            </Pager>
+          )}
+          {value === undefined && error === undefined && find === undefined && <Loading />}
+          {value !== undefined && <JobList label={texts.jobsIn(label)} jobs={value.jobs} choose={setTask} />}
+        </section>
+        {job !== undefined && <JobView key={job} queue={queue} id={job} choose={setTask} changed={changed} />}
+      </div>
+      {task !== undefined && <TaskDialog queue={queue} task={task} report={report} close={() => setTask(undefined)} />}
+      {dead !== undefined && <RetryAllDialog queue={queue} dead={dead} report={report} close={() => setDead(undefined)} />}
+    </div>
+  );
+}
+
+function Tabs({ counts, current }: { readonly counts: JobCounts | undefined; readonly current: JobState | undefined }) {
+  const { page, prefix, view } = route.value;
+  return (
+    <nav aria-label={texts.jobStates}>
+      {JOB_STATES.map((tab) => (
+        <a key={tab} href={addressOf({ page, prefix, view, tab })} aria-current={tab === current ? "page" : undefined}>
+          {texts.jobCounts[tab]}{" "}
+          <span class={tab === "dead" && counts?.dead ? "number bad" : "number"}>{counts && count(counts[tab])}</span>
+        </a>
+      ))}
+    </nav>
+  );
+}
+
+/** `onSearch` also reports a repeated search, which does not change the URL. */
+function SearchField({ onSearch }: { readonly onSearch: () => void }) {
+  const { find = "" } = route.value;
+  const [text, setText] = useState(shown(find));
+  useEffect(() => setText(shown(find)), [find]);
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    go({ find: typed(text.trim()) || undefined, job: undefined });
+    onSearch();
+  };
+  return (
+    <form onSubmit={submit}>
+      <input
+        type="search"
+        value={text}
+        aria-label={texts.findJob}
+        placeholder={texts.findJob}
+        spellcheck={false}
+        onInput={(event) => setText(event.currentTarget.value)}
+      />
+      <button type="submit">{texts.find}</button>
+    </form>
+  );
+}
+
+/** Takes the focus, because the button that had it disappears with its job. */
+function Outcome({ outcome }: { readonly outcome: { readonly text: string } }) {
+  const element = useRef<HTMLSpanElement>(null);
+  useEffect(() => element.current?.focus(), [outcome]);
+  return (
+    <span class="good at-end" role="status" ref={element} tabIndex={-1}>
+      <span aria-hidden="true">✓</span> {outcome.text}
+    </span>
+  );
+}
