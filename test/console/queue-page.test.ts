@@ -219,7 +219,8 @@ describe("a queue's page", { timeout: 300_000 }, () => {
           await page.go(`#/jobs/?view=wide&${place}`);
           await page.sees(shown);
           expect(await page.violations(), `${place} at ${width}`).toEqual([]);
-          expect(await page.page.evaluate("main.scrollWidth - main.clientWidth"), `${place} is too wide`).toBe(0);
+          const tooWide = "[main, ...main.querySelectorAll('.panel')].some((one) => one.scrollWidth > one.clientWidth)";
+          expect(await page.page.evaluate(tooWide), `${place} is too wide`).toBe(false);
         }
       }
     });

@@ -39,7 +39,7 @@ export function JobView({ queue, id, choose, changed }: JobViewProps) {
   return (
     <section class="panel detail" aria-label={texts.jobNamed(inWords(id))}>
       <header>
-        <h2 class="name" ref={heading} tabIndex={-1}>
+        <h2 class="job-title name" ref={heading} tabIndex={-1}>
           <KeyName bytes={id} />
         </h2>
         <button type="button" class="quiet" aria-label={texts.close} onClick={() => go({ job: undefined })}>

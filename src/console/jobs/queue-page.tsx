@@ -1,4 +1,4 @@
-/** One work queue: its jobs by state, a search, and the open job. The URL holds all three. */
+/** One work queue: its jobs by state, a search, and the open job. The URL holds the view. */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { count } from "../bytes/amounts.ts";
 import { type ByteText, shown, toBase64, typed } from "../bytes/byte-text.ts";

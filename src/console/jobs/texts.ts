@@ -31,7 +31,7 @@ export const texts = {
   jobRange: (from: number, to: number, all: number, order: string) => `${count(from)}–${count(to)} of ${count(all)}, ${order}`,
   first: "First",
   last: "Last",
-  findJob: "Job ID, or text in a dead job's ID or error",
+  findJob: "ID, or error of a dead job",
   find: "Find",
   searchResults: "Search results",
   jobsFound: (jobs: number) => (jobs === 0 ? "No job found." : `${plural(jobs, "job")} found.`),
