@@ -47,7 +47,10 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
     <div class="page queue-page">
       <header class="tools">
         <h1>
-          <a href={addressOf({ page: "jobs", prefix })}>{texts.pages.jobs}</a> <span class="muted">/</span> <KeyName bytes={name} />
+          <a class="back-link" href={addressOf({ page: "jobs", prefix })}>
+            {texts.pages.jobs}
+          </a>{" "}
+          <span class="muted">/</span> <KeyName bytes={name} />
         </h1>
         {prefix !== "" && <span class="name muted">{shown(prefix)}</span>}
         {counts !== undefined && <span class={counts.workers === 0 ? "warning" : "muted"}>{texts.workerCount(counts.workers)}</span>}
