@@ -43,6 +43,7 @@ const FROM_CI = [
   "test/console/queue-page.test.ts",
   "test/continuous-backup/**",
   "test/docs/guide.test.ts",
+  "test/docs/readme.test.ts",
   "test/embed/client-threads.test.ts",
   "test/embed/client.test.ts",
   "test/embed/discovery.test.ts",
