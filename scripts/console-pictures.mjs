@@ -37,7 +37,7 @@ const PICTURES = [
   ["bin", "#/keys/offers/?view=bin"],
   ["past", ({ revision }) => `#/keys/features/?key=features/new-basket&at=${revision}`],
   ["locks", "#/locks/deploy/shop"],
-  ["jobs", "#/jobs/?view=mails"],
+  ["jobs", "#/jobs/?view=mails&job=receipt-7291"],
   ["cluster", "#/cluster/"],
   ["storage", "#/storage/"],
 ];

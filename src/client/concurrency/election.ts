@@ -3,6 +3,7 @@
  * `name/<lease>` with its value, and the oldest candidate is the leader.
  */
 
+import { addAbortListener } from "../../base/async/abort-listeners.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import type { KeyValue, ValueInput } from "../coding.ts";
@@ -144,7 +145,7 @@ export class Leadership<V = string, K = string> {
 
 function whenAborted(signal: AbortSignal, listener: () => void): void {
   if (signal.aborted) listener();
-  else signal.addEventListener("abort", listener, { once: true });
+  else addAbortListener(signal, listener);
 }
 
 /** Encodes the value up front, so that later steps need no codec. */

@@ -156,6 +156,12 @@ export class QueueLayout {
     return [op.delete(this.dead + id), ...this.hinted(this.readyKey(id, nowMs), NEW)];
   }
 
+  /** Deletes a job that has this `ready` or `dead` key. */
+  remove(key: string): readonly Op<never, never>[] {
+    const id = this.idOf(key);
+    return [op.delete(key), op.delete(this.jobs + id), op.delete(this.due + id)];
+  }
+
   /** Deletes the job's `active` key and applies `ops`, if this claim of the job still stands. */
   leave(job: ActiveJob, ops: readonly Op[]): TxnOp {
     return op.txn({ if: [compare.modRevision(job.key, "=", job.revision)], do: [op.delete(job.key), ...ops] });

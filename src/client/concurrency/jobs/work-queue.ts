@@ -210,11 +210,11 @@ export class WorkQueue<V = string, K = string> {
   /** Deletes a job, so that no further attempt starts. False if it is active or does not exist. */
   async cancel(id: string, options?: CallOptions): Promise<boolean> {
     CALL_OPTIONS.check("cancel", options);
-    const { jobs, due } = this.#layout;
-    const name = encodeId(id);
-    const plan = ({ folder, entry }: FoundJob): Op<never, never>[] | undefined =>
-      folder === "active" ? undefined : [entry.key, jobs + name, due + name].map((key) => op.delete(key));
-    return this.#lookup.change(name, plan, options);
+    return this.#lookup.change(
+      encodeId(id),
+      ({ folder, entry }) => (folder === "active" ? undefined : this.#layout.remove(entry.key)),
+      options,
+    );
   }
 
   /** Gives a job a new due time. False unless it is waiting or delayed. */

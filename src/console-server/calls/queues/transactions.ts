@@ -71,13 +71,12 @@ function isJob(view: QueueView, key: string): boolean {
 async function writesOf(view: QueueView, action: JobAction, entry: KnownChange): Promise<readonly Write[]> {
   const { layout, nowMs } = view;
   const id = view.idOf(entry.key);
-  const remove = (key: string): Write => ({ op: "delete", key, options: undefined });
   if (action === "retry") return layout.revive(id, nowMs);
-  if (action === "remove") return [entry.key, layout.jobs + id, layout.due + id].map(remove);
+  if (action === "remove") return layout.remove(entry.key);
   // A job that has become due meanwhile keeps its place in the queue.
   if (view.stateOf(entry.key) === "waiting") return [];
   const record = jobRecord<ReadyRecord>((await view.valueOf(entry)) ?? new Uint8Array());
-  return [remove(entry.key), ...layout.hinted(layout.readyKey(id, nowMs), record)];
+  return [{ op: "delete", key: entry.key, options: undefined }, ...layout.hinted(layout.readyKey(id, nowMs), record)];
 }
 
 /** In the JSON form of `/v3/kv/txn`. The layout's writes are puts of bytes and single deletes. */
