@@ -11,6 +11,7 @@ import { buildConsole } from "./console.mjs";
 import { publishDeclarations } from "./declarations.mjs";
 import { foldersOf, licenseTexts, spdxOf } from "./parts.mjs";
 import { writeSettingTexts } from "./setting-texts.mjs";
+import { writeTracingHints } from "./tracing-hints.mjs";
 
 const AWS_SDK = "continuous-backup/bucket/aws-sdk.js";
 /** These import the member's code statically. */
@@ -40,6 +41,7 @@ export function buildPackage(root, built) {
   cpSync(join(built, "commands"), join(built, "cli"), { recursive: true });
   rmSync(join(built, "commands"), { recursive: true });
   inputs.push(...buildConsole(root, join(built, "console")));
+  writeTracingHints(built, entries);
 
   const folders = foldersOf(inputs);
   writeFileSync(join(built, "licenses.txt"), licenseTexts(folders));

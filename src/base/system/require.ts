@@ -1,4 +1,7 @@
-/** Loads rarely needed packages on demand, to keep startup fast. */
+/**
+ * Loads rarely needed packages on demand, to keep startup fast. Pass names as string literals:
+ * `scripts/lib/tracing-hints.mjs` collects them.
+ */
 import { createRequire, Module } from "node:module";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";

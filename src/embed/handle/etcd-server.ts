@@ -120,8 +120,10 @@ export interface StartOptions {
   readonly onStatus?: ((status: string) => void) | undefined;
   /**
    * Called when the member approaches its quota (code `HOLDFAST_QUOTA`) or its memory limit
-   * (`HOLDFAST_MEMORY`), and when that shortens its retention (`HOLDFAST_RETENTION`). Default: emits
-   * a process warning of type `HoldfastWarning`.
+   * (`HOLDFAST_MEMORY`), and when that shortens its retention (`HOLDFAST_RETENTION`). Also called
+   * if it starts inside a build's output (`HOLDFAST_BUILD_OUTPUT`), during a build
+   * (`HOLDFAST_BUILD_PHASE`) or without file locks (`HOLDFAST_FILE_LOCKS`). Default: emits a process
+   * warning of type `HoldfastWarning`.
    */
   readonly onWarning?: ((code: string, text: string) => void) | undefined;
 }

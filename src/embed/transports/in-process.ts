@@ -41,6 +41,7 @@ import { readyWithin } from "../handle/ready.ts";
 import { openTokens } from "../instance/auth-tokens.ts";
 import type { EmbedContext } from "../instance/context.ts";
 import { diskOf, serverDependencies } from "../instance/dependencies.ts";
+import { directoryWarnings } from "../instance/directory-warnings.ts";
 import { exposureWarning } from "../instance/exposure.ts";
 import { InstanceStarter } from "../instance/instance-starter.ts";
 import { isOutOfService } from "../instance/out-of-service.ts";
@@ -191,6 +192,7 @@ export class InProcessTransport implements MemberTransport {
     const { clock, logger } = context;
     reclaimMemory(() => this.#memberSizes(), context.signal);
     for (const notice of context.config.notices) logger[notice.level](notice.fields, notice.message);
+    for (const { code, text } of directoryWarnings(context.config)) this.#warn(code, text);
     context.tokens = await openTokens(context.config.authTokens, clock);
     if (context.config.tls.client !== undefined || context.config.tls.peer !== undefined) {
       const { openMemberTls } = await import("../../config/open-tls.ts");
@@ -308,6 +310,12 @@ export class InProcessTransport implements MemberTransport {
     this.#warnOfExposure();
     this.#console.logUrl(this.#clientUrls);
     void this.#console.openRecorder();
+  }
+
+  #warn(code: string, text: string): void {
+    this.logger.warn({ code }, text);
+    // Later, so that an exception in the program's callback cannot stop the member.
+    queueMicrotask(() => this.#events.onWarning(code, text));
   }
 
   /** Other members have etcd's defaults, and `doctor` reports them. */
