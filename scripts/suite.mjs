@@ -70,6 +70,10 @@ const { args, options, isolated } = chooseProgram("suite", {
     about: "takes over etcd data directories with generated histories",
     args: typescript("test/offline/takeover/aged/main.ts", ...server),
   },
+  nextjs: {
+    about: "follows docs/guides/nextjs.md in a real Next.js application; needs the npm registry",
+    args: typescript("test/nextjs/main.ts"),
+  },
   windows: {
     about: "runs members, tools and npm scripts with Node for Windows, under Wine",
     args: [join(ROOT, "test/windows/run.mjs")],

@@ -46,6 +46,7 @@ const FROM_CI = [
   "test/embed/client.test.ts",
   "test/embed/discovery.test.ts",
   "test/embed/fastify.test.ts",
+  "test/embed/file-tracing.test.ts",
   "test/embed/founding.test.ts",
   "test/embed/installation.test.ts",
   "test/embed/join-cluster.test.ts",
@@ -201,6 +202,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   release: { run: "release" },
   kubeadm: { run: "suite kubeadm --kubernetes $HOLDFAST_KUBERNETES", ci: false, needs: [NAMESPACES, "HOLDFAST_ETCD_VERSIONS"] },
   shipped: { run: "suite shipped", ci: false, needs: [NAMESPACES] },
+  nextjs: { run: "suite nextjs", ci: false },
   windows: { run: "suite windows", ci: false },
   "newest-node": {
     run: "test",
