@@ -95,10 +95,11 @@ export function bootGuest(boot: Boot): ChildProcess {
   makeDisk(files, join(work, "job.img"), "6G");
   const options = [
     // Emulation is slow, but works everywhere. A nested KVM may open and then never boot.
-    ...["-accel", "tcg", "-cpu", "max", "-smp", `${boot.cpus}`, "-m", "3G"],
+    // With `erms`, the guest would copy memory with an instruction that is emulated byte by byte.
+    ...["-accel", "tcg", "-cpu", "max,-erms", "-smp", `${boot.cpus}`, "-m", "3G"],
     ...["-nodefaults", "-nic", "none", "-display", "none", "-serial", "stdio", "-no-reboot"],
     ...["-kernel", join(guest, "vmlinuz"), "-initrd", join(guest, "initrd.img")],
-    ...["-append", "root=/dev/vda rw init=/run-job console=ttyS0 loglevel=4 panic=-1"],
+    ...["-append", "root=/dev/vda rw init=/run-job console=ttyS0 loglevel=4 panic=-1 mitigations=off"],
     ...["-drive", `file=${join(guest, "root.img")},format=raw,if=virtio,snapshot=on`],
     ...["-drive", `file=${join(work, "job.img")},format=raw,if=virtio,cache=unsafe`],
     ...(boot.options ?? []),
