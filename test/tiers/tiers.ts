@@ -182,7 +182,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   rollouts: { run: "suite rollouts", ci: "--only short,upgrade-stop-first", needs: [NAMESPACES] },
   disasters: { run: "suite disasters", ci: "--only two-of-three", needs: [NAMESPACES, "HOLDFAST_SEAWEEDFS"] },
   soak: { run: "suite soak", ci: "--short" },
-  memory: { run: "suite memory", ci: "--shape long-keys --shape lists", needs: [NAMESPACES] },
+  memory: { run: "suite memory", ci: "--shape long-keys --shape lists --shape puts", needs: [NAMESPACES] },
   "memory-without-restarts": { run: "suite memory --skip-restarts", ci: false, needs: [NAMESPACES] },
   "kernel-memory": { run: "suite kernel-memory", ci: false, needs: [NAMESPACES], countsAsOne: true },
   "kernel-slice": { run: "suite kernel-memory --slice --mode standalone --shape lists", ci: false, needs: [NAMESPACES], countsAsOne: true },

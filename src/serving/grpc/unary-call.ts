@@ -10,8 +10,8 @@ import { framed, lengthIn, MessageReader, PREFIX_BYTES } from "./message-reader.
 import type { GrpcParts } from "./parts.ts";
 import type { CallHandler, GrpcCall, RequestHead } from "./transport.ts";
 
-/** A request is in memory as a message and as a log entry. */
-const REQUEST_COPIES = 2;
+/** A request is in memory in chunks, joined, as a log entry, as a WAL record and as a row. */
+const REQUEST_COPIES = 5;
 
 /**
  * Serves as both the services' call context and the transport's handler, so that a call needs only
