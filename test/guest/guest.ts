@@ -118,6 +118,8 @@ export async function runInGuest(job: GuestJob): Promise<boolean> {
     // Node has crashed in a guest with two emulated CPUs.
     cpus: 1,
     timeoutMs: job.timeoutMs,
+    // The guest's clock counts instructions, so that no deadline depends on the emulator's speed.
+    options: ["-icount", "shift=0"],
     fill: (directory) => {
       for (const name of ["bin", "tmp"]) mkdirSync(join(directory, name));
       execFileSync("cp", ["-a", "--parents", ...job.files, directory], { cwd: ROOT });
