@@ -121,15 +121,32 @@ it("a script that holds the directory of a replica yields to it", LONG, async ()
   const start = (at: number): Promise<Replica> => deployment.start(at, [0, 1, 2], { shrinkOnClose: false });
   const [first, second] = await Promise.all([start(0), start(1), start(2)]);
   const { id } = first;
-  const script = await joined(deployment, backupOf(deployment));
+  const script = await joined(deployment, {});
   await first.close();
   await eventually("the script hosts", () => script.replica.isHost);
   const again = await deployment.start(0, [0, 1, 2], { shrinkOnClose: false }, { onWarning: () => undefined });
   await script.replica.client.put("a", "1");
   expect([again.isHost, again.id, await read(second, "a")]).toEqual([true, id, "1"]);
-  expect(script.warnings.at(-1)).toContain("in effect: backupUrl;");
   await deployment.untilVoters(second, [0, 1, 2]);
   await script.replica.close();
+});
+
+it("a host does not yield to a process that has peers but lacks its backup", async () => {
+  const deployment = await Deployment.create();
+  const first = await joined(deployment, backupOf(deployment));
+  const second = await joined(deployment, { peers: [deployment.address(0)], insecure: true });
+  expect([first.replica.isHost, second.warnings]).toEqual([true, [expect.stringContaining("in effect: insecure, peers;")]]);
+});
+
+it("a process whose member does not become ready returns it to the host, and warns", LONG, async () => {
+  const deployment = await Deployment.create();
+  const first = await joined(deployment, {});
+  writeFileSync(join(deployment.root, "file"), "");
+  const unusable = pathToFileURL(join(deployment.root, "file/backup")).href;
+  const second = await joined(deployment, { backupUrl: unusable, backupRestore: "auto", failover: true });
+  await second.replica.client.put("a", "1");
+  expect([first.replica.isHost, await read(first.replica, "a")]).toEqual([true, "1"]);
+  expect(second.warnings.join()).toMatch(/backupUrl.*not ready within 15 s/);
 });
 
 it("a script does not create a store in the directory of a replica that was waiting for its peers", async () => {
@@ -152,8 +169,10 @@ it("a replica with its secret outranks one without, and no two processes outrank
   expect(configs.filter((one) => configs.some((other) => outranks(one, other) && outranks(other, one)))).toEqual([]);
 });
 
-it("what a process publishes of its options does not depend on secrets", () => {
-  const published = (secret: string): unknown => hostOptionsOf({ secret, backupUrl: `s3://key:${secret}@bucket/app?token=${secret}` });
-  expect(published("one")).toEqual(published("other"));
-  expect(JSON.stringify(published("one"))).not.toContain("bucket");
+it("what a process publishes tells secrets apart, but does not depend on passwords in URLs", () => {
+  const published = (secret: string, word: string): unknown =>
+    hostOptionsOf({ secret, backupUrl: `s3://key:${word}@bucket/app?token=${word}` });
+  expect(published("one", "a")).toEqual(published("one", "b"));
+  expect(published("one", "a")).not.toEqual(published("other", "a"));
+  expect(JSON.stringify(published("one", "a"))).not.toMatch(/bucket|one/);
 });

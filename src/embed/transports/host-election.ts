@@ -7,6 +7,7 @@
  * from the lock meanwhile. In all other cases the host stays, and the process whose options have no
  * effect warns. Rejecting such a process instead would break every rolling change of an option.
  */
+import type { Timer } from "../../base/clock.ts";
 import type { HostDirectory } from "./host-directory.ts";
 import type { HostFacts } from "./host-file.ts";
 import { dutiesOf, hasPeers, notInEffect, outranks } from "./host-options.ts";
@@ -14,6 +15,8 @@ import { YieldRequests, type YieldRequestsOptions } from "./yield-requests.ts";
 
 /** How long a process waits for another to yield, or to take the member back. */
 const PATIENCE_MS = 10_000;
+/** How long a member that was serving may be unavailable after it has moved here. */
+const TRIAL_MS = 15_000;
 
 export interface HostElectionOptions extends YieldRequestsOptions {
   readonly directory: HostDirectory;
@@ -27,6 +30,8 @@ export class HostElection {
   #host: HostFacts | undefined;
   /** When this process began to request that a host yield. Undefined once that is settled. */
   #requestedMs: number | undefined;
+  #hostWasReady = false;
+  #trial: Timer | undefined;
   /** Why the member did not start here after a host had yielded. There is no second request. */
   #startFailure: string | undefined;
   #abstainsUntilMs = Number.NEGATIVE_INFINITY;
@@ -65,6 +70,7 @@ export class HostElection {
     this.#abstainsUntilMs = Number.NEGATIVE_INFINITY;
     if (host.options !== undefined && this.#startFailure === undefined && outranks(options, host.options)) {
       this.#requests.send();
+      this.#hostWasReady = host.member?.status === "ready";
       this.#requestedMs ??= clock.monotonicMs();
       if (clock.monotonicMs() - this.#requestedMs < PATIENCE_MS) return true;
     } else {
@@ -90,10 +96,22 @@ export class HostElection {
     return this.#requests.watch(listener);
   }
 
+  /**
+   * Call it when this process begins to host. The signal aborts if a working member has moved here
+   * and does not become ready, for example because the new backup is unreachable.
+   */
+  startTrial(whyWaiting: () => string | undefined): AbortSignal {
+    const failed = new AbortController();
+    const fail = (): void => failed.abort(new Error(`it was not ready within ${TRIAL_MS / 1000} s: ${whyWaiting()}`));
+    if (this.#requestedMs !== undefined && this.#hostWasReady) this.#trial = this.#options.clock.timer(TRIAL_MS, fail);
+    return failed.signal;
+  }
+
   /** Ends the request of this process, because it serves, follows another host, or stops. */
   settle(): void {
     this.#requests.withdraw();
     this.#requestedMs = undefined;
+    this.#trial?.cancel();
   }
 
   /**

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { shownValue } from "../../base/text/redaction.ts";
 
-/** A digest of each option that is set, by name. Secrets and credentials are not part of it. */
+/** A digest of each option that is set, by name. Passwords and credentials are not part of it. */
 export type HostOptions = Readonly<Record<string, string>>;
 
 /** They belong to the process, and not to the member. */
@@ -10,11 +10,13 @@ const OF_THE_PROCESS: ReadonlySet<string> = new Set([
   ...["dataDir", "address", "credentials", "leaveOnClose", "thread"],
   ...["logger", "clock", "random", "disk", "defer", "passwords", "mutants"],
 ]);
+/** They are long and random, so a digest reveals nothing. Two that differ must not look alike. */
+const SECRETS: readonly string[] = ["secret", "clusterSecret", "clusterSecretFile"];
 /** The backup, the ports and their secret, which are worth a restart of the member elsewhere. */
 const DUTIES: readonly string[] = [
   ...["backupUrl", "backupRecordUrl", "failover", "peers", "dns"],
   ...["listenClientUrls", "listenClientHttpUrls", "listenMetricsUrls", "listenPeerUrls"],
-  ...["secret", "clusterSecret", "clusterSecretFile"],
+  ...SECRETS,
 ];
 
 export function hostOptionsOf(config: object): HostOptions {
@@ -24,7 +26,7 @@ export function hostOptionsOf(config: object): HostOptions {
     // A list equals its entries with commas, and an empty one is not set.
     const text = [value].flat().map(textOf).join();
     if (text === "") continue;
-    const shown = shownValue(name.replace(/[A-Z]/g, "-$&"), text);
+    const shown = SECRETS.includes(name) ? text : shownValue(name.replace(/[A-Z]/g, "-$&"), text);
     options[name] = createHash("sha256").update(shown).digest("hex").slice(0, 16);
   }
   return options;
@@ -40,11 +42,10 @@ export function hasPeers(options: HostOptions): boolean {
 
 /**
  * Whether a process with `one` should host instead of one with `other`. This is a strict partial
- * order, so the member never moves back and forth. The host keeps all of its options that way, such
- * as its secret and its quota. Only peers count more, because a replica cannot serve without them.
+ * order, so the member never moves back and forth. The member keeps all of its options that way,
+ * such as its secret and its quota.
  */
 export function outranks(one: HostOptions, other: HostOptions): boolean {
-  if (hasPeers(one) !== hasPeers(other)) return hasPeers(one);
   return notInEffect(other, one).length === 0 && dutiesOf(one).length > dutiesOf(other).length;
 }
 

@@ -194,8 +194,9 @@ export class SharedWorkerTransport implements MemberTransport {
   async #hostUntilOutranked(): Promise<void> {
     const outranked = new AbortController();
     const stopWatching = this.#election.onOutranked(() => outranked.abort());
+    const trial = this.#election.startTrial(() => this.waitingFor);
     try {
-      throw await this.#host(AbortSignal.any([this.#closing.signal, outranked.signal]));
+      throw await this.#host(AbortSignal.any([this.#closing.signal, outranked.signal, trial]));
     } catch (error) {
       if (this.#closing.signal.aborted || !(outranked.signal.aborted || this.#election.retreat(error))) throw error;
     } finally {
