@@ -82,6 +82,7 @@ interface Shared {
   readonly hub: WatchHub;
   readonly ttlWriter: TtlWriter;
   readonly embedding: Embedding | undefined;
+  readonly store: () => unknown;
   readonly failure: Ending;
   readonly cluster: ClusterClient;
   readonly maintenance: MaintenanceClient;
@@ -369,6 +370,14 @@ export class EtcdClient<V = string, K = string> {
   }
 
   /**
+   * Equal for the clients of one store in this process, as far as that is known without a request.
+   * @internal
+   */
+  get store(): unknown {
+    return this.#shared.store();
+  }
+
+  /**
    * Ends when the client's embedded member has failed permanently.
    * @internal
    */
@@ -440,6 +449,7 @@ export function clientOver(
     hub,
     ttlWriter,
     embedding: transport.embedding,
+    store: () => transport.embedding?.store ?? transport.store?.() ?? [...endpoints.names].sort().join(),
     failure,
     cluster: new ClusterClient(caller),
     maintenance: new MaintenanceClient(caller),

@@ -33,6 +33,13 @@ export interface LocalMember {
 export function inProcess(members: readonly LocalMember[]): Transport {
   return {
     local: true,
+    store() {
+      try {
+        return members[0]?.services();
+      } catch {
+        return members; // It is down.
+      }
+    },
     connect(endpoint) {
       const member = members.find(({ name }) => name === endpoint);
       if (member === undefined) throw new InvalidUseError(`there is no member ${endpoint} in this process`);

@@ -81,5 +81,10 @@ export interface Transport {
   readonly local: boolean;
   /** @internal */
   readonly embedding?: Embedding | undefined;
+  /**
+   * Identifies the store, if its endpoints do not.
+   * @internal
+   */
+  readonly store?: (() => unknown) | undefined;
   connect(endpoint: string, tls?: ClientTls): Channel;
 }

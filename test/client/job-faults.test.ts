@@ -1,7 +1,7 @@
 /** Work queues whose handlers block or crash, whose store is full, or whose IDs could collide. */
 import { afterEach, describe, expect, it, vi } from "vitest";
 import type { Clock } from "../../src/base/clock.ts";
-import { type Job, QueueFullError, WorkQueue } from "../../src/client/concurrency/index.ts";
+import { type Job, QueueFullError, type Worker, WorkQueue } from "../../src/client/concurrency/index.ts";
 import { StallLimit } from "../../src/client/concurrency/jobs/stall-limit.ts";
 import type { EtcdClient } from "../../src/client/index.ts";
 import { type FaultRun, faultRun, startTestEtcd } from "../../src/testing/index.ts";
@@ -170,6 +170,43 @@ describe("a job that crashes its process", { timeout: 60_000 }, () => {
       expect(seconds).toBeLessThan(secondsMax);
     }),
   );
+
+  async function sideBySide(run: FaultRun): Promise<{ queue: WorkQueue; work: () => Worker }> {
+    const client = run.client();
+    for (const id of "012") {
+      await client.put(`holdfast/queues/q/jobs/${id}`, "");
+      await client.put(`holdfast/queues/q/ready/${"0".repeat(15)}-0000/${id}`, JSON.stringify({ attempt: 1 }));
+    }
+    const queue = new WorkQueue(client, "q", { ...quiet, redeliveries: 1 });
+    return { queue, work: () => queue.work(() => run.sleep(600_000), { concurrency: 3 }) };
+  }
+
+  it("stores the last redeliveries that run side by side so that release 0.4.0 delivers them again", () =>
+    simulated(async (run) => {
+      const { queue, work } = await sideBySide(run);
+      work();
+      await run.sleep(5000);
+      const { kvs } = await run.client().range("holdfast/queues/q/active/", { prefix: true });
+      // That release makes a dead letter if this exceeds `redeliveries`.
+      expect(kvs.map(({ value }) => JSON.parse(value).attempt)).toEqual([1, 1, 1]);
+      expect((await queue.get("0"))?.attempts).toBe(2);
+    }));
+
+  it("makes no dead letters of those jobs in a deploy, until each has run alone", () =>
+    simulated(async (run) => {
+      const { queue, work } = await sideBySide(run);
+      const dead: number[] = [];
+      for (let deploy = 0; deploy < 5; deploy++) {
+        const worker = work();
+        await run.sleep(5000);
+        await worker.close({ graceMs: 0 });
+        dead.push((await queue.counts()).dead);
+      }
+      expect([dead, (await queue.deadLetters()).map(({ attempts }) => attempts)]).toEqual([
+        [0, 0, 1, 2, 3],
+        [4, 4, 4],
+      ]);
+    }));
 
   it.each([
     ["crashed once", { attempt: 1 }, 1, 0],

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { openSession, runWhileLeader, schedule, WorkQueue } from "../../src/client/concurrency/index.ts";
-import type { EtcdClient } from "../../src/client/index.ts";
+import { type EtcdClient, localClient } from "../../src/client/index.ts";
 import { joinCluster } from "../../src/index.ts";
-import { faultRun, startTestEtcd } from "../../src/testing/index.ts";
+import { faultRun, startTestEtcd, type TestEtcd } from "../../src/testing/index.ts";
 import { eventually } from "../support/waiting.ts";
 
 async function workersOf(client: EtcdClient): Promise<number> {
@@ -121,4 +121,27 @@ it("resigns the leadership of an earlier campaign, and withdraws one that waits"
   const last = await election();
   await last.campaign("new", { replace: true });
   expect([first.signal.aborted, (await last.leader())?.value, outcomes]).toEqual([true, "new", []]);
+});
+
+it("tells local clients apart by their members, and not by the members' names", async () => {
+  await using etcd = await startTestEtcd();
+  await using other = await startTestEtcd();
+  const work = async ({ server }: TestEtcd): Promise<void> => {
+    const client = localClient({ members: [{ name: "default", services: () => server.services }] });
+    onTestFinished(() => client.close());
+    await new WorkQueue(client, "q").work(() => undefined, { replace: true }).ready;
+  };
+  for (const one of [etcd, other, other]) await work(one);
+  await eventually("one worker was replaced", async () => (await workersOf(other.client)) === 1);
+  expect(await workersOf(etcd.client)).toBe(1);
+});
+
+it("lets a campaign replace no call of runWhileLeader", async () => {
+  await using etcd = await startTestEtcd();
+  const election = async () => (await openSession(etcd.client)).election("e");
+  await (await election()).campaign("first");
+  const result = runWhileLeader(etcd.client, "e", () => "led");
+  await eventually("it campaigns", async () => (await etcd.client.count("e/", { prefix: true })) === 2);
+  await (await election()).campaign("new", { replace: true });
+  expect(await result).toBe("led");
 });

@@ -47,15 +47,12 @@ export class Election<V = string, K = string> {
    * withdrawn.
    */
   async campaign(value: ValueInput<V>, options?: WaitOptions & ReplaceOptions): Promise<Leadership<V, K>> {
-    const encoded = encodeValue(this.#session.client, value);
-    const ahead = `${this.name}/`;
-    const place = { key: ahead + this.#session.suffix, ahead, isClaim: isSessionKey(ahead), value: encoded };
     const { replace, ...wait } = options ?? {};
     const replaced = new AbortController();
     const forget = enlist(this.#session.client, "campaign", this.name, { replace }, () => replaced.abort());
     const { signal, done } = linked(wait.signal, replaced.signal);
     try {
-      const leadership = new Leadership(this.#session, await claim(this.#session, place, { ...wait, signal }));
+      const leadership = await campaign(this.#session, this.name, value, { ...wait, signal });
       // If the request fails, the session's end removes the key.
       const resign = (): void => void leadership.resign().catch(() => undefined);
       whenAborted(replaced.signal, resign);
@@ -141,6 +138,18 @@ export class Leadership<V = string, K = string> {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.resign();
   }
+}
+
+/** Like {@link Election.campaign}, but no other campaign can replace it. */
+export async function campaign<V, K>(
+  session: Session<V, K>,
+  name: string,
+  value: ValueInput<V>,
+  wait: WaitOptions,
+): Promise<Leadership<V, K>> {
+  const ahead = `${name}/`;
+  const place = { key: ahead + session.suffix, ahead, isClaim: isSessionKey(ahead), value: encodeValue(session.client, value) };
+  return new Leadership(session, await claim(session, place, wait));
 }
 
 function whenAborted(signal: AbortSignal, listener: () => void): void {

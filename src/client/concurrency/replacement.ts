@@ -40,7 +40,7 @@ export function enlist<V, K>(
   scope[RUNNING] ??= new Map();
   const all = scope[RUNNING];
   const key = `${kind} ${keyStringOf(client.withTextKeys().encodeKey(`${name}/`))}`;
-  const store = client.embedding?.store ?? [...client.endpoints].sort().join();
+  const { store } = client;
   const clock = client.clock.isSystem === true ? undefined : client.clock;
   const running: Running = { store, clock, stop };
   const namesakes = all.get(key) ?? new Set();

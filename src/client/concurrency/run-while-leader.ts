@@ -7,6 +7,7 @@ import { canceledError } from "../errors.ts";
 import { OptionNames } from "../option-names.ts";
 import type { TxnBuilder } from "../txn.ts";
 import { warn } from "../warning.ts";
+import { campaign } from "./election.ts";
 import { LockLostError } from "./errors.ts";
 import { isOutage, needsNewSession } from "./outages.ts";
 import { revokePreviousInstance } from "./previous-instance.ts";
@@ -117,7 +118,7 @@ async function lead<V, K, T>(
   const session = await openSession(client, { signal, ttlSeconds });
   try {
     await revokePreviousInstance(session, name, identity, signal);
-    const leadership = await session.election(name).campaign(value, { signal });
+    const leadership = await campaign(session, name, value, { signal });
     const stop = linked(leadership.signal, signal);
     try {
       const result = await fn({

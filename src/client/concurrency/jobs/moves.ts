@@ -4,9 +4,9 @@ import { compare, type Op, op, type TxnOp } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
 import { Counter } from "../counter.ts";
 import { untilAnswered } from "../outages.ts";
-import { encodeRecord, type RecordClient } from "../records.ts";
+import type { RecordClient } from "../records.ts";
 import type { Suspect } from "./isolation.ts";
-import { type ActiveJob, type ActiveRecord, jobRecord, type QueueLayout, type ReadyRecord } from "./layout.ts";
+import { type ActiveJob, type ActiveRecord, encodeActive, jobRecord, type QueueLayout, type ReadyRecord } from "./layout.ts";
 import { processStateOf } from "./process-state.ts";
 import type { ReadyJob } from "./ready-window.ts";
 
@@ -56,11 +56,11 @@ export class Moves {
   async claim(ready: ReadyJob, suspect: Suspect | undefined): Promise<Claim | undefined> {
     const { id, dueAt, revision: from } = ready;
     const { attempt, failures, returns, error, hinted } = jobRecord<ReadyRecord>(ready.record);
-    const accompanied = Number.isFinite(suspect?.probationMs) || undefined;
+    const accompanied = suspect?.isLast === true && Number.isFinite(suspect.probationMs) ? attempt + 1 : undefined;
     const record: ActiveRecord = { attempt: attempt + 1, failures, returns, error, dueAt, from, accompanied };
     const key = `${this.#layout.active}${this.#worker}/${id}`;
     const payloadKey = this.#layout.jobs + id;
-    const ops: Op[] = [op.get(payloadKey), op.delete(ready.key), op.put(key, encodeRecord(record))];
+    const ops: Op[] = [op.get(payloadKey), op.delete(ready.key), op.put(key, encodeActive(record))];
     if (hinted === true) ops.push(op.delete(this.#layout.due + id));
     const conditions = [compare.modRevision(ready.key, "=", from), compare.exists(this.#layout.workers + this.#worker)];
     const { succeeded, results, revision } = await this.#batcher.submit(op.txn({ if: conditions, do: ops, else: [op.get(key)] }));

@@ -54,6 +54,8 @@ export interface Endings {
 const ERROR_LENGTH_MAX = 1000;
 /** A single crash mostly has another cause, and isolating all its jobs would be slow. */
 const SUSPECT_CRASHES = 2;
+/** Beyond `redeliveries`, for jobs whose last redelivery ran beside other suspects. */
+const EXTRA_DELIVERIES_MAX = 2;
 /** It grows with each crash, until it is longer than the culprit needs to crash. */
 const PROBATION = { firstMs: 1000, factor: 4 } as const;
 
@@ -105,7 +107,7 @@ export class JobPolicy {
     const isLast = attempt - failures >= this.#redeliveries;
     const isRepeated = crashes >= SUSPECT_CRASHES;
     if (!isRepeated && !(isLast && crashes > 0)) return undefined;
-    const runsAlone = isLast && isRepeated && bystander !== true;
+    const runsAlone = (isLast && isRepeated && bystander !== true) || attempt - failures >= this.#redeliveries + EXTRA_DELIVERIES_MAX;
     const probationMs = runsAlone ? Number.POSITIVE_INFINITY : PROBATION.firstMs * PROBATION.factor ** (crashes - SUSPECT_CRASHES);
     return { probationMs, isLast, pausesOthers: isRepeated };
   }
@@ -126,9 +128,7 @@ export class JobPolicy {
     const returns = worker === "alive" ? (job.record.returns ?? 0) + 1 : job.record.returns;
     const record = { attempt, failures, returns, error };
     if (attempt - failures <= this.#redeliveries) return this.#ready(job, dueAt, record);
-    // Only once, so that the limit is exceeded by two deliveries at most.
-    const bystander = (isBystander && attempt - failures === this.#redeliveries + 1) || undefined;
-    if (worker === "gone" && accompanied === true) return this.#ready(job, dueAt, { ...record, bystander });
+    if (accompanied !== undefined) return this.#ready(job, dueAt, { ...record, bystander: isBystander || worker === "alive" || undefined });
     const text = `interrupted ${attempt - failures} times, because its worker died, lost its lease or was closed`;
     return this.#endings.exhausted(job, { attempt, failures, error: text, failedAt: nowMs });
   }

@@ -192,7 +192,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       const record = { dueAt: 0, from: 0, ...jobRecord<ActiveRecord>(value) };
       return [{ worker, job: { id: this.#layout.idOf(key), key, revision: modRevision, record } }];
     });
-    const suspects = orphans.filter(({ job }) => job.record.accompanied === true).sort((a, b) => a.job.revision - b.job.revision);
+    const suspects = orphans.filter(({ job }) => job.record.accompanied !== undefined).sort((a, b) => a.job.revision - b.job.revision);
     const lastSuspects = new Map(suspects.map(({ worker, job }) => [worker, job]));
     const nowMs = this.client.clock.wallMs();
     await Promise.all(
