@@ -19,7 +19,10 @@ function concurrently(clients: number, over: "gRPC" | "JSON", work: (client: Etc
     await using writer = connect(url);
     await inFlight(ITEMS, 16, async (n) => void (await writer.raw().put(`item/${n}`, randomBytes(ITEM_BYTES), PATIENT)));
     await inFlight(clients, clients, async () => {
-      await using client = createClient({ endpoints: [url], ...(over === "gRPC" ? { transport: grpc({ connectTimeoutMs: PATIENT.timeoutMs }) } : {}) });
+      await using client = createClient({
+        endpoints: [url],
+        ...(over === "gRPC" ? { transport: grpc({ connectTimeoutMs: PATIENT.timeoutMs }) } : {}),
+      });
       await work(client);
     });
   };

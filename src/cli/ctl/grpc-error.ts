@@ -40,7 +40,10 @@ export function inEtcdctlWords(error: unknown): unknown {
   if (error.reason === "canceled") return new ContextError("canceled");
   if (error.reason !== "deadline-exceeded") return new GrpcError(error.grpcCode, error.message);
   const last = inEtcdctlWords(error.cause);
-  return new ContextError("deadline", last instanceof GrpcError ? `latest balancer error: ${last.details}` : undefined);
+  const timeout = new ContextError("deadline", last instanceof GrpcError ? `latest balancer error: ${last.details}` : undefined);
+  // etcdctl does not retry a membership change, and so prints this reason.
+  if (EtcdError.is(error.cause) && error.cause.reason === "unhealthy-cluster") timeout.message += ` after ${error.cause.message}`;
+  return timeout;
 }
 
 function codeName(code: number): string {

@@ -97,6 +97,12 @@ describe("holdfastctl", () => {
     await new Promise((resolve) => other.close(resolve));
   });
 
+  it("names the reason for which the cluster kept rejecting a membership change", async () => {
+    await using server = await GrpcStub.start((stream) => answer(stream, 14, "etcdserver: unhealthy cluster"));
+    const { status, stderr } = await runCtl(["--endpoints", server.url, "--command-timeout", "2s", "member", "remove", "1"]);
+    expect([status, stderr.split("\n").at(-2)]).toEqual([1, "Error: context deadline exceeded after etcdserver: unhealthy cluster"]);
+  });
+
   it("times out immediately with a zero timeout", async () => {
     await using server = await GrpcStub.start(() => undefined);
     const { stderr } = await runCtl(["--endpoints", server.url, "--command-timeout", "0s", "put", "a", "b"]);
