@@ -143,9 +143,9 @@ describe("the package", () => {
       cwd: ROOT,
       encoding: "utf8",
     });
-    // The errors, the one function, and what `server.client` needs at hand for transactions and for
+    // The errors, the functions, and what `server.client` needs at hand for transactions and for
     // telling what became of a write.
-    const names = ["ConfigError", "EtcdError", "GrpcCode", "compare", "joinCluster", "mayHaveHappened", "op", "startEtcd"];
+    const names = ["ConfigError", "EtcdError", "GrpcCode", "attach", "compare", "joinCluster", "mayHaveHappened", "op", "startEtcd"];
     expect([status, JSON.parse(stdout || "null")]).toEqual([0, names]);
   });
 });

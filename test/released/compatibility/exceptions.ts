@@ -98,8 +98,13 @@ export const EXCEPTIONS: readonly Exception[] = [
     failures: { "5de6f9a": ["cli/service.test.ts:38"] },
   },
   {
-    reason: "The test lists all exports, to which 0.3.0 added joinCluster.",
-    failures: { "0bc424f": ["readme.test.ts:98"], "5de6f9a": ["readme.test.ts:101"] },
+    reason: "The test lists all exports, to which later releases added joinCluster and attach.",
+    failures: {
+      "0bc424f": ["readme.test.ts:98"],
+      "5de6f9a": ["readme.test.ts:101"],
+      "8cbfb4d1": ["docs/readme.test.ts:102"],
+      e1b1365a: ["docs/readme.test.ts:128"],
+    },
   },
   {
     reason: "The test opens the build's store with the release's own backend, which rejects the newer format.",
