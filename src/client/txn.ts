@@ -230,8 +230,11 @@ export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter:
     try {
       return txnResult(coding, await caller.unary(api.KvService.txn, request, options, kind), success, failure);
     } catch (error) {
-      if (!api.isRpcError(error, "too-many-ops") || ![...success, ...failure].some(hasOptional)) throw error;
-      return run(conditions, required(success), required(failure), options);
+      if (!api.isRpcError(error, "too-many-ops")) throw error;
+      const dropped: Op[] = [];
+      const shorter = [required(success, dropped), required(failure, dropped)] as const;
+      if (dropped.length === 0) throw error;
+      return run(conditions, ...shorter, options);
     }
   };
   return (conditions, success, failure, options) => {
@@ -245,15 +248,13 @@ export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter:
   };
 }
 
-function hasOptional(operation: Op): boolean {
-  if (operation.op === "txn") return ([...operation.do, ...operation.else] as Op[]).some(hasOptional);
-  return operation.op === "put" && operation.isOptional === true;
-}
-
-function required<O extends Op>(ops: readonly O[]): O[] {
+/** Moves the optional operations to `dropped`. */
+function required<O extends Op>(ops: readonly O[], dropped: Op[]): O[] {
   return ops.flatMap((one) => {
-    if (one.op === "txn") return { ...one, do: required(one.do as Op[]), else: required(one.else as Op[]) };
-    return hasOptional(one) ? [] : one;
+    if (one.op === "txn") return { ...one, do: required(one.do as Op[], dropped), else: required(one.else as Op[], dropped) };
+    if ((one as PutOp).isOptional !== true) return one;
+    dropped.push(one);
+    return [];
   });
 }
 
