@@ -145,7 +145,9 @@ describe("the packed package", () => {
     expect(sources.filter((path) => !path.startsWith("../../src/"))).toEqual([]);
     const bill = JSON.stringify(jsonOf("dist/bundled.spdx.json"));
     expect(bill).toContain("pkg:npm/%40aws-sdk/client-s3@3.");
-    expect(bill).not.toMatch(/pkg:npm\/(fastify|ws|msgpackr|pino)@/);
+    // The console has its decoder, for the payloads of jobs.
+    expect(bill).toContain("pkg:npm/msgpackr@");
+    expect(bill).not.toMatch(/pkg:npm\/(fastify|ws|pino)@/);
   });
 
   it("names source files in stack traces, at the lines that Node's source maps give", async () => {
