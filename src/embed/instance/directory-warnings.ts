@@ -1,5 +1,5 @@
 /**
- * Finds the ways in which an application's build endangers a member's files. They are warnings,
+ * Detects how an application's build endangers a member's files. They are warnings,
  * because the member works until then, and a program may not need its data to last.
  */
 import { existsSync, realpathSync } from "node:fs";
