@@ -1,7 +1,7 @@
 /** Work queues whose handlers block or crash, whose store is full, or whose IDs could collide. */
 import { afterEach, describe, expect, it, vi } from "vitest";
 import type { Clock } from "../../src/base/clock.ts";
-import { type Job, QueueFullError, type Worker, WorkQueue } from "../../src/client/concurrency/index.ts";
+import { type Job, QueueFullError, WorkQueue } from "../../src/client/concurrency/index.ts";
 import { StallLimit } from "../../src/client/concurrency/jobs/stall-limit.ts";
 import type { EtcdClient } from "../../src/client/index.ts";
 import { type FaultRun, faultRun, startTestEtcd } from "../../src/testing/index.ts";
@@ -123,15 +123,16 @@ describe("a job that crashes its process", { timeout: 60_000 }, () => {
     }),
   );
 
-  /** Runs 40 jobs of 10 s with one redelivery. The process restarts whenever `crashes` says so. */
-  async function withCrashes(run: FaultRun, names: string[], crashes: (id: string, attempt: number) => number | undefined) {
-    const producers = names.map((name) => new WorkQueue(run.client(), name));
-    for (let at = 0; at < 40; at++) await producers[at % names.length]?.add("", { id: `${at}`, delayMs: 2000 });
+  /** Runs 40 jobs of 10 s. The process restarts whenever `crashes` says so. */
+  async function withCrashes(run: FaultRun, redeliveries: number, crashes: (id: string, attempt: number) => number | undefined) {
+    const producer = new WorkQueue(run.client(), "q");
+    for (let at = 0; at < 40; at++) await producer.add("", { id: `${at}`, delayMs: 2000 });
     const startedMs = run.clock.monotonicMs();
-    const outcome = { crashes: 0, done: 0, seconds: 0 };
+    const outcome = { crashes: 0, done: 0, deliveriesMax: 0, seconds: 0 };
     const start = (): void => {
       const client = run.client();
       const handler = async ({ id, attempt }: Job): Promise<void> => {
+        outcome.deliveriesMax = Math.max(outcome.deliveriesMax, attempt);
         const crashMs = crashes(id, attempt);
         await run.sleep(crashMs ?? 10_000);
         if (client.closed) return;
@@ -141,72 +142,31 @@ describe("a job that crashes its process", { timeout: 60_000 }, () => {
         client.close();
         start();
       };
-      for (const name of names)
-        new WorkQueue(client, name, { ...quiet, redeliveries: 1, ttlSeconds: 2 }).work(handler, { concurrency: 40 });
+      new WorkQueue(client, "q", { ...quiet, redeliveries, ttlSeconds: 2 }).work(handler, { concurrency: 40 });
     };
     start();
-    await run.sleep(400_000);
-    const dead = (await Promise.all(producers.map((queue) => queue.deadLetters()))).flat().map(({ id }) => id);
-    return { ...outcome, dead };
+    await run.sleep(600_000);
+    return { ...outcome, dead: (await producer.deadLetters()).map(({ id }) => id) };
   }
 
-  it.each([1, 20])("does not make the last redeliveries of %i queues run one at a time after a single crash", (queues) =>
+  it("does not isolate the jobs of a single crash if they have two redeliveries", () =>
     simulated(async (run) => {
-      const names = Array.from({ length: queues }, (_, at) => `q${at}`);
-      const { seconds, ...outcome } = await withCrashes(run, names, (id, attempt) => (id === "7" && attempt === 1 ? 3000 : undefined));
-      expect(outcome).toEqual({ crashes: 1, done: 40, dead: [] });
+      const { seconds, ...outcome } = await withCrashes(run, 2, (id, attempt) => (id === "7" && attempt === 1 ? 3000 : undefined));
+      expect(outcome).toEqual({ crashes: 1, done: 40, deliveriesMax: 2, dead: [] });
       // In simulated time. One at a time, they take 400 s.
       expect(seconds).toBeLessThan(35);
-    }),
-  );
+    }));
 
   it.each([
-    [50, 3, 75],
-    [6100, 4, 200],
-  ])("is the only dead letter among 40 long jobs if it crashes after %i ms", (crashMs, crashes, secondsMax) =>
+    [1, 50],
+    [1, 6100],
+    [2, 6100],
+  ])("delivers no job more often than %i redeliveries allow, if it crashes after %i ms", (redeliveries, crashMs) =>
     simulated(async (run) => {
-      const { seconds, ...outcome } = await withCrashes(run, ["q"], (id) => (id === "17" ? crashMs : undefined));
-      expect(outcome).toEqual({ crashes, done: 39, dead: ["17"] });
-      expect(seconds).toBeLessThan(secondsMax);
+      const outcome = await withCrashes(run, redeliveries, (id) => (id === "17" ? crashMs : undefined));
+      expect(outcome).toMatchObject({ crashes: redeliveries + 1, deliveriesMax: redeliveries + 1, done: 39, dead: ["17"] });
     }),
   );
-
-  async function sideBySide(run: FaultRun): Promise<{ queue: WorkQueue; work: () => Worker }> {
-    const client = run.client();
-    for (const id of "012") {
-      await client.put(`holdfast/queues/q/jobs/${id}`, "");
-      await client.put(`holdfast/queues/q/ready/${"0".repeat(15)}-0000/${id}`, JSON.stringify({ attempt: 1 }));
-    }
-    const queue = new WorkQueue(client, "q", { ...quiet, redeliveries: 1 });
-    return { queue, work: () => queue.work(() => run.sleep(600_000), { concurrency: 3 }) };
-  }
-
-  it("stores the last redeliveries that run side by side so that release 0.4.0 delivers them again", () =>
-    simulated(async (run) => {
-      const { queue, work } = await sideBySide(run);
-      work();
-      await run.sleep(5000);
-      const { kvs } = await run.client().range("holdfast/queues/q/active/", { prefix: true });
-      // That release makes a dead letter if this exceeds `redeliveries`.
-      expect(kvs.map(({ value }) => JSON.parse(value).attempt)).toEqual([1, 1, 1]);
-      expect((await queue.get("0"))?.attempts).toBe(2);
-    }));
-
-  it("makes no dead letters of those jobs in a deploy, until each has run alone", () =>
-    simulated(async (run) => {
-      const { queue, work } = await sideBySide(run);
-      const dead: number[] = [];
-      for (let deploy = 0; deploy < 5; deploy++) {
-        const worker = work();
-        await run.sleep(5000);
-        await worker.close({ graceMs: 0 });
-        dead.push((await queue.counts()).dead);
-      }
-      expect([dead, (await queue.deadLetters()).map(({ attempts }) => attempts)]).toEqual([
-        [0, 0, 1, 2, 3],
-        [4, 4, 4],
-      ]);
-    }));
 
   it.each([
     ["crashed once", { attempt: 1 }, 1, 0],

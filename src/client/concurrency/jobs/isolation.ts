@@ -2,16 +2,12 @@
  * Runs a suspect, which is a job that may have crashed its process, apart from the other jobs of all
  * queues and schedules. During its probation, no other suspect starts.
  *
- * Invariant: a crash makes a dead letter of a suspect only if it ran beside no other suspect. So a
- * job that keeps crashing cannot make a dead letter of another.
+ * Invariant: a job's last redelivery runs beside no other suspect. So a job that keeps crashing
+ * cannot make a dead letter of another. With one redelivery, a single crash therefore makes its jobs
+ * run one at a time. Running them side by side would break this invariant or the user's limit.
  *
- * A last redelivery therefore runs alone, unless there has been only one crash. That mostly has
- * another cause, and running all its jobs one at a time would stall them. They start in quick
- * succession instead. If the process crashes again, each is delivered again: the one that started
- * last runs alone, and the bystanders get a longer probation. After a third crash, all run alone.
- *
- * After repeated crashes, other jobs also pause around the start of a suspect, so that they are not
- * interrupted. There may be many suspects, so these pauses are short and rationed.
+ * Other jobs also pause around the start of a suspect, so that they are not interrupted. Most
+ * crashes have other causes and leave many suspects, so these pauses are short and rationed.
  */
 import { pause } from "../../../base/async/waiting.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
@@ -25,21 +21,13 @@ const POLL_MS = 50;
 export interface IsolatedWorker {
   /** The number of jobs that it is claiming, running or acknowledging. */
   readonly heldCount: number;
-  /** The number of suspects that wait at the front of its queue. */
-  readonly waitingSuspects: number;
   dispatchSoon(): void;
 }
 
-export interface Suspicion {
-  /** Infinity if it runs alone. */
+export interface Suspect {
+  /** Infinity for its last redelivery. */
   readonly probationMs: number;
-  /** It has no redelivery left after this one. */
-  readonly isLast: boolean;
-  readonly pausesOthers: boolean;
 }
-
-/** One attempt of a suspect. */
-export type Suspect = Suspicion;
 
 export class Isolation {
   readonly #clock: Clock;
@@ -60,11 +48,8 @@ export class Isolation {
     return this.#pausedSinceMs !== undefined;
   }
 
-  /** Returns undefined if the suspect must wait. */
-  admit(suspicion: Suspicion): Suspect | undefined {
-    if (this.#running.size === 0 && (!Number.isFinite(suspicion.probationMs) || (suspicion.isLast && this.#waitingSuspects === 1)))
-      return { ...suspicion, probationMs: Number.POSITIVE_INFINITY };
-    return Number.isFinite(suspicion.probationMs) && this.#onProbation === undefined ? { ...suspicion } : undefined;
+  admits({ probationMs }: Suspect): boolean {
+    return Number.isFinite(probationMs) ? this.#onProbation === undefined : this.#running.size === 0;
   }
 
   add(worker: IsolatedWorker): void {
@@ -78,7 +63,7 @@ export class Isolation {
   }
 
   /**
-   * Call it for a suspect from {@link admit} that counts as held but is not claimed yet.
+   * Call it for a suspect that this {@link admits}, and that counts as held but is not claimed yet.
    * Resolves to true when the worker may claim it. Call {@link release} in either case.
    */
   async acquire(worker: IsolatedWorker, suspect: Suspect, isWanted: () => boolean): Promise<boolean> {
@@ -89,7 +74,7 @@ export class Isolation {
     this.#running.set(suspect, worker);
     // The next suspect of another queue goes first.
     if (this.#workers.delete(worker)) this.#workers.add(worker);
-    if (suspect.pausesOthers && this.#evenAtMs - startedMs < PAUSES_APART * PAUSE_MS_MAX) this.#pausedSinceMs = startedMs;
+    if (this.#evenAtMs - startedMs < PAUSES_APART * PAUSE_MS_MAX) this.#pausedSinceMs = startedMs;
     // Suspects that have outlasted their probation are long jobs, so waiting for them is futile.
     while (this.isPaused && continues() && this.#heldCount > this.#running.size && clock.monotonicMs() - startedMs < PAUSE_MS_MAX)
       await pause(clock, POLL_MS, undefined);
@@ -106,10 +91,6 @@ export class Isolation {
 
   get #heldCount(): number {
     return [...this.#workers].reduce((sum, { heldCount }) => sum + heldCount, 0);
-  }
-
-  get #waitingSuspects(): number {
-    return [...this.#workers].reduce((sum, { waitingSuspects }) => sum + waitingSuspects, 0);
   }
 
   #endProbation(): void {

@@ -39,16 +39,12 @@ export interface JobRecord {
 export interface ReadyRecord extends JobRecord {
   /** The job has a `due` key, which its claim deletes. */
   readonly hinted?: boolean;
-  /** Its last attempt was interrupted, but probably not by its own fault: see isolation.ts. */
-  readonly bystander?: true | undefined;
 }
 
 export interface ActiveRecord extends JobRecord {
   readonly dueAt: number;
   /** The mod revision of the `ready` key. A retried claim recognizes its own success by it. */
   readonly from: number;
-  /** Equals `attempt` if this last redelivery runs beside other suspects, and so is not final. */
-  readonly accompanied?: number | undefined;
 }
 
 export interface DeadRecord extends JobRecord {
@@ -77,17 +73,7 @@ export function sortableTime(ms: number): string {
 }
 
 export function jobRecord<T extends JobRecord>(value: Uint8Array): JobRecord & Partial<T> {
-  const record = decodeRecord<T & Pick<ActiveRecord, "accompanied">>(value);
-  return { attempt: 0, failures: 0, ...record, ...(typeof record.accompanied === "number" && { attempt: record.accompanied }) };
-}
-
-/**
- * Release 0.4.0 ignores `accompanied`, and would make a dead letter of such a job. It therefore sees
- * an earlier attempt, and runs the job once more, alone.
- */
-export function encodeActive(record: ActiveRecord): Uint8Array {
-  const { attempt, failures, returns = 0, accompanied } = record;
-  return encodeRecord(accompanied === undefined ? record : { ...record, attempt: Math.min(attempt - 1, failures + returns + 1) });
+  return { attempt: 0, failures: 0, ...decodeRecord<T>(value) };
 }
 
 /** Much faster than {@link jobRecord}, which matters because every worker sees every job. */

@@ -5,8 +5,8 @@ import { Batcher } from "../batcher.ts";
 import { Counter } from "../counter.ts";
 import { untilAnswered } from "../outages.ts";
 import type { RecordClient } from "../records.ts";
-import type { Suspect } from "./isolation.ts";
-import { type ActiveJob, type ActiveRecord, encodeActive, jobRecord, type QueueLayout, type ReadyRecord } from "./layout.ts";
+import { encodeRecord } from "../records.ts";
+import { type ActiveJob, type ActiveRecord, jobRecord, type QueueLayout, type ReadyRecord } from "./layout.ts";
 import { processStateOf } from "./process-state.ts";
 import type { ReadyJob } from "./ready-window.ts";
 
@@ -53,14 +53,13 @@ export class Moves {
   }
 
   /** Returns undefined if another worker was first. */
-  async claim(ready: ReadyJob, suspect: Suspect | undefined): Promise<Claim | undefined> {
+  async claim(ready: ReadyJob): Promise<Claim | undefined> {
     const { id, dueAt, revision: from } = ready;
     const { attempt, failures, returns, error, hinted } = jobRecord<ReadyRecord>(ready.record);
-    const accompanied = suspect?.isLast === true && Number.isFinite(suspect.probationMs) ? attempt + 1 : undefined;
-    const record: ActiveRecord = { attempt: attempt + 1, failures, returns, error, dueAt, from, accompanied };
+    const record: ActiveRecord = { attempt: attempt + 1, failures, returns, error, dueAt, from };
     const key = `${this.#layout.active}${this.#worker}/${id}`;
     const payloadKey = this.#layout.jobs + id;
-    const ops: Op[] = [op.get(payloadKey), op.delete(ready.key), op.put(key, encodeActive(record))];
+    const ops: Op[] = [op.get(payloadKey), op.delete(ready.key), op.put(key, encodeRecord(record))];
     if (hinted === true) ops.push(op.delete(this.#layout.due + id));
     const conditions = [compare.modRevision(ready.key, "=", from), compare.exists(this.#layout.workers + this.#worker)];
     const { succeeded, results, revision } = await this.#batcher.submit(op.txn({ if: conditions, do: ops, else: [op.get(key)] }));

@@ -3,8 +3,7 @@ import { backoffMs } from "../../../base/async/backoff.ts";
 import { type Op, op } from "../../txn.ts";
 import { warn } from "../../warning.ts";
 import { callback, integer, milliseconds } from "../recipe-input.ts";
-import type { Suspicion } from "./isolation.ts";
-import type { ActiveJob, DeadRecord, QueueLayout, ReadyRecord } from "./layout.ts";
+import type { ActiveJob, DeadRecord, JobRecord, QueueLayout } from "./layout.ts";
 
 /** Identifies the attempt that an error belongs to. */
 export interface FailedAttempt {
@@ -22,8 +21,7 @@ export interface RetryOptions {
   readonly backoffMaxMs?: number | undefined;
   /**
    * How many times a job is delivered again after its worker died, lost its lease or was closed.
-   * The limit stops a job that crashes every process that runs it. With 1, a job that has crashed
-   * twice together with other jobs is delivered up to twice more, to find the culprit. Default 10.
+   * The limit stops a job that crashes every process that runs it. Default 10.
    */
   readonly redeliveries?: number | undefined;
   /** Seconds until the jobs of a dead process are delivered again. Default 10. */
@@ -54,8 +52,6 @@ export interface Endings {
 const ERROR_LENGTH_MAX = 1000;
 /** A single crash mostly has another cause, and isolating all its jobs would be slow. */
 const SUSPECT_CRASHES = 2;
-/** Beyond `redeliveries`, for jobs whose last redelivery ran beside other suspects. */
-const EXTRA_DELIVERIES_MAX = 2;
 /** It grows with each crash, until it is longer than the culprit needs to crash. */
 const PROBATION = { firstMs: 1000, factor: 4 } as const;
 
@@ -101,15 +97,11 @@ export class JobPolicy {
     return hasSuccessor ? ops.flatMap((one) => this.layout.additionIn(one, job.id) ?? one) : [...this.succeeded(job), ...ops];
   }
 
-  /** How the next attempt is isolated: see isolation.ts. Undefined if the job is no suspect. */
-  suspicionOf({ attempt, failures, returns = 0, bystander }: ReadyRecord): Suspicion | undefined {
+  /** For how long the next attempt runs in isolation: see isolation.ts. 0 if it is no suspect. */
+  probationMs({ attempt, failures, returns = 0 }: JobRecord): number {
     const crashes = attempt - failures - returns;
-    const isLast = attempt - failures >= this.#redeliveries;
-    const isRepeated = crashes >= SUSPECT_CRASHES;
-    if (!isRepeated && !(isLast && crashes > 0)) return undefined;
-    const runsAlone = (isLast && isRepeated && bystander !== true) || attempt - failures >= this.#redeliveries + EXTRA_DELIVERIES_MAX;
-    const probationMs = runsAlone ? Number.POSITIVE_INFINITY : PROBATION.firstMs * PROBATION.factor ** (crashes - SUSPECT_CRASHES);
-    return { probationMs, isLast, pausesOthers: isRepeated };
+    if (crashes > 0 && attempt - failures >= this.#redeliveries) return Number.POSITIVE_INFINITY;
+    return crashes < SUSPECT_CRASHES ? 0 : PROBATION.firstMs * PROBATION.factor ** (crashes - SUSPECT_CRASHES);
   }
 
   failed(job: ActiveJob, error: unknown, nowMs: number): readonly Op[] {
@@ -119,16 +111,11 @@ export class JobPolicy {
     return this.#ready(job, nowMs + backoffMs(failures, this.#backoffMs, this.#backoffMaxMs), record);
   }
 
-  /**
-   * The job keeps its due time, so it returns to the front of the queue.
-   * @param isBystander its worker had started another suspect after it
-   */
-  interrupted(job: ActiveJob, nowMs: number, worker: "alive" | "gone", isBystander = false): readonly Op[] {
-    const { attempt, failures, error, dueAt, accompanied } = job.record;
+  /** The job keeps its due time, so it returns to the front of the queue. */
+  interrupted(job: ActiveJob, nowMs: number, worker: "alive" | "gone"): readonly Op[] {
+    const { attempt, failures, error, dueAt } = job.record;
     const returns = worker === "alive" ? (job.record.returns ?? 0) + 1 : job.record.returns;
-    const record = { attempt, failures, returns, error };
-    if (attempt - failures <= this.#redeliveries) return this.#ready(job, dueAt, record);
-    if (accompanied !== undefined) return this.#ready(job, dueAt, { ...record, bystander: isBystander || worker === "alive" || undefined });
+    if (attempt - failures <= this.#redeliveries) return this.#ready(job, dueAt, { attempt, failures, returns, error });
     const text = `interrupted ${attempt - failures} times, because its worker died, lost its lease or was closed`;
     return this.#endings.exhausted(job, { attempt, failures, error: text, failedAt: nowMs });
   }
@@ -139,7 +126,7 @@ export class JobPolicy {
     return this.#ready(job, dueAt, { attempt: attempt - 1, failures, returns, error });
   }
 
-  #ready(job: ActiveJob, dueAt: number, record: ReadyRecord): readonly Op[] {
+  #ready(job: ActiveJob, dueAt: number, record: JobRecord): readonly Op[] {
     return this.layout.hinted(this.layout.readyKey(job.id, dueAt), record);
   }
 }

@@ -3,8 +3,7 @@
  * request steps over every deleted key that has not been compacted.
  */
 import type { KeyValue } from "../../coding.ts";
-import type { Suspicion } from "./isolation.ts";
-import { isNewRecord, jobRecord, type QueueLayout, type ReadyRecord } from "./layout.ts";
+import { isNewRecord, type JobRecord, jobRecord, type QueueLayout } from "./layout.ts";
 
 /** The number of jobs that the window is filled to. */
 export const WINDOW_SIZE = 1024;
@@ -22,8 +21,8 @@ export interface ReadyJob {
   readonly record: Uint8Array;
   readonly dueAt: number;
   readonly hash: number;
-  /** Defined for a suspect, which must run in isolation. */
-  readonly suspicion: Suspicion | undefined;
+  /** Positive for a suspect, which must run in isolation. */
+  readonly probationMs: number;
   /** When this worker first found the job due and near the front, in monotonic time. */
   seenMs: number | undefined;
   /** It is deleted, or this worker has tried to claim it and the watch will delete it. */
@@ -48,25 +47,21 @@ export interface Demand {
 /** Holds every `ready` key up to {@link last}, in key order. */
 export class ReadyWindow {
   readonly #layout: QueueLayout;
-  readonly #suspicionOf: (record: ReadyRecord) => Suspicion | undefined;
+  readonly #probationOf: (record: JobRecord) => number;
   /** Also holds deleted jobs, until a quarter are deleted. Splicing out each one is slow. */
   #sorted: ReadyJob[] = [];
   readonly #jobs = new Map<string, ReadyJob>();
   /** The greatest key that the window covers, or undefined if it covers the whole queue. */
   last: string | undefined;
 
-  constructor(layout: QueueLayout, suspicionOf: (record: ReadyRecord) => Suspicion | undefined = () => undefined) {
-    this.#suspicionOf = suspicionOf;
+  constructor(layout: QueueLayout, probationOf: (record: JobRecord) => number = () => 0) {
+    this.#probationOf = probationOf;
     this.#layout = layout;
     this.last = layout.ready;
   }
 
   get needsRefill(): boolean {
     return this.last !== undefined && this.#jobs.size < WINDOW_SIZE / 2;
-  }
-
-  get suspects(): number {
-    return this.#sorted.filter(({ tried, suspicion }) => !tried && suspicion !== undefined).length;
   }
 
   /** Appends the keys that follow {@link last}. */
@@ -79,8 +74,8 @@ export class ReadyWindow {
     if ((this.last !== undefined && key > this.last) || this.#jobs.get(key)?.revision === modRevision) return;
     const id = this.#layout.idOf(key);
     const dueAt = this.#layout.dueAtOf(key) || 0;
-    const suspicion = isNewRecord(value) ? undefined : this.#suspicionOf(jobRecord<ReadyRecord>(value));
-    const job = { key, id, revision: modRevision, record: value, dueAt, hash: hashOf(id), suspicion, seenMs: undefined, tried: false };
+    const probationMs = isNewRecord(value) ? 0 : this.#probationOf(jobRecord(value));
+    const job = { key, id, revision: modRevision, record: value, dueAt, hash: hashOf(id), probationMs, seenMs: undefined, tried: false };
     const index = this.#indexOf(key);
     this.#sorted.splice(index, this.#sorted[index]?.key === key ? 1 : 0, job);
     this.#jobs.set(key, job);
@@ -127,7 +122,7 @@ export class ReadyWindow {
       if (job.dueAt > wallMs) waitMs = Math.min(waitMs, job.dueAt - wallMs);
       if (job.dueAt > wallMs || own.length === count || lookAhead === 0) break;
       if (held.has(job.id)) continue;
-      if (job.suspicion !== undefined) {
+      if (job.probationMs > 0) {
         suspect ??= job;
         continue;
       }

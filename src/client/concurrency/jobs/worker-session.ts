@@ -83,7 +83,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     this.#records = session.raw.withTextKeys();
     this.#layout = policy.layout;
     this.#owner = owner;
-    this.#window = new ReadyWindow(policy.layout, (record) => policy.suspicionOf(record));
+    this.#window = new ReadyWindow(policy.layout, (record) => policy.probationMs(record));
     this.#moves = new Moves(this.#records, policy.layout, session.suffix, stopped);
     this.#shared = processStateOf(this.client.clock);
     this.#shared.isolation.add(this);
@@ -94,10 +94,6 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
 
   get heldCount(): number {
     return this.#held.size;
-  }
-
-  get waitingSuspects(): number {
-    return this.#window.suspects;
   }
 
   holds(id: string): boolean {
@@ -192,14 +188,8 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       const record = { dueAt: 0, from: 0, ...jobRecord<ActiveRecord>(value) };
       return [{ worker, job: { id: this.#layout.idOf(key), key, revision: modRevision, record } }];
     });
-    const suspects = orphans.filter(({ job }) => job.record.accompanied !== undefined).sort((a, b) => a.job.revision - b.job.revision);
-    const lastSuspects = new Map(suspects.map(({ worker, job }) => [worker, job]));
     const nowMs = this.client.clock.wallMs();
-    await Promise.all(
-      orphans.map(({ worker, job }) =>
-        this.#moves.reclaim(job, worker, this.policy.interrupted(job, nowMs, "gone", lastSuspects.get(worker) !== job)),
-      ),
-    );
+    await Promise.all(orphans.map(({ worker, job }) => this.#moves.reclaim(job, worker, this.policy.interrupted(job, nowMs, "gone"))));
   }
 
   #dispatch(): void {
@@ -220,7 +210,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     const times = { writeMs: this.#moves.writeMs, wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const demand = { count, capacity, rank, workers, held: this.#held, ...times };
     const { jobs: ordinary, suspect: first, waitMs } = this.#window.choose(demand);
-    const suspect = first?.suspicion && isolation.admit(first.suspicion);
+    const suspect = first !== undefined && isolation.admits(first) ? { probationMs: first.probationMs } : undefined;
     const jobs = suspect === undefined ? ordinary : [first, ...ordinary];
     let next = 0;
     for (const consumer of this.#owner.consumers)
@@ -245,7 +235,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
         // A suspect waits before its claim, because a crash counts against every claimed job.
         if (suspect === undefined || (await isolation.acquire(this, suspect, () => this.#mayClaim && !ready.tried && !consumer.closing))) {
           ready.tried = true;
-          claim = await this.#moves.claim(ready, suspect);
+          claim = await this.#moves.claim(ready);
         }
         if (claim !== undefined) ending = await this.#attempt(claim, consumer);
       } finally {
