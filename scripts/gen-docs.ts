@@ -3,12 +3,14 @@
  * written introduction, and everything after MARKER is replaced. test/docs/reference.test.ts fails
  * when a page is stale.
  */
+import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { RPC_ERRORS } from "../src/api/index.ts";
 import { GrpcCode } from "../src/base/errors.ts";
 import type { Command } from "../src/cli/cobra/command.ts";
 import type { FlagSpec } from "../src/cli/cobra/flags.ts";
+import { GLOBAL_FLAGS } from "../src/cli/ctl/context.ts";
 import { ctlTool } from "../src/cli/ctl/tool.ts";
 import { settingLines } from "../src/cli/help.ts";
 import { gateway } from "../src/cli/proxy/gateway-command.ts";
@@ -98,7 +100,10 @@ function flag({ name, short, kind, help, default: value }: FlagSpec): string {
 
 /** One list item for each command that runs, with its flags. */
 function commandItems(parent: string, command: Command<never>): string[] {
-  const flags = [...(command.flags ?? []), ...(command.persistentFlags ?? [])].map(flag);
+  const specs = [...(command.flags ?? []), ...(command.persistentFlags ?? [])];
+  assert.equal(new Set(specs.map(({ name }) => name)).size, specs.length, `${parent}${command.use} has a flag twice`);
+  const own = command === ctlTool ? specs : specs.filter((spec) => !GLOBAL_FLAGS.includes(spec));
+  const flags = [...(own.length < specs.length ? [item("the connection flags of `holdfastctl`", "  ")] : []), ...own.map(flag)];
   const isListed = command.run !== undefined || flags.length > 0;
   const path = `${parent}${command.use.split(" ")[0]} `;
   return [

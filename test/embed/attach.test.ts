@@ -134,7 +134,9 @@ it("holdfastctl and recover work on an application without ports", LONG, async (
   const [dataDir, backup] = [deployment.dataDir(0), join(deployment.root, "backup.db")];
   const ctl = (...words: string[]): Promise<string> => run(ctlTool, ["--data-dir", dataDir, ...words]);
   expect(await ctl("put", "k", "saved")).toBe("0: OK\n");
-  expect(await run(ctlTool, ["get", "k"], { ETCDCTL_DATA_DIR: dataDir })).toBe("0: k\nsaved\n");
+  const withVariable = await run(ctlTool, ["--data-dir", dataDir, "get", "k"], { ETCDCTL_DATA_DIR: deployment.root });
+  expect(withVariable).toMatch(/^0: .*k\nsaved\n/s);
+  expect(withVariable).toContain("unrecognized environment variable");
   expect(await ctl("member", "list")).toContain(`0: ${app.id}`);
   expect(await ctl("endpoint", "status", "--cluster")).toContain(`0: dir://${dataDir}, ${app.id}`);
   expect(await ctl("doctor")).toMatch(/^0: Cluster healthy/);
@@ -149,8 +151,6 @@ it("holdfastctl and recover work on an application without ports", LONG, async (
   expect(await ctl("get", "k")).toBe("0: k\nsaved\n");
 
   expect(await ctl("get", "k", "--endpoints", deployment.address(1))).toMatch(/^128: .*cannot be combined/);
-  const elsewhere = ["endpoint", "health", "--endpoints", deployment.address(1), "--command-timeout", "100ms"];
-  expect(await run(ctlTool, elsewhere, { ETCDCTL_DATA_DIR: dataDir })).toContain(`${deployment.address(1)} is unhealthy`);
   await app.close();
   expect(await ctl("get", "k", "--dial-timeout", "100ms")).toMatch(/^2: .*no member of joinCluster runs/);
   expect(await ctl("doctor", "--dial-timeout", "100ms")).toMatch(/^3: /);

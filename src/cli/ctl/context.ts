@@ -85,6 +85,8 @@ export function logLine(
 function readVariables(io: ToolIo, flags: FlagSet): void {
   const known = new Set(OTHER_VARIABLES);
   for (const { name } of GLOBAL_FLAGS) {
+    // Shells have ETCDCTL_DATA_DIR for `snapshot restore` of etcdctl 3.5. It must not redirect them.
+    if (name === "data-dir") continue;
     const variable = variableOf(name);
     known.add(variable);
     const value = io.environment[variable];
@@ -130,12 +132,11 @@ export class Ctl {
   constructor(call: Call) {
     this.io = call.context;
     this.flags = call.flags;
-    const isTyped = this.flags.has("data-dir");
-    if (isTyped && hasEndpoints(this.flags)) throw badArguments("--data-dir cannot be combined with --endpoints or --discovery-srv");
-    if (isTyped && this.flags.string("data-dir") === "") throw badArguments("--data-dir must not be empty");
+    this.#dataDir = this.flags.string("data-dir");
+    if (this.flags.has("data-dir") && this.#dataDir === "") throw badArguments("--data-dir must not be empty");
+    if (this.#dataDir !== "" && hasEndpoints(this.flags))
+      throw badArguments("--data-dir cannot be combined with --endpoints or --discovery-srv");
     readVariables(this.io, this.flags);
-    // etcdctl 3.5 has this variable for `snapshot restore`, so it may be set beside the endpoints.
-    this.#dataDir = isTyped || !hasEndpoints(this.flags) ? this.flags.string("data-dir") : "";
     const format = this.flags.string("write-out");
     if (!isFormat(format)) throw new ExitError(Status.badFeature, "unsupported output format");
     this.printer = printerOf(format, this.flags.bool("hex"), this.io);

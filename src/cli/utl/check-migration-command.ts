@@ -23,7 +23,7 @@ export const checkMigration: Command<ToolIo> = {
     "Nothing is changed. The exit status is 1 if the check finds a problem.",
   ].join("\n"),
   flags: [
-    ...CLIENT_FLAGS.filter(({ name }) => name !== "write-out"),
+    ...CLIENT_FLAGS.filter(({ name }) => name !== "write-out" && name !== "data-dir"),
     { name: "data-dir", kind: "string", default: "", help: "etcd's data directory, for a dry run of its takeover" },
     { name: "wal-dir", kind: "string", default: "", help: "etcd's --wal-dir, if it has one" },
   ],

@@ -1,7 +1,8 @@
 /** Runs commands of docs/guides/replacing-etcd.md. The whole guide runs in kubeadm/main.ts. */
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFile, execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { HOLDFAST_VERSION } from "../../../src/base/system/build-info.ts";
@@ -12,6 +13,7 @@ import { shellBlocks } from "../../support/guide.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { replace } from "../../support/replacing.ts";
 import { holdfastKind, postJson } from "../../support/server-process.ts";
+import { eventually } from "../../support/waiting.ts";
 import { scratch } from "./support.ts";
 
 const PATCHES = join(ROOT, "deploy/kubeadm");
@@ -60,6 +62,25 @@ test.for([
   first.kind = etcd;
   await cluster.start(first);
   expect((await postJson(clientUrl, "/v3/kv/range", { key: "a2V5" })).text).toContain('"value":"bmV3"');
+});
+
+test("the verification ends in a cluster with a learner", { timeout: 300_000 }, async () => {
+  prepareBuild();
+  await using cluster = new ProcessCluster({ kind: holdfastKind(SERVER), portBase: await freePorts(4) });
+  await cluster.startAll();
+  const { clientUrl } = cluster.first.spec;
+  const learner = await cluster.add(cluster.first, true);
+  cluster.launch(learner);
+  const isListed = async (): Promise<boolean> => (await cluster.memberList(cluster.first)).every(({ clientUrls }) => clientUrls.length > 0);
+  await eventually("the learner has published its URL", isListed, 60_000);
+
+  const script = `
+    holdfastctl() { ${process.execPath} ${join(ROOT, "dist/cli/etcdctl.js")} "$@"; }
+    ${shellBlocks("guides/replacing-etcd", "Set up the shell")[0].replace(/^export .*/gm, "")}
+    ${shellBlocks("guides/replacing-etcd", "Verification")[0]}`;
+  const env = { ...process.env, ETCDCTL_ENDPOINTS: clientUrl };
+  const { stdout } = await promisify(execFile)("bash", ["-ec", script], { env, timeout: 60_000 });
+  expect(stdout.match(/^\S+(?=, \d+)/gm)).toEqual([clientUrl]);
 });
 
 test("the kubeadm patch names the image of this version", () => {
