@@ -102,7 +102,8 @@ function flag({ name, short, kind, help, default: value }: FlagSpec): string {
 function commandItems(parent: string, command: Command<never>): string[] {
   const specs = [...(command.flags ?? []), ...(command.persistentFlags ?? [])];
   assert.equal(new Set(specs.map(({ name }) => name)).size, specs.length, `${parent}${command.use} has a flag twice`);
-  const own = command === ctlTool ? specs : specs.filter((spec) => !GLOBAL_FLAGS.includes(spec));
+  const isClient = command !== ctlTool && specs.some(({ name }) => name === "endpoints");
+  const own = isClient ? specs.filter((spec) => !GLOBAL_FLAGS.includes(spec)) : specs;
   const flags = [...(own.length < specs.length ? [item("the connection flags of `holdfastctl`", "  ")] : []), ...own.map(flag)];
   const isListed = command.run !== undefined || flags.length > 0;
   const path = `${parent}${command.use.split(" ")[0]} `;

@@ -6,9 +6,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
 import { AuthUserAddRequest } from "../../src/api/index.ts";
+import { silentLogger } from "../../src/base/logger.ts";
+import { HostDirectory } from "../../src/embed/transports/host-directory.ts";
+import { HostElection } from "../../src/embed/transports/host-election.ts";
 import type { HostFacts } from "../../src/embed/transports/host-file.ts";
 import { hostOptionsOf, outranks } from "../../src/embed/transports/host-options.ts";
 import type { JoinConfig, Replica } from "../../src/index.ts";
+import { ManualClock } from "../support/manual-clock.ts";
 import { eventually } from "../support/waiting.ts";
 import { Deployment, LONG, read } from "./deployment.ts";
 
@@ -43,6 +47,8 @@ it("a host without the backup and the port yields to the application, and none o
   const [app] = await Promise.all([starting, ...writers]);
 
   expect([app, script, other].map(({ replica }) => replica.isHost)).toEqual([true, false, false]);
+  expect(await script.replica.metrics.text()).toContain("etcd_server_has_leader");
+  expect(() => other.replica.metrics).toThrow("check isHost first");
   expect((await fetch(`http://${deployment.address(0)}/health`)).ok).toBe(true);
   await eventually("the backup has begun", () => existsSync(join(deployment.root, "backup")));
   await view.atLeast((await other.replica.client.put("k", "other")).revision);
@@ -138,15 +144,49 @@ it("a host does not yield to a process that has peers but lacks its backup", asy
   expect([first.replica.isHost, second.warnings]).toEqual([true, [expect.stringContaining("in effect: insecure, peers;")]]);
 });
 
-it("a process whose member does not become ready returns it to the host, and warns", LONG, async () => {
+it("two processes whose member does not become ready return it to the host, and warn", LONG, async () => {
   const deployment = await Deployment.create();
   const first = await joined(deployment, {});
   writeFileSync(join(deployment.root, "file"), "");
-  const unusable = pathToFileURL(join(deployment.root, "file/backup")).href;
-  const second = await joined(deployment, { backupUrl: unusable, backupRestore: "auto", failover: true });
-  await second.replica.client.put("a", "1");
+  const backupUrl = pathToFileURL(join(deployment.root, "file/backup")).href;
+  const config = { backupUrl, backupRestore: "auto", failover: true } as const;
+  for (const { replica, warnings } of await Promise.all([joined(deployment, config), joined(deployment, config)])) {
+    await replica.client.put("a", "1");
+    expect(warnings.join()).toMatch(/backupUrl.*not ready within 15 s/);
+  }
   expect([first.replica.isHost, await read(first.replica, "a")]).toEqual([true, "1"]);
-  expect(second.warnings.join()).toMatch(/backupUrl.*not ready within 15 s/);
+});
+
+it("a replica and a script that would not yield to it do not share a directory", async () => {
+  const deployment = await Deployment.create();
+  const rejection = { reason: "invalid-config", message: expect.stringContaining("attach") };
+  const script = await joined(deployment, { maxTxnOps: 500 });
+  await expect(deployment.start(0, [0], { insecure: true })).rejects.toMatchObject(rejection);
+  await script.replica.close();
+  await deployment.start(0, [0], { insecure: true });
+  await expect(deployment.join({ maxTxnOps: 500 })).rejects.toMatchObject(rejection);
+});
+
+it("only the processes that requested a yield compete for the lock", async () => {
+  const { root } = await Deployment.create();
+  const electionOf = (config: JoinConfig): HostElection => {
+    const directory = new HostDirectory(root);
+    onTestFinished(() => directory.release());
+    const parts = { directory, clock: new ManualClock(), logger: silentLogger, onWarning: () => undefined };
+    return new HostElection({ ...parts, dataDirectory: root, options: hostOptionsOf(config) });
+  };
+  const backupUrl = "s3://bucket";
+  const host = { instance: "a", hostname: "", pid: 1, address: undefined, member: undefined, waitingFor: undefined };
+  const [one, two] = [electionOf({ backupUrl, listenClientUrls: ["a"] }), electionOf({ backupUrl, listenClientUrls: ["b"] })];
+  const withoutBackup = electionOf({ listenClientUrls: ["c"] });
+  const hosting = new HostDirectory(root);
+  await hosting.tryToHost();
+  for (const election of [withoutBackup, one, two, withoutBackup, one, two]) {
+    expect(await election.tryToHost()).toBe(false);
+    election.follow({ ...host, options: hostOptionsOf({ backupUrl }) });
+  }
+  await hosting.release();
+  expect([await withoutBackup.tryToHost(), await one.tryToHost()]).toEqual([false, true]);
 });
 
 it("a script does not create a store in the directory of a replica that was waiting for its peers", async () => {

@@ -3,9 +3,9 @@
  * options. Only the host's options are in effect, so a script that has become the host would turn
  * off the application's backup and ports.
  *
- * A process that outranks the host requests that it yield. All processes that it outranks stay away
- * from the lock meanwhile. In all other cases the host stays, and the process whose options have no
- * effect warns. Rejecting such a process instead would break every rolling change of an option.
+ * A process that outranks the host requests that it yield. Only such processes compete for the lock
+ * meanwhile, so the member keeps its options. In all other cases the host stays, and the process
+ * whose options have no effect warns. Rejecting it would break every rolling change of an option.
  */
 import type { Timer } from "../../base/clock.ts";
 import type { HostDirectory } from "./host-directory.ts";
@@ -30,7 +30,8 @@ export class HostElection {
   #host: HostFacts | undefined;
   /** When this process began to request that a host yield. Undefined once that is settled. */
   #requestedMs: number | undefined;
-  #hostWasReady = false;
+  /** It outranked the last host that served. That outlasts other hosts that are only starting. */
+  #displacesServing = false;
   #trial: Timer | undefined;
   /** Why the member did not start here after a host had yielded. There is no second request. */
   #startFailure: string | undefined;
@@ -54,6 +55,7 @@ export class HostElection {
   async tryToHost(): Promise<boolean> {
     const { clock, directory, options, dataDirectory } = this.#options;
     if (this.#requests.isOutranked() || clock.monotonicMs() < this.#abstainsUntilMs) return false;
+    if (this.#requestedMs === undefined && this.#requests.isPending()) return false;
     if (!(await directory.tryToHost())) return false;
     this.#requests.withdraw();
     const lost = notInEffect(this.#host?.options ?? {}, options).filter((name) => !(name in options));
@@ -66,15 +68,20 @@ export class HostElection {
   /** Call it at each poll with the running host. True while that is expected to yield. */
   follow(host: HostFacts): boolean {
     const { clock, options, dataDirectory } = this.#options;
+    if (host.member !== undefined) this.#abstainsUntilMs = Number.NEGATIVE_INFINITY;
+    else if (this.#startFailure !== undefined && host.instance !== this.#host?.instance) {
+      // That start may fail too, and the member must then return to a process in which it worked.
+      this.#abstainsUntilMs = clock.monotonicMs() + TRIAL_MS + PATIENCE_MS;
+    }
     this.#host = host;
-    this.#abstainsUntilMs = Number.NEGATIVE_INFINITY;
-    if (host.options !== undefined && this.#startFailure === undefined && outranks(options, host.options)) {
+    const isBetter = host.options !== undefined && this.#startFailure === undefined && outranks(options, host.options);
+    if (host.member !== undefined) this.#displacesServing = isBetter && host.member.status === "ready";
+    if (isBetter) {
       this.#requests.send();
-      this.#hostWasReady = host.member?.status === "ready";
       this.#requestedMs ??= clock.monotonicMs();
       if (clock.monotonicMs() - this.#requestedMs < PATIENCE_MS) return true;
     } else {
-      this.settle();
+      this.#withdraw();
     }
     const hosts = `process ${host.pid} hosts the member of ${dataDirectory}`;
     if (host.options !== undefined) {
@@ -103,14 +110,14 @@ export class HostElection {
   startTrial(whyWaiting: () => string | undefined): AbortSignal {
     const failed = new AbortController();
     const fail = (): void => failed.abort(new Error(`it was not ready within ${TRIAL_MS / 1000} s: ${whyWaiting()}`));
-    if (this.#requestedMs !== undefined && this.#hostWasReady) this.#trial = this.#options.clock.timer(TRIAL_MS, fail);
+    if (this.#displacesServing) this.#trial = this.#options.clock.timer(TRIAL_MS, fail);
     return failed.signal;
   }
 
-  /** Ends the request of this process, because it serves, follows another host, or stops. */
+  /** Ends the request and the trial of this process, because it serves or stops. */
   settle(): void {
-    this.#requests.withdraw();
-    this.#requestedMs = undefined;
+    this.#withdraw();
+    this.#displacesServing = false;
     this.#trial?.cancel();
   }
 
@@ -119,11 +126,16 @@ export class HostElection {
    * host then takes it back, so a request never makes a process fail that could have followed.
    */
   retreat(error: unknown): boolean {
-    if (this.#requestedMs === undefined) return false;
+    if (this.#requestedMs === undefined && !this.#displacesServing) return false;
     this.settle();
     this.#startFailure = error instanceof Error ? error.message : String(error);
     this.#abstainsUntilMs = this.#options.clock.monotonicMs() + PATIENCE_MS;
     return true;
+  }
+
+  #withdraw(): void {
+    this.#requests.withdraw();
+    this.#requestedMs = undefined;
   }
 
   #warn(names: readonly string[], why: string, verb = "are not"): void {

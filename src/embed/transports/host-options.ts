@@ -49,6 +49,11 @@ export function outranks(one: HostOptions, other: HostOptions): boolean {
   return notInEffect(other, one).length === 0 && dutiesOf(one).length > dutiesOf(other).length;
 }
 
+/** Whether one process is a replica, and the other a script without peers that would yield to it. */
+export function isScriptOfReplica(one: HostOptions, other: HostOptions): boolean {
+  return hasPeers(one) !== hasPeers(other) && (outranks(one, other) || outranks(other, one));
+}
+
 /** The names in `wanted` that a host with `actual` lacks, or has with another value. */
 export function notInEffect(wanted: HostOptions, actual: HostOptions): string[] {
   return Object.keys(wanted)

@@ -26,7 +26,7 @@ import { dialWorkerPort } from "../listeners/worker-port.ts";
 import { HostDirectory } from "./host-directory.ts";
 import { HostElection } from "./host-election.ts";
 import { type HostFacts, type MemberFacts, readHostFile } from "./host-file.ts";
-import { type HostOptions, hasPeers } from "./host-options.ts";
+import { type HostOptions, isScriptOfReplica } from "./host-options.ts";
 import type { Hosting } from "./hosting.ts";
 import { SwitchingChannel } from "./switching-channel.ts";
 
@@ -74,6 +74,8 @@ export class SharedWorkerTransport implements MemberTransport {
   #replacedId: string | undefined;
   /** The member, if this process is the host. */
   #member: EtcdServer | undefined;
+  /** The stopped member after a yield. A program may have checked `isHost` only once. */
+  #yielded: EtcdServer | undefined;
 
   constructor(options: SharedWorkerOptions, events: MemberEvents) {
     const { clock, logger, credentials, explain } = options;
@@ -183,10 +185,10 @@ export class SharedWorkerTransport implements MemberTransport {
     const { address, options, dataDirectory } = this.#options;
     // Another container on the same volume. Its loopback interface is not this one's.
     if (host.hostname !== hostname()) return undefined;
-    // A script without peers may follow a replica, unless that could never get the member back.
-    const mustMatch = host.options === undefined || (hasPeers(options) && hasPeers(host.options));
-    if (host.address === address || !mustMatch) return this.#election.follow(host) ? undefined : host.member;
-    const message = `process ${host.pid} uses ${dataDirectory} with another address (${host.address ?? "none"}); give each replica its own dataDir`;
+    if (host.address === address || (host.options !== undefined && isScriptOfReplica(options, host.options)))
+      return this.#election.follow(host) ? undefined : host.member;
+    const advice = "give each replica its own dataDir, and call attach in a script";
+    const message = `process ${host.pid} uses ${dataDirectory} with another address (${host.address ?? "none"}); ${advice}`;
     throw new ConfigError([{ setting: "dataDir", message }]);
   }
 
@@ -212,6 +214,7 @@ export class SharedWorkerTransport implements MemberTransport {
     while (this.#channel.isBusy && this.clock.monotonicMs() < untilMs) await pause(this.clock, POLL_MS, this.#closing.signal);
     if (this.#member !== undefined) await this.#options.hosting.handOver(this.#member, "yield");
     await this.#release();
+    this.#yielded = this.#member ?? this.#yielded;
     this.#member = undefined;
   }
 
@@ -238,6 +241,7 @@ export class SharedWorkerTransport implements MemberTransport {
     const { onWarning } = this.#events;
     const member = await this.#options.hosting.start({ signal, knownCluster: this.#clusterId, onWaiting, onWarning });
     this.#member = member;
+    this.#yielded = undefined;
     this.#requireSameCluster(member);
     report(undefined, this.waitingFor);
     await unlessAborted(member.ready, signal);
@@ -334,7 +338,8 @@ export class SharedWorkerTransport implements MemberTransport {
   }
 
   #hosted(what: string): EtcdServer {
-    if (this.#member !== undefined) return this.#member;
+    const member = this.#member ?? this.#yielded;
+    if (member !== undefined) return member;
     throw new EtcdError("not-host", GrpcCode.FailedPrecondition, `${what} needs a member that runs in this process; check isHost first`);
   }
 }

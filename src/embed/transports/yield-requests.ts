@@ -27,6 +27,7 @@ export class YieldRequests {
   #hasSent = false;
   /** Undefined before the first read, which may find the request of a dead process. */
   #lastText: string | undefined;
+  #pendingUntilMs = Number.NEGATIVE_INFINITY;
   #outrankedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: YieldRequestsOptions) {
@@ -48,18 +49,14 @@ export class YieldRequests {
     this.#hasSent = false;
   }
 
+  /** Whether a process is waiting to host. */
+  isPending(): boolean {
+    return this.#poll() < this.#pendingUntilMs;
+  }
+
   /** Whether a process that outranks this one is waiting to host. */
   isOutranked(): boolean {
-    const { clock, options } = this.#options;
-    const [before, text] = [this.#lastText, this.#read()];
-    this.#lastText = text;
-    if (before !== undefined && text !== before && text !== "") {
-      this.#attempt(() => {
-        const request = JSON.parse(text) as { readonly options: HostOptions };
-        if (outranks(request.options, options)) this.#outrankedUntilMs = clock.monotonicMs() + VALID_MS;
-      });
-    }
-    return clock.monotonicMs() < this.#outrankedUntilMs;
+    return this.#poll() < this.#outrankedUntilMs;
   }
 
   /** Calls `listener` once, when this process is outranked. Returns a function that cancels it. */
@@ -71,6 +68,21 @@ export class YieldRequests {
     };
     let timer = clock.timer(POLL_MS, check);
     return () => timer.cancel();
+  }
+
+  /** Returns the time of the poll. */
+  #poll(): number {
+    const { clock, options } = this.#options;
+    const [before, text, nowMs] = [this.#lastText, this.#read(), clock.monotonicMs()];
+    this.#lastText = text;
+    if (before !== undefined && text !== before && text !== "") {
+      this.#pendingUntilMs = nowMs + VALID_MS;
+      this.#attempt(() => {
+        const request = JSON.parse(text) as { readonly options: HostOptions };
+        if (outranks(request.options, options)) this.#outrankedUntilMs = nowMs + VALID_MS;
+      });
+    }
+    return nowMs;
   }
 
   #read(): string {
