@@ -237,8 +237,10 @@ export class Liveness {
       return machine !== undefined && this.#core.has(machine);
     };
     const voters = conf.voters.length === 0 ? world.machines.slice(0, world.plan.members) : conf.voters.map((id) => this.#machineOf(id));
+    // A rollback that lost nothing is never healed. Such voters may be needed after others were demoted.
+    const damaged = conf.voters.map((id) => world.byMember.get(id)).filter((one) => one?.damaged === true && one.life?.ready === true);
     let grew = false;
-    for (const machine of this.#dice.shuffled(voters)) {
+    for (const machine of [...this.#dice.shuffled(voters), ...damaged]) {
       if (conf.voters.length > 0 && isQuorum(conf, has)) break;
       if (machine === undefined || this.#core.has(machine)) continue;
       if (this.#isFrozen) this.#connect(machine);
