@@ -26,9 +26,7 @@ const KEEP = { ttlSeconds: 3600 };
 const app = fastify({ logger: { level: LOG_LEVEL }, pluginTimeout: 120_000 });
 // A replica may vote before it is ready, so a signal during the start must close it too.
 let stop = async () => app.holdfastMember?.close();
-for (const signal of ["SIGINT", "SIGTERM"]) {
-  process.once(signal, () => stop().then(() => process.exit(0)));
-}
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => stop().then(() => process.exit(0)));
 await app.register(holdfast, {
   join: {
     peers: PEERS,

@@ -10,7 +10,7 @@ import assert from "node:assert/strict";
 import cluster from "node:cluster";
 import { randomBytes, randomInt } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, openSync, readFileSync, rmSync } from "node:fs";
+import { openSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Program } from "../support/program.ts";
 import { eventually, sleep } from "../support/waiting.ts";
@@ -172,11 +172,13 @@ async function withDisasters(): Promise<void> {
     const destroyedMs = performance.now();
     await Promise.all(all.map((at) => stop(at, "SIGKILL")));
     for (const at of all) rmSync(dataOf(at), { recursive: true });
+    const claimsOf = (at: number): number => readFileSync(join(directory, `${at}.log`), "utf8").split("won the next generation").length;
+    const before = all.map(claimsOf);
     for (const at of all) await start(at, settings);
-    await eventually("the restore has begun", () => existsSync(join(dataOf(0), "member/restore-by-member")), PATIENCE_MS);
-    await stop(0, "SIGKILL");
-    if (round % 2 === 0) rmSync(dataOf(0), { recursive: true });
-    await start(0, settings);
+    const founder = await eventually("the restore has begun", () => all.find((at) => claimsOf(at) !== before[at]), PATIENCE_MS);
+    await stop(founder, "SIGKILL");
+    if (round % 2 === 0) rmSync(dataOf(founder), { recursive: true });
+    await start(founder, settings);
     await check(`disaster ${round}`, 3);
     await until("no job is left", async () => {
       const { waiting, active } = (await call<{ value: Record<string, number> }[]>(`${urls()[0]}/reports`)).at(-1)?.value ?? {};
