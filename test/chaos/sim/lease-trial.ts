@@ -64,6 +64,7 @@ export async function runLeaseTrial(
   world.count(`trial ${kind}`);
   const leadersBefore = world.oracle.leaderChanges;
   let leaders = leadersBefore;
+  const stalls = new Stalls();
   for (let untilStrikeMs = 0; abandoned.length > 0; await world.sleep(STEP_MS)) {
     const { leader } = world;
     const lessor = leader?.server?.state.lessor;
@@ -77,7 +78,8 @@ export async function runLeaseTrial(
       if (probes.some((probe) => isOvertaken(lease, probe)))
         world.violate(lease.check, `${kind}: lease ${lease.id} (${ttl} s) outlived its upper bound`);
     }
-    if (kind === "leaders-slow" && leaders - leadersBefore > transfersMax(world, voters.length, strikes))
+    stalls.observe(leader, world.now);
+    if (kind === "leaders-slow" && leaders - leadersBefore > transfersMax(world, voters.length, stalls.longestMs))
       world.violate("A3", `${kind}: ${leaders - leadersBefore} leader changes`);
     // Without the bound across leader changes, the trial might never end.
     if (!countsAcrossLeaders(world) && leaders - leadersBefore > 2 * voters.length) break;
@@ -94,12 +96,32 @@ export async function runLeaseTrial(
   }
 }
 
+/** Measures how long a leader has had entries and applied none. A new WAL segment takes several fsyncs. */
+class Stalls {
+  longestMs = 0;
+  #position = "";
+  #sinceMs = 0;
+
+  observe({ name, server }: Machine, nowMs: number): void {
+    if (server === undefined) return;
+    const position = `${name} ${server.appliedIndex}`;
+    const hasWork = server.raftStatus().progress.some(({ match }) => match > server.appliedIndex);
+    if (position !== this.#position || !hasWork) this.#sinceMs = nowMs;
+    this.#position = position;
+    this.longestMs = Math.max(this.longestMs, nowMs - this.#sinceMs);
+  }
+}
+
 /**
  * One transfer shows that the slowness follows the leader. Each voter must find that out for itself
- * if an fsync looks like a hang, and if its predecessor speaks etcd's protocol, which has no status.
+ * if its predecessor speaks etcd's protocol, which has no status. It also transfers once for each of
+ * the limits for a hang that a stall has reached: 3, 9, 27 and 81 election timeouts.
  */
-function transfersMax({ plan }: World, voters: number, { delayMs }: Strikes): number {
-  return 1 + (delayMs < 3 * plan.settings.electionMs ? 0 : voters) + (plan.etcd === undefined ? 0 : voters);
+function transfersMax({ plan }: World, voters: number, stallMs: number): number {
+  // A stall is seen only when a follower has acknowledged the entry.
+  const timeouts = stallMs / plan.settings.electionMs + 0.5;
+  const hangs = [3, 9, 27, 81].filter((limit) => timeouts >= limit).length;
+  return 1 + voters * (hangs + (plan.etcd === undefined ? 0 : 1));
 }
 
 /** A write that was sent after the bound has been applied, and the revocation has not. */
