@@ -3,6 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import * as api from "../../../src/api/index.ts";
+import { HELPED_AFTER } from "../../../src/server/consensus/transfer-backoff.ts";
 import type { Member, ProcessCluster } from "../../support/process-cluster.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
 import { type Scenario, ScenarioSkipped, type Stage } from "../scenario.ts";
@@ -138,10 +139,12 @@ export const SLOW_DISK_SCENARIOS: readonly Scenario[] = [
     async run(stage) {
       const cluster = stage.cluster(3);
       await cluster.startAll();
-      for (let round = 0; round < stage.rounds(1, 3); round++) {
-        await oneDisk(stage, cluster, "leader", HUNG_MS);
-        await oneDisk(stage, cluster, "follower", HUNG_MS);
-        if (stage.long) await oneDisk(stage, cluster, "leader", 400);
+      await oneDisk(stage, cluster, "leader", HUNG_MS);
+      await oneDisk(stage, cluster, "follower", HUNG_MS);
+      for (const fsyncMs of stage.long ? [400, HUNG_MS, 400] : []) {
+        // A successor that lags sooner concludes that transfers do not help, and keeps leading.
+        await sleep(1.25 * HELPED_AFTER * ELECTION_MS);
+        await oneDisk(stage, cluster, "leader", fsyncMs);
       }
     },
   },
