@@ -18,6 +18,7 @@ const SEAMS: Readonly<Record<string, readonly Substitute[]>> = {
   "src/base/system/descriptors.ts": ["descriptorLimit"],
   "src/base/system/memory-reclaimer.ts": ["reclaimMemory"],
   "src/base/system/random.ts": ["systemRandom"],
+  "src/client/concurrency/replacement.ts": ["enlist"],
   "src/client/grpc/index.ts": ["grpc"],
   "src/embed/listeners/client-listeners.ts": ["ClientListeners"],
   "src/embed/instance/dependencies.ts": ["diskOf", "serverDependencies"],

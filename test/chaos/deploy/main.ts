@@ -49,7 +49,9 @@ async function main(): Promise<void> {
   await using made = await bundleDeployWorker(values.mutant === undefined ? [] : [values.mutant]);
   // The bundle needs no TypeScript loader, which would only slow its start.
   process.execArgv = plan.traceFrom === undefined ? [] : ["--enable-source-maps"];
-  const pool = new Pool<DeployPlan, DeployReport>({ timeoutMs: 300_000 + 5000 * plan.deploys, worker: made.paths[0] });
+  // It only ends an endless loop. The rare scenarios take twenty times as long as an average deploy.
+  const timeoutMs = 300_000 + (scenarios === undefined ? 5000 : 100_000) * plan.deploys;
+  const pool = new Pool<DeployPlan, DeployReport>({ timeoutMs, worker: made.paths[0] });
   const verdicts: boolean[] = [];
   const totals = new Map<string, number>();
   const work = async (): Promise<void> => {

@@ -4,6 +4,7 @@ import { Dice, seedFor } from "../sim/dice.ts";
 import { sandboxed } from "../sim/sandbox.ts";
 import { type DeployPlan, orchestrate } from "./orchestrator.ts";
 import { setActiveScheduler } from "./system/current.ts";
+import { anySignal } from "./system/substitutes.ts";
 import { World } from "./world.ts";
 
 export interface DeployReport extends Pick<World, "counts" | "longestPause"> {
@@ -64,6 +65,7 @@ function run(plan: DeployPlan, onReport: (report: DeployReport) => void): void {
 
 // Without the seams, the replicas would use this machine's disk and network.
 if (!import.meta.url.endsWith(".mjs")) throw new Error("start the deployment test with: npm run suite -- deploy");
+AbortSignal.any = anySignal;
 // The parent may end this process on the report, so the trace must be out first.
 process.on("message", (plan: DeployPlan) => run(plan, (report) => process.stdout.write("", () => process.send?.(report))));
 process.on("disconnect", () => process.exit(0));

@@ -1,6 +1,7 @@
 /** What the product calls in place of the operating system. build.ts lists where each is used. */
 
 import { type BrotliOptions, brotliCompressSync, brotliDecompressSync } from "node:zlib";
+import { addAbortListener, removeAbortListener } from "../../../../src/base/async/abort-listeners.ts";
 import type { Clock } from "../../../../src/base/clock.ts";
 import type { Disk } from "../../../../src/base/disk.ts";
 import type { Random } from "../../../../src/base/random.ts";
@@ -27,6 +28,21 @@ export const warnOfOpenDirectories = async (): Promise<void> => undefined;
 export const readlinkSync = (): string => `pid:[${currentContainer().index}]`;
 /** It only distinguishes the workers and threads of one container, which has one of each. */
 export const randomUUID = (): string => "00000000-0000-4000-8000-000000000000";
+
+/** The real one fills a global table, which would keep every killed container in memory. */
+export const enlist = (): (() => void) => () => undefined;
+
+/** For `AbortSignal.any`. Node keeps its results in a global table too, while they have listeners. */
+export function anySignal(signals: readonly AbortSignal[]): AbortSignal {
+  const combined = new AbortController();
+  const onAbort = (): void => {
+    for (const signal of signals) removeAbortListener(signal, onAbort);
+    combined.abort(signals.find(({ aborted }) => aborted)?.reason);
+  };
+  for (const signal of signals) addAbortListener(signal, onAbort);
+  if (signals.some(({ aborted }) => aborted)) onAbort();
+  return combined.signal;
+}
 
 export async function openBucket(): Promise<Bucket> {
   const life = currentContainer();
