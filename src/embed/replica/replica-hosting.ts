@@ -8,7 +8,7 @@ import type { EtcdConfig } from "../../config/config.ts";
 import { systemMachine } from "../discovery/machine.ts";
 import type { EtcdServer } from "../handle/etcd-server.ts";
 import type { InternalStartOptions } from "../instance/start-options.ts";
-import type { Hosting, HostingEnd, HostingStart } from "../transports/hosting.ts";
+import type { Hosting, HostingStart } from "../transports/hosting.ts";
 import type { ClusterToJoin } from "./cluster-to-join.ts";
 import { type JoinSettings, memberConfig } from "./join-settings.ts";
 import { findOwnAddress, type OwnAddress, type Peers } from "./own-address.ts";
@@ -49,9 +49,8 @@ export class ReplicaHosting implements Hosting {
     return isLeavingCluster(this.#options.settings.dataDirectory, clusterId).catch(() => false);
   }
 
-  async handOver(member: EtcdServer, cause: HostingEnd): Promise<boolean> {
-    const mayLeave = this.#options.settings.peers !== undefined && cause !== "yield";
-    const intent = mayLeave && (cause === "leave" || (await this.#endsForGood())) ? "leave" : "close";
+  async handOver(member: EtcdServer, mustLeave: boolean): Promise<boolean> {
+    const intent = this.#options.settings.peers !== undefined && (mustLeave || (await this.#endsForGood())) ? "leave" : "close";
     return (await member.handOver?.(intent, HAND_OVER_MS)) === true;
   }
 

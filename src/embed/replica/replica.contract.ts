@@ -83,8 +83,7 @@ export interface JoinOptions extends Pick<StartOptions, "signal" | "lockTimeoutM
 export interface Replica extends EtcdServer {
   /**
    * Whether the member runs in this process. In the other processes that share its data directory,
-   * `isLeader` is false, and `metrics`, `server` and `services.health` throw. A host that has
-   * yielded to a process with more options keeps those of its stopped member.
+   * `isLeader` is false, and `metrics`, `server` and `services.health` throw.
    */
   readonly isHost: boolean;
   /** Why `status` is "starting" or "waiting", such as a lost quorum. */

@@ -12,7 +12,7 @@ const OF_THE_PROCESS: ReadonlySet<string> = new Set([
 ]);
 /** They are long and random, so a digest reveals nothing. Two that differ must not look alike. */
 const SECRETS: readonly string[] = ["secret", "clusterSecret", "clusterSecretFile"];
-/** The backup, the ports and their secret, which are worth a restart of the member elsewhere. */
+/** The backup, the ports and their secret, which are worth a warning even in doubt. */
 const DUTIES: readonly string[] = [
   ...["backupUrl", "backupRecordUrl", "failover", "peers", "dns"],
   ...["listenClientUrls", "listenClientHttpUrls", "listenMetricsUrls", "listenPeerUrls"],
@@ -38,20 +38,6 @@ function textOf(value: unknown): string {
 
 export function hasPeers(options: HostOptions): boolean {
   return "peers" in options || "dns" in options;
-}
-
-/**
- * Whether a process with `one` should host instead of one with `other`. This is a strict partial
- * order, so the member never moves back and forth. The member keeps all of its options that way,
- * such as its secret and its quota.
- */
-export function outranks(one: HostOptions, other: HostOptions): boolean {
-  return notInEffect(other, one).length === 0 && dutiesOf(one).length > dutiesOf(other).length;
-}
-
-/** Whether one process is a replica, and the other a script without peers that would yield to it. */
-export function isScriptOfReplica(one: HostOptions, other: HostOptions): boolean {
-  return hasPeers(one) !== hasPeers(other) && (outranks(one, other) || outranks(other, one));
 }
 
 /** The names in `wanted` that a host with `actual` lacks, or has with another value. */

@@ -9,11 +9,8 @@ export interface Hosting {
   /** Whether a recovery is moving the data directory from that cluster to its successor. */
   isLeaving(clusterId: string): Promise<boolean>;
   /** Runs before a graceful shutdown. Resolves to true if the member has left the cluster. */
-  handOver(member: EtcdServer, cause: HostingEnd): Promise<boolean>;
+  handOver(member: EtcdServer, mustLeave: boolean): Promise<boolean>;
 }
-
-/** After "yield", another process continues to run the member. */
-export type HostingEnd = "close" | "leave" | "yield";
 
 export interface HostingStart {
   readonly signal: AbortSignal;

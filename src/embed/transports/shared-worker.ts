@@ -26,7 +26,7 @@ import { dialWorkerPort } from "../listeners/worker-port.ts";
 import { HostDirectory } from "./host-directory.ts";
 import { HostElection } from "./host-election.ts";
 import { type HostFacts, type MemberFacts, readHostFile } from "./host-file.ts";
-import { type HostOptions, isScriptOfReplica } from "./host-options.ts";
+import type { HostOptions } from "./host-options.ts";
 import type { Hosting } from "./hosting.ts";
 import { SwitchingChannel } from "./switching-channel.ts";
 
@@ -34,8 +34,6 @@ import { SwitchingChannel } from "./switching-channel.ts";
 const POLL_MS = 100;
 /** A start that takes longer emits a process warning, because most programs pass no logger. */
 const WARN_MS = 20_000;
-/** How long a host that yields waits for the responses to its own calls. */
-const DRAIN_MS = 2000;
 
 export interface SharedWorkerOptions extends Pick<Connection, "credentials" | "explain"> {
   readonly dataDirectory: string;
@@ -74,8 +72,6 @@ export class SharedWorkerTransport implements MemberTransport {
   #replacedId: string | undefined;
   /** The member, if this process is the host. */
   #member: EtcdServer | undefined;
-  /** The stopped member after a yield. A program may have checked `isHost` only once. */
-  #yielded: EtcdServer | undefined;
 
   constructor(options: SharedWorkerOptions, events: MemberEvents) {
     const { clock, logger, credentials, explain } = options;
@@ -135,11 +131,8 @@ export class SharedWorkerTransport implements MemberTransport {
 
   /** Rejects with a fatal error, or after `close`. */
   async #run(): Promise<never> {
-    for (;;) {
-      await this.#followHost();
-      await this.#hostUntilOutranked();
-      await this.#yield();
-    }
+    await this.#followHost();
+    throw await this.#host();
   }
 
   /** Calls the member of another process, until this process is the host. */
@@ -182,48 +175,21 @@ export class SharedWorkerTransport implements MemberTransport {
   }
 
   #usableMember(host: HostFacts): MemberFacts | undefined {
-    const { address, options, dataDirectory } = this.#options;
+    const { address, dataDirectory } = this.#options;
     // Another container on the same volume. Its loopback interface is not this one's.
     if (host.hostname !== hostname()) return undefined;
-    if (host.address === address || (host.options !== undefined && isScriptOfReplica(options, host.options)))
-      return this.#election.follow(host) ? undefined : host.member;
-    const advice = "give each replica its own dataDir, and call attach in a script";
-    const message = `process ${host.pid} uses ${dataDirectory} with another address (${host.address ?? "none"}); ${advice}`;
-    throw new ConfigError([{ setting: "dataDir", message }]);
-  }
-
-  /** Resolves if another process should host instead. */
-  async #hostUntilOutranked(): Promise<void> {
-    const outranked = new AbortController();
-    const stopWatching = this.#election.onOutranked(() => outranked.abort());
-    const trial = this.#election.startTrial(() => this.waitingFor);
-    try {
-      throw await this.#host(AbortSignal.any([this.#closing.signal, outranked.signal, trial]));
-    } catch (error) {
-      if (this.#closing.signal.aborted || !(outranked.signal.aborted || this.#election.retreat(error))) throw error;
-    } finally {
-      stopWatching();
+    if (host.address !== address) {
+      const advice = "give each replica its own dataDir, and call attach in a script";
+      const message = `process ${host.pid} uses ${dataDirectory} with another address (${host.address ?? "none"}); ${advice}`;
+      throw new ConfigError([{ setting: "dataDir", message }]);
     }
-  }
-
-  /** Stops the member, but not this process's client, whose new calls wait for the next host. */
-  async #yield(): Promise<void> {
-    this.#channel.switchTo(undefined);
-    this.#setWaitingFor("the member is moving to another process");
-    const untilMs = this.clock.monotonicMs() + DRAIN_MS;
-    while (this.#channel.isBusy && this.clock.monotonicMs() < untilMs) await pause(this.clock, POLL_MS, this.#closing.signal);
-    if (this.#member !== undefined) await this.#options.hosting.handOver(this.#member, "yield");
-    await this.#release();
-    this.#yielded = this.#member ?? this.#yielded;
-    this.#member = undefined;
-  }
-
-  #release(): Promise<void> {
-    return Promise.resolve(this.#member?.close()).finally(() => this.#directory.release());
+    this.#election.follow(host);
+    return host.member;
   }
 
   /** Starts the member and offers it to this process and the others, until it fails. */
-  async #host(signal: AbortSignal): Promise<ServerFailedError> {
+  async #host(): Promise<ServerFailedError> {
+    const { signal } = this.#closing;
     signal.throwIfAborted();
     const instance = randomUUID();
     let isServing = false;
@@ -241,12 +207,10 @@ export class SharedWorkerTransport implements MemberTransport {
     const { onWarning } = this.#events;
     const member = await this.#options.hosting.start({ signal, knownCluster: this.#clusterId, onWaiting, onWarning });
     this.#member = member;
-    this.#yielded = undefined;
     this.#requireSameCluster(member);
     report(undefined, this.waitingFor);
     await unlessAborted(member.ready, signal);
 
-    this.#election.settle();
     isServing = true;
     let failure: ServerFailedError | undefined;
     void member.failed.then((error) => {
@@ -282,14 +246,13 @@ export class SharedWorkerTransport implements MemberTransport {
   /** A failed host stops without `close`, so that another process can take over. */
   async #stop(error: unknown): Promise<void> {
     this.#slowStartWarning?.cancel();
-    this.#election.settle();
     const member = this.#member;
     try {
       if (!this.#closing.signal.aborted) return this.#fail(error);
       this.#channel.end(rpcError("server-stopped"));
-      if (member !== undefined) this.hasLeft = await this.#options.hosting.handOver(member, this.#mustLeave ? "leave" : "close");
+      if (member !== undefined) this.hasLeft = await this.#options.hosting.handOver(member, this.#mustLeave);
     } finally {
-      await this.#release();
+      await Promise.resolve(member?.close()).finally(() => this.#directory.release());
     }
   }
 
@@ -338,8 +301,7 @@ export class SharedWorkerTransport implements MemberTransport {
   }
 
   #hosted(what: string): EtcdServer {
-    const member = this.#member ?? this.#yielded;
-    if (member !== undefined) return member;
+    if (this.#member !== undefined) return this.#member;
     throw new EtcdError("not-host", GrpcCode.FailedPrecondition, `${what} needs a member that runs in this process; check isHost first`);
   }
 }

@@ -24,7 +24,6 @@ const SEAMS: Readonly<Record<string, readonly Substitute[]>> = {
   "src/embed/instance/dependencies.ts": ["diskOf", "serverDependencies"],
   "src/embed/instance/private-files.ts": ["warnOfOpenDirectories"],
   "src/embed/transports/host-directory.ts": ["HostDirectory"],
-  "src/embed/transports/yield-requests.ts": ["YieldRequests"],
   "src/embed/discovery/machine.ts": ["systemMachine"],
 };
 

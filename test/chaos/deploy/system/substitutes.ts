@@ -8,7 +8,6 @@ import type { Random } from "../../../../src/base/random.ts";
 import type { Bucket } from "../../../../src/continuous-backup/bucket/bucket.ts";
 import type { Machine } from "../../../../src/embed/discovery/machine.ts";
 import type { EmbedContext } from "../../../../src/embed/instance/context.ts";
-import type { YieldRequests as RealYieldRequests } from "../../../../src/embed/transports/yield-requests.ts";
 import type { ServerDependencies } from "../../../../src/server/config/config.ts";
 import { EscapeError } from "../../sim/sandbox.ts";
 import { currentContainer } from "./current.ts";
@@ -93,11 +92,4 @@ export class HostDirectory {
   readonly tryToHost = async (): Promise<boolean> => true;
   readonly publish = (): void => undefined;
   readonly release = async (): Promise<void> => undefined;
-}
-
-export class YieldRequests implements Omit<RealYieldRequests, "send"> {
-  readonly isPending = (): boolean => false;
-  readonly isOutranked = (): boolean => false;
-  readonly withdraw = (): void => undefined;
-  readonly watch = (): (() => void) => this.withdraw;
 }
