@@ -2,6 +2,7 @@
 import { join, relative } from "node:path";
 import type { Plugin } from "esbuild";
 import { type Bundle, bundle } from "../../support/faulty-code.ts";
+import type { DeployPlan } from "./orchestrator.ts";
 
 type Substitute = keyof typeof import("./system/substitutes.ts");
 
@@ -47,4 +48,9 @@ const seams: Plugin = {
 
 export function bundleDeployWorker(mutants: readonly string[]): Promise<Bundle> {
   return bundle(mutants, ["test/chaos/deploy/worker-child.ts"], [seams]);
+}
+
+/** It only ends an endless loop. The rare scenarios take twenty times as long as an average deploy. */
+export function timeoutMsOf({ deploys, scenarios }: Omit<DeployPlan, "seed">): number {
+  return 300_000 + (scenarios === undefined ? 5000 : 100_000) * deploys;
 }

@@ -2,7 +2,7 @@
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { Pool } from "../sim/pool.ts";
-import { bundleDeployWorker } from "./build.ts";
+import { bundleDeployWorker, timeoutMsOf } from "./build.ts";
 import type { DeployPlan, ScenarioName } from "./orchestrator.ts";
 import type { DeployReport } from "./worker-child.ts";
 
@@ -49,9 +49,7 @@ async function main(): Promise<void> {
   await using made = await bundleDeployWorker(values.mutant === undefined ? [] : [values.mutant]);
   // The bundle needs no TypeScript loader, which would only slow its start.
   process.execArgv = plan.traceFrom === undefined ? [] : ["--enable-source-maps"];
-  // It only ends an endless loop. The rare scenarios take twenty times as long as an average deploy.
-  const timeoutMs = 300_000 + (scenarios === undefined ? 5000 : 100_000) * plan.deploys;
-  const pool = new Pool<DeployPlan, DeployReport>({ timeoutMs, worker: made.paths[0] });
+  const pool = new Pool<DeployPlan, DeployReport>({ timeoutMs: timeoutMsOf(plan), worker: made.paths[0] });
   const verdicts: boolean[] = [];
   const totals = new Map<string, number>();
   const work = async (): Promise<void> => {

@@ -7,7 +7,7 @@
 import { availableParallelism } from "node:os";
 import { mutantNamed } from "../../mutants/index.ts";
 import { bundle } from "../../support/faulty-code.ts";
-import { bundleDeployWorker } from "../deploy/build.ts";
+import { bundleDeployWorker, timeoutMsOf } from "../deploy/build.ts";
 import type { DeployPlan, ScenarioName } from "../deploy/orchestrator.ts";
 import type { EpisodeKind } from "./autopilot-plan.ts";
 import { PART_NAMES, type Part } from "./parts.ts";
@@ -203,7 +203,7 @@ function taskOf({ plan, part, deploy }: Hunt, seed: number): Task | DeployPlan {
 }
 
 async function judge(pool: Workers, hunt: Hunt, seed: number): Promise<Verdict> {
-  const result = await pool.perform(taskOf(hunt, seed));
+  const result = await pool.perform(taskOf(hunt, seed), hunt.deploy && timeoutMsOf(hunt.deploy));
   switch (result.kind) {
     case "crashed":
       return { check: "crash", message: result.message };

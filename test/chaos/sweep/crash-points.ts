@@ -191,11 +191,13 @@ class CrashPoints {
     this.#kinds[kind] = (this.#kinds[kind] ?? 0) + 1;
     // Taking over a received state has few steps, and each of them counts.
     if (this.#points % this.#options.every !== 0 && !INSTALLING.test(path)) return;
+    // A write to a file that was unlinked while open leaves nothing behind.
+    const isKept = write !== undefined && (this.#machines[machine] as Image).disk.filesBelow(path).length > 0;
     this.#pending.push({
       label: `${this.#points}: ${kind} ${path}`,
       at: this.#points,
       images: this.#machines.map((image) => image.clone()),
-      write: write === undefined ? undefined : { path, position: write.position, bytes: Uint8Array.from(write.bytes) },
+      write: isKept ? { path, position: write.position, bytes: Uint8Array.from(write.bytes) } : undefined,
       machine,
       issued: this.#issued,
       required: this.#required,
