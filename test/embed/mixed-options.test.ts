@@ -2,11 +2,11 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { silentLogger } from "../../src/base/logger.ts";
 import { HostDirectory } from "../../src/embed/transports/host-directory.ts";
 import { HostElection } from "../../src/embed/transports/host-election.ts";
-import type { HostFacts } from "../../src/embed/transports/host-file.ts";
+import type { HostFacts, MemberFacts } from "../../src/embed/transports/host-file.ts";
 import { hostOptionsOf } from "../../src/embed/transports/host-options.ts";
 import type { JoinConfig, Replica } from "../../src/index.ts";
 import { ManualClock } from "../support/manual-clock.ts";
@@ -81,26 +81,41 @@ it("a script and a replica with an address do not share a directory", async () =
   await expect(deployment.join({})).rejects.toMatchObject(rejection);
 });
 
-it("a worker with the host's options takes over before a script, which does only if it is alone", async () => {
-  const { root } = await Deployment.create();
-  const clock = new ManualClock();
+describe("a process that lacks an option of the last host", () => {
   const options = hostOptionsOf({ backupUrl: "s3://bucket" });
-  const [scriptLock, workerLock] = [new HostDirectory(root), new HostDirectory(root)];
-  onTestFinished(() => Promise.all([scriptLock.release(), workerLock.release()]).then(() => undefined));
-  const parts = { dataDirectory: root, clock, logger: silentLogger, onWarning: () => undefined };
-  const script = new HostElection({ ...parts, directory: scriptLock, options: {} });
-  const worker = new HostElection({ ...parts, directory: workerLock, options });
-  const host = { hostname: "", pid: 1, address: undefined, options, member: undefined, waitingFor: undefined };
+  const starting = { hostname: "", pid: 1, address: undefined, options, member: undefined, waitingFor: undefined };
+  const serving = { ...starting, member: {} as MemberFacts };
 
-  for (const election of [script, worker]) election.follow({ ...host, instance: "first" });
-  expect([await script.tryToHost(), await script.tryToHost(), await worker.tryToHost()]).toEqual([false, false, true]);
+  async function competitors(): Promise<{ clock: ManualClock; script: HostElection; workerLock: HostDirectory }> {
+    const { root } = await Deployment.create();
+    const clock = new ManualClock();
+    const [scriptLock, workerLock] = [new HostDirectory(root), new HostDirectory(root)];
+    onTestFinished(() => Promise.all([scriptLock.release(), workerLock.release()]).then(() => undefined));
+    const parts = { dataDirectory: root, clock, logger: silentLogger, onWarning: () => undefined };
+    const script = new HostElection({ ...parts, directory: scriptLock, options: {} });
+    const worker = new HostElection({ ...parts, directory: workerLock, options });
+    for (const election of [script, worker]) election.follow({ ...serving, instance: "first" });
+    expect([await script.tryToHost(), await script.tryToHost(), await worker.tryToHost()]).toEqual([false, false, true]);
+    return { clock, script, workerLock };
+  }
 
-  script.follow({ ...host, instance: "second" });
-  clock.advance(60_000);
-  await workerLock.release();
-  expect(await script.tryToHost()).toBe(false);
-  clock.advance(1000);
-  expect(await script.tryToHost()).toBe(true);
+  it("lets a worker take over first each time, and takes over if none does", async () => {
+    const { clock, script, workerLock } = await competitors();
+    script.follow({ ...serving, instance: "second" });
+    clock.advance(60_000);
+    await workerLock.release();
+    expect(await script.tryToHost()).toBe(false);
+    clock.advance(1000);
+    expect(await script.tryToHost()).toBe(true);
+  });
+
+  it("does not wait again for workers whose member fails to start", async () => {
+    const { clock, script, workerLock } = await competitors();
+    script.follow({ ...starting, instance: "second" });
+    clock.advance(1000);
+    await workerLock.release();
+    expect(await script.tryToHost()).toBe(true);
+  });
 });
 
 it("a script does not create a store in the directory of a replica that was waiting for its peers", async () => {
@@ -112,8 +127,10 @@ it("a script does not create a store in the directory of a replica that was wait
   const onStatus = (status: string): void => void statuses.push(status);
   const script = deployment.join({ maxTxnOps: 500 }, { onStatus, onWarning: (_, text) => onStatus(text) });
   await eventually("the script has seen the replica's options", () => statuses.some((status) => status.includes("maxTxnOps")));
+  // The file of a replica that was killed looks the same, so the reason must appear already.
+  await eventually("the script says why it waits", () => statuses.some((status) => status.includes("has neither peers nor dns")));
   await replica[Symbol.asyncDispose]();
-  await eventually("the script waits for it", () => statuses.some((status) => status.includes("has neither peers nor dns")));
+  await eventually("the script waits for the replica", () => statuses.some((status) => status.includes("a replica that has stopped")));
   const again = await deployment.join({ ...config, bootstrapExpect: 1 });
   expect((await script).clusterId).toBe(again.clusterId);
   await (await script).close();

@@ -32,7 +32,9 @@ export class HostElection {
   readonly #options: HostElectionOptions;
   /** The last other process that was seen to host. */
   #host: HostFacts | undefined;
-  /** Undefined until this process has found that host's lock free. */
+  /** The instance of the last host that served. */
+  #served: string | undefined;
+  /** Set once after each such host, so that workers in a crash loop cannot keep this process waiting. */
   #abstainsUntilMs: number | undefined;
   #lastWarning = "";
 
@@ -60,7 +62,7 @@ export class HostElection {
       this.#abstainsUntilMs = clock.monotonicMs() + HEAD_START_MS;
       return false;
     }
-    const advice = "they are off until a process that has them becomes the host. A script should call attach instead of joinCluster";
+    const advice = "they are off until a process that has them becomes the host. If this is a script, make it call attach";
     this.#warn(lost, `the previous host of ${dataDirectory} had them, and this process has taken over without them; ${advice}`);
     return true;
   }
@@ -68,11 +70,15 @@ export class HostElection {
   /** Call it at each poll with the running host. */
   follow(host: HostFacts): void {
     const { options, dataDirectory } = this.#options;
-    if (host.instance !== this.#host?.instance) this.#abstainsUntilMs = undefined;
+    if (host.member !== undefined && host.instance !== this.#served) {
+      this.#served = host.instance;
+      this.#abstainsUntilMs = undefined;
+    }
     this.#host = host;
     const hosts = `process ${host.pid} hosts the member of ${dataDirectory}`;
     if (host.options !== undefined) {
-      const advice = "They take effect when a process that has them becomes the host. A script should call attach instead of joinCluster";
+      const advice =
+        "They take effect when a process that has them becomes the host. If the host is a script, end it, and make it call attach";
       this.#warn(notInEffect(options, host.options), `${hosts} with other options. ${advice}`);
     } else if (host.member !== undefined) {
       // Its client URLs are all that such a host reveals.

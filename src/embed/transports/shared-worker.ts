@@ -157,7 +157,9 @@ export class SharedWorkerTransport implements MemberTransport {
         connected = undefined;
         await this.#lookForRecovery();
         const user = `process ${host.pid} on ${host.hostname} uses ${dataDirectory}`;
-        this.#setWaitingFor(host.waitingFor === undefined ? user : `${user}: ${host.waitingFor}`);
+        const reason = host.waitingFor === undefined ? user : `${user}: ${host.waitingFor}`;
+        // That process may be dead, because only the next host replaces its file.
+        this.#setWaitingFor(this.#mustNotFound ? `${reason}; this process has neither peers nor dns, so it will not take over` : reason);
       } else if (this.#mustNotFound) {
         this.#setWaitingFor(`${dataDirectory} belongs to a replica that has stopped, and this process has neither peers nor dns`);
       }
