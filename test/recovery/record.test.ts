@@ -1,5 +1,6 @@
 /** The cluster record in a real directory, and on an S3 server that ignores conditions. */
 import { mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { FileBucket } from "../../src/continuous-backup/bucket/file-bucket.ts";
 import { diagnose } from "../../src/doctor/diagnose.ts";
@@ -135,6 +136,20 @@ it("restarts without its bucket unless it has failover, and uploads when the buc
   await closed;
   wipe(deployment, 0);
   expect(await read(await deployment.join(config), "last")).toBe("write");
+});
+
+it("records a complete backup when the last worker closes just as it takes over", async () => {
+  const deployment = await Deployment.create();
+  const warnings: string[] = [];
+  const config = { ...autoIn(deployment), backupFlushTimeout: undefined };
+  const host = await deployment.join(config);
+  const last = await deployment.join(config, { onWarning: (_, text) => warnings.push(text) });
+  await last.client.put("k", "v");
+  await host.close();
+  while (!last.isHost && last.status !== "failed") await nextIteration();
+  await last.close();
+  const record = await new FileBucket(`${deployment.root}/bucket`, "tool").read("cluster-record", AbortSignal.timeout(60_000));
+  expect([warnings, JSON.parse(record?.text ?? "{}").stop]).toEqual([[], "saved"]);
 });
 
 it("restores for the same secret, and for another service only with the printed option", LONG, async () => {

@@ -132,8 +132,10 @@ export class Uploader implements ContinuousBackup {
       this.#warn(`the member stops before its last changes are in the backup: ${this.#failures.last?.message ?? "the upload is too slow"}`);
   }
 
-  drain(sinceMs: number): Promise<boolean> {
+  async drain(sinceMs: number): Promise<boolean> {
     this.#isLast = this.#context.config.flushTimeoutMs > 0;
+    // When all workers stop, the last one may close a member that it has only just started.
+    if (this.#isLast && this.#member.state.membership.size === 1) await this.#waiters.until(() => this.#isReady, FLUSH_MS);
     return this.#untilSaved(sinceMs);
   }
 
@@ -201,6 +203,7 @@ export class Uploader implements ContinuousBackup {
     // A member that is ready knows its history identity, if there is one.
     await Promise.allSettled([unlessAborted(this.#member.startup.ready, signal)]);
     this.#isReady = true;
+    this.#waiters.check();
     while (!this.#isStopped) {
       // The timeline of a cluster that may have been replaced must not grow.
       if (!this.#isLast && this.#member.whyFenced() !== undefined) await pauseUnlessAborted(this.#clock, LEADER_POLL_MS, signal);
