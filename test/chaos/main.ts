@@ -116,8 +116,10 @@ function readOptions(words: readonly string[]): Options | string {
 /** A scenario that takes longer than this hangs. */
 const QUICK_MS_MAX = 240_000;
 const LONG_MS_MAX = 900_000;
-/** More for each round that was asked for. */
+/** More for each round. */
 const ROUND_MS_MAX = 120_000;
+/** The slowest scenarios have so many with `--long`. */
+const LONG_ROUNDS = 10;
 
 /** Set when this process was told to end. */
 let endedBy: NodeJS.Signals | undefined;
@@ -150,7 +152,8 @@ async function perform(scenario: Scenario, options: Options, seed: number, hurry
   const start = performance.now();
   let outcome: boolean | "skipped" = true;
   let why = "";
-  const limitMs = (options.long || options.rounds !== undefined ? LONG_MS_MAX : QUICK_MS_MAX) + (options.rounds ?? 0) * ROUND_MS_MAX;
+  const rounds = options.rounds ?? (options.long ? LONG_ROUNDS : undefined);
+  const limitMs = rounds === undefined ? QUICK_MS_MAX : LONG_MS_MAX + rounds * ROUND_MS_MAX;
   let timer: NodeJS.Timeout | undefined;
   try {
     const timeUp = new Promise<never>((_, reject) => {
