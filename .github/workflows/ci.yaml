@@ -15,6 +15,13 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        # The nightly run and a manual one are the release check, which is too long for one job.
+        arguments: >-
+          ${{ fromJSON(contains(fromJSON('["schedule", "workflow_dispatch"]'), github.event_name)
+          && '["full ..sweep", "full sweep..memory", "full memory.."]' || '[""]') }}
     # The release needs Debian's libraries, and some tests create namespaces and mounts.
     container:
       image: node:20-bookworm
@@ -31,5 +38,4 @@ jobs:
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # The nightly run and a manual one are the release check.
-      - run: .ci/run ${{ contains(fromJSON('["schedule", "workflow_dispatch"]'), github.event_name) && 'full' || '' }}
+      - run: .ci/run ${{ matrix.arguments }}

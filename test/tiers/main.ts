@@ -1,10 +1,11 @@
 /**
  * Runs the steps of a tier for `.ci/run`, which has installed their programs. The arguments select
- * steps by name. Each `--failed` names an installation that has failed.
+ * steps. Each `--failed` names an installation that has failed.
  */
 import assert from "node:assert/strict";
 import { delimiter } from "node:path";
 import { parseArgs } from "node:util";
+import { selectSteps } from "./selection.ts";
 import { countsOf, describeCounts, runCommand } from "./step.ts";
 import { STEPS, type Step, TIER } from "./tiers.ts";
 
@@ -13,7 +14,7 @@ const MINUTES_MAX = { ci: 45, full: 180 };
 const FAILURE_LINES = 25;
 
 assert(TIER !== "fast", "start this program with .ci/run");
-const { values, positionals: selected } = parseArgs({
+const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: { failed: { type: "string", multiple: true, default: [] } },
 });
@@ -22,8 +23,10 @@ const steps = Object.entries(STEPS).flatMap(([name, step]) => {
   return options === false ? [] : [{ name, step, words: `${step.run} ${options ?? ""}`.trim().split(" ") }];
 });
 const names = steps.map(({ name }) => name);
-if (selected.some((name) => !names.includes(name))) {
-  console.error(`Usage: .ci/run [full] [STEP...]\nThe steps of this tier: ${names.join(", ")}`);
+const selections = positionals.map((argument) => selectSteps(names, argument));
+const selected = selections.flat();
+if (selections.some((selection) => selection.length === 0)) {
+  console.error(`Usage: .ci/run [full] [STEP | FROM..BEFORE]...\nThe steps of this tier: ${names.join(", ")}`);
   process.exit(2);
 }
 // Only an exit ends the running step too.

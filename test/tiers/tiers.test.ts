@@ -1,8 +1,10 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { parse } from "yaml";
 import { ROOT } from "../support/built.ts";
+import { selectSteps } from "./selection.ts";
 import { countsOf, describeCounts, runCommand } from "./step.ts";
 import { LEFT_OUT, STEPS } from "./tiers.ts";
 
@@ -19,6 +21,29 @@ describe("the tiers", () => {
     const suites = [...stdout.matchAll(/^ {2}(\S+)/gm)].map(([, name]) => name);
     const run = Object.values(STEPS).flatMap((step) => /^suite (\S+)/.exec(step.run)?.[1] ?? []);
     expect(new Set(run)).toEqual(new Set(suites));
+  });
+});
+
+describe("the selection of steps", () => {
+  it.each([
+    ["b", "b"],
+    ["a..c", "ab"],
+    ["..b", "a"],
+    ["b..", "bc"],
+    ["x", ""],
+    ["x..", ""],
+    ["a..x", ""],
+    ["a..b..c", ""],
+  ])("by %s is %j", (argument, expected) => {
+    expect(selectSteps(["a", "b", "c"], argument).join("")).toBe(expected);
+  });
+
+  it("by the jobs of the nightly run has each step once, and the release files before their users", () => {
+    const { jobs } = parse(readFileSync(join(ROOT, ".github/workflows/ci.yaml"), "utf8"));
+    const [nightly = ""] = /\["full .*?\]/.exec(jobs.test.strategy.matrix.arguments) ?? [];
+    const parts = (JSON.parse(nightly) as string[]).map((words) => selectSteps(Object.keys(STEPS), words.replace("full ", "")));
+    expect(parts.flat()).toEqual(Object.keys(STEPS));
+    expect(parts.at(-1)).toContain("release");
   });
 });
 
