@@ -185,6 +185,9 @@ async function upgrade(site: Installation): Promise<void> {
 
 /** The manifests of 0.3.0, with a certificate as its manual asked for, and then today's. */
 async function manifests(site: Installation): Promise<void> {
+  for (const size of ["three", "five"]) {
+    await site.kubectl(`create --dry-run=server --validate=strict --warnings-as-errors -k deploy/kubernetes/${size}`);
+  }
   const authority = new TestAuthority();
   const [members, service] = [`*.holdfast.${site.namespace}.svc`, `holdfast-client.${site.namespace}.svc`];
   const { cert, key } = authority.issue({ commonName: "any name", hosts: [members, `${members}.cluster.local`, service] });

@@ -1,5 +1,4 @@
-/** What lies in `deploy` names settings and metrics that exist, and Kubernetes takes it. */
-import { execFileSync, spawnSync } from "node:child_process";
+/** The files in `deploy` use only settings and metrics that exist. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
@@ -87,28 +86,5 @@ describe("deploy", () => {
 
   it("reports the version of the package in holdfast_build_info", async () => {
     expect(await new ServerMetrics().text()).toContain(`\nholdfast_build_info{commit="unknown",version="${VERSION}"} 1\n`);
-  });
-
-  it("is what Kubernetes' schemas allow, with three members and with five", (context) => {
-    context.skip(spawnSync("kubectl", ["version", "--client"]).status !== 0, "there is no kubectl here");
-    const validator = "kubernetes-validate";
-    context.skip(spawnSync(validator, ["--version"]).status !== 0, "there is no kubernetes-validate (of PyPI) here");
-    for (const name of ["three", "five"]) {
-      const input = execFileSync("kubectl", ["kustomize", join(ROOT, "deploy/kubernetes", name)]);
-      execFileSync(validator, ["--strict", "-"], { input, stdio: ["pipe", "ignore", "pipe"] });
-    }
-  });
-
-  it("passes what kube-apiserver checks before it stores anything, with three members and with five", (context) => {
-    const program = process.env.HOLDFAST_KUBERNETES_CHECK;
-    context.skip(program === undefined, "HOLDFAST_KUBERNETES_CHECK names no program: test/foreign/go-kubernetes has it");
-    context.skip(spawnSync("kubectl", ["version", "--client"]).status !== 0, "there is no kubectl here");
-    for (const name of ["three", "five"]) {
-      const input = execFileSync("kubectl", ["kustomize", join(ROOT, "deploy/kubernetes", name)]);
-      const { status, stdout } = spawnSync(program as string, { input, encoding: "utf8" });
-      expect({ status, stdout }).toMatchObject({ status: 0, stdout: expect.stringContaining("StatefulSet holdfast\n") });
-    }
-    const refused = spawnSync(program as string, { input: "apiVersion: v1\nkind: Service\nmetadata: {name: Wrong}\n", encoding: "utf8" });
-    expect([refused.status, refused.stdout]).toEqual([1, expect.stringContaining("metadata.name")]);
   });
 });
