@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { goProgram } from "../../foreign/go-program.ts";
 import { postJson } from "../../support/server-process.ts";
 import type { BenchOptions } from "./options.ts";
-import type { Report } from "./report.ts";
+import type { Cell, Report } from "./report.ts";
 import { median } from "./samples.ts";
 import { Target } from "./targets.ts";
 
@@ -77,7 +77,13 @@ interface Run {
   readonly microsEach: number;
 }
 
-const HEAD = ["", "/s", "etcd /s", "ratio", "p99 ms", "etcd p99", "p99 ratio", "CPU us", "etcd CPU", "CPU ratio", "MB", "etcd MB"];
+const HEAD = [
+  "",
+  ...["/s", "etcd /s", "ratio", "range"],
+  ...["p99 ms", "etcd p99", "p99 ratio", "range"],
+  ...["CPU us", "etcd CPU", "CPU ratio", "range"],
+  ...["MB", "etcd MB"],
+];
 
 export async function etcdBenchmark(options: BenchOptions, report: Report): Promise<void> {
   const found = goProgram({ download: true, name: "go-benchmark" });
@@ -128,21 +134,15 @@ function isChosen(name: string, chosen: string): boolean {
  * Medians. A ratio is the median of those within each round: a shared machine changes its speed
  * from one to the next.
  */
-function cells(load: ToolLoad, ours: readonly Run[], theirs: readonly Run[] | undefined): (number | undefined)[] {
-  const figures = (name: keyof Run): (number | undefined)[] => [
-    median(ours.map((one) => one[name])),
-    theirs && median(theirs.map((one) => one[name])),
-    theirs && median(theirs.map((one, round) => (ours[round] as Run)[name] / one[name])),
-  ];
-  const [rate, theirRate, ratio] = figures("perSecond");
-  return [
-    rate && Math.round(rate),
-    theirRate && Math.round(theirRate),
-    load.paced === true ? undefined : ratio,
-    // The tool tells none of fewer than a hundred calls.
-    ...figures("p99Ms").map((figure) => figure || undefined),
-    ...figures("microsEach"),
-  ];
+function cells(load: ToolLoad, ours: readonly Run[], theirs: readonly Run[] | undefined): Cell[] {
+  const figures = (name: keyof Run, isCompared = true): Cell[] => {
+    // The tool reports no percentile for fewer than a hundred calls.
+    const middle = (runs: readonly Run[] | undefined): Cell => (runs && median(runs.map((one) => one[name]))) || undefined;
+    const ratios = (theirs ?? []).map((one, round) => (ours[round] as Run)[name] / one[name]).filter(Number.isFinite);
+    if (!isCompared || ratios.length === 0) return [middle(ours), middle(theirs), undefined, undefined];
+    return [middle(ours), middle(theirs), median(ratios), `${Math.min(...ratios).toFixed(2)}-${Math.max(...ratios).toFixed(2)}`];
+  };
+  return [...figures("perSecond", load.paced !== true), ...figures("p99Ms"), ...figures("microsEach")];
 }
 
 async function run(program: string, target: Target, load: ToolLoad): Promise<Run> {
