@@ -6,6 +6,7 @@
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { startEtcd } from "../../../src/embed/start-etcd.ts";
@@ -19,7 +20,9 @@ const GOLDEN = new URL("../../golden/ctl/answers.jsonl", import.meta.url);
 /** What Debian's package etcd-client, of a version of its own, says to etcd 3.7.1. */
 const DEBIAN_GOLDEN = new URL("../../golden/ctl/debian-answers.jsonl", import.meta.url);
 const DEBIAN_VERSION = "3.4.23";
-const DEBIAN_MISSING = `the system has no etcdctl ${DEBIAN_VERSION}`;
+const VERSIONS = process.env.HOLDFAST_ETCD_VERSIONS;
+const DEBIAN_CTL = VERSIONS === undefined ? "etcdctl" : join(VERSIONS, "3.4", "etcdctl");
+const DEBIAN_MISSING = `${DEBIAN_CTL} is missing, or its version is not ${DEBIAN_VERSION}`;
 const DEADLINE_MS = 900_000;
 
 function recorded(golden = GOLDEN): Answer[] {
@@ -32,7 +35,7 @@ function record(golden: URL, answers: readonly Answer[]): void {
 }
 
 function hasDebianTool(): boolean {
-  const { status, stdout } = spawnSync("etcdctl", ["version"], { encoding: "utf8" });
+  const { status, stdout } = spawnSync(DEBIAN_CTL, ["version"], { encoding: "utf8" });
   return status === 0 && stdout.startsWith(`etcdctl version: ${DEBIAN_VERSION}\n`);
 }
 
@@ -109,14 +112,14 @@ describe("holdfastctl", () => {
         const port = await freePorts(2);
         const etcd = await OracleEtcd.start(port);
         try {
-          const answers = await answersOf(programTool("etcdctl"), port);
+          const answers = await answersOf(programTool(DEBIAN_CTL), port);
           record(DEBIAN_GOLDEN, answers);
           expect(answers).toEqual(recorded(DEBIAN_GOLDEN));
         } finally {
           await etcd.stop();
         }
       }
-      expect(await answersOfOurServer(programTool("etcdctl"))).toEqual(recorded(DEBIAN_GOLDEN));
+      expect(await answersOfOurServer(programTool(DEBIAN_CTL))).toEqual(recorded(DEBIAN_GOLDEN));
     },
     DEADLINE_MS,
   );
