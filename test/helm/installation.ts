@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { eventually } from "../support/waiting.ts";
-import type { ControlPlane } from "./control-plane.ts";
+import { type ControlPlane, PATIENCE_MS } from "./control-plane.ts";
 import type { PodRunner } from "./pod-runner.ts";
 
 export const CHART = "deploy/helm/holdfast";
@@ -77,9 +77,12 @@ export class Installation {
   /** The members get no chance to hand over or upload anything. */
   async destroyVolumes(...ordinals: number[]): Promise<void> {
     const names = ordinals.map((at) => `holdfast-${at}`);
-    this.#pods.crash(this.namespace, names);
+    const uids = async (): Promise<string[]> => (await this.kubectl("get pods -o jsonpath={.items[*].metadata.uid}")).split(" ");
+    const crashed = this.#pods.crash(this.namespace, names);
     await this.kubectl(`delete pvc --wait=false ${names.map((name) => `data-${name}`).join(" ")}`);
-    await this.kubectl(`delete pod ${names.join(" ")}`);
+    // kubectl 1.34 can mistake a pod's replacement for the pod, and then waits forever.
+    await this.kubectl(`delete pod --wait=false ${names.join(" ")}`);
+    await eventually("the pods are deleted", async () => !(await uids()).some((uid) => crashed.includes(uid)), PATIENCE_MS);
   }
 
   async runSnapshotJob(): Promise<void> {

@@ -54,12 +54,14 @@ export class PodRunner {
     return (await executing).stdout;
   }
 
-  /** SIGKILL. The pods stay down until they are deleted. */
-  crash(namespace: string, names: readonly string[]): void {
-    for (const running of this.#inNamespace(namespace).filter(({ pod }) => names.includes(pod.metadata.name))) {
+  /** SIGKILL. The pods stay down until they are deleted. Returns their UIDs. */
+  crash(namespace: string, names: readonly string[]): string[] {
+    const crashed = this.#inNamespace(namespace).filter(({ pod }) => names.includes(pod.metadata.name));
+    for (const running of crashed) {
       running.isStopping = true;
       running.process.signal("SIGKILL");
     }
+    return crashed.map(({ pod }) => pod.metadata.uid);
   }
 
   #inNamespace(namespace: string): Running[] {
