@@ -145,4 +145,11 @@ export const EXCEPTIONS: readonly Exception[] = [
       e1b1365a: ["names each damaged object, and restores only what the cluster had"],
     },
   },
+  {
+    reason: "The test expects the whole timeout in `grpc-timeout`, where every release sends the time that is left.",
+    notRun: {
+      "0bc424f": ["HTTP/JSON > says what is wrong when something else answers"],
+      "5de6f9a": ["HTTP/JSON > says what is wrong when something else answers"],
+    },
+  },
 ];

@@ -21,6 +21,11 @@ function resultsOf(module: TestModule): Result[] {
   return errors.length === 0 ? results : [...results, { name: file, state: "failed", errors }];
 }
 
+/** vitest reports a test as `suite > title`, but matches the pattern against `suite title`. */
+function allBut(titles: readonly string[]): RegExp {
+  return new RegExp(`^${titles.map((title) => `(?!.*${title.replaceAll(" > ", " ").replace(/\W/g, "\\$&")})`).join("")}`);
+}
+
 /** Calls `report` as each file ends, and for errors outside of tests. */
 export async function runTests(
   root: string,
@@ -49,7 +54,7 @@ export async function runTests(
       config: false,
       watch: false,
       include: [...files],
-      testNamePattern: new RegExp(`^${skippedTitles.map((title) => `(?!.*${title.replace(/\W/g, "\\$&")})`).join("")}`),
+      testNamePattern: allBut(skippedTitles),
       reporters: [reporter],
       pool: "forks",
       maxWorkers: 3,
