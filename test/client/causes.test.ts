@@ -29,7 +29,8 @@ describe("errors lead to the cause", () => {
     expect(text).toContain("ECONNREFUSED");
     controller.abort();
     await read;
-    const error = await failureOf(client.get("a", { timeoutMs: 20 }));
+    // The call has a cause only if one connection is refused before its deadline.
+    const error = await failureOf(client.get("a", { timeoutMs: 1000 }));
     expect(error).toMatchObject({ reason: "deadline-exceeded", cause: { reason: "unavailable", requestSent: false } });
     expect(warnings).toHaveBeenCalledTimes(1);
     client.close();
