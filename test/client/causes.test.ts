@@ -2,8 +2,9 @@ import { createServer } from "node:net";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { createClient } from "../../src/client/index.ts";
 import { useTestEtcd } from "../../src/testing/index.ts";
+import { ManualClock } from "../support/manual-clock.ts";
 import { eventually } from "../support/waiting.ts";
-import { failureOf, WAYS } from "./support.ts";
+import { failureOf, faultyMembers, WAYS } from "./support.ts";
 
 async function addressOfNobody(): Promise<string> {
   const server = createServer();
@@ -35,6 +36,17 @@ describe("errors lead to the cause", () => {
     expect(warnings).toHaveBeenCalledTimes(1);
     client.close();
     warnings.mockRestore();
+  });
+
+  it("a call that times out while all endpoints are in backoff has the previous call's error as its cause", async () => {
+    const clock = new ManualClock();
+    const transport = faultyMembers([{ name: "m", services: () => etcd().server.services }], { refuse: () => true });
+    await using client = createClient({ endpoints: ["m"], transport, clock });
+    const refusal = await failureOf(client.get("a", { retry: "never" }));
+    const late = failureOf(client.get("a", { timeoutMs: 1 }));
+    clock.advance(1);
+    expect((await late).reason).toBe("deadline-exceeded");
+    expect((await late).cause).toBe(refusal);
   });
 
   it.each(WAYS)("the stack includes the calling line, $name", async ({ connect }) => {

@@ -152,4 +152,12 @@ export const EXCEPTIONS: readonly Exception[] = [
       "5de6f9a": ["HTTP/JSON > says what is wrong when something else answers"],
     },
   },
+  {
+    reason: "The test expects a connection to be refused within 20 ms.",
+    notRun: {
+      "5de6f9a": ["when nobody listens: a warning after the first refusals, and the cause in the end"],
+      "8cbfb4d1": ["when nobody listens: a warning after the first refusals, and the cause in the end"],
+      e1b1365a: ["unreachable endpoints cause an early warning, and the final error has the cause"],
+    },
+  },
 ];
