@@ -127,6 +127,7 @@ export class Liveness {
     for (const machine of world.machines) this.#heal(machine);
     this.#isEverybodyHealed = true;
     world.links.calmDown();
+    await this.#commitBacklog();
     if (!(await world.until(() => this.#haveAllJoined(), this.#catchUpMs, 100))) {
       world.violate("J11", `not every member that joins by itself has become a voter: ${this.#describe()}`);
       return false;
@@ -137,6 +138,20 @@ export class Liveness {
       return false;
     }
     return this.#converged("everybody", () => this.#members());
+  }
+
+  /**
+   * At the smallest limits, the steady load can leave thousands of uncommitted entries, and a join
+   * commits only after them. Waits for those entries, as long as the commit index keeps rising.
+   */
+  async #commitBacklog(): Promise<void> {
+    const world = this.#world;
+    const last = Math.max(0, ...(world.leader?.server?.raftStatus().progress.map(({ match }) => match) ?? []));
+    const committed = (): number => world.oracle.log.length;
+    for (let before = -1; committed() > before && last - committed() >= LONG_LOG_ENTRIES; ) {
+      before = committed();
+      await world.sleep(10 * this.#electionMs);
+    }
   }
 
   /** All serve, and all vote except for one that would make the number even. */

@@ -409,7 +409,11 @@ export class World implements History {
     // A change that is committed but not applied by everybody: wait.
     const last = confs[confs.length - 1];
     if (last === undefined || this.active.some((one) => (one.server?.appliedIndex ?? 0) < last.index)) return false;
-    const damaged = (id: MemberId): boolean => id === machine.memberId || this.byMember.get(id)?.damaged === true;
+    const damaged = (id: MemberId): boolean => {
+      const host = this.byMember.get(id);
+      // A wiped replica rejoins under a new ID, so its old vote stays lost although the machine has healed.
+      return id === machine.memberId || (host !== undefined && (host.damaged || host.memberId !== id));
+    };
     if (![...conf.voters, ...conf.learners].includes(machine.memberId)) return false;
     return isQuorum(conf, (id) => !damaged(id)) && conf.voters.length > 2 && conf.votersOutgoing.length === 0;
   }
