@@ -45,8 +45,7 @@ describe("errors lead to the cause", () => {
     const refusal = await failureOf(client.get("a", { retry: "never" }));
     const late = failureOf(client.get("a", { timeoutMs: 1 }));
     clock.advance(1);
-    expect((await late).reason).toBe("deadline-exceeded");
-    expect((await late).cause).toBe(refusal);
+    expect(await late).toMatchObject({ reason: "deadline-exceeded", cause: refusal });
   });
 
   it.each(WAYS)("the stack includes the calling line, $name", async ({ connect }) => {
