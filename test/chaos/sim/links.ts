@@ -63,6 +63,12 @@ export class Links {
     }
   }
 
+  /** The mean time there and back on the slowest link, in calm. */
+  get calmRoundTripMs(): number {
+    const { network, uneven } = this.#plan;
+    return 2 * Math.min(network.delayMs + (uneven?.delayMs ?? 0), this.#calmDelayMsMax);
+  }
+
   /** Ends the calm. */
   stir(): void {
     this.#calm = false;

@@ -142,15 +142,18 @@ export class Liveness {
 
   /**
    * At the smallest limits, the steady load can leave thousands of uncommitted entries, and a join
-   * commits only after them. Waits for those entries, as long as the commit index keeps rising.
+   * commits only after them. Waits for those entries, but only while they commit at least as fast
+   * as by probing: one entry per heartbeat and round trip.
    */
   async #commitBacklog(): Promise<void> {
     const world = this.#world;
+    const { settings, disk, uneven } = world.plan;
+    const entryMs = settings.heartbeatMs + world.links.calmRoundTripMs + disk.syncMs + (uneven?.syncMs ?? 0);
     const last = Math.max(0, ...(world.leader?.server?.raftStatus().progress.map(({ match }) => match) ?? []));
     const committed = (): number => world.oracle.log.length;
-    for (let before = -1; committed() > before && last - committed() >= LONG_LOG_ENTRIES; ) {
-      before = committed();
-      await world.sleep(10 * this.#electionMs);
+    while (last - committed() >= LONG_LOG_ENTRIES) {
+      const next = committed() + LONG_LOG_ENTRIES;
+      if (!(await world.until(() => committed() >= next, LONG_LOG_ENTRIES * entryMs, 100))) return;
     }
   }
 
