@@ -25,7 +25,7 @@ export interface DialOptions {
 
 export interface DialledConnection {
   readonly socket: Duplex;
-  readonly route: "upgrade" | "tunnel" | "dial-back";
+  readonly route: "upgrade" | "tunnel" | "dial-back" | "dial-back-without-tls";
   /** The protocol that the peer chose. */
   readonly protocol: string;
   /** Bytes that came together with the 101. */

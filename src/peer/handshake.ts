@@ -216,6 +216,11 @@ export function isBadCertificate(error: unknown): boolean {
   return error instanceof Error && error.message.endsWith(BAD_CERTIFICATE);
 }
 
+/** A TLS listener has responded, but this member lacks its CA, or a certificate of its own. */
+export function lacksTlsSettings(error: unknown): boolean {
+  return error instanceof Error && /^tls: failed to verify certificate|tls: certificate required$/.test(error.message);
+}
+
 /** The destination options for an HTTP request. */
 export function requestPlace(endpoint: PeerEndpoint): { socketPath: string } | { host: string; port: number } {
   return "path" in endpoint ? { socketPath: endpoint.path } : { host: endpoint.host, port: endpoint.port };

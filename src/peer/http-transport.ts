@@ -36,6 +36,7 @@ import { InboundConnections } from "./inbound-connections.ts";
 import { type Handshake, type PlainResponse, TEXT, tunnelHandshake, upgradeHandshake } from "./inbound-handshake.ts";
 import { serveJoinRequest } from "./join-requests.ts";
 import { MemberLinks } from "./member-links.ts";
+import { PeerLink } from "./peer-link.ts";
 import { RejectionLog } from "./rejection-log.ts";
 import { Routes } from "./routes.ts";
 import { HEADERS_TIMEOUT_MS, secureListener } from "./secure-listener.ts";
@@ -163,9 +164,12 @@ class HttpTransport implements HttpPeerTransport {
     };
     this.#context = context;
     const routes: Routes = new Routes(context, {
-      // Only a listener checks the revocation list.
-      dialsBack: () => handlers.dialsBack?.() === true && tls?.current().revoked === undefined,
+      hasMoved: () => handlers.dialsBack?.() === true,
       urlsOf: (peer) => this.#urlsOf(peer),
+      connectedUrlOf: (peer) => {
+        const link = this.#links?.get(peer);
+        return link instanceof PeerLink ? link.connectedUrl : undefined;
+      },
       streamFrom: (peer) => this.#inbound?.streamFrom(peer),
       serve: (socket) => this.#serveDialledBack(socket),
     });
@@ -372,7 +376,14 @@ class HttpTransport implements HttpPeerTransport {
     if (endpoint.secure || tls?.plaintext !== undefined) {
       assert(tls !== undefined, "TLS listener has no certificate");
       const allowsPlaintext = !endpoint.secure && tls.plaintext === "allowed";
-      server = secureListener(web, { clock, identity: tls, allowsPlaintext, settings, onRefused: (refusal) => this.#refusedTls(refusal) });
+      server = secureListener(web, {
+        clock,
+        identity: tls,
+        allowsPlaintext,
+        settings,
+        onRefused: (refusal) => this.#refusedTls(refusal),
+        onServerName: (name) => this.#routes?.onServerName(name),
+      });
     }
     server.maxConnections = this.#limits.connectionsMax;
     web.on("request", (request, response) => this.#answer(request, response));

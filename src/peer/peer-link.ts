@@ -115,6 +115,10 @@ export class PeerLink implements MemberLink {
     return this.#urls;
   }
 
+  get connectedUrl(): string | undefined {
+    return this.#connectedUrl;
+  }
+
   get connectedSinceMs(): number | undefined {
     return this.#connectedSinceMs;
   }

@@ -5,11 +5,17 @@
  * 2. A tunnel at that URL, if a proxy has dropped or rejected the upgrade (tunnel.ts).
  * 3. A connection that the peer opens on request, if its URLs are stale but it has dialled this
  *    member. The upgrade then runs inside that connection.
+ * 4. The same, if the peer has moved to TLS and this member has no TLS settings yet. The request
+ *    goes to the peer's listener (listener-token.ts).
  *
  * Invariant: every route passes the same handshake checks and carries the same frames. History
  * stamps and the detection of duplicates therefore do not depend on the route.
+ *
+ * Invariant: a process that advertises its recorded URLs dials back only for a token that its own
+ * listener has received. A clone at another address therefore cannot take the original's place.
  */
 import type { ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { hexId, type MemberId } from "../base/ids.ts";
 import { type DialledConnection, type DialOptions, dial, dialOver } from "./dial.ts";
@@ -20,11 +26,14 @@ import {
   DIALS_BACK_HEADER,
   dialHeaders,
   isBadCertificate,
+  lacksTlsSettings,
+  parsePeerUrl,
   RAFT_PATH,
   RAFT_PROTOCOL,
   senderHeaders,
 } from "./handshake.ts";
 import type { InboundStream } from "./inbound-stream.ts";
+import { listenerTokenIn, sendListenerToken } from "./listener-token.ts";
 import { Rendezvous } from "./rendezvous.ts";
 import type { DialTarget, TransportContext } from "./transport-context.ts";
 import { dialTunnel } from "./tunnel.ts";
@@ -33,9 +42,10 @@ import { dialTunnel } from "./tunnel.ts";
 const DIAL_BACKS_MAX = 128;
 
 export interface RoutesOptions {
-  /** Whether this member offers to dial back. */
-  dialsBack(): boolean;
+  /** Whether this member's recorded URLs are stale. */
+  hasMoved(): boolean;
   urlsOf(peer: MemberId): readonly string[];
+  connectedUrlOf(peer: MemberId): string | undefined;
   streamFrom(peer: MemberId): InboundStream | undefined;
   /** Serves a connection as if the peer port had accepted it. */
   serve(socket: Duplex): void;
@@ -58,25 +68,65 @@ export class Routes {
 
   /** Rejects as `dial` does. */
   async dial(target: DialTarget): Promise<DialledConnection> {
-    const options = this.#dialOptions(target, this.#options.dialsBack() ? { [DIALS_BACK_HEADER]: "1" } : {});
+    const offers = this.#options.hasMoved() && this.#mayDialBack();
+    const options = this.#dialOptions(target, offers ? { [DIALS_BACK_HEADER]: "1" } : {});
     // Only a peer that was already running shows by a failed dial that its URL is wrong.
     const stream = this.#options.streamFrom(target.peer);
     try {
       return await this.#dialUrl(options);
     } catch (error) {
       const isLastUrl = target.url === this.#options.urlsOf(target.peer).at(-1);
-      if (stream?.dialsBack !== true || !isLastUrl || this.#isFromPeer(error)) throw error;
-      // If the peer has exited, the first error must be reported without delay.
-      const signal = AbortSignal.any([target.signal, stream.closed]);
-      const socket = await this.dialBacks.wait(options.timeoutMs, signal, (token) => stream.requestDialBack(token)).catch(() => undefined);
+      if (stream === undefined || !isLastUrl || this.#isFromPeer(error)) throw error;
+      const lacksTls = this.#context.tls === undefined && lacksTlsSettings(error);
+      const socket = lacksTls || stream.dialsBack ? await this.#requestDialBack(stream, options, lacksTls) : undefined;
       if (socket === undefined) throw error;
-      return dialOver(socket, options);
+      const dialled = await dialOver(socket, options);
+      if (!lacksTls) return dialled;
+      const fields = { "remote-peer-id": hexId(target.peer), url: target.url, error: (error as Error).message };
+      this.#context.logger.warn(fields, "a peer uses TLS, but is connected in plaintext; give this member its peer TLS settings");
+      return { ...dialled, route: "dial-back-without-tls" };
     }
   }
 
-  /** Opens the connection that the peer at `url` has requested. */
+  /** Opens the connection that the peer at `url` has requested in a frame. */
   dialBack(peer: MemberId, url: string, token: string): void {
-    if (!this.#options.dialsBack() || this.#dialledBack.size >= DIAL_BACKS_MAX) return;
+    if (this.#options.hasMoved()) this.#dialBack(peer, url, token);
+  }
+
+  /** Opens the connection that a plaintext peer has requested at this member's TLS listener. */
+  onServerName(name: string): void {
+    const request = listenerTokenIn(name);
+    if (request === undefined) return;
+    const url = this.#options.connectedUrlOf(request.from);
+    if (url !== undefined && parsePeerUrl(url)?.secure === false) this.#dialBack(request.from, url, request.token);
+  }
+
+  close(): void {
+    for (const attempt of this.#dialledBack) attempt.abort(new Error("closed"));
+  }
+
+  /** Undefined if the peer does not dial back. */
+  #requestDialBack(stream: InboundStream, options: DialOptions, atListener: boolean): Promise<Duplex | undefined> {
+    const endpoint = atListener ? parsePeerUrl(options.url) : undefined;
+    let handshake: Socket | undefined;
+    // If the peer has exited, the first error must be reported without delay.
+    const signal = AbortSignal.any([options.signal, stream.closed]);
+    return this.dialBacks
+      .wait(options.timeoutMs, signal, (token) => {
+        if (stream.dialsBack) stream.requestDialBack(token);
+        if (endpoint !== undefined) handshake = sendListenerToken(endpoint, { from: this.#context.identity.memberId, token }, options);
+      })
+      .catch(() => undefined)
+      .finally(() => handshake?.destroy());
+  }
+
+  /** Only a listener checks the revocation list. */
+  #mayDialBack(): boolean {
+    return this.#context.tls?.current().revoked === undefined;
+  }
+
+  #dialBack(peer: MemberId, url: string, token: string): void {
+    if (!this.#mayDialBack() || this.#dialledBack.size >= DIAL_BACKS_MAX) return;
     const attempt = new AbortController();
     this.#dialledBack.add(attempt);
     const target = { peer, url, path: RAFT_PATH, protocol: RAFT_PROTOCOL, stamp: undefined, signal: attempt.signal };
@@ -91,10 +141,6 @@ export class Routes {
         this.#context.logger.debug({ "remote-peer-id": hexId(peer), error: String(error) }, "failed to dial back");
       },
     );
-  }
-
-  close(): void {
-    for (const attempt of this.#dialledBack) attempt.abort(new Error("closed"));
   }
 
   #dialUrl(options: DialOptions): Promise<DialledConnection> {

@@ -17,6 +17,7 @@ export interface SecureListenerOptions {
   readonly allowsPlaintext: boolean;
   readonly settings: net.ServerOpts;
   onRefused(refusal: TlsRefusal): void;
+  onServerName?(name: string): void;
 }
 
 interface Connection {
@@ -34,7 +35,7 @@ interface Connection {
  */
 export function secureListener(
   web: http.Server,
-  { clock, identity, allowsPlaintext, settings, onRefused }: SecureListenerOptions,
+  { clock, identity, allowsPlaintext, settings, onRefused, onServerName }: SecureListenerOptions,
 ): net.Server {
   // Node enforces no header timeout for a server that does not listen itself. The deadline here
   // also limits the idle time between two requests.
@@ -82,6 +83,7 @@ export function secureListener(
     protocols: ["http/1.1"],
     onSecure: (socket, _peer, material) => serve(socket, material),
     onRefused,
+    onServerName,
     farewell: BAD_CERTIFICATE_ANSWER,
   });
   if (identity.plaintext === undefined) return net.createServer(settings, (socket) => acceptor.accept(socket));

@@ -23,6 +23,8 @@ export interface TlsAcceptorOptions {
    */
   readonly onSecure: (socket: TLSSocket, peer: VerifiedPeer | undefined, material: TlsMaterial) => void;
   readonly onRefused: (refusal: TlsRefusal) => void;
+  /** Receives the server name (SNI) of a client that is not verified yet. */
+  readonly onServerName?: ((name: string) => void) | undefined;
   /**
    * Written to a client whose certificate is rejected, since Node sends no TLS alert for that.
    * Default: nothing.
@@ -113,18 +115,22 @@ class Handshake {
   #late: ReturnType<Clock["timer"]>;
 
   constructor(options: TlsAcceptorOptions, material: TlsMaterial, secureContext: SecureContext, raw: Socket, onOver: () => void) {
-    const { clock, identity, protocols, handshakeMs = HANDSHAKE_MS } = options;
+    const { clock, identity, protocols, onServerName, handshakeMs = HANDSHAKE_MS } = options;
     this.#options = options;
     this.#material = material;
     this.#raw = raw;
     this.#place = remoteAddressOf(raw);
     this.#onOver = onOver;
     const demands = identity.demandsCertificates;
+    const SNICallback = (name: string, use: (error: null, context?: SecureContext) => void): void => {
+      onServerName?.(name);
+      use(null, identity.contextFor?.(name));
+    };
     this.#socket = new (lateBuiltin<typeof import("node:tls")>("node:tls").TLSSocket)(raw, {
       ...{ isServer: true, secureContext, ALPNProtocols: [...protocols] },
       // OpenSSL requires a certificate, because it can send the alert. holdfast verifies it.
       ...{ requestCert: demands, rejectUnauthorized: demands },
-      ...(identity.contextFor === undefined ? {} : { SNICallback: (name, use) => use(null, identity.contextFor?.(name)) }),
+      ...(identity.contextFor === undefined && onServerName === undefined ? {} : { SNICallback }),
     });
     this.#late = clock.timer(handshakeMs, () => this.#refuse("tls: the handshake took too long"));
     this.#socket.on("error", this.#onError);

@@ -88,7 +88,11 @@ function dialContextOf(dial: SecureContextOptions): SecureContext {
  * Dials a peer with our certificate, and with the same demands on its certificate as on those of
  * peers that dial us.
  */
-export function connectToPeer(identity: TlsIdentity | undefined, where: PeerPlace, clock: Clock): TLSSocket {
+export function connectToPeer(
+  identity: TlsIdentity | undefined,
+  where: PeerPlace & { readonly servername?: string },
+  clock: Clock,
+): TLSSocket {
   const dial = identity?.current().dial;
   return connectSecurely({
     ...(dial === undefined ? {} : { secureContext: dialContextOf(dial) }),

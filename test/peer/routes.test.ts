@@ -1,8 +1,10 @@
-/** Peer connections through HTTP proxies, and to members whose peer URL is stale. */
+/** Peer connections through HTTP proxies, to stale peer URLs, and during a move to TLS. */
 import * as http from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import type { ClusterId } from "../../src/base/ids.ts";
 import type { PeerHandlers } from "../../src/peer/index.ts";
+import type { TlsIdentity } from "../../src/tls/index.ts";
+import { TestAuthority } from "../support/certificates.ts";
 import { freePorts, listening } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
 import {
@@ -81,6 +83,64 @@ test("a peer that does not offer to dial back stays unreachable at a stale URL",
   await eventually("connected", () => b.transport.activeSince(a.id));
   a.transport.setPeers([{ id: b.id, urls: [await staleUrl()] }]);
   await eventually("unreachable", () => a.unreachable.includes(b.id));
+});
+
+const authority = new TestAuthority();
+const tlsUrl = async (): Promise<string> => `https://127.0.0.1:${await freePorts(1)}`;
+
+/** Member 2 with TLS, which has not moved. It connects to `to`, if that is given. */
+async function securePeer(listenUrl: string, advertisedUrl: string, to?: TestMember, tls = authority.identity()): Promise<TestMember> {
+  const member = await startMember(2, { listenUrls: [listenUrl], advertisedPeerUrls: [advertisedUrl], tls });
+  onTestFinished(() => member.transport.close());
+  if (to === undefined) return member;
+  member.transport.setPeers([{ id: to.id, urls: [to.url()] }]);
+  await eventually("connected", () => member.transport.activeSince(to.id));
+  return member;
+}
+
+/** Member 1 with an `http` URL. `dial` resolves with the route to member 2, or with the error. */
+async function plaintextPeer(tls?: TlsIdentity): Promise<TestMember & { dial(url: string): Promise<string> }> {
+  const logger = recordingLogger();
+  const member = await startMember(1, { logger, listenUrls: ["http://127.0.0.1:0"], tls });
+  onTestFinished(() => member.transport.close());
+  const dial = async (url: string): Promise<string> => {
+    member.transport.setPeers([{ id: memberId(2), urls: [url] }]);
+    const isOutcome = ({ message }: { message: string }): boolean => /^established|^lost connection/.test(message);
+    const { fields } = await eventually("the dial ends", () => logger.lines.find(isOutcome));
+    return String(fields.route ?? fields.error);
+  };
+  return Object.assign(member, { dial });
+}
+
+test.each([true, false])("a member with TLS dials back for one without TLS settings (client certificates: %s)", async (demands) => {
+  const [a, url] = [await plaintextPeer(), await tlsUrl()];
+  const b = await securePeer(url, url, a, authority.identity({ demands }));
+  expect(await a.dial(url)).toBe("dial-back-without-tls");
+  a.transport.send([heartbeat(a.id, b.id, 1)]);
+  await eventually("delivered", () => b.received.length === 1);
+});
+
+test.each([
+  { original: "is stopped", error: "ECONNREFUSED" },
+  { original: "has not connected yet", error: "certificate signed by unknown authority" },
+])("a clone of a member with TLS does not dial back while the original $original", async ({ original, error }) => {
+  const [a, url] = [await plaintextPeer(), await tlsUrl()];
+  if (original !== "is stopped") await securePeer(url, url);
+  await securePeer("https://127.0.0.1:0", url, a);
+  expect(await a.dial(url)).toContain(error);
+});
+
+test("a member with TLS settings does not reach a peer whose certificate it rejects", async () => {
+  const [a, url] = [await plaintextPeer(new TestAuthority().identity()), await tlsUrl()];
+  await securePeer(url, url, a);
+  expect(await a.dial(url)).toContain("certificate signed by unknown authority");
+});
+
+test("a member with a revocation list does not dial back", async () => {
+  const [a, url, identity] = [await plaintextPeer(), await tlsUrl(), authority.identity()];
+  const material = { ...identity.current(), revoked: new Set<string>() };
+  await securePeer(url, url, a, { ...identity, current: () => material });
+  expect(await a.dial(url)).toContain("certificate signed by unknown authority");
 });
 
 test.each(["none", "drops"] as const)("rejections reach the dialler, and are logged with etcd's texts (proxy: %s)", async (proxy) => {

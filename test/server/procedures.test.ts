@@ -91,6 +91,20 @@ const PROCEDURES: readonly Procedure[] = [
         await restartAt({ ...scene, member }, member.spec.peerUrl.replace("http:", "https:"), ["--peer-auto-tls"]);
     },
   },
+  {
+    title: "a member with peer TLS restarts while the others have none",
+    size: 3,
+    async run(scene) {
+      const { cluster, member } = scene;
+      const url = member.spec.peerUrl.replace("http:", "https:");
+      await restartAt(scene, url, ["--peer-auto-tls"]);
+      await restartAt(scene, url, ["--peer-auto-tls"]);
+      // Without this voter, the quorum needs a connection between a member with TLS and one without.
+      await cluster.stop(cluster.first);
+      await write(cluster, member, "between the two");
+      cluster.launch(cluster.first);
+    },
+  },
   { title: "one member is restored, and two start empty", size: 3, run: (scene) => restoreSome(scene, 1) },
   { title: "two members are restored, and one starts empty later", size: 3, run: (scene) => restoreSome(scene, 2) },
   {
