@@ -96,7 +96,7 @@ export class Routes {
   /** Opens the connection that a plaintext peer has requested at this member's TLS listener. */
   onServerName(name: string): void {
     const request = listenerTokenIn(name);
-    if (request === undefined) return;
+    if (request === undefined || this.#context.tls?.plaintext === "rejected") return;
     const url = this.#options.connectedUrlOf(request.from);
     if (url !== undefined && parsePeerUrl(url)?.secure === false) this.#dialBack(request.from, url, request.token);
   }
@@ -109,8 +109,9 @@ export class Routes {
   #requestDialBack(stream: InboundStream, options: DialOptions, atListener: boolean): Promise<Duplex | undefined> {
     const endpoint = atListener ? parsePeerUrl(options.url) : undefined;
     let handshake: Socket | undefined;
-    // If the peer has exited, the first error must be reported without delay.
-    const signal = AbortSignal.any([options.signal, stream.closed]);
+    // If the peer has exited, the first error must be reported without delay. But a listener's token
+    // must outlive the stream, which a clone and its original keep taking from each other.
+    const signal = atListener ? options.signal : AbortSignal.any([options.signal, stream.closed]);
     return this.dialBacks
       .wait(options.timeoutMs, signal, (token) => {
         if (stream.dialsBack) stream.requestDialBack(token);

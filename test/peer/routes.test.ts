@@ -89,8 +89,16 @@ const authority = new TestAuthority();
 const tlsUrl = async (): Promise<string> => `https://127.0.0.1:${await freePorts(1)}`;
 
 /** Member 2 with TLS, which has not moved. It connects to `to`, if that is given. */
-async function securePeer(listenUrl: string, advertisedUrl: string, to?: TestMember, tls = authority.identity()): Promise<TestMember> {
-  const member = await startMember(2, { listenUrls: [listenUrl], advertisedPeerUrls: [advertisedUrl], tls });
+async function securePeer(
+  listenUrl: string,
+  advertisedUrl: string,
+  to?: TestMember,
+  tls = authority.identity(),
+  handlers: Partial<PeerHandlers> = {},
+): Promise<TestMember> {
+  const seed = listenUrl === advertisedUrl ? 2 : 3;
+  const member = await startMember(2, { start: false, seed, listenUrls: [listenUrl], advertisedPeerUrls: [advertisedUrl], tls });
+  await member.transport.start({ ...handlersOf(member, CLUSTER), ...handlers });
   onTestFinished(() => member.transport.close());
   if (to === undefined) return member;
   member.transport.setPeers([{ id: to.id, urls: [to.url()] }]);
@@ -128,6 +136,19 @@ test.each([
   if (original !== "is stopped") await securePeer(url, url);
   await securePeer("https://127.0.0.1:0", url, a);
   expect(await a.dial(url)).toContain(error);
+});
+
+test("the original of two connected processes with TLS dials back, and its clone learns that it is one", async () => {
+  const [a, url] = [await plaintextPeer(), await tlsUrl()];
+  const found: string[] = [];
+  const clone = await securePeer("https://127.0.0.1:0", url, a, undefined, { onDuplicate: () => void found.push("clone") });
+  const original = await securePeer(url, url, a, undefined, { onDuplicate: () => void found.push("original") });
+  a.transport.setPeers([{ id: original.id, urls: [url] }]);
+  await eventually("a duplicate is found", () => found.length > 0);
+  a.transport.send([heartbeat(a.id, original.id, 1)]);
+  await eventually("delivered", () => original.received.length === 1);
+  expect(found).not.toContain("original");
+  expect(clone.received).toEqual([]);
 });
 
 test("a member with TLS settings does not reach a peer whose certificate it rejects", async () => {

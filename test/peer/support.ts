@@ -55,6 +55,8 @@ export interface TestMemberOptions {
   readonly handlers?: Partial<PeerHandlers>;
   readonly logger?: Logger;
   /** Speaks TLS, dialling and listening. */
+  /** Two processes of one member need different seeds. Default: its number. */
+  readonly seed?: number;
   readonly tls?: HttpPeerTransportOptions["tls"];
   readonly localAddress?: string;
   /** Count what happens (default). */
@@ -87,7 +89,7 @@ export async function startMember(n: number, options: TestMemberOptions = {}): P
     advertisedPeerUrls: options.advertisedPeerUrls ?? [],
     serverVersion: options.serverVersion ?? "3.7.1",
     clock: systemClock(),
-    random: seededRandom(n),
+    random: seededRandom(options.seed ?? n),
     logger: options.logger ?? silentLogger,
     observer: options.observe === false ? undefined : observer,
     limits: options.limits,
