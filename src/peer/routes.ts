@@ -12,7 +12,8 @@
  * stamps and the detection of duplicates therefore do not depend on the route.
  *
  * Invariant: a process that advertises its recorded URLs dials back only for a token that its own
- * listener has received. A clone at another address therefore cannot take the original's place.
+ * listener has received, and route 4 sends its token nowhere else. A clone at another address
+ * therefore cannot take the place of an original that route 1, 2 or 4 reaches.
  */
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -78,7 +79,7 @@ export class Routes {
       const isLastUrl = target.url === this.#options.urlsOf(target.peer).at(-1);
       if (stream === undefined || !isLastUrl || this.#isFromPeer(error)) throw error;
       const lacksTls = this.#context.tls === undefined && lacksTlsSettings(error);
-      const socket = lacksTls || stream.dialsBack ? await this.#requestDialBack(stream, options, lacksTls) : undefined;
+      const socket = await (lacksTls ? this.#requestAtListener(options) : this.#requestInFrame(stream, options));
       if (socket === undefined) throw error;
       const dialled = await dialOver(socket, options);
       if (!lacksTls) return dialled;
@@ -106,16 +107,21 @@ export class Routes {
   }
 
   /** Undefined if the peer does not dial back. */
-  #requestDialBack(stream: InboundStream, options: DialOptions, atListener: boolean): Promise<Duplex | undefined> {
-    const endpoint = atListener ? parsePeerUrl(options.url) : undefined;
+  async #requestInFrame(stream: InboundStream, options: DialOptions): Promise<Duplex | undefined> {
+    if (!stream.dialsBack) return undefined;
+    // If the peer has exited, the first error must be reported without delay.
+    const signal = AbortSignal.any([options.signal, stream.closed]);
+    return this.dialBacks.wait(options.timeoutMs, signal, (token) => stream.requestDialBack(token)).catch(() => undefined);
+  }
+
+  /** Does not depend on the peer's stream, which a clone and its original keep taking from each other. */
+  async #requestAtListener(options: DialOptions): Promise<Duplex | undefined> {
+    const endpoint = parsePeerUrl(options.url);
+    if (endpoint === undefined) return undefined;
     let handshake: Socket | undefined;
-    // If the peer has exited, the first error must be reported without delay. But a listener's token
-    // must outlive the stream, which a clone and its original keep taking from each other.
-    const signal = atListener ? options.signal : AbortSignal.any([options.signal, stream.closed]);
     return this.dialBacks
-      .wait(options.timeoutMs, signal, (token) => {
-        if (stream.dialsBack) stream.requestDialBack(token);
-        if (endpoint !== undefined) handshake = sendListenerToken(endpoint, { from: this.#context.identity.memberId, token }, options);
+      .wait(options.timeoutMs, options.signal, (token) => {
+        handshake = sendListenerToken(endpoint, { from: this.#context.identity.memberId, token }, options);
       })
       .catch(() => undefined)
       .finally(() => handshake?.destroy());

@@ -1,8 +1,14 @@
 /** Peer connections through HTTP proxies, to stale peer URLs, and during a move to TLS. */
+import { randomUUID } from "node:crypto";
 import * as http from "node:http";
+import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import type { ClusterId } from "../../src/base/ids.ts";
+import { type Logger, silentLogger } from "../../src/base/logger.ts";
+import { systemClock } from "../../src/base/system/clock.ts";
+import { type PeerEndpoint, parsePeerUrl } from "../../src/peer/handshake.ts";
 import type { PeerHandlers } from "../../src/peer/index.ts";
+import { sendListenerToken } from "../../src/peer/listener-token.ts";
 import type { TlsIdentity } from "../../src/tls/index.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { freePorts, listening } from "../support/free-ports.ts";
@@ -138,6 +144,19 @@ test.each([
   expect(await a.dial(url)).toContain(error);
 });
 
+test("a clone that offers to dial back is not used while a TLS listener responds at the recorded URL", async () => {
+  const [a, url] = [await plaintextPeer(), await tlsUrl()];
+  await securePeer(url, url);
+  await securePeer("https://127.0.0.1:0", await tlsUrl(), a, undefined, { dialsBack: () => true });
+  expect(await a.dial(url)).toContain("certificate signed by unknown authority");
+});
+
+test("a member with TLS that has moved dials back for one without TLS settings", async () => {
+  const a = await plaintextPeer();
+  await securePeer("https://127.0.0.1:0", await tlsUrl(), a, undefined, { dialsBack: () => true });
+  expect(await a.dial(await tlsUrl())).toBe("dial-back");
+});
+
 test("the original of two connected processes with TLS dials back, and its clone learns that it is one", async () => {
   const [a, url] = [await plaintextPeer(), await tlsUrl()];
   const found: string[] = [];
@@ -162,6 +181,26 @@ test("a member with a revocation list does not dial back", async () => {
   const material = { ...identity.current(), revoked: new Set<string>() };
   await securePeer(url, url, a, { ...identity, current: () => material });
   expect(await a.dial(url)).toContain("certificate signed by unknown authority");
+});
+
+test.each([
+  { plaintext: "allowed", dials: 1 },
+  { plaintext: "rejected", dials: 0 },
+] as const)("a token at its listener makes a member dial $dials times if plaintext is $plaintext", async ({ plaintext, dials }) => {
+  const [a, url] = [await plaintextPeer({ ...authority.identity(), plaintext: "allowed" }), await tlsUrl()];
+  // Member 1 does not know the token, so each dial-back fails.
+  const messages: string[] = [];
+  const logger: Logger = { ...silentLogger, debug: (_, message) => void messages.push(message), child: () => logger };
+  const b = await startMember(2, { logger, listenUrls: [url], tls: { ...authority.identity(), plaintext } });
+  onTestFinished(() => b.transport.close());
+  b.transport.setPeers([{ id: a.id, urls: [a.url()] }]);
+  await eventually("connected", () => b.transport.activeSince(a.id));
+  const endpoint = parsePeerUrl(url) as PeerEndpoint;
+  const socket = sendListenerToken(endpoint, { from: a.id, token: randomUUID() }, { clock: systemClock(), localAddress: undefined });
+  await eventually("the handshake ends", () => socket.closed);
+  await b.transport.close();
+  await setImmediate();
+  expect(messages.filter((message) => message === "failed to dial back")).toHaveLength(dials);
 });
 
 test.each(["none", "drops"] as const)("rejections reach the dialler, and are logged with etcd's texts (proxy: %s)", async (proxy) => {

@@ -54,9 +54,9 @@ export interface TestMemberOptions {
   readonly serverVersion?: string;
   readonly handlers?: Partial<PeerHandlers>;
   readonly logger?: Logger;
-  /** Speaks TLS, dialling and listening. */
   /** Two processes of one member need different seeds. Default: its number. */
   readonly seed?: number;
+  /** Speaks TLS, dialling and listening. */
   readonly tls?: HttpPeerTransportOptions["tls"];
   readonly localAddress?: string;
   /** Count what happens (default). */
