@@ -99,7 +99,8 @@ async function small(site: Installation, directory: string): Promise<void> {
   await site.settle(1);
   site.report("scaled to 3 with a password, and back to 1");
 
-  await site.helm("uninstall holdfast --cascade=foreground --wait");
+  // Helm 4's default wait can give up on a deletion that is still in progress. The legacy one polls.
+  await site.helm("uninstall holdfast --cascade=foreground --wait=legacy");
   await site.deploy({ auth: { rootPassword: "second" } });
   await site.settle(3);
   assert.equal(await site.kubectl(GET_SECRET), secret);
