@@ -149,6 +149,8 @@ export interface RaftNode {
   status(): RaftStatus;
   /** The current term, even if `ready` has not reported it yet. */
   readonly term: Term;
+  /** The leader of that term, or `NO_MEMBER`. */
+  readonly leader: MemberId;
   confState(): ConfState;
   /** Index of the snapshot that `step` has accepted and that is not installed yet; 0 for none. */
   readonly pendingSnapshot: LogIndex;
@@ -331,6 +333,10 @@ export class RawNode implements RaftNode {
 
   get term(): Term {
     return this.#raft.term;
+  }
+
+  get leader(): MemberId {
+    return this.#raft.leader;
   }
 
   confState(): ConfState {

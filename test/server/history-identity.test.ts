@@ -272,9 +272,28 @@ describe("the founder of a cluster that has grown", () => {
     await write("new");
   }
 
-  async function expectStopsForGood(): Promise<void> {
+  /** Delays the start, and so the first election, until a heartbeat has arrived. */
+  function startAfterHeartbeat(name: string): Promise<EtcdServer> {
+    const transport = cluster.network.transport();
+    const start = transport.start.bind(transport);
+    transport.start = async (handlers) => {
+      let hasHeartbeat = false;
+      await start({
+        ...handlers,
+        onMessage: (message, stamp) => {
+          hasHeartbeat ||= message.type === "heartbeat";
+          handlers.onMessage(message, stamp);
+        },
+      });
+      await eventually("a heartbeat", () => hasHeartbeat);
+    };
+    return cluster.start(name, { transport });
+  }
+
+  async function expectStopsForGood(start: typeof startUnseen): Promise<void> {
     await write("newer");
-    const founder = await startUnseen("a");
+    const founder = await start("a");
+    await eventually("the founder stops", () => founder.status !== "starting" && founder.status !== "ready");
     expect(await founder.failed).toMatchObject({ failure: "other-history", message: expect.stringContaining("only voter") });
     await cluster.stop("a");
     await expect(cluster.start("a")).rejects.toThrow(/^history mismatch: .*only voter/);
@@ -286,12 +305,12 @@ describe("the founder of a cluster that has grown", () => {
   }
 
   /** The peers redial only after the founder has elected itself. */
-  async function expectForkEnds(): Promise<void> {
+  async function expectForkEnds(start = startUnseen): Promise<void> {
     await stop(["b", "c"]);
     await startReady(["a"]);
     await cluster.stop("a");
     await startReady(["b", "c"]);
-    await expectStopsForGood();
+    await expectStopsForGood(start);
   }
 
   test("stops when it was wiped and has founded the cluster again", async () => {
@@ -319,12 +338,36 @@ describe("the founder of a cluster that has grown", () => {
     await expect(cluster.start("a")).rejects.toThrow(/^history mismatch: .*its log is empty/);
   });
 
-  test("stops when it was rolled back to the time when it was alone", async () => {
+  test.each([
+    ["at any time", startUnseen],
+    ["before its first election", startAfterHeartbeat],
+  ])("stops when it was rolled back to the time when it was alone, and the leader reaches it %s", async (_, start) => {
     cluster = await startCluster(["a"], { strictReconfigCheck: false });
     const rollBack = await takeDiskSnapshot("a");
     await grow();
     await rollBack();
-    await expectForkEnds();
+    await expectForkEnds(start);
+  });
+
+  test("stops when it was rolled back to the time when it had a learner", async () => {
+    cluster = await startCluster(["a"], { strictReconfigCheck: false });
+    const members = () => cluster.member("a").services.cluster;
+    const add = async (name: string, isLearner: boolean): Promise<bigint> => {
+      await members().memberAdd(api.MemberAddRequest.create({ peerUrls: [urlOf(name)], isLearner }), {});
+      const member = await cluster.start(name, {
+        initialCluster: flagFor([...cluster.members.keys(), name]),
+        initialClusterState: "existing",
+      });
+      await member.ready;
+      return member.server.memberId;
+    };
+    const id = await add("b", true);
+    const rollBack = await takeDiskSnapshot("a");
+    await eventually("a promotion", () => members().memberPromote(api.MemberPromoteRequest.create({ id }), {}));
+    await add("c", false);
+    await write("new");
+    await rollBack();
+    await expectForkEnds(startAfterHeartbeat);
   });
 
   test("starts with all members in its flags when a crash left the additions unapplied", async () => {

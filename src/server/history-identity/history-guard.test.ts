@@ -1,6 +1,7 @@
 /** The guard over a real raft core, in the states that whole clusters reach only by rare timing. */
 import { describe, expect, test } from "vitest";
 import * as api from "../../api/index.ts";
+import type { BackendBatch } from "../../backend/index.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";
@@ -31,9 +32,30 @@ function append(term: number, prevIndex: number, prevTerm: number, entries: read
   return { type: "append-request", ...HEAD, term, prevIndex, prevTerm, commit: 0, entries };
 }
 
+interface Options {
+  readonly commit: number;
+  readonly term: number;
+  readonly compacted?: number;
+  readonly own?: HistoryIdentity;
+  /** What the applied state has as the peer's role. */
+  readonly peer?: "voter" | "learner" | "demoted" | "unknown";
+  readonly isLeader?: boolean;
+}
+
+function membershipWith(peer: Options["peer"]): Membership {
+  const membership = new Membership({ learnersMax: 1 });
+  const batch = { put: () => undefined } as unknown as BackendBatch;
+  for (const id of peer === "unknown" ? [SELF] : [SELF, PEER]) {
+    const member = { id, name: "", peerUrls: [], clientUrls: [], isLearner: id === PEER && peer === "learner" };
+    membership.apply({ action: "add", member, requestId: 0n }, batch);
+  }
+  membership.follow({ ...EMPTY_CONF, learners: peer === "demoted" || peer === "learner" ? [PEER] : [] });
+  return membership;
+}
+
 /** A follower whose log has one founding entry, then `entries`. */
-function follower(entries: readonly Entry[], options: { commit: number; term: number; compacted?: number; own?: HistoryIdentity }) {
-  const { commit, term, compacted, own = FOUNDED_EMPTY } = options;
+function follower(entries: readonly Entry[], options: Options) {
+  const { commit, term, compacted, own = FOUNDED_EMPTY, peer = "voter", isLeader = false } = options;
   const storage = new MemoryStorage();
   storage.append([entry(1, 1), ...entries]);
   storage.setHardState({ term, vote: NO_MEMBER, commit });
@@ -48,20 +70,20 @@ function follower(entries: readonly Entry[], options: { commit: number; term: nu
     storage,
     random,
   );
-  const state = { membership: new Membership({ learnersMax: 1 }), appliedIndex: commit, appliedTerm: storage.term(commit) ?? 0 };
+  const state = { membership: membershipWith(peer), appliedIndex: commit, appliedTerm: storage.term(commit) ?? 0 };
   const events: string[] = [];
   const guard = new HistoryGuard({
     ...{ clock: systemClock(), logger: silentLogger, random, memberId: SELF, raft, historyIdentity: own },
     save: () => undefined,
     saveFork: () => undefined,
-    isLeader: () => false,
+    isLeader: () => isLeader,
     state: () => state,
     onStateLost: () => events.push("heals"),
     onFatal: ({ failure }) => events.push(failure),
     onError: (error) => events.push(String(error)),
   });
   const admit = (message: Message, stamp?: Stamp): Message | undefined => guard.admit(message, stamp && JSON.stringify(stamp));
-  return { guard, admit, events, storage };
+  return { guard, admit, events, storage, raft };
 }
 
 describe("before the first request is committed", () => {
@@ -146,6 +168,56 @@ describe("a rolled-back log with entries of a former leader at its end", () => {
     expect(admit(heartbeat(3, 4))).toMatchObject({ commit: 4 });
     expect(events).toEqual([]);
   });
+});
+
+describe("the only voter", () => {
+  const ENTRIES = [entry(2, 2), entry(3, 2, 7)];
+  const SNAPSHOT: Message = { type: "snapshot", ...HEAD, term: 3, snapshot: { metadata: { index: 9, term: 3, confState: EMPTY_CONF } } };
+  const CONF_CHANGE: Entry = { ...entry(4, 2), type: "conf-change" };
+
+  describe.each(["unknown", "learner", "demoted"] as const)("whose peer is %s", (peer) => {
+    test.each([heartbeat(3, 0), append(3, 3, 2, [entry(4, 3)]), SNAPSHOT])("stops at its $type, as a leader or not", (message) => {
+      for (const isLeader of [false, true]) {
+        const { admit, events } = follower([...ENTRIES, entry(4, 2, 8)], { commit: 3, term: 2, peer, isLeader });
+        expect(admit(message)).toBeUndefined();
+        expect(events).toEqual(["other-history"]);
+      }
+    });
+  });
+
+  test("stops at a heartbeat of its own term", () => {
+    const { admit, events } = follower(ENTRIES, { commit: 3, term: 3, peer: "learner" });
+    admit(heartbeat(3, 0));
+    expect(events).toEqual(["other-history"]);
+  });
+
+  test.each<[string, Entry[], Options]>([
+    ["of an earlier term", ENTRIES, { commit: 3, term: 4, peer: "unknown" }],
+    ["while it has a configuration change to apply", [...ENTRIES, CONF_CHANGE], { commit: 3, term: 2, peer: "learner" }],
+    ["from a leader that has yet to apply its own demotion", ENTRIES, { commit: 3, term: 3, peer: "demoted" }],
+    ["while it receives the founding entries", [], { commit: 1, term: 1, peer: "unknown" }],
+  ])("admits a heartbeat %s", (_, entries, options) => {
+    const { admit, events } = follower(entries, options);
+    expect(admit(heartbeat(3, 0))).toBeDefined();
+    expect(events).toEqual([]);
+  });
+
+  test("does not stop while it heals", () => {
+    const { admit, events, raft } = follower(ENTRIES, { commit: 3, term: 2, peer: "unknown" });
+    raft.enterQuarantine();
+    admit(heartbeat(3, 0));
+    expect(events).toEqual([]);
+  });
+});
+
+test("a second leader of a term neither stops a member nor makes it heal, but the first one does", () => {
+  const { admit, events, raft } = follower([entry(2, 2), entry(3, 2, 7)], { commit: 3, term: 3 });
+  raft.step(heartbeat(3, 0));
+  const claims = [append(3, 2, 2, [entry(3, 3)]), heartbeat(3, 9)];
+  for (const claim of claims) admit({ ...claim, from: 3n as MemberId });
+  expect(events).toEqual([]);
+  for (const claim of claims) admit(claim);
+  expect(events).toEqual(["other-history", "heals"]);
 });
 
 test("a log that cannot be read stops the member and admits nothing", () => {

@@ -7,7 +7,7 @@
  */
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { hexId, type LogIndex, type MemberId, type Term } from "../../base/ids.ts";
+import { hexId, type LogIndex, type MemberId, NO_MEMBER, type Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Message, RawNode } from "../../raft/index.ts";
 import { otherHistoryAdvice, otherHistoryText, RESTORED_BESIDE_RUNNING } from "../failures/advice.ts";
@@ -24,6 +24,7 @@ import {
   parseStamp,
   type Stamp,
 } from "./history-identity.ts";
+import { excludesLeader } from "./only-voter.ts";
 import { OwnIdentity, type OwnIdentityOptions } from "./own-identity.ts";
 import { RollbackDetector } from "./rollback-detector.ts";
 
@@ -31,7 +32,7 @@ export interface HistoryGuardOptions extends Omit<OwnIdentityOptions, "log"> {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly memberId: MemberId;
-  readonly raft: Pick<RawNode, "log" | "term" | "hears" | "quarantined">;
+  readonly raft: Pick<RawNode, "log" | "term" | "leader" | "hears" | "quarantined">;
   isLeader(): boolean;
   state(): Pick<State, "membership" | "appliedIndex" | "appliedTerm">;
   /**
@@ -147,7 +148,7 @@ export class HistoryGuard {
     const { raft } = this.#options;
     const peer = this.#note(message.from, text);
     const relation = this.#relationTo(message.from, peer);
-    if (message.type === "heartbeat" && (relation === "other" || message.term >= raft.term) && this.#leadsAsOnlyVoter()) {
+    if (isFromLeader(message) && (relation === "other" || message.term >= raft.term) && excludesLeader(this.#options, message)) {
       this.#onForked(message.from);
       return undefined;
     }
@@ -157,6 +158,8 @@ export class HistoryGuard {
     }
     if (relation === "undecided" && !this.#admitsUndecided(message, peer?.stamp?.history)) return undefined;
     if (message.term < raft.term || !raft.hears(message)) return message;
+    // Raft ignores a second leader of its term, whose claims prove nothing about this member's log.
+    if (message.term === raft.term && raft.leader !== NO_MEMBER && raft.leader !== message.from) return message;
     const conflict = firstConflict(raft.log, message, raft.log.committed);
     if (conflict !== undefined) {
       this.#stop(
@@ -264,20 +267,9 @@ export class HistoryGuard {
     this.#options.onStateLost(reason);
   }
 
-  #leadsAsOnlyVoter(): boolean {
-    const { isLeader, state, memberId } = this.#options;
-    return (
-      isLeader() &&
-      state()
-        .membership.voters()
-        .every(({ id }) => id === memberId)
-    );
-  }
-
   /**
-   * Within one history, no other member can lead in the only voter's term or a later one without
-   * its vote. So this member was wiped, restored or rolled back after its cluster had grown. It
-   * needs no peer to serve clients, so it would serve again after each restart until it is dialled.
+   * This member was wiped, restored or rolled back after its cluster had grown. It needs no peer to
+   * serve clients, so it would serve again after each restart until it is dialled.
    */
   #onForked(leader: MemberId): void {
     const finding =
@@ -335,6 +327,10 @@ function isBlank(history: HistoryIdentity | undefined): boolean {
 /** Restored from a backup, and nothing is committed since. */
 function isRestored(history: HistoryIdentity | undefined): boolean {
   return history?.settled === false && history.origin !== EMPTY_ORIGIN;
+}
+
+function isFromLeader({ type }: Message): boolean {
+  return type === "heartbeat" || type === "append-request" || type === "snapshot";
 }
 
 function isFromFollower({ type }: Message): boolean {
