@@ -38,16 +38,17 @@ interface Options {
   readonly compacted?: number;
   readonly own?: HistoryIdentity;
   /** What the applied state has as the peer's role. */
-  readonly peer?: "voter" | "learner" | "demoted" | "unknown";
+  readonly peer?: "voter" | "learner" | "demoted" | "removed" | "unknown";
   readonly isLeader?: boolean;
 }
 
 function membershipWith(peer: Options["peer"]): Membership {
   const membership = new Membership({ learnersMax: 1 });
-  const batch = { put: () => undefined } as unknown as BackendBatch;
+  const batch = { put: () => undefined, delete: () => undefined } as unknown as BackendBatch;
   for (const id of peer === "unknown" ? [SELF] : [SELF, PEER]) {
     const member = { id, name: "", peerUrls: [], clientUrls: [], isLearner: id === PEER && peer === "learner" };
     membership.apply({ action: "add", member, requestId: 0n }, batch);
+    if (id === PEER && peer === "removed") membership.apply({ action: "remove", member, requestId: 0n }, batch);
   }
   membership.follow({ ...EMPTY_CONF, learners: peer === "demoted" || peer === "learner" ? [PEER] : [] });
   return membership;
@@ -195,6 +196,7 @@ describe("the only voter", () => {
     ["of an earlier term", ENTRIES, { commit: 3, term: 4, peer: "unknown" }],
     ["while it has a configuration change to apply", [...ENTRIES, CONF_CHANGE], { commit: 3, term: 2, peer: "learner" }],
     ["from a leader that has yet to apply its own demotion", ENTRIES, { commit: 3, term: 3, peer: "demoted" }],
+    ["from a leader that has removed itself", ENTRIES, { commit: 3, term: 3, peer: "removed" }],
     ["while it receives the founding entries", [], { commit: 1, term: 1, peer: "unknown" }],
   ])("admits a heartbeat %s", (_, entries, options) => {
     const { admit, events } = follower(entries, options);

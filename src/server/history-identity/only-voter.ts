@@ -29,8 +29,8 @@ export function excludesLeader({ memberId, raft, isLeader, state }: OwnData, { f
   if (isLeader()) return true;
   // The membership is incomplete while a member heals or receives the founding entries.
   if (raft.quarantined || appliedTerm <= FOUNDING_TERM) return false;
-  // A leader keeps leading until it has applied its own demotion.
-  if (term === raft.term && membership.isDemoted(from)) return false;
+  // A leader that gives up its vote keeps leading for a while, and its snapshot may be under way.
+  if (term === raft.term && (membership.isDemoted(from) || membership.isRemoved(from))) return false;
   return !mayChangeConfAfter(raft.log, appliedIndex);
 }
 
