@@ -38,14 +38,14 @@ interface Options {
   readonly compacted?: number;
   readonly own?: HistoryIdentity;
   /** What the applied state has as the peer's role. */
-  readonly peer?: "voter" | "learner" | "demoted" | "removed" | "unknown";
+  readonly peer?: "voter" | "learner" | "demoted" | "removed" | "unknown" | "alone";
   readonly isLeader?: boolean;
 }
 
 function membershipWith(peer: Options["peer"]): Membership {
   const membership = new Membership({ learnersMax: 1 });
   const batch = { put: () => undefined, delete: () => undefined } as unknown as BackendBatch;
-  for (const id of peer === "unknown" ? [SELF] : [SELF, PEER]) {
+  for (const id of peer === "unknown" ? [SELF] : peer === "alone" ? [PEER] : [SELF, PEER]) {
     const member = { id, name: "", peerUrls: [], clientUrls: [], isLearner: id === PEER && peer === "learner" };
     membership.apply({ action: "add", member, requestId: 0n }, batch);
     if (id === PEER && peer === "removed") membership.apply({ action: "remove", member, requestId: 0n }, batch);
@@ -84,7 +84,7 @@ function follower(entries: readonly Entry[], options: Options) {
     onError: (error) => events.push(String(error)),
   });
   const admit = (message: Message, stamp?: Stamp): Message | undefined => guard.admit(message, stamp && JSON.stringify(stamp));
-  return { guard, admit, events, storage, raft };
+  return { guard, admit, events, storage, raft, state };
 }
 
 describe("before the first request is committed", () => {
@@ -209,6 +209,47 @@ describe("the only voter", () => {
     raft.enterQuarantine();
     admit(heartbeat(3, 0));
     expect(events).toEqual([]);
+  });
+});
+
+describe("a majority of another history", () => {
+  const OWN = history(mark(3, 2, 7), true);
+  const FROM_LEADER = { ...heartbeat(2, 0), from: 3n as MemberId };
+  const outnumbered = () => {
+    const member = follower([entry(2, 2), entry(3, 2, 7)], { commit: 3, term: 2, own: OWN, peer: "alone" });
+    member.admit(heartbeat(2, 0), { history: history(mark(3, 2, 8), true) });
+    return member;
+  };
+
+  test("stops a member only after it has applied the committed entries", () => {
+    const { guard, events, state } = outnumbered();
+    state.appliedIndex = 1;
+    guard.tick();
+    expect(events).toEqual([]);
+    state.appliedIndex = 3;
+    guard.tick();
+    expect(events).toEqual(["other-history"]);
+  });
+
+  test("stops a member only after it has lost the leader of its own history", () => {
+    const { guard, admit, events, raft } = outnumbered();
+    raft.step(admit(FROM_LEADER, { history: OWN }) as Message);
+    guard.tick();
+    expect(events).toEqual([]);
+    while (raft.leader !== NO_MEMBER) raft.tick();
+    guard.tick();
+    expect(events).toEqual(["other-history"]);
+  });
+
+  test.each<[string, Stamp | undefined]>([
+    ["states no history", undefined],
+    ["has returned with another history", { history: history(mark(3, 2, 8), true) }],
+  ])("stops a member whose leader %s", (_, stamp) => {
+    const { guard, admit, events, raft } = outnumbered();
+    raft.step(admit(FROM_LEADER, { history: OWN }) as Message);
+    admit(FROM_LEADER, stamp);
+    guard.tick();
+    expect(events).toEqual(["other-history"]);
   });
 });
 

@@ -297,7 +297,8 @@ export class HistoryGuard {
     const voters = state().membership.voters();
     const against = voters.filter(({ id }) => foreign.includes(id)).length;
     // In a tie neither side has a quorum, and the side that has served clients stays.
-    if (2 * against > voters.length || (against > 0 && 2 * against === voters.length && own?.settled === false)) {
+    const isOutnumbered = 2 * against > voters.length || (against > 0 && 2 * against === voters.length && own?.settled === false);
+    if (isOutnumbered && !this.#mayLearnNewerVoters(foreign)) {
       this.#stop(
         `${against} of ${voters.length} voters have another history than this member's ${historyIdentityText(own)} (${foreign.map(named).join(", ")})`,
       );
@@ -312,6 +313,16 @@ export class HistoryGuard {
         "ignoring a member that has another history; it was restored, founded again or rolled back separately",
       );
     }
+  }
+
+  /**
+   * A member that replays its log or catches up passes through former memberships, in which one peer
+   * can be a majority. Its leader knows the current voters, and stops if it is outnumbered.
+   */
+  #mayLearnNewerVoters(foreign: readonly MemberId[]): boolean {
+    const { raft, state } = this.#options;
+    if (state().appliedIndex < raft.log.committed) return true;
+    return this.#peers.get(raft.leader)?.stamp?.history !== undefined && !foreign.includes(raft.leader);
   }
 
   #stop(finding: string): void {
