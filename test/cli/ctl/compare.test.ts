@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { startEtcd } from "../../../src/embed/start-etcd.ts";
+import { memberIdOf } from "../../../src/server/config/ids.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING, OracleEtcd } from "../../support/oracle-etcd.ts";
 import { type Answer, answersOf, ourTool, programTool, type ToolRun } from "./answers.ts";
@@ -39,9 +40,20 @@ function hasDebianTool(): boolean {
   return status === 0 && stdout.startsWith(`etcdctl version: ${DEBIAN_VERSION}\n`);
 }
 
+/**
+ * One peer URL in sixteen gives a member ID with a leading zero, which narrows the tables. The
+ * recordings have the usual width, so this makes every run cover both.
+ */
+async function portsOfShortId(): Promise<number> {
+  for (;;) {
+    const port = await freePorts(2);
+    if (memberIdOf([`http://127.0.0.1:${port + 1}`], "etcd-cluster").toString(16).length < 16) return port;
+  }
+}
+
 /** The answers of one tool to a fresh member of ours. */
 async function answersOfOurServer(run: ToolRun): Promise<Answer[]> {
-  const port = await freePorts(2);
+  const port = await portsOfShortId();
   const url = `http://127.0.0.1:${port}`;
   const peer = `http://127.0.0.1:${port + 1}`;
   const server = await startEtcd({

@@ -119,6 +119,8 @@ export function runProgram(program: string, words: readonly string[], options: R
  * narrower than others.
  */
 const NARROW_IDS = /┌─{15,17}(┬[^\n]*\n)│ +ID +(│[^\n]*\n)├─{15,17}(┼[^└]*)└─{15,17}/g;
+/** The same table as etcdctl 3.4 draws it. */
+const NARROW_ASCII_IDS = /^\+-{15,17}(\+[^\n]*\n)\| +ID +(\|[^\n]*\n)\+-{15,17}(\+[^\n]*\n(?:\|[^\n]*\n)*)\+-{15,17}/gm;
 
 /**
  * Takes out what no two servers or runs have in common: ids, times, sizes, positions in the log,
@@ -146,6 +148,10 @@ export function normalised(text: string, places: Readonly<Record<string, string>
       .replace(NARROW_IDS, (_, first: string, second: string, third: string) => {
         const line = "─".repeat(18);
         return `┌${line}${first}│        ID        ${second}├${line}${third}└${line}`;
+      })
+      .replace(NARROW_ASCII_IDS, (_, first: string, second: string, third: string) => {
+        const line = `+${"-".repeat(18)}`;
+        return `${line}${first}|        ID        ${second}${line}${third}${line}`;
       })
       .replace(/ *\b[0-9a-f]{13,16}\b/g, (id) => (id.startsWith(" ") ? " <id>" : "<id>"))
       .replace(/\b\d{13,20}\b/g, "<id>")
