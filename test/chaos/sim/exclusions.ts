@@ -15,7 +15,7 @@ export const EXCLUSIONS = {
     limit: "The cluster then has no quorum until an operator recovers it. With one or two voters, one such loss is enough.",
   },
   "loss-while-votes-move": {
-    excludes: "Destroying a voter's data while another voter closes, or before an earlier loss has been repaired.",
+    excludes: "Destroying a voter's data while another voter closes, or while the leader replaces an unavailable one.",
     limit: "The leader needs a few seconds to replace a dead voter. A voter that stops for good in that time counts as a second loss.",
   },
   "last-copy-stopped": {

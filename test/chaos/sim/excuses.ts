@@ -30,6 +30,11 @@ export function isStopOfMinority({ message }: Violation): boolean {
   return /^stopped: \w+ ended by itself: history mismatch: \d+ of \d+ voters have another history/.test(message);
 }
 
+/** Whether the voters that can run have elected no leader after the faults. */
+export function isMissingLeader({ message }: Violation): boolean {
+  return message.startsWith("J11: a healed majority has no leader");
+}
+
 /**
  * Whether a disk fault can have caused the error. Only damaged data can break an invariant, and
  * nothing explains a programming error.
