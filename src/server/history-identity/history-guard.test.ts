@@ -73,8 +73,10 @@ function follower(entries: readonly Entry[], options: Options) {
   );
   const state = { membership: membershipWith(peer), appliedIndex: commit, appliedTerm: storage.term(commit) ?? 0 };
   const events: string[] = [];
+  const time = { nowMs: 0 };
+  const clock = { ...systemClock(), monotonicMs: () => time.nowMs };
   const guard = new HistoryGuard({
-    ...{ clock: systemClock(), logger: silentLogger, random, memberId: SELF, raft, historyIdentity: own },
+    ...{ clock, electionMs: 1000, logger: silentLogger, random, memberId: SELF, raft, historyIdentity: own },
     save: () => undefined,
     saveFork: () => undefined,
     isLeader: () => isLeader,
@@ -84,7 +86,7 @@ function follower(entries: readonly Entry[], options: Options) {
     onError: (error) => events.push(String(error)),
   });
   const admit = (message: Message, stamp?: Stamp): Message | undefined => guard.admit(message, stamp && JSON.stringify(stamp));
-  return { guard, admit, events, storage, raft, state };
+  return { guard, admit, events, storage, raft, state, time };
 }
 
 describe("before the first request is committed", () => {
@@ -214,42 +216,48 @@ describe("the only voter", () => {
 
 describe("a majority of another history", () => {
   const OWN = history(mark(3, 2, 7), true);
+  const OTHER = history(mark(3, 2, 8), true);
   const FROM_LEADER = { ...heartbeat(2, 0), from: 3n as MemberId };
-  const outnumbered = () => {
-    const member = follower([entry(2, 2), entry(3, 2, 7)], { commit: 3, term: 2, own: OWN, peer: "alone" });
-    member.admit(heartbeat(2, 0), { history: history(mark(3, 2, 8), true) });
-    return member;
-  };
 
-  test("stops a member only after it has applied the committed entries", () => {
-    const { guard, events, state } = outnumbered();
-    state.appliedIndex = 1;
-    guard.tick();
-    expect(events).toEqual([]);
-    state.appliedIndex = 3;
-    guard.tick();
-    expect(events).toEqual(["other-history"]);
+  function outnumbered() {
+    const member = follower([entry(2, 2), entry(3, 2, 7)], { commit: 3, term: 2, own: OWN, peer: "alone" });
+    member.admit(heartbeat(2, 0), { history: OTHER });
+    const isStoppedAt = (nowMs: number): boolean => {
+      member.time.nowMs = nowMs;
+      member.guard.tick();
+      return member.events.includes("other-history");
+    };
+    return { ...member, isStoppedAt };
+  }
+
+  test("stops a member three election timeouts after its start", () => {
+    expect([2999, 3000].map(outnumbered().isStoppedAt)).toEqual([false, true]);
   });
 
-  test("stops a member only after it has lost the leader of its own history", () => {
-    const { guard, admit, events, raft } = outnumbered();
+  test("stops a member only after it has applied the committed entries", () => {
+    const { state, isStoppedAt } = outnumbered();
+    state.appliedIndex = 1;
+    expect(isStoppedAt(10_000)).toBe(false);
+    state.appliedIndex = 3;
+    expect([12_999, 13_000].map(isStoppedAt)).toEqual([false, true]);
+  });
+
+  test("stops a member only after it has lost the leader of its own history, and no other has come", () => {
+    const { admit, raft, isStoppedAt } = outnumbered();
     raft.step(admit(FROM_LEADER, { history: OWN }) as Message);
-    guard.tick();
-    expect(events).toEqual([]);
+    expect(isStoppedAt(10_000)).toBe(false);
     while (raft.leader !== NO_MEMBER) raft.tick();
-    guard.tick();
-    expect(events).toEqual(["other-history"]);
+    expect([12_999, 13_000].map(isStoppedAt)).toEqual([false, true]);
   });
 
   test.each<[string, Stamp | undefined]>([
     ["states no history", undefined],
-    ["has returned with another history", { history: history(mark(3, 2, 8), true) }],
+    ["has returned with another history", { history: OTHER }],
   ])("stops a member whose leader %s", (_, stamp) => {
-    const { guard, admit, events, raft } = outnumbered();
+    const { admit, raft, isStoppedAt } = outnumbered();
     raft.step(admit(FROM_LEADER, { history: OWN }) as Message);
     admit(FROM_LEADER, stamp);
-    guard.tick();
-    expect(events).toEqual(["other-history"]);
+    expect(isStoppedAt(3000)).toBe(true);
   });
 });
 

@@ -32,6 +32,7 @@ export interface HistoryGuardOptions extends Omit<OwnIdentityOptions, "log"> {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly memberId: MemberId;
+  readonly electionMs: number;
   readonly raft: Pick<RawNode, "log" | "term" | "leader" | "hears" | "quarantined">;
   isLeader(): boolean;
   state(): Pick<State, "membership" | "appliedIndex" | "appliedTerm">;
@@ -69,6 +70,8 @@ const REPORT_MS = 10_000;
  * one.
  */
 const OTHER_LEADER_MS = 10_000;
+/** In election timeouts. A healthy cluster elects a leader and reaches its members in this time. */
+const LEADER_WITHIN = 3;
 
 export class HistoryGuard {
   readonly #options: HistoryGuardOptions;
@@ -79,11 +82,14 @@ export class HistoryGuard {
   #reportedMs = Number.NEGATIVE_INFINITY;
   /** The newest leader of another history, and when its first heartbeat came. */
   #otherLeader: { readonly term: Term; readonly sinceMs: number } | undefined;
+  /** The start, or the last time at which this member could have learned of newer voters. */
+  #learningMs: number;
 
   constructor(options: HistoryGuardOptions) {
     this.#options = options;
     this.#own = new OwnIdentity({ ...options, log: options.raft.log });
     this.#rollback = new RollbackDetector(options.raft.log);
+    this.#learningMs = options.clock.monotonicMs();
     this.#own.onApplied(options.state().appliedIndex);
   }
 
@@ -203,6 +209,7 @@ export class HistoryGuard {
       // A peer without any data heals or stops by itself.
       if (this.#relationTo(id, peer) === "other" && !isBlank(peer.stamp?.history)) foreign.push(id);
     }
+    if (this.#mayLearnNewerVoters(foreign)) this.#learningMs = this.#options.clock.monotonicMs();
     if (foreign.length > 0) this.#onOtherHistories(foreign);
   }
 
@@ -291,14 +298,14 @@ export class HistoryGuard {
   }
 
   #onOtherHistories(foreign: readonly MemberId[]): void {
-    const { clock, logger, state } = this.#options;
+    const { clock, electionMs, logger, state } = this.#options;
     const own = this.#own.current;
     const named = (id: MemberId): string => `${hexId(id)} has ${historyIdentityText(this.#peers.get(id)?.stamp?.history)}`;
     const voters = state().membership.voters();
     const against = voters.filter(({ id }) => foreign.includes(id)).length;
     // In a tie neither side has a quorum, and the side that has served clients stays.
     const isOutnumbered = 2 * against > voters.length || (against > 0 && 2 * against === voters.length && own?.settled === false);
-    if (isOutnumbered && !this.#mayLearnNewerVoters(foreign)) {
+    if (isOutnumbered && clock.monotonicMs() - this.#learningMs >= LEADER_WITHIN * electionMs) {
       this.#stop(
         `${against} of ${voters.length} voters have another history than this member's ${historyIdentityText(own)} (${foreign.map(named).join(", ")})`,
       );

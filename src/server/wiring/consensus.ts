@@ -37,6 +37,7 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     random: deps.random,
     logger,
     memberId: booted.memberId,
+    electionMs: config.electionMs,
     raft,
     historyIdentity: booted.historyIdentity,
     save: (history) => booted.identity?.setHistoryIdentity(history),

@@ -6,9 +6,7 @@ import { DiskError } from "../../support/model-disk.ts";
 import { isExplainedByDisk } from "./excuses.ts";
 import type { Machine } from "./machine.ts";
 import { makePlan } from "./plan.ts";
-import { Recovery } from "./recovery.ts";
 import { type RunReport, runPlan } from "./run.ts";
-import { Violation } from "./violation.ts";
 import type { World } from "./world.ts";
 
 type Step = (world: World) => void;
@@ -97,40 +95,6 @@ describe("a rollback to another history identity", () => {
     expect((await run(rollBack(0, "old"), stop)).violation?.check).toBe("stopped");
     expect((await run(rollBack(1, "new"), stop)).violation?.check).toBe("stopped");
     expect((await run(rollBack(1, "old"), (world) => world.violate("stopped", "unrelated"))).violation?.check).toBe("stopped");
-  });
-});
-
-describe("a voter that is lost after a demotion has left two", () => {
-  const NO_LEADER = new Violation("J11", "a healed majority has no leader after 1 ms");
-  const DEMOTION = { type: "append-request", entries: [{ type: "conf-change", term: 2, index: 1 }] } as unknown as Message;
-
-  /** `atDemotion` is the state of the second voter when the leader sends the demotion. */
-  function excuseOf(violation: Violation, atDemotion: object, damaged = true): string | undefined {
-    const [leader, voter] = [1n, 2n].map((memberId) => ({ memberId, server: {} }) as Machine) as [Machine, Machine];
-    const confs = [
-      [1n, 2n, 3n],
-      [1n, 2n],
-    ].map((voters, index) => ({ index, conf: { voters } }));
-    const recovery = new Recovery({
-      plan: { joinFounders: 1 },
-      machines: [leader, Object.assign(voter, atDemotion, { damaged })],
-      byMember: new Map([leader, voter].map((one) => [one.memberId, one])),
-      oracle: { confs, log: [{ term: 2 }] },
-      nameOf: String,
-    } as unknown as World);
-    recovery.sent(DEMOTION, leader, voter);
-    return recovery.excuseFor(violation);
-  }
-
-  it("excuses a missing leader, if the voter was running at the demotion", () => {
-    expect(excuseOf(NO_LEADER, {})).toContain("2 lost its data");
-  });
-
-  it("excuses nothing otherwise", () => {
-    expect(excuseOf(NO_LEADER, { server: undefined })).toBeUndefined();
-    expect(excuseOf(NO_LEADER, { isQuarantined: true })).toBeUndefined();
-    expect(excuseOf(NO_LEADER, {}, false)).toBeUndefined();
-    expect(excuseOf(new Violation("J11", "unrelated"), {})).toBeUndefined();
   });
 });
 

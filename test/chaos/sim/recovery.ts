@@ -8,11 +8,11 @@
  * - O4: a member whose data is intact never enters quarantine.
  * - O5: a wiped member acknowledges entries only after a quarantine.
  */
-import type { LogIndex, MemberId, Term } from "../../../src/base/ids.ts";
-import type { Entry, Message } from "../../../src/raft/index.ts";
+import type { MemberId } from "../../../src/base/ids.ts";
+import type { Message } from "../../../src/raft/index.ts";
 import type { WalContents } from "../../../src/wal/index.ts";
 import type { DataLossFault } from "./data-loss-faults.ts";
-import { isExplainedByRollback, isMissingLeader, isStopOfMinority } from "./excuses.ts";
+import { isExplainedByRollback, isStopOfMinority } from "./excuses.ts";
 import { ForgottenPromises } from "./forgotten-promises.ts";
 import type { Life, Machine } from "./machine.ts";
 import type { Violation } from "./violation.ts";
@@ -40,8 +40,6 @@ export class Recovery {
   readonly #losses = new Map<Machine, Loss>();
   readonly #histories = new Map<Machine, number>();
   #lastHistory = ORIGINAL;
-  /** The members that were running outside of quarantine when a leader first sent each change. */
-  readonly #runningAtChange = new Map<`${Term}/${LogIndex}`, Set<MemberId | undefined>>();
 
   constructor(world: World) {
     this.#world = world;
@@ -77,7 +75,7 @@ export class Recovery {
   /** Describes the broken promise that explains the violation, if one does. */
   excuseFor(violation: Violation): string | undefined {
     for (const [excuse, explains] of this.#excuses) if (explains(violation)) return excuse;
-    return isMissingLeader(violation) ? this.#lossWhileVoteMoved() : undefined;
+    return undefined;
   }
 
   hasLostData(machine: Machine): boolean {
@@ -113,7 +111,6 @@ export class Recovery {
   }
 
   sent(message: Message, from: Machine, to: Machine): void {
-    if (message.type === "append-request" && this.#world.plan.joinFounders !== undefined) this.#noteChanges(message.entries);
     if (this.#losses.size === 0) return;
     const breach = from.server === undefined ? undefined : this.#losses.get(from)?.promises?.breachIn(message, from.server);
     if (breach !== undefined) this.#excuse(message.from, breach, !message.type.startsWith("vote-"));
@@ -146,31 +143,6 @@ export class Recovery {
       const loss = this.#losses.get(machine);
       return loss !== undefined && loss.stops < STOPS_TO_GIVE_UP && machine.server?.appliedIndex !== oracle.log.length;
     });
-  }
-
-  #noteChanges(entries: readonly Entry[]): void {
-    for (const { type, term, index } of entries) {
-      if (type !== "conf-change" || this.#runningAtChange.has(`${term}/${index}`)) continue;
-      const running = this.#world.machines.filter((one) => one.server !== undefined && !one.isQuarantined);
-      this.#runningAtChange.set(`${term}/${index}`, new Set(running.map(({ memberId }) => memberId)));
-    }
-  }
-
-  /**
-   * See "loss-while-votes-move" in exclusions.ts. A flipped bit shows only when it is read, so
-   * `mayDamage` cannot keep it away from a demotion. A leader that leaves two voters, of which one
-   * is already down or healing, has no excuse.
-   */
-  #lossWhileVoteMoved(): string | undefined {
-    const { oracle, byMember } = this.#world;
-    const since = oracle.confs.findLastIndex(({ conf }) => conf.voters.length !== 2);
-    const demotion = oracle.confs[since + 1];
-    if (demotion === undefined || oracle.confs[since]?.conf.voters.length !== 3) return undefined;
-    const running = this.#runningAtChange.get(`${oracle.log[demotion.index - 1]?.term as Term}/${demotion.index}`);
-    const { voters } = demotion.conf;
-    const lost = voters.find((id) => byMember.get(id)?.damaged === true);
-    if (lost === undefined || !voters.every((id) => running?.has(id))) return undefined;
-    return `${this.#world.nameOf(lost)} lost its data after the leader had begun to move another voter's vote`;
   }
 
   /** An etcd leader cannot tell a member that it has run before. */
