@@ -12,10 +12,11 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import type { Message } from "../../../src/raft/index.ts";
 import type { WalContents } from "../../../src/wal/index.ts";
 import type { DataLossFault } from "./data-loss-faults.ts";
-import { isExplainedByRollback, isStopOfMinority } from "./excuses.ts";
+import { isExplainedByRollback, isMissingLeader, isStopOfMinority } from "./excuses.ts";
 import { ForgottenPromises } from "./forgotten-promises.ts";
 import type { Life, Machine } from "./machine.ts";
 import type { Violation } from "./violation.ts";
+import { VoteMoves } from "./vote-moves.ts";
 import type { World } from "./world.ts";
 
 interface Loss {
@@ -37,17 +38,20 @@ export class Recovery {
   /** The promises that rolled-back members broke unknowingly, by their description. */
   readonly #excuses = new Map<string, (violation: Violation) => boolean>();
   readonly #world: World;
+  readonly #voteMoves: VoteMoves;
   readonly #losses = new Map<Machine, Loss>();
   readonly #histories = new Map<Machine, number>();
   #lastHistory = ORIGINAL;
 
   constructor(world: World) {
     this.#world = world;
+    this.#voteMoves = new VoteMoves(world);
   }
 
   /** `former` is the log that a rollback has replaced. */
   lost(machine: Machine, kind: Loss["kind"], former?: WalContents): void {
     machine.damaged = true;
+    this.#voteMoves.failed(machine);
     this.#losses.set(machine, { kind, promises: former === undefined ? undefined : new ForgottenPromises(former), stops: 0 });
     if (kind === "restore") this.#beginHistory(machine);
     else if (kind !== "roll-back") this.#histories.set(machine, NONE);
@@ -72,10 +76,10 @@ export class Recovery {
     this.#histories.delete(machine);
   }
 
-  /** Describes the broken promise that explains the violation, if one does. */
+  /** Describes the broken promise or the loss that explains the violation, if one does. */
   excuseFor(violation: Violation): string | undefined {
     for (const [excuse, explains] of this.#excuses) if (explains(violation)) return excuse;
-    return undefined;
+    return isMissingLeader(violation) ? this.#voteMoves.describeLoss() : undefined;
   }
 
   hasLostData(machine: Machine): boolean {
@@ -111,6 +115,7 @@ export class Recovery {
   }
 
   sent(message: Message, from: Machine, to: Machine): void {
+    if (message.type === "append-request") this.#voteMoves.sent(message.entries);
     if (this.#losses.size === 0) return;
     const breach = from.server === undefined ? undefined : this.#losses.get(from)?.promises?.breachIn(message, from.server);
     if (breach !== undefined) this.#excuse(message.from, breach, !message.type.startsWith("vote-"));
@@ -127,6 +132,7 @@ export class Recovery {
 
   /** The member has stopped by itself, or has not started. */
   stopped(machine: Machine, isInvariant: boolean, message: string): void {
+    this.#voteMoves.failed(machine);
     const loss = this.#losses.get(machine);
     if (loss === undefined) return;
     loss.stops += 1;
