@@ -179,6 +179,8 @@ describe("requests that were held back", () => {
     const atWork: RawCall[] = [];
     let working = false;
     await using server = await testTransport(make, {
+      // The limit also rises with time, so a slow machine would begin more.
+      clock: new ManualClock(),
       onEnded: (call) => {
         if (working) atWork.push(call);
         else call.call.respond(grpcFrame(Buffer.alloc(size)), true);
@@ -195,18 +197,15 @@ describe("requests that were held back", () => {
     working = true;
     client.windowUpdate(0, 0x7fffffff - 65_535);
     await eventually(() => atWork.length > 0);
-    await new Promise((resolve) => setImmediate(resolve));
-    expect(atWork.length).toBeLessThanOrEqual(8);
-    // Each answer lets others begin, and all get theirs.
-    let most = 0;
+    await settle();
+    // Each response starts one call, or two if the client has read the earlier ones by then.
     for (let answered = 0; answered < 200 - begun; answered++) {
       await eventually(() => atWork.length > 0);
-      most = Math.max(most, atWork.length);
+      expect(atWork.length).toBeLessThanOrEqual(4 + answered);
       (atWork.shift() as RawCall).call.respond(grpcFrame(Buffer.alloc(size)), true);
     }
     for (const id of ids) expect((await client.finished(id)).status).toBe("0");
     expect(server.budget.used).toBe(0);
-    expect(most).toBeLessThan(60);
   });
 
   it("do not wait for each other when they wait for something else", async () => {
