@@ -7,6 +7,7 @@ import type { WatchCreateRequest, WatchResponsePart } from "../api/index.ts";
 import type { PoolAccount } from "../base/async/byte-pool.contract.ts";
 import type { Revision } from "../base/ids.ts";
 import type { ManyEvents, MvccEvent, MvccStoreInterface } from "../mvcc/index.ts";
+import type { BatchingThreshold } from "./batching-threshold.ts";
 import type { Taps } from "./taps.ts";
 
 export type WatchSource = Pick<
@@ -43,6 +44,8 @@ export interface WatchHubOptions {
    * the store. Default: no limit.
    */
   readonly revisionBytesMax?: number | undefined;
+  /** Without it, a watcher's unread revisions always share a response. */
+  readonly batching?: Pick<BatchingThreshold, "shouldBatch"> | undefined;
   /** Resolves in a later event-loop iteration. */
   readonly yieldNow: () => Promise<void>;
   /** Resolves after a few milliseconds. Without it, catching up is never throttled. */

@@ -352,12 +352,13 @@ export class WatchHub implements WatchHubInterface {
   }
 
   #makeHost(): StreamHost {
-    const { streamBytesMax, fragmentBytes, watchersPerStreamMax } = this.#options;
+    const { streamBytesMax, fragmentBytes, watchersPerStreamMax, batching } = this.#options;
     return {
       streamBytesMax,
       fragmentBytes,
       watchersPerStreamMax,
       isFull: () => this.#watchers.bytes >= (this.#options.watcherBytesMax ?? Number.POSITIVE_INFINITY),
+      shouldBatch: (revision) => batching?.shouldBatch(revision) ?? true,
       notified: () => this.#state.notified,
       isHandingOut: () => this.#isHandingOut,
       askLater: (stream) => this.#progressAsked.add(stream),

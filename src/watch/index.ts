@@ -1,4 +1,5 @@
 /** Watches: the hub, which the applier feeds, and the client streams. */
+export { BatchingThreshold } from "./batching-threshold.ts";
 export type { WatchHubInterface, WatchHubOptions, WatchSource, WatchStreamInterface } from "./hub.contract.ts";
 export { WatchHub } from "./hub.ts";
 export { WatchReader } from "./reader.ts";

@@ -22,8 +22,8 @@ import { Watcher, WatchOption } from "./watcher.ts";
  */
 const RESPONSE_BYTES = 96;
 /**
- * Unread events of several revisions are merged into one response per watcher, up to about this
- * size. A message costs the client more than an event does.
+ * Under load, unread events of several revisions are merged into one response per watcher, up to
+ * about this size. A message costs the client more than an event does.
  */
 const JOINED_BYTES_MAX = 16 * 1024;
 /** At this many unread control responses, the stream signals its owner to stop reading requests. */
@@ -50,6 +50,8 @@ export interface StreamHost {
   readonly watchersPerStreamMax: number;
   /** True if the watchers of all streams have used up their memory. */
   isFull(): boolean;
+  /** As `BatchingThreshold.shouldBatch`. */
+  shouldBatch(revision: Revision): boolean;
   /** The last notified revision: everything up to it was queued for the synced watchers. */
   notified(): Revision;
   /**
@@ -318,7 +320,8 @@ export class WatchStream implements WatchStreamInterface {
       return;
     }
     this.#beginEvents(watcher, events.length);
-    if (watcher.answer >= this.#openFrom && this.#extend(watcher.answer - this.#before, header, selection)) return;
+    const batches = watcher.answer >= this.#openFrom && this.#host.shouldBatch(header.revision);
+    if (batches && this.#extend(watcher.answer - this.#before, header, selection)) return;
     watcher.answer = this.#before + this.#queue.length;
     this.#push(new EventsAnswer(watcher.id, header, selection), RESPONSE_BYTES + bytes);
   }

@@ -51,12 +51,11 @@ class ScriptedCluster {
   }
 }
 
-it("detaching a slow watcher does not detach watchers that have caught up meanwhile", async () => {
-  const cluster = new ScriptedCluster();
+function proxyOf(cluster: ScriptedCluster, limits: { streamBytesMax?: number } = {}) {
   const reads = { header: api.ResponseHeader.create({ revision: 10 }), saw: () => undefined, sawRevision: () => undefined };
   const { service, close } = createWatchProxy({
     ...{ upstream: cluster, namespace: new Namespace(new Uint8Array(0)), reads, onShared: () => undefined },
-    streamBytesMax: 700,
+    ...limits,
   });
   const watch = async (startRevision: number) => {
     const session = service.watch({});
@@ -64,6 +63,12 @@ it("detaching a slow watcher does not detach watchers that have caught up meanwh
     expect((await session.next())?.[0]?.created).toBe(true);
     return session;
   };
+  return { watch, close: () => close(api.rpcError("server-stopped")) };
+}
+
+it("detaching a slow watcher does not detach watchers that have caught up meanwhile", async () => {
+  const cluster = new ScriptedCluster();
+  const { watch, close } = proxyOf(cluster, { streamBytesMax: 700 });
   await watch(5);
   const quick = await watch(7);
   const [first, second] = cluster.opened as [Opened, Opened];
@@ -79,5 +84,14 @@ it("detaching a slow watcher does not detach watchers that have caught up meanwh
   for (const one of cluster.opened) cluster.tell(one, 11, 11);
   const next = await Promise.race([quick.next(), new Promise<undefined>((resolve) => setImmediate(() => resolve(undefined)))]);
   expect(next?.flatMap(({ events }) => events.map(({ kv }) => kv?.modRevision))).toEqual([11]);
-  close(api.rpcError("server-stopped"));
+  close();
+});
+
+it("under a light load, responses that arrive together stay separate", async () => {
+  const cluster = new ScriptedCluster();
+  const { watch, close } = proxyOf(cluster);
+  const session = await watch(11);
+  for (const revision of [11, 12, 13]) cluster.tell(cluster.opened[0] as Opened, revision, revision);
+  expect((await session.next())?.map(({ events }) => events.map(({ kv }) => kv?.modRevision))).toEqual([[11], [12], [13]]);
+  close();
 });

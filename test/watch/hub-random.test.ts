@@ -28,6 +28,7 @@ class Run {
       fragmentBytes: this.pick([200, 1000, 1 << 20]),
       catchUpRevisionsMax: this.pick([1, 3, 20, 1000]),
       watchersPerStreamMax: this.pick([4, 50]),
+      batching: { shouldBatch: () => seed % 2 === 0 || this.random.below(3) > 0 },
       yieldNow: async () => {
         this.interfere();
       },

@@ -3,6 +3,7 @@ import * as api from "../../api/index.ts";
 import type { Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { CallContext, Services } from "../../server/index.ts";
+import { BatchingThreshold } from "../../watch/batching-threshold.ts";
 import type { Namespace } from "../namespace.ts";
 import type { Reads } from "../reads.ts";
 import type { Upstream } from "../upstream.ts";
@@ -74,6 +75,7 @@ export function createWatchProxy({ upstream, namespace, reads, onShared, streamB
   };
   const parts = {
     clock: upstream.clock,
+    batching: new BatchingThreshold(upstream.clock),
     header: () => reads.header,
     ...{ coalescer, checkAccess, streamBytesMax: streamBytesMax ?? STREAM_BYTES_MAX, fragmentBytes: FRAGMENT_BYTES },
     watchersPerStreamMax: WATCHERS_PER_STREAM_MAX,

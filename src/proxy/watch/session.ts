@@ -10,6 +10,7 @@ import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { CallContext, WatchSession } from "../../server/index.ts";
+import type { BatchingThreshold } from "../../watch/batching-threshold.ts";
 import { WatchReader } from "../../watch/reader.ts";
 import { type StreamHost, WatchStream } from "../../watch/stream.ts";
 import type { Watcher } from "../../watch/watcher.ts";
@@ -21,6 +22,7 @@ import type { WatchCoalescer, WatcherOwner } from "./watch-coalescer.ts";
 export interface SessionParts {
   readonly coalescer: WatchCoalescer;
   readonly clock: Clock;
+  readonly batching: BatchingThreshold;
   /**
    * Checks upstream that the client may read the range, and returns the store's current header.
    * @throws EtcdError
@@ -201,10 +203,11 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
   // -- Responses --
 
   #host(): StreamHost {
-    const { coalescer, streamBytesMax, fragmentBytes, watchersPerStreamMax } = this.#parts;
+    const { coalescer, batching, streamBytesMax, fragmentBytes, watchersPerStreamMax } = this.#parts;
     return {
       ...{ streamBytesMax, fragmentBytes, watchersPerStreamMax },
       isFull: () => false,
+      shouldBatch: (revision) => batching.shouldBatch(revision),
       notified: () => this.#notified,
       isHandingOut: () => false,
       askLater: () => undefined,

@@ -112,7 +112,7 @@ export interface ServerConfig {
   readonly limits?: Partial<ServerLimits> | undefined;
 }
 
-/** Bounds that no flag sets. Their defaults are in `wiring/` and, for the log, in `wal.ts`. */
+/** Bounds that no flag sets. Their defaults are in `wiring/`, or in the module that they limit. */
 export interface ServerLimits {
   readonly walSegmentBytes: number;
   readonly appendBytesMax: number;
@@ -122,6 +122,8 @@ export interface ServerLimits {
   readonly committedBytesMax: number;
   readonly watchStreamBytesMax: number;
   readonly catchUpRevisionsMax: number;
+  /** The rate of additional watch responses above which revisions are batched. */
+  readonly unbatchedResponsesPerSecond: number;
   /** The key index is not saved to disk if the store has fewer keys. */
   readonly savedIndexKeysMin: number;
   /** The apply loop waits while the store has more unwritten bytes than this. */

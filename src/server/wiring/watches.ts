@@ -1,7 +1,7 @@
 /** Builds the watch hub and the task that lets lagging watchers catch up. */
 
 import { MESSAGE_OVERHEAD_BYTES } from "../../base/net/message-limits.ts";
-import { WatchHub } from "../../watch/index.ts";
+import { BatchingThreshold, WatchHub } from "../../watch/index.ts";
 import { WatchCatchUp } from "../background/watch-catch-up.ts";
 import type { Parts, Watches } from "../member/parts.ts";
 
@@ -24,6 +24,7 @@ export function createWatches(member: Parts<"shutdown" | "installer">): Watches 
     watchersPerStreamMax: WATCHERS_PER_STREAM_MAX,
     watcherBytesMax: limits.watcherBytesMax,
     revisionBytesMax: REVISION_BYTES_MAX,
+    batching: new BatchingThreshold(deps.clock, limits.unbatchedResponsesPerSecond),
     yieldNow: () => new Promise<void>((resolve) => deps.defer(resolve)),
     pause: () => new Promise<void>((resolve) => member.timers.after(CATCH_UP_PAUSE_MS, resolve)),
     second: () => new Promise<void>((resolve) => member.timers.after(1000, resolve)),

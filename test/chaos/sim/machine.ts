@@ -417,6 +417,7 @@ export class Machine {
         uncommittedBytesMax: settings.uncommittedBytesMax,
         watchStreamBytesMax: settings.watchStreamBytesMax,
         catchUpRevisionsMax: settings.catchUpRevisionsMax,
+        unbatchedResponsesPerSecond: settings.unbatchedResponsesPerSecond ?? 0,
         savedIndexKeysMin: 4,
         ...(settings.logBytesMax === undefined ? {} : { logBytesMax: settings.logBytesMax }),
         ...(settings.pendingBytesMax === undefined ? {} : { pendingBytesMax: settings.pendingBytesMax }),

@@ -157,6 +157,8 @@ export interface MemberSettings {
   readonly uncommittedBytesMax: number;
   readonly watchStreamBytesMax: number;
   readonly catchUpRevisionsMax: number;
+  /** Default 0: unread revisions always share a response. */
+  readonly unbatchedResponsesPerSecond?: number;
   readonly pendingBytesMax?: number;
   readonly logBytesMax?: number;
 }
@@ -296,7 +298,10 @@ export function makePlan(seed: number, options: PlanOptions = {}): Plan {
   // A quarter of the seeds keep the store in memory, as members without a data directory do.
   const storeSegmentBytes = new Dice(seedFor(seed, 71)).pick([0, 2000, 10_000, 100_000]);
   const logBytesMax = new Dice(seedFor(seed, 72)).pick([0, 0, 0, 4000, 30_000]);
+  // The simulated load rarely exceeds a member's default of 200.
+  const unbatchedResponsesPerSecond = new Dice(seedFor(seed, 73)).pick([0, 0, 3, 200]);
   const settingsBy = (by: Dice): MemberSettings => ({
+    ...(unbatchedResponsesPerSecond === 0 ? {} : { unbatchedResponsesPerSecond }),
     ...(storeSegmentBytes === 0 ? {} : { storeSegmentBytes }),
     ...(logBytesMax === 0 ? {} : { logBytesMax }),
     ...forLoad(makeSettings(by, heartbeatMs, heartbeatMs * electionTicks, reorder), rate),
