@@ -208,6 +208,33 @@ describe("requests that were held back", () => {
     expect(server.budget.used).toBe(0);
   });
 
+  it("run at most four at a time while a large response is unsent", async () => {
+    const atWork: RawCall[] = [];
+    let working = false;
+    await using server = await testTransport(make, {
+      clock: new ManualClock(),
+      onEnded: (call) => {
+        if (working) atWork.push(call);
+        else call.call.respond(grpcFrame(Buffer.alloc(size)), true);
+      },
+    });
+    // A response of `size` fits into a stream's window, and a larger one stays unsent.
+    await using client = new H2Client(server.port, { settings: [[4, size + 100]], autoWindow: false });
+    client.keepFrames = false;
+    for (let i = 0; i < 60; i++) client.call("/a.B/C", Buffer.from("m"));
+    await eventually(() => server.calls.length === 60);
+    await settle();
+    working = true;
+    client.windowUpdate(0, 0x7fffffff - 65_535);
+    await eventually(() => atWork.length === 4);
+    (atWork.shift() as RawCall).call.respond(grpcFrame(Buffer.alloc(2.5 * size)), true);
+    for (let answered = 0; answered < 20; answered++) {
+      (atWork.shift() as RawCall).call.respond(grpcFrame(Buffer.from("r")), true);
+      await eventually(() => atWork.length >= 3);
+      expect(atWork.length).toBe(3);
+    }
+  });
+
   it("do not wait for each other when they wait for something else", async () => {
     const clock = new ManualClock();
     const waiting: RawCall[] = [];
