@@ -1,5 +1,5 @@
 import type { ResponseHeader, WatchResponse } from "../api/index.ts";
-import type { Selection } from "./selection.ts";
+import type { Selection, Selections } from "./selection.ts";
 import type { SharedEvent } from "./watch-event.ts";
 
 /** A queued response with events for one watcher. Later events can be appended until it is read. */
@@ -23,8 +23,8 @@ export class EventsAnswer implements WatchResponse {
   }
 
   /** Appends `next`, which holds events of the later revision in `header`. */
-  extend(header: ResponseHeader, next: Selection): void {
-    const both = this.#selection.with(next);
+  extend(header: ResponseHeader, next: Selection, from: Selections): void {
+    const both = this.#selection.with(next, from);
     this.header = header;
     this.events = both.events;
     this.#selection = both;

@@ -333,14 +333,14 @@ export class WatchHub implements WatchHubInterface {
     for (const watcher of watchers) {
       if (watcher.state !== "synced" || watcher.next > header.revision) continue;
       const selection = selections.of(watcher) ?? selections.select(watcher, this.#previous.lookUpOne);
-      if (selection.events.length > 0) this.#handOut(watcher, header, selection);
+      if (selection.events.length > 0) this.#handOut(watcher, header, selection, selections);
     }
   }
 
-  #handOut(watcher: Watcher, header: ResponseHeader, selection: Selection): void {
+  #handOut(watcher: Watcher, header: ResponseHeader, selection: Selection, from: Selections): void {
     const { stream } = watcher;
     if (stream.hasRoom(selection.bytes)) {
-      stream.pushEvents(watcher, header, selection);
+      stream.pushEvents(watcher, header, selection, from);
       this.#state.eventsTotal += selection.events.length;
       return;
     }

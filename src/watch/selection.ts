@@ -26,9 +26,6 @@ export class Selection {
   bytes: number;
   #uses = 0;
   #wire: Uint8Array | undefined;
-  /** The selection last appended to this one, and the cached concatenation. */
-  #next: Selection | undefined;
-  #both: Selection | undefined;
 
   constructor(events: SharedEvent[]) {
     this.events = events;
@@ -47,11 +44,8 @@ export class Selection {
     for (const event of this.events) event.uses += 1;
   }
 
-  /**
-   * Returns this selection followed by `next`, which has a later revision. Responses that grow in
-   * the same way share the result.
-   */
-  with(next: Selection): Selection {
+  /** Returns this selection followed by `next`, which has a later revision and is one of `from`. */
+  with(next: Selection, from: Selections): Selection {
     if (this.#uses === 1) {
       // No other response uses this selection or ever will. Append in place to avoid a copy per
       // event.
@@ -60,12 +54,9 @@ export class Selection {
       this.bytes += next.bytes;
       return this;
     }
-    if (this.#next !== next || this.#both === undefined) {
-      this.#next = next;
-      this.#both = new Selection(this.events.concat(next.events));
-    }
-    this.#both.use();
-    return this.#both;
+    const both = from.concatenation(this, next);
+    both.use();
+    return both;
   }
 
   /**
@@ -81,11 +72,19 @@ export class Selection {
   }
 }
 
-/** The selections of one list of events, each created when a watcher first needs it. */
+/**
+ * The selections of one list of events, each created when a watcher first needs it. Only the
+ * delivery of those events holds this object.
+ */
 export class Selections {
   readonly #matching: readonly WatchEvent[];
   /** Indexed by the bits in SELECTING_OPTIONS. */
   readonly #made: (Selection | undefined)[] = [undefined, undefined, undefined, undefined, undefined, undefined, undefined, undefined];
+  /**
+   * Keyed by the earlier selection. A selection must not refer to later ones, or one unread response
+   * would retain all later events outside its stream's budget.
+   */
+  #concatenations: Map<Selection, Selection> | undefined;
 
   constructor(matching: readonly WatchEvent[]) {
     this.#matching = matching;
@@ -105,5 +104,19 @@ export class Selections {
     const selection = new Selection(events);
     this.#made[watcher.options & SELECTING_OPTIONS] = selection;
     return selection;
+  }
+
+  /**
+   * Responses that grow in the same way share the result. All watchers that share `earlier` have the
+   * same options, and therefore the same `next`.
+   */
+  concatenation(earlier: Selection, next: Selection): Selection {
+    this.#concatenations ??= new Map();
+    let both = this.#concatenations.get(earlier);
+    if (both === undefined) {
+      both = new Selection(earlier.events.concat(next.events));
+      this.#concatenations.set(earlier, both);
+    }
+    return both;
   }
 }

@@ -12,7 +12,7 @@ import { LargeAnswer } from "./large-answer.ts";
 import { headerOf, isCaughtUp, NO_WATCH_ID, periodEnds, response } from "./progress.ts";
 import { QueueBudget } from "./queue-budget.ts";
 import type { Share } from "./revision-survey.ts";
-import type { Selection } from "./selection.ts";
+import type { Selection, Selections } from "./selection.ts";
 import type { SharedEvent } from "./watch-event.ts";
 import { Watcher, WatchOption } from "./watcher.ts";
 
@@ -311,7 +311,7 @@ export class WatchStream implements WatchStreamInterface {
   }
 
   /** Queues events, complete revisions, for one watcher. `header` and `selection` are kept. */
-  pushEvents(watcher: Watcher, header: ResponseHeader, selection: Selection): void {
+  pushEvents(watcher: Watcher, header: ResponseHeader, selection: Selection, from: Selections): void {
     const { events, bytes } = selection;
     const { fragmentBytes } = this.#host;
     if (isTooLarge(watcher, events, bytes, fragmentBytes)) {
@@ -321,16 +321,16 @@ export class WatchStream implements WatchStreamInterface {
     }
     this.#beginEvents(watcher, events.length);
     const batches = watcher.answer >= this.#openFrom && this.#host.shouldBatch(header.revision);
-    if (batches && this.#extend(watcher.answer - this.#before, header, selection)) return;
+    if (batches && this.#extend(watcher.answer - this.#before, header, selection, from)) return;
     watcher.answer = this.#before + this.#queue.length;
     this.#push(new EventsAnswer(watcher.id, header, selection), RESPONSE_BYTES + bytes);
   }
 
   /** Appends events to a queued response. Returns false if the response would become too large. */
-  #extend(at: number, header: ResponseHeader, selection: Selection): boolean {
+  #extend(at: number, header: ResponseHeader, selection: Selection, from: Selections): boolean {
     const bytes = (this.#sizes[at] as number) + selection.bytes;
     if (bytes > JOINED_BYTES_MAX || bytes >= this.#host.fragmentBytes) return false;
-    (this.#queue[at] as EventsAnswer).extend(header, selection);
+    (this.#queue[at] as EventsAnswer).extend(header, selection, from);
     this.#sizes[at] = bytes;
     this.#budget.add(selection.bytes);
     return true;

@@ -113,7 +113,7 @@ export class Broadcast implements WatchSink {
       const selection = selections.of(watcher) ?? selections.select(watcher, (change) => change.withPrevious ?? change.plain);
       if (selection.events.length === 0) continue;
       if (stream.hasRoom(selection.bytes)) {
-        stream.pushEvents(watcher, header, selection);
+        stream.pushEvents(watcher, header, selection, selections);
       } else {
         watcher.next = Math.max(next, first);
         this.#owner.onFull(watcher);
