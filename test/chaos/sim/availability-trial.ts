@@ -73,6 +73,7 @@ export async function runAvailabilityTrial(
   for (const probe of probes) void probe.renewRevoked();
   await probeFor(forMs);
   const isLedByVictim = victims.some((machine) => machine === world.leader);
+  const writesMayStall = kind === "slow-apply" && isLedByVictim && !leaderCanCompareStores(world, healthy, voters.length);
   const leaderChanges = world.oracle.leaderChanges - leadersBefore;
   world.links.calmDown();
   // A revocation that was decided during the fault may be applied only after it.
@@ -84,7 +85,7 @@ export async function runAvailabilityTrial(
     if (healthy.length === 0) continue;
     for (const call of ["write", "read", ...(probe.lease === undefined ? [] : ["keep-alive" as const])] as const) {
       const outageMs = longestOutage(probe.calls, call, from, from + forMs) - PROBE_INTERVAL * electionMs;
-      if (outageMs <= boundMs) continue;
+      if (outageMs <= boundMs || (call === "write" && writesMayStall)) continue;
       world.violate("A1", `${story}: ${name} completed no ${call} for ${Math.round(outageMs)} ms, more than ${Math.round(boundMs)}`);
     }
   }
@@ -92,6 +93,15 @@ export async function runAvailabilityTrial(
   // Leadership may pass through each victim. An election can be won twice in close succession.
   const changesMax = healthy.length === 0 ? 1 : victims.length + (losesLeader ? 2 : 0);
   if (leaderChanges > changesMax) world.violate("A3", `${story}: ${leaderChanges} leader changes, more than ${changesMax}`);
+}
+
+/**
+ * A leader needs the applied indexes of a quorum of the other voters, and etcd does not report them.
+ * Without them it keeps leading, and drops proposals while too many are unapplied, as etcd does.
+ */
+function leaderCanCompareStores({ plan, leader }: World, healthy: readonly Machine[], voters: number): boolean {
+  const runsHoldfast = ({ index }: Machine): boolean => plan.etcd?.includes(index) !== true;
+  return leader !== undefined && runsHoldfast(leader) && healthy.filter(runsHoldfast).length > voters / 2;
 }
 
 /** The slowest clock of any plan. */
