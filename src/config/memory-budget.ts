@@ -26,6 +26,7 @@ export function memoryBudget(memory: number): MemoryBudget {
       unappliedBytesMax: share(8, 128),
       uncommittedBytesMax: share(4, 64),
       pendingBytesMax: share(16, 64),
+      recentEventsBytesMax: share(32, 8),
       watcherBytesMax: share(4, 2048),
       responseBytesMax: Math.min(MESSAGE_BYTES_MAX, share(2, 2048)),
     },

@@ -12,6 +12,8 @@ export class EventsAnswer implements WatchResponse {
   readonly cancelReason = "";
   readonly fragment = false;
   events: SharedEvent[];
+  /** The event objects that the stream's budget counts for this response. */
+  objectBytes = 0;
   #selection: Selection;
 
   constructor(watchId: bigint, header: ResponseHeader, selection: Selection) {

@@ -60,7 +60,7 @@ describe("recent revisions", () => {
     for (let revision = 5; revision < 30; revision += 1) recent.push(revision, [event(revision, "a")]);
     expect([19, 20, 29, 30].map((revision) => recent.covers(revision))).toEqual([false, true, true, false]);
     expect(recent.batch().events.map((one) => one.revision)).toEqual([20, 21, 22, 23, 24, 25, 26, 27, 28, 29]);
-    recent.push(30, [event(30, "a", "put", 9000)]);
+    recent.push(30, [event(30, "a", "put", 6500)]);
     expect([26, 27, 30].map((revision) => recent.covers(revision))).toEqual([false, true, true]);
     expect(recent.bytes).toBeLessThanOrEqual(10_000);
     recent.push(31, [event(31, "a", "put", 20_000)]);

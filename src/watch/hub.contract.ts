@@ -36,6 +36,8 @@ export interface WatchHubOptions {
   readonly fragmentBytes: number;
   /** Distinct revisions per catch-up response: 1000. */
   readonly catchUpRevisionsMax: number;
+  /** The cache of recent revisions, which also holds at most `catchUpRevisionsMax`. Default: 8 MiB. */
+  readonly recentEventsBytesMax?: number | undefined;
   readonly watchersPerStreamMax: number;
   /** The memory for all watchers, without their events. Default: no limit. */
   readonly watcherBytesMax?: number | undefined;

@@ -32,10 +32,7 @@ import { WatchEvent } from "./watch-event.ts";
 import { type Watcher, WatchOption } from "./watcher.ts";
 import { WatcherSet } from "./watcher-set.ts";
 
-/**
- * The byte limit of the cache of recent revisions, which also holds at most `catchUpRevisionsMax`.
- */
-const RECENT_BYTES = 8 * 1024 * 1024;
+const RECENT_EVENTS_BYTES_MAX = 8 * 1024 * 1024;
 /**
  * The number of revisions cached while no watcher lags. Every garbage collection copies them, which
  * delays all requests.
@@ -70,7 +67,8 @@ export class WatchHub implements WatchHubInterface {
     this.#state = { source: options.source, generation: 0, notified: options.source.revision, eventsTotal: 0 };
     this.#watchers = new WatcherSet(options.onLagging);
     this.#previous = new PreviousValues(this.#state, options);
-    this.#recent = new RecentRevisions(options.catchUpRevisionsMax, RECENT_BYTES, this.#state.notified + 1);
+    const { catchUpRevisionsMax, recentEventsBytesMax = RECENT_EVENTS_BYTES_MAX } = options;
+    this.#recent = new RecentRevisions(catchUpRevisionsMax, recentEventsBytesMax, this.#state.notified + 1);
     this.#large = new LargeRevisions(options, this.#state, this.#watchers, () => this.#flush());
     this.#rounds = new CatchUpRounds(options, {
       state: this.#state,
@@ -339,7 +337,7 @@ export class WatchHub implements WatchHubInterface {
 
   #handOut(watcher: Watcher, header: ResponseHeader, selection: Selection, from: Selections): void {
     const { stream } = watcher;
-    if (stream.hasRoom(selection.bytes)) {
+    if (stream.hasRoomFor(selection)) {
       stream.pushEvents(watcher, header, selection, from);
       this.#state.eventsTotal += selection.events.length;
       return;

@@ -105,6 +105,11 @@ export class WatchStream implements WatchStreamInterface {
    * response reports the stream's progress.
    */
   #openFrom = 0;
+  /**
+   * The last selection that was queued. The stream's other watchers get the same event objects, so
+   * those count once.
+   */
+  #counted: Selection | undefined;
   #controlUnread = 0;
   /** The owner's last `take` returned nothing, so the next response must trigger `onReadable`. */
   #awaited = true;
@@ -206,18 +211,20 @@ export class WatchStream implements WatchStreamInterface {
     }
     const taken: WatchResponse[] = [];
     let bytes = 0;
+    let objectBytes = 0;
     let events = 0;
     for (let at = this.#head; at < this.#queue.length && (taken.length === 0 || bytes < bytesMax); at += 1) {
       const one = this.#queue[at] as WatchResponse | LargeAnswer;
       if (one instanceof LargeAnswer) break;
       bytes += this.#sizes[at] as number;
+      if (one instanceof EventsAnswer) objectBytes += one.objectBytes;
       if (one.events.length === 0) this.#controlUnread -= 1;
       else events += one.events.length;
       taken.push(one);
     }
     if (events > 0) this.#host.countPending(-events);
     if (taken.length === 0) this.#awaited = !this.#closed;
-    else this.#dequeue(taken.length, bytes);
+    else this.#dequeue(taken.length, bytes + objectBytes);
     return taken;
   }
 
@@ -305,9 +312,18 @@ export class WatchStream implements WatchStreamInterface {
     return this.#budget.freeBytes - RESPONSE_BYTES;
   }
 
-  /** Whether a response with that many bytes of events may be queued. */
-  hasRoom(eventBytes: number): boolean {
-    return this.nothingUnread || eventBytes <= this.roomBytes;
+  /** Whether a response with these events may be queued. */
+  hasRoomFor(selection: Selection): boolean {
+    return this.#hasRoom(selection.bytes + this.#objectBytesOf(selection));
+  }
+
+  #hasRoom(bytes: number): boolean {
+    return this.nothingUnread || bytes <= this.roomBytes;
+  }
+
+  /** The objects of a small event take over ten times its encoded size. */
+  #objectBytesOf(selection: Selection): number {
+    return selection === this.#counted ? 0 : selection.events.length * EVENT_OBJECT_BYTES;
   }
 
   /** Queues events, complete revisions, for one watcher. `header` and `selection` are kept. */
@@ -321,9 +337,19 @@ export class WatchStream implements WatchStreamInterface {
     }
     this.#beginEvents(watcher, events.length);
     const batches = watcher.answer >= this.#openFrom && this.#host.shouldBatch(header.revision);
-    if (batches && this.#extend(watcher.answer - this.#before, header, selection, from)) return;
-    watcher.answer = this.#before + this.#queue.length;
-    this.#push(new EventsAnswer(watcher.id, header, selection), RESPONSE_BYTES + bytes);
+    if (!batches || !this.#extend(watcher.answer - this.#before, header, selection, from)) {
+      watcher.answer = this.#before + this.#queue.length;
+      this.#push(new EventsAnswer(watcher.id, header, selection), RESPONSE_BYTES + bytes);
+    }
+    this.#countObjects(this.#queue[watcher.answer - this.#before] as EventsAnswer, selection);
+  }
+
+  #countObjects(answer: EventsAnswer, selection: Selection): void {
+    const bytes = this.#objectBytesOf(selection);
+    if (bytes === 0) return;
+    this.#counted = selection;
+    answer.objectBytes += bytes;
+    this.#budget.add(bytes);
   }
 
   /** Appends events to a queued response. Returns false if the response would become too large. */
@@ -405,7 +431,7 @@ export class WatchStream implements WatchStreamInterface {
    * resuming client would miss that event (catalogue BT1).
    */
   #pushProgress(watchId: bigint, notified: Revision): void {
-    if (!this.hasRoom(0) || this.congested) return;
+    if (!this.#hasRoom(0) || this.congested) return;
     this.#pushControl(response(watchId, headerOf(notified)));
   }
 
@@ -427,6 +453,7 @@ export class WatchStream implements WatchStreamInterface {
     this.#queue = [];
     this.#sizes = [];
     this.#head = 0;
+    this.#counted = undefined;
   }
 
   /**

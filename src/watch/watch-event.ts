@@ -15,6 +15,8 @@ const writer = new Writer();
  * would be a separate allocation for V8 to collect.
  */
 const WIRE_BYTES_MAX = 1024;
+/** The measured heap of a `WatchEvent` with the store's change, besides its keys and values. */
+const CHANGE_OBJECT_BYTES = 800;
 
 /**
  * An event in its API form, shared by all watchers that receive it. If several responses hold it,
@@ -93,6 +95,6 @@ export class WatchEvent {
   /** The approximate memory use. */
   get bytes(): number {
     const { key, value } = this.#change.kv;
-    return 200 + key.length + value.length + (this.#withPrevious?.prevKv?.value.length ?? 0);
+    return CHANGE_OBJECT_BYTES + key.length + value.length + (this.#withPrevious?.prevKv?.value.length ?? 0);
   }
 }

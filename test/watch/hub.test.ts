@@ -415,7 +415,7 @@ describe("compaction", () => {
   });
 
   it("BT3: a watcher that lags and is overtaken is cancelled; the message is not lost behind a full queue, and its position not moved", async () => {
-    const t = new HubHarness({ streamBytesMax: 400, catchUpRevisionsMax: 10 });
+    const t = new HubHarness({ streamBytesMax: 4000, catchUpRevisionsMax: 10 });
     const s = t.open();
     s.create({ key: "k" });
     for (let n = 0; n < 100; n += 1) t.put("k", `${n}`);
@@ -863,7 +863,7 @@ describe("events that wait for the reader", () => {
   });
 
   it("never overtake events that were read from history meanwhile", async () => {
-    const t = new HubHarness({ streamBytesMax: 4000 });
+    const t = new HubHarness({ streamBytesMax: 5600 });
     const s = t.open();
     for (const key of ["a", "b", "c", "k"]) s.create({ key });
     s.drain();

@@ -1,9 +1,13 @@
-/** Invariant: a stream that is not read retains only the events in its queue. */
+/**
+ * Invariant: a stream that is not read retains only the events in its queue, and its budget counts
+ * their objects.
+ */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { KeyValue } from "../../src/api/index.ts";
 import { type KeyString, utf8Bytes } from "../../src/base/bytes/bytes.ts";
+import { EVENT_OBJECT_BYTES } from "../../src/watch/backpressure.ts";
 import { createRequest, HubHarness } from "../support/watch-harness.ts";
 
 setFlagsFromString("--expose-gc");
@@ -44,4 +48,28 @@ test("an unread response does not retain the later events of other streams", asy
   collectGarbage();
   expect(stalled?.stalled.size).toBe(1);
   expect(values.filter((value) => value.deref() !== undefined).length).toBeLessThanOrEqual(QUEUED_EVENTS_MAX);
+});
+
+test.each([true, false])("small events fill the queue with their objects (batching: %s)", async (batches) => {
+  const harness = new HubHarness({ streamBytesMax: QUEUED_EVENTS_MAX * EVENT_OBJECT_BYTES, batching: { shouldBatch: () => batches } });
+  const client = harness.open();
+  client.create({ key: "k" });
+  client.drain();
+  for (let count = 0; count < 10 * QUEUED_EVENTS_MAX; count += 1) harness.put("k", "v");
+  expect(harness.hub.stats.pendingEvents).toBeLessThanOrEqual(QUEUED_EVENTS_MAX);
+
+  while (client.drain().length > 0) await harness.settle();
+  expect(harness.check(harness.history.revision)).toEqual([]);
+  expect(client.stream.queuedBytes).toBe(0);
+});
+
+test("the watchers of a stream count a shared event once, also between those of other streams", () => {
+  const watchers = 100;
+  const revisions = 10;
+  const harness = new HubHarness({ streamBytesMax: (watchers * revisions * EVENT_OBJECT_BYTES) / 4 });
+  const clients = [harness.open(), harness.open()];
+  for (let count = 0; count < watchers; count += 1) for (const client of clients) client.create({ key: "k" });
+  for (const client of clients) client.drain();
+  for (let count = 0; count < revisions; count += 1) harness.put("k", "v");
+  expect(harness.hub.stats).toMatchObject({ slowWatchers: 0, pendingEvents: clients.length * watchers * revisions });
 });

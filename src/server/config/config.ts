@@ -132,6 +132,8 @@ export interface ServerLimits {
   readonly logBytesMax: number;
   /** Entries that a follower has received and not yet applied. */
   readonly unappliedBytesMax: number;
+  /** The cache of recent revisions for lagging watchers. */
+  readonly recentEventsBytesMax: number;
   /** All watchers together, without their events. */
   readonly watcherBytesMax: number;
   readonly responseBytesMax: number;

@@ -22,6 +22,7 @@ export function createWatches(member: Parts<"shutdown" | "installer">): Watches 
     fragmentBytes: config.maxRequestBytes + MESSAGE_OVERHEAD_BYTES,
     catchUpRevisionsMax: limits.catchUpRevisionsMax ?? CATCH_UP_REVISIONS_MAX,
     watchersPerStreamMax: WATCHERS_PER_STREAM_MAX,
+    recentEventsBytesMax: limits.recentEventsBytesMax,
     watcherBytesMax: limits.watcherBytesMax,
     revisionBytesMax: REVISION_BYTES_MAX,
     batching: new BatchingThreshold(deps.clock, limits.unbatchedResponsesPerSecond),
