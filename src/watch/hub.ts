@@ -337,7 +337,7 @@ export class WatchHub implements WatchHubInterface {
 
   #handOut(watcher: Watcher, header: ResponseHeader, selection: Selection, from: Selections): void {
     const { stream } = watcher;
-    if (stream.hasRoomFor(selection)) {
+    if (stream.hasRoomFor(selection, from)) {
       stream.pushEvents(watcher, header, selection, from);
       this.#state.eventsTotal += selection.events.length;
       return;

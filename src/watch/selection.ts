@@ -77,6 +77,9 @@ export class Selection {
  * delivery of those events holds this object.
  */
 export class Selections {
+  static #count = 0;
+  /** Identifies the list without retaining it. */
+  readonly id = ++Selections.#count;
   readonly #matching: readonly WatchEvent[];
   /** Indexed by the bits in SELECTING_OPTIONS. */
   readonly #made: (Selection | undefined)[] = [undefined, undefined, undefined, undefined, undefined, undefined, undefined, undefined];
@@ -88,6 +91,10 @@ export class Selections {
 
   constructor(matching: readonly WatchEvent[]) {
     this.#matching = matching;
+  }
+
+  get eventCount(): number {
+    return this.#matching.length;
   }
 
   of(watcher: Watcher): Selection | undefined {

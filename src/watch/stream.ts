@@ -105,11 +105,8 @@ export class WatchStream implements WatchStreamInterface {
    * response reports the stream's progress.
    */
   #openFrom = 0;
-  /**
-   * The last selection that was queued. The stream's other watchers get the same event objects, so
-   * those count once.
-   */
-  #counted: Selection | undefined;
+  /** The id of the last queued `Selections`, whose event objects the stream's other watchers share. */
+  #lastQueued = 0;
   #controlUnread = 0;
   /** The owner's last `take` returned nothing, so the next response must trigger `onReadable`. */
   #awaited = true;
@@ -313,17 +310,20 @@ export class WatchStream implements WatchStreamInterface {
   }
 
   /** Whether a response with these events may be queued. */
-  hasRoomFor(selection: Selection): boolean {
-    return this.#hasRoom(selection.bytes + this.#objectBytesOf(selection));
+  hasRoomFor(selection: Selection, from: Selections): boolean {
+    return this.#hasRoom(selection.bytes + this.#objectBytesOf(from));
   }
 
   #hasRoom(bytes: number): boolean {
     return this.nothingUnread || bytes <= this.roomBytes;
   }
 
-  /** The objects of a small event take over ten times its encoded size. */
-  #objectBytesOf(selection: Selection): number {
-    return selection === this.#counted ? 0 : selection.events.length * EVENT_OBJECT_BYTES;
+  /**
+   * The objects of a small event take over ten times its encoded size. Only a backlog counts them,
+   * because all streams that keep up share the objects of the newest revision.
+   */
+  #objectBytesOf(events: Selections): number {
+    return this.nothingUnread || events.id === this.#lastQueued ? 0 : events.eventCount * EVENT_OBJECT_BYTES;
   }
 
   /** Queues events, complete revisions, for one watcher. `header` and `selection` are kept. */
@@ -336,20 +336,16 @@ export class WatchStream implements WatchStreamInterface {
       return;
     }
     this.#beginEvents(watcher, events.length);
+    const objectBytes = this.#objectBytesOf(from);
+    this.#lastQueued = from.id;
     const batches = watcher.answer >= this.#openFrom && this.#host.shouldBatch(header.revision);
     if (!batches || !this.#extend(watcher.answer - this.#before, header, selection, from)) {
       watcher.answer = this.#before + this.#queue.length;
       this.#push(new EventsAnswer(watcher.id, header, selection), RESPONSE_BYTES + bytes);
     }
-    this.#countObjects(this.#queue[watcher.answer - this.#before] as EventsAnswer, selection);
-  }
-
-  #countObjects(answer: EventsAnswer, selection: Selection): void {
-    const bytes = this.#objectBytesOf(selection);
-    if (bytes === 0) return;
-    this.#counted = selection;
-    answer.objectBytes += bytes;
-    this.#budget.add(bytes);
+    if (objectBytes === 0) return;
+    (this.#queue[watcher.answer - this.#before] as EventsAnswer).objectBytes += objectBytes;
+    this.#budget.add(objectBytes);
   }
 
   /** Appends events to a queued response. Returns false if the response would become too large. */
@@ -453,7 +449,6 @@ export class WatchStream implements WatchStreamInterface {
     this.#queue = [];
     this.#sizes = [];
     this.#head = 0;
-    this.#counted = undefined;
   }
 
   /**

@@ -6,7 +6,9 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { KeyValue } from "../../src/api/index.ts";
+import { SMALL_BYTES } from "../../src/base/async/byte-pool.contract.ts";
 import { type KeyString, utf8Bytes } from "../../src/base/bytes/bytes.ts";
+import { ChangeBuffer } from "../../src/console-server/http/change-buffer.ts";
 import { EVENT_OBJECT_BYTES } from "../../src/watch/backpressure.ts";
 import { createRequest, HubHarness } from "../support/watch-harness.ts";
 
@@ -63,13 +65,37 @@ test.each([true, false])("small events fill the queue with their objects (batchi
   expect(client.stream.queuedBytes).toBe(0);
 });
 
-test("the watchers of a stream count a shared event once, also between those of other streams", () => {
+test("the watchers of a stream count a shared event once, whatever their options and order", () => {
   const watchers = 100;
   const revisions = 10;
   const harness = new HubHarness({ streamBytesMax: (watchers * revisions * EVENT_OBJECT_BYTES) / 4 });
   const clients = [harness.open(), harness.open()];
-  for (let count = 0; count < watchers; count += 1) for (const client of clients) client.create({ key: "k" });
+  for (let count = 0; count < watchers; count += 1) for (const client of clients) client.create({ key: "k", prevKv: count % 2 === 0 });
   for (const client of clients) client.drain();
   for (let count = 0; count < revisions; count += 1) harness.put("k", "v");
   expect(harness.hub.stats).toMatchObject({ slowWatchers: 0, pendingEvents: clients.length * watchers * revisions });
+});
+
+test("streams that keep up do not each count the objects of a large transaction", () => {
+  const puts = Array.from({ length: 500 }, (_, index) => ({ put: `k${index}` }));
+  const harness = new HubHarness();
+  const client = harness.open();
+  client.create({ key: "k", end: "l" });
+  client.drain();
+  harness.apply(...puts);
+  expect(harness.hub.stats.pendingEvents).toBe(puts.length);
+  expect(client.stream.queuedBytes).toBeLessThan(SMALL_BYTES);
+});
+
+test("a console page that does not read retains no large values", async () => {
+  const buffer = new ChangeBuffer(3, () => undefined);
+  const values = [1, 2].map((revision) => {
+    const kv = KeyValue.create({ key: utf8Bytes("k"), value: new Uint8Array(100_000), modRevision: revision });
+    buffer.add(revision, { type: "put", key: "k" as KeyString, kv, previous: undefined });
+    return new WeakRef(kv.value);
+  });
+  await new Promise(setImmediate);
+  collectGarbage();
+  expect(values.filter((value) => value.deref() !== undefined)).toHaveLength(0);
+  expect(buffer.take()?.changes).toMatchObject([1, 2].map((revision) => ({ modRevision: `${revision}`, size: 100_000, value: "AAAA" })));
 });

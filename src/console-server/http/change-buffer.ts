@@ -5,6 +5,11 @@ import type { FollowedChange } from "../console.contract.ts";
 
 /** The maximum number of changes sent in full. */
 const CHANGES_MAX = 200;
+/**
+ * A page that does not read must not retain larger values, so their changes are converted
+ * immediately. Most others are dropped before they are sent, and converting them would be wasted.
+ */
+const RETAINED_VALUE_BYTES_MAX = 16 * 1024;
 
 interface Range {
   readonly from: KeyString;
@@ -22,7 +27,7 @@ export class ChangeBuffer {
   #count = 0;
   #moves = 0;
   /** Oldest first. Keyed by the changed key if there are visible ranges. */
-  #changes = new Map<unknown, FollowedChange>();
+  #changes = new Map<unknown, FollowedChange | KeyChange>();
   #cut = false;
 
   /** `onPending` is called when {@link take} has something to return again. */
@@ -68,7 +73,7 @@ export class ChangeBuffer {
   take(): Omit<Extract<LiveResponse, { type: "changes" }>, "type" | "id"> | undefined {
     if (this.#count === 0 && !this.#cut) return undefined;
     this.#forgetOldest();
-    const changes = Array.from(this.#changes.values(), (event) => changeOf(event, this.#valueBytes));
+    const changes = Array.from(this.#changes.values(), (one) => ("kv" in one ? changeOf(one, this.#valueBytes) : one));
     const news = { revision: String(this.#revision), count: this.#count, moves: this.#moves, changes, cut: this.#cut };
     this.#count = 0;
     this.#moves = 0;
@@ -85,7 +90,7 @@ export class ChangeBuffer {
 
   #keep(name: unknown, event: FollowedChange): void {
     this.#changes.delete(name);
-    this.#changes.set(name, event);
+    this.#changes.set(name, event.kv.value.length > RETAINED_VALUE_BYTES_MAX ? changeOf(event, this.#valueBytes) : event);
     // Trim in batches: finding a Map's oldest entry scans all entries deleted before it.
     if (this.#changes.size === 2 * CHANGES_MAX) this.#forgetOldest();
   }

@@ -112,7 +112,7 @@ export class Broadcast implements WatchSink {
       const selections = next <= first ? all : new Selections(changes.filter((change) => change.revision >= next));
       const selection = selections.of(watcher) ?? selections.select(watcher, (change) => change.withPrevious ?? change.plain);
       if (selection.events.length === 0) continue;
-      if (stream.hasRoomFor(selection)) {
+      if (stream.hasRoomFor(selection, selections)) {
         stream.pushEvents(watcher, header, selection, selections);
       } else {
         watcher.next = Math.max(next, first);
