@@ -123,7 +123,8 @@ export async function poisonJob(main: Service): Promise<void> {
   };
   const queues = new Queues(main).work((id, container) => {
     if (id === POISON) void crash(container.host as Pod);
-    return container.sleep(1000);
+    // A job that outlasts its probation of a second may be interrupted a third time.
+    return container.sleep(800);
   });
   await queues.launch(world.dice.pick([1, 3]));
   await queues.add(12, "", POISON);
