@@ -2,10 +2,12 @@
  * What only a member in a thread does, beyond `member-contract.test.ts`. It uses the built package,
  * because a thread cannot be started from sources.
  */
+import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type * as holdfast from "../../src/index.ts";
 import { IS_FULL } from "../support/amounts.ts";
@@ -78,5 +80,20 @@ describe("thread: true", () => {
     expect(() => first.server.raftStatus()).toThrow(/in the member's own thread/);
     const clock = { thread: true, random: { next: () => 1 } } as unknown as holdfast.EtcdConfig;
     expect(await failureOf(startEtcd(clock))).toMatchObject({ message: "random cannot be given to a member in a thread of its own" });
+  });
+
+  it.each([
+    { flags: ["--input-type=module", "--max-old-space-size=512"], NODE_OPTIONS: "" },
+    { flags: ["--input-type", "commonjs"], NODE_OPTIONS: "" },
+    { flags: [], NODE_OPTIONS: "--input-type=module" },
+  ])("starts from `node -e` with %j", async ({ flags, NODE_OPTIONS }) => {
+    const source = `import("holdfast").then(async ({ startEtcd }) => {
+      const member = await startEtcd(${JSON.stringify({ ...ALONE, inMemory: true })});
+      await member.client.put("a", "stored");
+      console.log((await member.client.get("a")).value);
+      await member.close();
+    })`;
+    const options = { cwd: ROOT, env: { ...process.env, NODE_OPTIONS }, timeout: 60_000 };
+    expect((await promisify(execFile)(process.execPath, [...flags, "-e", source], options)).stdout).toBe("stored\n");
   });
 });

@@ -10,7 +10,17 @@ import { rejectOn } from "../../base/system/runtime.ts";
 
 export function startThread(workerData: object, heapMiB?: number): Worker {
   rejectOn(["deno"], "a worker thread");
-  return new Worker(programOfThread(), { workerData, resourceLimits: heapMiB === undefined ? {} : { maxOldGenerationSizeMb: heapMiB } });
+  const resourceLimits = heapMiB === undefined ? {} : { maxOldGenerationSizeMb: heapMiB };
+  return new Worker(entryPointOf(programOfThread()), { workerData, resourceLimits });
+}
+
+/**
+ * A thread inherits `--input-type`, under which Node rejects a file as the entry point. A filtered
+ * `execArgv` is no alternative, because a thread rejects V8's flags there.
+ */
+function entryPointOf(program: URL): URL {
+  if (!/--input[-_]type/.test([process.env.NODE_OPTIONS, ...process.execArgv].join(" "))) return program;
+  return new URL(`data:text/javascript,${encodeURIComponent(`import ${JSON.stringify(program.href)}`)}`);
 }
 
 /** Found by the package's name: a bundler may have put this code anywhere. */
