@@ -107,6 +107,8 @@ export class WatchStream implements WatchStreamInterface {
   #openFrom = 0;
   /** The id of the last queued `Selections`, whose event objects the stream's other watchers share. */
   #lastQueued = 0;
+  /** The number of those events that filters have kept out of the count so far. */
+  #uncountedEvents = 0;
   #controlUnread = 0;
   /** The owner's last `take` returned nothing, so the next response must trigger `onReadable`. */
   #awaited = true;
@@ -311,19 +313,19 @@ export class WatchStream implements WatchStreamInterface {
 
   /** Whether a response with these events may be queued. */
   hasRoomFor(selection: Selection, from: Selections): boolean {
-    return this.#hasRoom(selection.bytes + this.#objectBytesOf(from));
+    return this.#hasRoom(selection.bytes + this.#newEventsOf(selection, from) * EVENT_OBJECT_BYTES);
   }
 
   #hasRoom(bytes: number): boolean {
     return this.nothingUnread || bytes <= this.roomBytes;
   }
 
-  /**
-   * The objects of a small event take over ten times its encoded size. Only a backlog counts them,
-   * because all streams that keep up share the objects of the newest revision.
-   */
-  #objectBytesOf(events: Selections): number {
-    return this.nothingUnread || events.id === this.#lastQueued ? 0 : events.eventCount * EVENT_OBJECT_BYTES;
+  #newEventsOf(selection: Selection, from: Selections): number {
+    return Math.min(selection.events.length, this.#uncountedEventsOf(from));
+  }
+
+  #uncountedEventsOf(from: Selections): number {
+    return from.id === this.#lastQueued ? this.#uncountedEvents : from.eventCount;
   }
 
   /** Queues events, complete revisions, for one watcher. `header` and `selection` are kept. */
@@ -336,7 +338,12 @@ export class WatchStream implements WatchStreamInterface {
       return;
     }
     this.#beginEvents(watcher, events.length);
-    const objectBytes = this.#objectBytesOf(from);
+    // The objects of a small event take over ten times its encoded size. Each backlog counts them,
+    // because any stream may be the last to hold them. An empty queue does not, or one large
+    // revision would stall the streams that keep up.
+    const newEvents = this.#newEventsOf(selection, from);
+    const objectBytes = this.nothingUnread ? 0 : newEvents * EVENT_OBJECT_BYTES;
+    this.#uncountedEvents = this.#uncountedEventsOf(from) - newEvents;
     this.#lastQueued = from.id;
     const batches = watcher.answer >= this.#openFrom && this.#host.shouldBatch(header.revision);
     if (!batches || !this.#extend(watcher.answer - this.#before, header, selection, from)) {

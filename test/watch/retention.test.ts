@@ -1,6 +1,6 @@
 /**
- * Invariant: a stream that is not read retains only the events in its queue, and its budget counts
- * their objects.
+ * Invariant: a stream that is not read retains only the events in its queue. Its budget counts their
+ * objects, except for the events that found the queue empty.
  */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -15,6 +15,8 @@ import { createRequest, HubHarness } from "../support/watch-harness.ts";
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;
 
+const NO_PUT = 0;
+const NO_DELETE = 1;
 const VALUE_BYTES = 1000;
 const QUEUED_EVENTS_MAX = 30;
 
@@ -76,7 +78,22 @@ test("the watchers of a stream count a shared event once, whatever their options
   expect(harness.hub.stats).toMatchObject({ slowWatchers: 0, pendingEvents: clients.length * watchers * revisions });
 });
 
-test("streams that keep up do not each count the objects of a large transaction", () => {
+test.each([
+  { filters: [NO_PUT], events: 1 },
+  { filters: [NO_PUT, NO_DELETE], events: 11 },
+])("a backlog counts only the events that pass the filters $filters", ({ filters, events }) => {
+  const harness = new HubHarness();
+  harness.put("k", "v");
+  const client = harness.open();
+  for (const filter of filters) client.create({ key: "k", end: "l", filters: [filter] });
+  const before = client.stream.queuedBytes;
+  harness.apply({ delete: "k" }, ...Array.from({ length: 10 }, (_, index) => ({ put: `k${index}` })));
+  const encodedBytes = client.stream.queuedBytes - before - events * EVENT_OBJECT_BYTES;
+  expect(encodedBytes).toBeGreaterThan(0);
+  expect(encodedBytes).toBeLessThan(EVENT_OBJECT_BYTES * filters.length);
+});
+
+test("an empty queue does not count the objects of a large transaction", () => {
   const puts = Array.from({ length: 500 }, (_, index) => ({ put: `k${index}` }));
   const harness = new HubHarness();
   const client = harness.open();
