@@ -75,7 +75,7 @@ describe("watchers through the proxy", () => {
     const random = seededRandom(seed);
     const { client, server } = etcd();
     await using way = await TcpProxy.to(etcd().endpoints[0] as string);
-    await using proxy = await proxyTo([way.url], { watchStreamBytesMax: 500 });
+    await using proxy = await proxyTo([way.url], { watchStreamBytesMax: seed % 2 === 0 ? 500 : 8000 });
     const direct = new Reader(server.services.watch, () => false);
     const readers = [0, 1, 2].map((slowness) => new Reader(proxy.proxy.services.watch, () => random.chance({ of: slowness, outOf: 4 })));
     let revision = (await client.put("a", "first")).revision;

@@ -53,7 +53,7 @@ class Member {
     }
     this.hub = new WatchHub({
       source: this.store,
-      streamBytesMax: this.pick([1000, 20_000]),
+      streamBytesMax: this.pick([1000, 20_000, 400_000]),
       fragmentBytes: this.pick([300, 1 << 20]),
       catchUpRevisionsMax: this.pick([3, 50, 1000]),
       watchersPerStreamMax: 100,

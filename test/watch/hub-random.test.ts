@@ -24,7 +24,7 @@ class Run {
     this.random = seededRandom(seed);
     this.harness = new Harness({
       // Drawn per seed, so that each run is extreme in other ways.
-      streamBytesMax: this.pick([300, 1000, 4000, 1 << 20]),
+      streamBytesMax: this.pick([300, 1000, 4000, 20_000, 1 << 20]),
       fragmentBytes: this.pick([200, 1000, 1 << 20]),
       catchUpRevisionsMax: this.pick([1, 3, 20, 1000]),
       watchersPerStreamMax: this.pick([4, 50]),

@@ -489,7 +489,7 @@ function makeSettings(dice: Dice, heartbeatMs: number, electionMs: number, reord
     inflightMessagesMax: sometimes(1, reorder && appendBytesMax === 1 ? 8 : 512),
     committedBytesMax: sometimes(1, 4 * 1024 * 1024),
     uncommittedBytesMax: sometimes(2000, 64 * 1024 * 1024),
-    watchStreamBytesMax: sometimes(1600, 16 * 1024 * 1024),
+    watchStreamBytesMax: sometimes(5600, 16 * 1024 * 1024),
     catchUpRevisionsMax: dice.pick([1, 3, 1000]),
   };
 }
