@@ -18,7 +18,8 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     this.#queue.splice(this.#head, 0, progress);
     this.#sizes.splice(this.#head, 0, RESPONSE_BYTES);
     this.#budget.add(RESPONSE_BYTES);
-    this.#controlUnread += 1;`,
+    this.#controlUnread += 1;
+    this.#openFrom = this.#before + this.#queue.length;`,
       },
     ],
   },
