@@ -57,7 +57,7 @@ export function grpcStep(step: Step & { kind: "call" }, random: Random): GrpcSte
     }
   }
   body ??= jsonOf(method, message);
-  const streamed = method.name === "Range" && random.chance({ of: 1, outOf: 20 }) && jsonOf(RANGE_STREAM, message) !== undefined;
+  const streamed = method.name === "Range" && random.chance({ of: 1, outOf: 20 }) && canCompareAsStream(message);
   const called = streamed ? RANGE_STREAM : method;
   return {
     request: dressed(called.path, message, random),
@@ -67,6 +67,12 @@ export function grpcStep(step: Step & { kind: "call" }, random: Random): GrpcSte
 }
 
 const RANGE_STREAM = METHODS.get("/etcdserverpb.KV/RangeStream") as MethodDescriptor<object, object>;
+
+/** etcd's RangeStream miscounts with a limit and a sort target without an order. Its Range does not. */
+function canCompareAsStream(message: Uint8Array): boolean {
+  const json = jsonOf(RANGE_STREAM, message);
+  return json !== undefined && !(json.includes('"limit"') && json.includes('"sort_target"') && !json.includes('"sort_order"'));
+}
 
 function jsonOf(method: MethodDescriptor<object, object>, message: Uint8Array): string | undefined {
   try {
