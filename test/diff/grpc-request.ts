@@ -2,7 +2,7 @@
  * Makes gRPC requests of the JSON ones: the same message, sometimes altered byte by byte, with
  * metadata and compression at random.
  */
-import { type MethodDescriptor, parseJson, printJson } from "../../src/api/index.ts";
+import { type MethodDescriptor, parseJson, printJson, RangeRequest, SortOrder, SortTarget } from "../../src/api/index.ts";
 import type { Random } from "../../src/base/random.ts";
 import type { Step } from "./generate.ts";
 import { type GrpcRequest, METHODS } from "./grpc-end.ts";
@@ -68,10 +68,12 @@ export function grpcStep(step: Step & { kind: "call" }, random: Random): GrpcSte
 
 const RANGE_STREAM = METHODS.get("/etcdserverpb.KV/RangeStream") as MethodDescriptor<object, object>;
 
-/** etcd's RangeStream miscounts with a limit and a sort target without an order. Its Range does not. */
+/** Leaves out the deliberate differences of RangeStream. test/server/range-stream.test.ts covers them. */
 function canCompareAsStream(message: Uint8Array): boolean {
-  const json = jsonOf(RANGE_STREAM, message);
-  return json !== undefined && !(json.includes('"limit"') && json.includes('"sort_target"') && !json.includes('"sort_order"'));
+  if (jsonOf(RANGE_STREAM, message) === undefined) return false;
+  const { rangeEnd, countOnly, limit, sortOrder, sortTarget } = RangeRequest.decode(message);
+  const isSorted = sortOrder === SortOrder.NONE && sortTarget > SortTarget.KEY && sortTarget <= SortTarget.VALUE;
+  return rangeEnd.length === 0 || countOnly || !(isSorted || limit < 0);
 }
 
 function jsonOf(method: MethodDescriptor<object, object>, message: Uint8Array): string | undefined {

@@ -330,6 +330,8 @@ async function rangeLater(
 /**
  * Chunks at one pinned revision: the key limit follows the encoded size of the chunk before
  * (docs/reference/semantics.md, "Ranges").
+ *
+ * Invariant: the chunks sent so far hold each key of the range before `key` exactly once.
  */
 async function* streamRange(
   core: KvCore,
@@ -354,25 +356,22 @@ async function* streamRange(
   let count = -1;
   for (;;) {
     const limit = Math.min(keysLimit, remaining);
-    const chunk = await rangeLater(core, responses, { ...request, key, revision, limit }, context);
+    const read = request.sortTarget === api.SortTarget.KEY || limit === remaining ? readChunk : readSortedChunk;
+    const { chunk, lastKey } = await read(core, responses, { ...request, key, revision, limit }, context);
     core.access.confirm(caller);
     const seen = chunk.header?.revision ?? core.state.store.revision;
     if (headerRevision === 0) headerRevision = seen;
     if (revision <= 0) revision = seen;
     if (count < 0) count = chunk.count;
     remaining -= chunk.kvs.length;
-    const more = chunk.more && chunk.kvs.length > 0;
-    if (!more || remaining <= 0) {
+    if (!chunk.more || lastKey === undefined || remaining <= 0) {
       chunk.header = core.header(headerRevision);
       chunk.count = count;
       chunk.more = chunk.more && remaining <= 0;
       yield api.RangeStreamResponse.create({ rangeResponse: chunk });
       return;
     }
-    const last = (chunk.kvs[chunk.kvs.length - 1] as api.KeyValue).key;
-    const next = new Uint8Array(last.length + 1);
-    next.set(last);
-    key = next;
+    key = keyAfter(lastKey);
     chunk.header = undefined;
     chunk.more = false;
     chunk.count = 0;
@@ -381,4 +380,41 @@ async function* streamRange(
     else if (bytes > target * 2) keysLimit = Math.max(1, Math.floor(keysLimit / 2));
     yield api.RangeStreamResponse.create({ rangeResponse: chunk });
   }
+}
+
+interface ReadChunk {
+  readonly chunk: api.RangeResponse;
+  /** The next chunk starts after this key. */
+  readonly lastKey: Uint8Array | undefined;
+}
+
+async function readChunk(core: KvCore, responses: PooledResponses, request: api.RangeRequest, context: CallContext): Promise<ReadChunk> {
+  const chunk = await rangeLater(core, responses, request, context);
+  return { chunk, lastKey: chunk.kvs.at(-1)?.key };
+}
+
+/**
+ * A sorted range with a limit can skip a key, so no chunk could continue after it. This finds the
+ * chunk's end in key order first, and then sorts all keys up to there.
+ */
+async function readSortedChunk(
+  core: KvCore,
+  responses: PooledResponses,
+  request: api.RangeRequest,
+  context: CallContext,
+): Promise<ReadChunk> {
+  // Without `carry`, the keys leave the memory pool before the second read may wait for it.
+  const inKeyOrder = { ...request, sortTarget: api.SortTarget.KEY, keysOnly: true };
+  const { chunk, lastKey } = await readChunk(core, responses, inKeyOrder, { signal: context.signal, isEncoded: context.isEncoded });
+  if (lastKey === undefined) return { chunk, lastKey };
+  chunk.kvs = [];
+  const revision = request.revision > 0 ? request.revision : (chunk.header as api.ResponseHeader).revision;
+  const { kvs } = await rangeLater(core, responses, { ...request, rangeEnd: keyAfter(lastKey), revision }, context);
+  return { chunk: { ...chunk, kvs }, lastKey };
+}
+
+function keyAfter(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
 }
