@@ -24,6 +24,7 @@ const FROM_CI = [
   "test/cli/cluster.test.ts",
   "test/cli/ctl/compare.test.ts",
   "test/cli/ctl/doctor.test.ts",
+  "test/cli/ctl/pipes.test.ts",
   "test/cli/ctl/process.test.ts",
   "test/cli/ctl/tls.test.ts",
   "test/cli/process.test.ts",

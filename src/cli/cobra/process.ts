@@ -13,5 +13,7 @@ export async function runProcess(tool: Tool<ToolIo>): Promise<never> {
     io.stderr(`Error: ${error instanceof Error ? sourceStack(error.stack ?? error.message) : String(error)}\n`);
     status = 1;
   }
-  process.exit(status);
+  process.exitCode = status;
+  await io.flush();
+  process.exit();
 }

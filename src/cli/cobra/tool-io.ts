@@ -2,11 +2,11 @@
 import { spawn } from "node:child_process";
 import { constants } from "node:os";
 import { createInterface } from "node:readline";
-import type { Output } from "./command.ts";
+import { processOutput, type ToolOutput } from "./tool-output.ts";
 
 export type StopSignal = "SIGINT" | "SIGTERM";
 
-export interface ToolIo extends Output {
+export interface ToolIo extends ToolOutput {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly stdin: ToolInput;
   /**
@@ -37,15 +37,10 @@ export interface ToolInput {
 
 /** Node's own process. */
 export function processIo(): ToolIo {
-  for (const stream of [process.stdout, process.stderr]) {
-    // The reader of the output has gone, so there is nothing left to do or report.
-    stream.on("error", () => process.exit(1));
-  }
   return {
+    ...processOutput(),
     environment: process.env,
     stdin: processInput(),
-    stdout: (data) => void process.stdout.write(data),
-    stderr: (text) => void process.stderr.write(text),
     onSignal(handler) {
       const handlers = (["SIGINT", "SIGTERM"] as const).map((signal) => {
         const one = (): void => handler(signal);

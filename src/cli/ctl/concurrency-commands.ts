@@ -74,6 +74,8 @@ export const elect: Command<ToolIo> = {
 };
 
 function withSignal(call: Call, work: (run: Run) => Promise<void>): Promise<void> {
+  // A holder must exit as soon as it loses or releases its claim.
+  call.context.disableFlush();
   return withClient(call, (client, ctl) => {
     const stop = new AbortController();
     const off = ctl.io.onSignal(() => stop.abort());

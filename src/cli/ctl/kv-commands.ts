@@ -64,7 +64,7 @@ async function streamed(client: Client, request: api.RangeRequest, timeoutMs: nu
   const whole = api.RangeResponse.create();
   for await (const { rangeResponse } of client.stream(api.KvService.rangeStream, request, { timeoutMs })) {
     if (rangeResponse === undefined) continue;
-    whole.kvs.push(...rangeResponse.kvs);
+    for (const kv of rangeResponse.kvs) whole.kvs.push(kv);
     whole.header ??= rangeResponse.header;
     whole.more ||= rangeResponse.more;
     whole.count = Math.max(whole.count, rangeResponse.count);

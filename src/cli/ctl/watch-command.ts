@@ -92,6 +92,8 @@ async function follow(watching: RawWatch, program: readonly string[], { io, prin
       const response = api.WatchResponse.create({ header, events: [...events] });
       if (events.length === 0) io.stdout(`progress notify: ${revision}\n`);
       showWatch(printer, response);
+      // A slow reader pauses the watch, and the program's output follows the event's.
+      await io.flush();
       if (program.length === 0) continue;
       for (const event of events) await runFor(event, response, program, io);
     }

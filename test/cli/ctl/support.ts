@@ -61,6 +61,8 @@ export function recordingIo(options: RunOptions = {}): {
     stderr: (text) => {
       err += text;
     },
+    flush: async () => undefined,
+    disableFlush: () => undefined,
     onSignal(handler) {
       handlers.add(handler);
       return () => handlers.delete(handler);
