@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { constants } from "node:os";
 import { createInterface } from "node:readline";
+import { isatty } from "node:tty";
 import { processOutput, type ToolOutput } from "./tool-output.ts";
 
 export type StopSignal = "SIGINT" | "SIGTERM";
@@ -62,13 +63,25 @@ export function processIo(): ToolIo {
   };
 }
 
+/** Only a warning, because a U+FFFD that the user typed looks the same. */
+export function warnAboutReplacedBytes(text: string, source: string): void {
+  if (!text.includes("\ufffd")) return;
+  process.stderr.write(
+    `Warning: ${source} contains U+FFFD, which replaces bytes that are not UTF-8. ` +
+      'Pass binary data to put on stdin, or to txn as "\\xff".\n',
+  );
+}
+
 function processInput(): ToolInput {
-  const isTerminal = process.stdin.isTTY === true;
+  // Any use of `process.stdin` makes a pipe non-blocking, also for the programs that share it.
+  const isTerminal = isatty(0);
   let lines: AsyncIterator<string> | undefined;
   const readLine = async (): Promise<string | undefined> => {
     lines ??= createInterface({ input: process.stdin, crlfDelay: Number.POSITIVE_INFINITY })[Symbol.asyncIterator]();
     const next = await lines.next();
-    return next.done === true ? undefined : next.value;
+    if (next.done === true) return undefined;
+    warnAboutReplacedBytes(next.value, "a line of the input");
+    return next.value;
   };
   return {
     isTerminal,

@@ -74,8 +74,6 @@ export const elect: Command<ToolIo> = {
 };
 
 function withSignal(call: Call, work: (run: Run) => Promise<void>): Promise<void> {
-  // A holder must exit as soon as it loses or releases its claim.
-  call.context.disableFlush();
   return withClient(call, (client, ctl) => {
     const stop = new AbortController();
     const off = ctl.io.onSignal(() => stop.abort());
@@ -121,6 +119,8 @@ async function acquire({ client: { library }, signal }: Run, { name, ttlSeconds,
 }
 
 async function holdUntilSignal({ ctl, signal }: Run, { session, held, response }: Holder, expired: string): Promise<void> {
+  // A holder must exit as soon as it loses or releases its claim.
+  ctl.io.disableFlush();
   showRange(ctl.printer, response);
   const over = linked(signal, held.signal).signal;
   if (!over.aborted) await once(over, "abort");
@@ -156,6 +156,7 @@ async function observe({ client, ctl, signal }: Run, name: string): Promise<void
     for await (const kv of observeOldest(client.library, prefix, everyKey, signal)) {
       const header = api.ResponseHeader.create({ ...first.header, revision: Math.max(first.header?.revision ?? 0, kv.modRevision) });
       showRange(ctl.printer, api.RangeResponse.create({ header, kvs: [api.KeyValue.create({ ...kv, key: keyOf(kv.key) })] }));
+      await ctl.io.flush();
     }
   } catch (error) {
     if (!signal.aborted) throw error;

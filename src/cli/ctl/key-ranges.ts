@@ -1,4 +1,5 @@
 /** Ranges of keys as flags and arguments name them. */
+import { isUtf8 } from "node:buffer";
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
 
 export const EVERYTHING = Uint8Array.of(0);
@@ -28,7 +29,14 @@ export function fromKeyRange(key: Uint8Array): KeyRange {
   return { key: key.length === 0 ? EVERYTHING : key, rangeEnd: EVERYTHING };
 }
 
-/** Arguments are UTF-8; invalid sequences cannot be typed. */
+/** The bytes of an argument, or of a result of `wordOf`. */
 export function keyOf(text: string): Uint8Array {
-  return utf8Bytes(text);
+  // Latin-1 keeps the low byte of each code unit.
+  return /[\udc80-\udcff]/u.test(text) ? Buffer.from(text, "latin1") : utf8Bytes(text);
+}
+
+/** Carries any bytes through the flag parser. Binary ones become lone surrogates, as in PEP 383. */
+export function wordOf(bytes: Uint8Array): string {
+  if (isUtf8(bytes)) return Buffer.from(bytes).toString("utf8");
+  return Array.from(bytes, (byte) => String.fromCharCode(byte < 0x80 ? byte : 0xdc00 + byte)).join("");
 }

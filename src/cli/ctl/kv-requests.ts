@@ -30,7 +30,7 @@ export const GET_FLAGS: readonly FlagSpec[] = [
   { name: "min-mod-rev", kind: "int", help: "Minimum modification revision" },
   { name: "max-mod-rev", kind: "int", help: "Maximum modification revision" },
   { name: "print-value-only", kind: "bool", help: 'Only write values when using the "simple" output format' },
-  { name: "stream", kind: "bool", help: "Use the RangeStream RPC" },
+  { name: "stream", kind: "bool", help: "Use the RangeStream RPC, which sorts only within each chunk" },
 ];
 
 export const DEL_FLAGS: readonly FlagSpec[] = [

@@ -1,4 +1,5 @@
 /** Quoted texts inside lines that users type, by Go's rules. */
+import { wordOf } from "./key-ranges.ts";
 
 const SIMPLE_ESCAPES: Readonly<Record<string, number>> = { a: 7, b: 8, f: 12, n: 10, r: 13, t: 9, v: 11, "\\": 0x5c, '"': 0x22, "'": 0x27 };
 
@@ -55,6 +56,6 @@ export function splitWords(line: string): string[] {
     if (word.length >= 2 && word.startsWith("'") && word.endsWith("'")) return word.slice(1, -1);
     if (!word.startsWith('"')) return word;
     const quoted = takeQuoted(word);
-    return quoted === undefined ? word.slice(1, -1) : Buffer.from(quoted.bytes).toString("utf8");
+    return quoted === undefined ? word.slice(1, -1) : wordOf(quoted.bytes);
   });
 }

@@ -1,7 +1,9 @@
-/** The client tool with more output than a pipe holds. */
+/** The client tool in shell scripts: pipes, redirections, large output and binary input. */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
+import { constants, readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
+import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { utf8Bytes } from "../../../src/base/bytes/bytes.ts";
@@ -86,6 +88,38 @@ test("a leader that loses its lease exits although nobody reads its output", asy
   for (const lease of leases) await server.services.lease.leaseRevoke(api.LeaseRevokeRequest.create(lease), {});
   await eventually("the tool to exit", () => child.exitCode !== null);
   expect(child.exitCode).toBe(1);
+});
+
+test("an observer of an election writes all of its output after a signal", async () => {
+  await server.services.kv.put(api.PutRequest.create({ key: utf8Bytes("observed/1"), value: utf8Bytes(VALUE) }), {});
+  const child = shell('exec "$@" elect -l observed');
+  await once(child.stdout, "readable");
+  child.kill("SIGTERM");
+  await setTimeout(500);
+  expect(abbreviated(await text(child.stdout))).toBe("observed/1\n<1000000>\n");
+});
+
+test.runIf(process.platform === "linux")("a command that reads no input leaves a shared stdin blocking", async () => {
+  const child = shell('exec "$@" lock shared');
+  await once(child.stdout, "readable");
+  const [, flags = ""] = /flags:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/fdinfo/0`, "utf8")) as string[];
+  expect(Number.parseInt(flags, 8) & constants.O_NONBLOCK).toBe(0);
+});
+
+test("txn stores the bytes of escapes that are not UTF-8", async () => {
+  const stdin = '\nput "\\xfe" "é\\xff\\200"\nput "\\xff" "💀"\nget "\\xfe" --from-key\n\n\n';
+  const { stdout } = await runCtl(["--endpoints", url, "txn", "--hex"], { stdin });
+  expect(stdout.toString().replaceAll("\\x", "")).toContain("\nfe\nc3a9ff80\nff\nf09f9280\n");
+});
+
+test.each([
+  ["warns about an argument that is not UTF-8", `"$@" put text $'\\xe9'`, true],
+  ["warns about a line that is not UTF-8", `printf '\\nput text \\xe9\\n\\n\\n' | "$@" txn`, true],
+  ["does not warn about UTF-8", '"$@" put text é', false],
+  ["does not warn about a binary value on stdin", `printf '\\xe9' | "$@" put text`, false],
+])("the tool %s", async (_, script, warns) => {
+  const [status, output] = await outcomeOf(`${script} 2>&1`);
+  expect([status, output.includes("U+FFFD")]).toEqual([0, warns]);
 });
 
 test("get --stream prints a chunk with more keys than a function takes arguments", async () => {
