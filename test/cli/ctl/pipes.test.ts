@@ -60,7 +60,7 @@ test("a reader that stops early does not fail a command that succeeded", async (
   expect(await outcomeOf('"$@" get large | head -n 1')).toEqual([0, "large\n"]);
 });
 
-test.runIf(process.platform === "linux")("a full disk fails the command", async () => {
+test("a full disk fails the command", async () => {
   expect(await outcomeOf('"$@" get large >/dev/full')).toEqual([1, ""]);
 });
 
@@ -99,7 +99,7 @@ test("an observer of an election writes all of its output after a signal", async
   expect(abbreviated(await text(child.stdout))).toBe("observed/1\n<1000000>\n");
 });
 
-test.runIf(process.platform === "linux")("a command that reads no input leaves a shared stdin blocking", async () => {
+test("a command that reads no input leaves a shared stdin blocking", async () => {
   const child = shell('exec "$@" lock shared');
   await once(child.stdout, "readable");
   const [, flags = ""] = /flags:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/fdinfo/0`, "utf8")) as string[];
