@@ -222,7 +222,8 @@ describe("the packed package", () => {
       while (!/holdfast_backup_revision.* 2\\n/.test(await server.metrics.text())) await new Promise((resolve) => setTimeout(resolve, 20));
       await server.close();`;
     expect(await node(["--input-type=module", "-e", program], directory)).toMatchObject({ code: 0, stderr: "" });
-    expect((await utl("restore", s3.url, "--identity", "key", "--output", "out.db")).stdout).toContain("Restored revision 2");
+    const { code, stdout, stderr } = await utl("restore", s3.url, "--identity", "key", "--output", "out.db");
+    expect(stdout, `status ${code}: ${stderr}`).toContain("Restored revision 2");
   }, 120_000);
 
   it("works in a CommonJS project, where require and import give the same instance", async () => {
