@@ -58,7 +58,7 @@ export class LogOutputs {
  */
 function withoutBlocking(fd: number): number {
   try {
-    const stats = fstatSync(fd);
+    const stats = fstatSync(fd, { bigint: true }); // cobra/tool-output.ts says why.
     if (process.platform !== "linux" || !(stats.isFIFO() || stats.isCharacterDevice())) return fd;
     return openSync(`/proc/self/fd/${fd}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
   } catch {

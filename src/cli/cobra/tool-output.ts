@@ -15,9 +15,12 @@ export interface ToolOutput extends Output {
 export function processOutput(): ToolOutput {
   const streams = [process.stdout, process.stderr];
   for (const stream of streams) stream.on("error", exitAfterWriteError);
+  // After a stat of a pipe without `bigint`, Node's next import does not resolve symlinks, such as
+  // pnpm's: `realpathSync` reads that stat's buffer.
+  const isFile = fstatSync(process.stdout.fd, { bigint: true }).isFile();
   let flushes = true;
   return {
-    stdout: fstatSync(process.stdout.fd).isFile() ? writeToFile : (data) => void process.stdout.write(data),
+    stdout: isFile ? writeToFile : (data) => void process.stdout.write(data),
     stderr: (text) => void process.stderr.write(text),
     async flush() {
       if (flushes) await Promise.all(streams.map(flushStream));
