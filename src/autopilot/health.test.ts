@@ -50,6 +50,15 @@ it("one working round restarts the count", () => {
   expect(run([5, FINE, SILENT], [1, FINE, FINE], [2, FINE, SILENT]).of(C).deadMs).toBe(2);
 });
 
+it("a dead member is back once it has caught up, before it responds to a probe", () => {
+  expect(run([5, FINE, SILENT]).isBack(C, 11)).toBe(true);
+});
+
+it("a dead member is not back while it stores nothing new, or still lags", () => {
+  expect(run([5, FINE, SILENT]).isBack(C, 10)).toBe(false);
+  expect(run([5, FINE, { ...SILENT, match: 5 }]).isBack(C, 6)).toBe(false);
+});
+
 it("time without a quorum does not count", () => {
   expect(run([2, FINE, SILENT], [50, SILENT, SILENT], [1, FINE, SILENT]).of(C).deadMs).toBe(3);
 });

@@ -62,9 +62,12 @@ export class HealthTracker {
   }
 
   /** Whether a member that has been dead has shown since then that it works or recovers. */
-  isBack(id: MemberId, hasLog: boolean): boolean {
+  isBack(id: MemberId, match: LogIndex): boolean {
     const member = this.#members.get(id);
-    return member?.isRecovering === true || (member?.result !== undefined && hasLog);
+    if (member === undefined) return false;
+    // A restarted voter serves as soon as it has caught up, which may be before the next probe.
+    const isHeard = member.result !== undefined || match > member.match;
+    return member.isRecovering === true || (isHeard && match >= this.recentIndex);
   }
 
   of(id: MemberId): Health {

@@ -1,7 +1,7 @@
 /** What one member has observed of the others in the term that it leads. */
 
 import type { MemberRecord } from "../api/member-change.ts";
-import type { MemberId, Term } from "../base/ids.ts";
+import type { LogIndex, MemberId, Term } from "../base/ids.ts";
 import type { Health, ObservedMember, Presence } from "../joining/leader/observation.ts";
 import type { JoinLoop } from "../joining/member/join-loop.ts";
 import type { Peers } from "../server/member/peers.ts";
@@ -78,7 +78,7 @@ export class LeaderView {
   members(): ObservedMember[] {
     const { state, consensus } = this.#member;
     const matches = new Map(consensus.driver.status().progress.map(({ id, match }) => [id, match]));
-    return state.membership.list().map((record) => this.#observe(record, (matches.get(record.id) ?? 0) >= this.#health.recentIndex));
+    return state.membership.list().map((record) => this.#observe(record, matches.get(record.id) ?? 0));
   }
 
   #resultOf(id: MemberId): ProbeResult | undefined {
@@ -89,7 +89,7 @@ export class LeaderView {
     return connection === undefined || connection === last?.connection ? last?.result : undefined;
   }
 
-  #observe(record: MemberRecord, hasLog: boolean): ObservedMember {
+  #observe(record: MemberRecord, match: LogIndex): ObservedMember {
     const { memberId, config, peers, state, deps } = this.#member;
     const { id } = record;
     const own: Health = { deadMs: 0, workingMs: Infinity, readyMs: Infinity, runsAutopilot: true, priority: config.leaderPriority ?? 0 };
@@ -100,7 +100,8 @@ export class LeaderView {
     const closing = this.#closing.get(id)?.instance === replica?.instance ? this.#closing.get(id) : undefined;
     const isConnected = peers.isConnected(id);
     const isHealing = result === "healing" && isConnected;
-    const isDown = health.deadMs >= ABSENT_AFTER * config.electionMs && !this.#health.isBack(id, hasLog);
+    const hasLog = match >= this.#health.recentIndex;
+    const isDown = health.deadMs >= ABSENT_AFTER * config.electionMs && !this.#health.isBack(id, match);
 
     let presence: Presence = "up";
     if (isDown || replica?.isStopping === true || closing?.mayStop === true) presence = "absent";

@@ -72,6 +72,16 @@ export const EXPLORER_MUTANTS: readonly Mutant[] = [
     edits: [{ file: VOTES, from: 'one.presence === "pending" || (isUp(one)', to: "(isUp(one)" }],
   },
   {
+    name: "handover-overlooks-lost",
+    breaks: "a member to which the leader has no connection may be staying",
+    edits: [{ file: VOTES, from: "others.some(mayReconnect)", to: "false" }],
+  },
+  {
+    name: "handover-overlooks-lost-spare",
+    breaks: "with shrinkOnClose: false, a closing voter waits for a learner that may reconnect",
+    edits: [{ file: VOTES, from: "mayReconnect(one)", to: "false" }],
+  },
+  {
     name: "handover-leaves-with-vote",
     breaks: "a voter that leaves waits for the members that will return",
     edits: [{ file: VOTES, from: "others.some(returns)", to: "false" }],

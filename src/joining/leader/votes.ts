@@ -18,6 +18,8 @@ const VOTERS_MIN = 3;
 const isUp = ({ presence }: ObservedMember): boolean => presence === "up";
 const stays = (member: ObservedMember): boolean => isUp(member) && member.intent === undefined;
 const isLeaving = (member: ObservedMember): boolean => isUp(member) && member.intent === "leave";
+/** It may still serve: a connection can break, and a new leader may not have one yet. */
+const mayReconnect = ({ presence, intent }: ObservedMember): boolean => presence === "lost" && intent === undefined;
 
 export function hasQuorum(members: readonly ObservedMember[]): boolean {
   const voters = members.filter(({ isLearner }) => !isLearner);
@@ -133,6 +135,7 @@ export function whyNeeded(member: ObservedMember, observation: Observation, poli
     const returns = ({ intent }: ObservedMember): boolean => intent === "close" || (intent === undefined && keepsVoters(observation));
     if (member.intent === "leave" && others.some(returns)) return "a member that will return has to take this member's vote first";
     if (member.intent === "close" && others.some(isLeaving)) return "the members that leave for good go first";
+    if (others.some(mayReconnect)) return "a member that is not connected may still be running";
     // The whole cluster stops, and its voters stay as they are.
     const isLast = member.id !== leader || !others.some((one) => isUp(one) && !stays(one));
     return isLast ? undefined : "the other replicas are closing too";
@@ -145,7 +148,8 @@ export function whyNeeded(member: ObservedMember, observation: Observation, poli
   if (!member.isOverdue && others.some(({ presence }) => presence === "pending")) return "the leader is checking the other members";
   if (hasQuorum([...others, { ...member, presence: "absent" }])) return undefined;
   // The quorum returns with this member. Waiting helps only if another member is about to count.
-  const isComing = (one: ObservedMember): boolean => one.presence === "pending" || (one.isLearner && takesVotes(one) && stays(one));
+  const isComing = (one: ObservedMember): boolean =>
+    one.presence === "pending" || (one.isLearner && (mayReconnect(one) || (takesVotes(one) && stays(one))));
   const mayWait = others.some((one) => isComing(one) || isLeaving(one)) || applicants.some(({ isReplica }) => isReplica);
   return keepsVoters(observation) && member.isOverdue && !mayWait ? undefined : "no other replica is ready to take this member's vote";
 }

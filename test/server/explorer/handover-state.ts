@@ -29,6 +29,8 @@ export interface Budget {
   readonly leave?: number;
   readonly restart?: number;
   readonly election?: number;
+  /** The leader has no connection to a staying member, and gets one before it finds it absent. */
+  readonly disconnection?: number;
   /** A stopped member reaches `deadAfterMs`. */
   readonly expiry?: number;
   /** A member of an earlier release stops without notice, once a successor is ready. */

@@ -142,7 +142,7 @@ export class Handover implements Model<State> {
   *#requests(state: State, member: ObservedMember, observation: Observation): Iterable<Move> {
     const at = Number(member.id);
     const node = state.nodes[at] as Node;
-    if (!node.isRunning) return;
+    if (!node.isRunning || node.link === "lost") return;
     if (!node.hasResumed && whyUnsettled(member, observation, this.#policy) === undefined) {
       yield [`${at} is ready`, changed(state, at, { hasResumed: true })];
     }
@@ -162,7 +162,9 @@ function* deliveries(state: State, node: Node, at: number): Iterable<Move> {
   if (node.consent === "earlier") {
     yield [`${at} learns the term`, changed(state, at, { consent: node.closing === "released" ? "current" : undefined })];
   }
-  if (node.isRunning) {
+  if (node.isRunning && node.link === "lost") {
+    yield [`the leader connects to ${at}`, changed(state, at, { link: "connected", ...UNOBSERVED })];
+  } else if (node.isRunning) {
     const report = node.intent ?? "stay";
     const reportIsOf = node.consent === "earlier" ? "earlier-term" : "now";
     if (report === node.report && reportIsOf === node.reportIsOf) return;
@@ -182,6 +184,8 @@ function* events(state: State): Iterable<Move> {
   const hasSuccessor = nodes.filter((one) => stays(one) && one.hasResumed).length > nodes.filter(({ isReplica }) => !isReplica).length;
   for (const [at, node] of nodes.entries()) {
     if (stays(node) && node.isReplica) {
+      if (may("disconnection") && leader !== undefined && at !== leader)
+        yield [`the leader has no connection to ${at}`, changed(spend("disconnection"), at, { link: "lost" })];
       for (const intent of ["close", "leave"] as const) {
         if (may(intent))
           yield [
