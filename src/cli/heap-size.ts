@@ -36,7 +36,8 @@ export function fitHeap({ server, memory }: ResolvedConfig, configFile: string, 
  * with the defaults. Node also closes most inherited descriptors on exec.
  */
 export function canStartAgain(configFile: string, config: EtcdConfig): boolean {
-  if (configFile !== "" && statSync(configFile, { throwIfNoEntry: false })?.isFile() !== true) return false;
+  // cobra/tool-output.ts says why a stat of a pipe needs `bigint`.
+  if (configFile !== "" && statSync(configFile, { bigint: true, throwIfNoEntry: false })?.isFile() !== true) return false;
   return !namesDescriptor([configFile, config]);
 }
 
