@@ -23,3 +23,24 @@ test("a lost leader is not reported for one election timeout, while a quorum is 
   nowMs = 1000;
   expect(leadership.isLeaderless).toBe(true);
 });
+
+test("a former leader waits for its transferee only while that is connected", async () => {
+  const timers: (() => void)[] = [];
+  let connectedSinceMs: number | undefined = 0;
+  const driver = { isLeader: true, transferLeader: () => undefined, status: () => ({ transferee: 2n }) };
+  const leadership = new Leadership({
+    clock: { monotonicMs: () => 0, timer: (_ms: number, run: () => void) => void timers.push(run) },
+    driver,
+    requestTimeoutMs: 7000,
+    transport: { activeSince: () => connectedSinceMs },
+    stopped: () => undefined,
+  } as unknown as LeadershipOptions);
+  const transfer = leadership.transfer(2n as MemberId, { untilAborted: true });
+  driver.isLeader = false;
+  timers.pop()?.();
+  expect(timers).toHaveLength(1);
+  connectedSinceMs = undefined;
+  timers.pop()?.();
+  expect(timers).toHaveLength(0);
+  await expect(transfer).rejects.toMatchObject({ reason: "leader-transfer-timeout" });
+});

@@ -118,7 +118,7 @@ export class Leadership {
 
   /**
    * Resolves when `to` leads. `untilAborted`: gives up as soon as raft has (after an election
-   * timeout), instead of waiting for the request timeout.
+   * timeout) or `to` has gone, instead of waiting for the request timeout.
    * @throws leader-transfer-timeout, the signal's error, why the member ended
    */
   transfer(to: MemberId, options: { signal?: AbortSignal | undefined; untilAborted?: boolean } = {}): Promise<void> {
@@ -132,8 +132,7 @@ export class Leadership {
         else if (stopped !== undefined) reject(stopped);
         else if (options.signal?.aborted === true) reject(abortError(options.signal));
         else if (clock.monotonicMs() - started >= requestTimeoutMs) reject(rpcError("leader-transfer-timeout"));
-        else if (options.untilAborted === true && driver.isLeader && driver.status().transferee !== to)
-          reject(rpcError("leader-transfer-timeout"));
+        else if (options.untilAborted === true && this.#hasTransferFailed(to)) reject(rpcError("leader-transfer-timeout"));
         else {
           timer = clock.timer(heartbeatMs, check);
           return;
@@ -143,6 +142,12 @@ export class Leadership {
       driver.transferLeader(to);
       check();
     });
+  }
+
+  #hasTransferFailed(to: MemberId): boolean {
+    const { driver, transport } = this.#options;
+    // A transferee that is closing too may depose this leader, and exit before it is elected.
+    return driver.isLeader ? driver.status().transferee !== to : transport.activeSince(to) === undefined;
   }
 
   /**
