@@ -74,12 +74,12 @@ export const EXPLORER_MUTANTS: readonly Mutant[] = [
   {
     name: "handover-overlooks-lost",
     breaks: "a member to which the leader has no connection may be staying",
-    edits: [{ file: VOTES, from: "others.some(mayReconnect)", to: "false" }],
+    edits: [{ file: VOTES, from: "lost.length > 0", to: "false" }],
   },
   {
     name: "handover-overlooks-lost-spare",
     breaks: "with shrinkOnClose: false, a closing voter waits for a learner that may reconnect",
-    edits: [{ file: VOTES, from: "mayReconnect(one)", to: "false" }],
+    edits: [{ file: VOTES, from: "lost.some(({ isLearner }) => isLearner)", to: "false" }],
   },
   {
     name: "handover-leaves-with-vote",

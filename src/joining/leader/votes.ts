@@ -14,12 +14,11 @@ import { describe, keepsVoters, type Observation, type ObservedMember, type Poli
 
 /** Fewer voters tolerate no failure, so a cluster shrinks further only to keep its quorum. */
 const VOTERS_MIN = 3;
+const MAY_RECONNECT = "a member that is not connected may still be running";
 
 const isUp = ({ presence }: ObservedMember): boolean => presence === "up";
 const stays = (member: ObservedMember): boolean => isUp(member) && member.intent === undefined;
 const isLeaving = (member: ObservedMember): boolean => isUp(member) && member.intent === "leave";
-/** It may still serve: a connection can break, and a new leader may not have one yet. */
-const mayReconnect = ({ presence, intent }: ObservedMember): boolean => presence === "lost" && intent === undefined;
 
 export function hasQuorum(members: readonly ObservedMember[]): boolean {
   const voters = members.filter(({ isLearner }) => !isLearner);
@@ -36,6 +35,16 @@ function mustLead(member: ObservedMember, { leader, members }: Observation): boo
 function isFullStop({ members, applicants }: Observation): boolean {
   const mayVote = (one: ObservedMember): boolean => one.presence === "pending" || (isUp(one) && (!one.isLearner || takesVotes(one)));
   return !members.some((one) => one.intent === undefined && mayVote(one)) && !applicants.some(({ isReplica }) => isReplica);
+}
+
+/**
+ * Whether a member without a connection could keep the cluster serving. It may be running: a
+ * connection can break, and a new leader may not have one yet.
+ */
+function hasLostSuccessor(observation: Observation): boolean {
+  const lost = observation.members.filter(({ presence, intent }) => presence === "lost" && intent === undefined);
+  // If the voters cannot shrink, only a promotion helps, and that needs a quorum.
+  return keepsVoters(observation) ? lost.some(({ isLearner }) => isLearner) && hasQuorum(observation.members) : lost.length > 0;
 }
 
 /** In a full stop, the members that will return count as staying until the others have left. */
@@ -135,7 +144,7 @@ export function whyNeeded(member: ObservedMember, observation: Observation, poli
     const returns = ({ intent }: ObservedMember): boolean => intent === "close" || (intent === undefined && keepsVoters(observation));
     if (member.intent === "leave" && others.some(returns)) return "a member that will return has to take this member's vote first";
     if (member.intent === "close" && others.some(isLeaving)) return "the members that leave for good go first";
-    if (others.some(mayReconnect)) return "a member that is not connected may still be running";
+    if (hasLostSuccessor(observation)) return MAY_RECONNECT;
     // The whole cluster stops, and its voters stay as they are.
     const isLast = member.id !== leader || !others.some((one) => isUp(one) && !stays(one));
     return isLast ? undefined : "the other replicas are closing too";
@@ -147,9 +156,9 @@ export function whyNeeded(member: ObservedMember, observation: Observation, poli
   // A replica that has only just reported to a new leader, or is about to, may take the vote.
   if (!member.isOverdue && others.some(({ presence }) => presence === "pending")) return "the leader is checking the other members";
   if (hasQuorum([...others, { ...member, presence: "absent" }])) return undefined;
+  if (hasLostSuccessor(observation)) return MAY_RECONNECT;
   // The quorum returns with this member. Waiting helps only if another member is about to count.
-  const isComing = (one: ObservedMember): boolean =>
-    one.presence === "pending" || (one.isLearner && (mayReconnect(one) || (takesVotes(one) && stays(one))));
+  const isComing = (one: ObservedMember): boolean => one.presence === "pending" || (one.isLearner && takesVotes(one) && stays(one));
   const mayWait = others.some((one) => isComing(one) || isLeaving(one)) || applicants.some(({ isReplica }) => isReplica);
   return keepsVoters(observation) && member.isOverdue && !mayWait ? undefined : "no other replica is ready to take this member's vote";
 }
