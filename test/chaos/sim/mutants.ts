@@ -229,6 +229,8 @@ async function pursue(hunt: Hunt, sound: Workers, seedsMax: number): Promise<Out
       const said = `${seed} | ${harness} | ${verdict.check} | ${oneLine(verdict.message)}`;
       // The mutant names a variable that the source no longer has, so its bug never ran.
       if (/ReferenceError|is not defined/.test(verdict.message)) return { killed: false, row: `${said} | OUTDATED MUTANT` };
+      // A worker also times out on a busy machine, or is killed for its memory.
+      if (verdict.check === "crash") return { killed: false, row: `${said} | NO CHECK FAILED` };
       const same = await judge(sound, hunt, seed);
       if (same === undefined) return { killed: true, row: `${said} | clean` };
       return { killed: false, row: `${said} | FAILS, TOO: ${same.check}: ${oneLine(same.message)}` };
