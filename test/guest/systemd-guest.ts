@@ -59,7 +59,8 @@ const CONSOLE_LINES = 30;
 export interface SystemdGuest {
   /** Runs a bash script as root in `/mnt`, one at a time. Returns its stdout, or throws. */
   run(script: string): Promise<string>;
-  stop(): void;
+  /** Resolves when QEMU has exited, so that its last message precedes any later output. */
+  stop(): Promise<void>;
 }
 
 /**
@@ -87,7 +88,8 @@ export async function startSystemdGuest(
     },
     onLine: (line) => consoleLines.push(line),
   });
-  const ended = once(qemu, "close").then(() => assert.fail(`the guest has ended:\n${consoleLines.slice(-CONSOLE_LINES).join("\n")}`));
+  const closed = once(qemu, "close");
+  const ended = closed.then(() => assert.fail(`the guest has ended:\n${consoleLines.slice(-CONSOLE_LINES).join("\n")}`));
   const [socket] = (await Promise.race([once(server, "connection"), ended])) as [Socket];
   const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
   const nextLine = async (): Promise<string> => (await lines.next()).value ?? ended;
@@ -100,6 +102,9 @@ export async function startSystemdGuest(
       if (status !== "0") throw new Error(`status ${status} from: ${script}\n${stdout}\n${stderr}`);
       return stdout;
     },
-    stop: () => void qemu.kill(),
+    async stop() {
+      qemu.kill();
+      await closed;
+    },
   };
 }

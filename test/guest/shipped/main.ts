@@ -73,7 +73,7 @@ async function runPart(name: string, { checks, files, ...options }: Part): Promi
     console.log(`${name}: ${title} (${Math.round((performance.now() - startMs) / 1000)} s)`);
     counts.passed += 1;
   }
-  guest.stop();
+  await guest.stop();
 }
 
 // Only an exit ends the guest too.
