@@ -1,6 +1,7 @@
 /** Runs one step of CI, and counts its results so that no failure is lost. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { createInterface } from "node:readline";
 
 export interface Counts {
   readonly passed: number;
@@ -26,9 +27,10 @@ export async function runCommand(words: readonly string[], minutes: number, env:
   const pipes = [child.stdout, child.stderr];
   let output = "";
   for (const pipe of pipes) {
-    pipe.setEncoding("utf8").on("data", (text: string) => {
-      process.stdout.write(text);
-      output = (output + text).slice(-OUTPUT_LENGTH_MAX);
+    pipe.setEncoding("utf8").on("data", (text: string) => process.stdout.write(text));
+    // Whole lines only, so that text from one pipe never becomes part of a line from the other.
+    createInterface({ input: pipe }).on("line", (line) => {
+      output = `${output}${line}\n`.slice(-OUTPUT_LENGTH_MAX);
     });
     child.once("exit", () => setTimeout(() => pipe.destroy(), DRAIN_MS).unref());
   }

@@ -62,6 +62,11 @@ describe("a step of CI", () => {
     expect(describeCounts(countsOf({ status, output }, countsAsOne))).toBe(counts);
   });
 
+  it("keeps its counts if stderr is in the middle of a line", async () => {
+    const script = "printf unfinished >&2; sleep 0.2; echo '3 passed, 0 failed'; sleep 0.2; echo >&2";
+    expect(countsOf(await runCommand(["sh", "-c", script], 1, process.env))).toEqual({ passed: 3, failed: 0, skipped: 0 });
+  });
+
   it("is ended at its time limit", async () => {
     expect(await runCommand(["sleep", "600"], 0.001, process.env)).toEqual({ status: 124, output: "" });
   });
