@@ -21,7 +21,7 @@ jobs:
         # The nightly run and a manual one are the release check, which is too long for one job.
         arguments: >-
           ${{ fromJSON(contains(fromJSON('["schedule", "workflow_dispatch"]'), github.event_name)
-          && '["full ..sweep", "full sweep..memory", "full memory.."]' || '[""]') }}
+          && '["full ..sweep", "full sweep..memory", "full memory..backup", "full backup.."]' || '[""]') }}
     # The release needs Debian's libraries, and some tests create namespaces and mounts.
     container:
       image: node:20-bookworm

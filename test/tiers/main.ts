@@ -10,7 +10,7 @@ import { countsOf, describeCounts, runCommand } from "./step.ts";
 import { STEPS, type Step, TIER } from "./tiers.ts";
 
 /** Only a step that hangs should reach its limit, even on a busy machine. */
-const MINUTES_MAX = { ci: 45, full: 180 };
+const MINUTES_MAX = { ci: 45, full: 330 };
 const FAILURE_LINES = 25;
 
 assert(TIER !== "fast", "start this program with .ci/run");
