@@ -337,10 +337,11 @@ export class World implements History {
 
   #expectEnd(machine: Machine, life: Life): void {
     const noticeMs = Math.max(LOCK_NOTICE_MS, 10 * this.plan.settings.heartbeatMs);
+    const wasStarting = life.server === undefined;
     this.after(noticeMs, () => {
       if (life.dead || life.isStopping) return;
-      // It can notice nothing while it stands still, and looks when it has started.
-      if (life.server === undefined || life.blockedUntil > this.now - noticeMs) this.#expectEnd(machine, life);
+      // A member checks its lock on each tick, and has no ticks while it starts or is paused.
+      if (wasStarting || life.blockedUntil > this.now - noticeMs) this.#expectEnd(machine, life);
       else this.violate("lock", `${machine.name} has lost its lock and goes on`);
     });
   }
