@@ -96,7 +96,8 @@ export function bootGuest(boot: Boot): ChildProcess {
   const options = [
     // Emulation is slow, but works everywhere. A nested KVM may open and then never boot.
     // With `erms`, the guest would copy memory with an instruction that is emulated byte by byte.
-    ...["-accel", "tcg", "-cpu", "max,-erms", "-smp", `${boot.cpus}`, "-m", "3G"],
+    // With `cx16`, QEMU 7.2 can corrupt the flags after a `cmpxchg16b`, and the kernel then panics.
+    ...["-accel", "tcg", "-cpu", "max,-erms,-cx16", "-smp", `${boot.cpus}`, "-m", "3G"],
     ...["-nodefaults", "-nic", "none", "-display", "none", "-serial", "stdio", "-no-reboot"],
     ...["-kernel", join(guest, "vmlinuz"), "-initrd", join(guest, "initrd.img")],
     ...["-append", "root=/dev/vda rw init=/run-job console=ttyS0 loglevel=4 panic=-1 mitigations=off"],
