@@ -96,19 +96,25 @@ export async function runLeaseTrial(
   }
 }
 
-/** Measures how long a leader has had entries and applied none. A new WAL segment takes several fsyncs. */
+/**
+ * Measures how long a leader's WAL or store has had entries and finished none. A new WAL segment
+ * takes several fsyncs, during which the store can still apply earlier entries.
+ */
 class Stalls {
   longestMs = 0;
-  #position = "";
-  #sinceMs = 0;
+  readonly #last = new Map<string, { position: string; sinceMs: number }>();
 
-  observe({ name, server }: Machine, nowMs: number): void {
+  observe({ name, server, memberId }: Machine, nowMs: number): void {
     if (server === undefined) return;
-    const position = `${name} ${server.appliedIndex}`;
-    const hasWork = server.raftStatus().progress.some(({ match }) => match > server.appliedIndex);
-    if (position !== this.#position || !hasWork) this.#sinceMs = nowMs;
-    this.#position = position;
-    this.longestMs = Math.max(this.longestMs, nowMs - this.#sinceMs);
+    const { progress } = server.raftStatus();
+    const durableIndex = progress.find(({ id }) => id === memberId)?.match ?? server.appliedIndex;
+    for (const [part, done] of Object.entries({ wal: durableIndex, store: server.appliedIndex })) {
+      const position = `${name} ${done}`;
+      const last = this.#last.get(part);
+      const hasWork = progress.some(({ match }) => match > done);
+      if (hasWork && last?.position === position) this.longestMs = Math.max(this.longestMs, nowMs - last.sinceMs);
+      else this.#last.set(part, { position, sinceMs: nowMs });
+    }
   }
 }
 
