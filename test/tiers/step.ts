@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
+import { PassThrough } from "node:stream";
 
 export interface Counts {
   readonly passed: number;
@@ -29,10 +30,16 @@ export async function runCommand(words: readonly string[], minutes: number, env:
   for (const pipe of pipes) {
     pipe.setEncoding("utf8").on("data", (text: string) => process.stdout.write(text));
     // Whole lines only, so that text from one pipe never becomes part of a line from the other.
-    createInterface({ input: pipe }).on("line", (line) => {
+    const input = pipe.pipe(new PassThrough());
+    createInterface({ input }).on("line", (line) => {
       output = `${output}${line}\n`.slice(-OUTPUT_LENGTH_MAX);
     });
-    child.once("exit", () => setTimeout(() => pipe.destroy(), DRAIN_MS).unref());
+    const abandon = (): void => {
+      pipe.unpipe(input);
+      // Only the end of its input makes readline emit an unfinished line.
+      input.once("end", () => pipe.destroy()).end();
+    };
+    child.once("exit", () => setTimeout(abandon, DRAIN_MS).unref());
   }
   const stop = (): boolean => child.kill();
   process.once("exit", stop);

@@ -67,6 +67,11 @@ describe("a step of CI", () => {
     expect(countsOf(await runCommand(["sh", "-c", script], 1, process.env))).toEqual({ passed: 3, failed: 0, skipped: 0 });
   });
 
+  it("keeps an unfinished last line if a leftover process holds the pipe open", async () => {
+    const { output } = await runCommand(["sh", "-c", "printf unfinished; sleep 7 &"], 1, process.env);
+    expect(output).toBe("unfinished\n");
+  });
+
   it("is ended at its time limit", async () => {
     expect(await runCommand(["sleep", "600"], 0.001, process.env)).toEqual({ status: 124, output: "" });
   });
