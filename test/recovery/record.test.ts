@@ -6,6 +6,7 @@ import { FileBucket } from "../../src/continuous-backup/bucket/file-bucket.ts";
 import { diagnose } from "../../src/doctor/diagnose.ts";
 import { startEtcd } from "../../src/embed/start-etcd.ts";
 import type { JoinConfig, Replica } from "../../src/index.ts";
+import type { ClusterRecord } from "../../src/recovery/protocol/record.ts";
 import { runCtl } from "../cli/ctl/support.ts";
 import { S3_ENVIRONMENT, startS3Stub } from "../continuous-backup/s3-stub.ts";
 import { archived } from "../continuous-backup/support.ts";
@@ -18,6 +19,11 @@ const FAILOVER: JoinConfig = { failover: true, failoverLease: "5s", electionTime
 
 async function findingsOf({ server }: Replica): Promise<string> {
   return JSON.stringify(diagnose(await server.serviceCore.report({})).findings);
+}
+
+async function recordOf({ root }: Deployment): Promise<Partial<ClusterRecord>> {
+  const record = await new FileBucket(`${root}/bucket`, "tool").read("cluster-record", AbortSignal.timeout(60_000));
+  return JSON.parse(record?.text ?? "{}");
 }
 
 function untilFailoverIs(state: string, { server }: Replica): Promise<unknown> {
@@ -148,8 +154,21 @@ it("records a complete backup when the last worker closes just as it takes over"
   await host.close();
   while (!last.isHost && last.status !== "failed") await nextIteration();
   await last.close();
-  const record = await new FileBucket(`${deployment.root}/bucket`, "tool").read("cluster-record", AbortSignal.timeout(60_000));
-  expect([warnings, JSON.parse(record?.text ?? "{}").stop]).toEqual([[], "saved"]);
+  expect([warnings, (await recordOf(deployment)).stop]).toEqual([[], "saved"]);
+});
+
+it("records no full stop when a leader closes just after it has lost the majority", LONG, async () => {
+  const deployment = await Deployment.create();
+  const config = { ...autoIn(deployment), shrinkOnClose: false, electionTimeout: 1000 };
+  const replicas = await Promise.all([0, 1, 2].map((at) => deployment.start(at, [0, 1, 2], config)));
+  await eventually("the record names all replicas", async () => (await recordOf(deployment)).size === 3);
+  const leader = await eventually("a replica leads", () => replicas.find(({ isLeader }) => isLeader));
+  // To the leader, this is the same as a partition, behind which the others keep serving.
+  await crash(...replicas.filter((one) => one !== leader));
+  await leader.close();
+  const { stop, leaseMs } = await recordOf(deployment);
+  expect(stop).toBeUndefined();
+  expect(leaseMs).toBeGreaterThan(0);
 });
 
 it("restores for the same secret, and for another service only with the printed option", LONG, async () => {

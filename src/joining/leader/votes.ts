@@ -9,6 +9,8 @@
  * leaving lowers an odd number of voters: a vote moves by a promotion first, and a demotion then.
  *
  * Invariant: a voter that leaves for good gets no consent while a member is known to return.
+ *
+ * Invariant: the leader gives itself no consent while a majority may be serving without it.
  */
 import { describe, keepsVoters, type Observation, type ObservedMember, type Policy, type Step, takesVotes } from "./observation.ts";
 
@@ -45,6 +47,13 @@ function hasLostSuccessor(observation: Observation): boolean {
   const lost = observation.members.filter(({ presence, intent }) => presence === "lost" && intent === undefined);
   // If the voters cannot shrink, only a promotion helps, and that needs a quorum.
   return keepsVoters(observation) ? lost.some(({ isLearner }) => isLearner) && hasQuorum(observation.members) : lost.length > 0;
+}
+
+/** Whether most voters are unreachable, and not known to have stopped. */
+function isCutOff({ members }: Observation): boolean {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const unreachable = voters.filter(({ presence, intent }) => presence === "lost" || (presence === "absent" && intent === undefined));
+  return 2 * unreachable.length > voters.length;
 }
 
 /** In a full stop, the members that will return count as staying until the others have left. */
@@ -140,6 +149,8 @@ export function nextVote(observed: Observation, policy: Policy): Step | undefine
 export function whyNeeded(member: ObservedMember, observation: Observation, policy: Policy): string | undefined {
   const { leader, members, applicants, canDemote } = observation;
   const others = members.filter((one) => one !== member);
+  // It would count as the last replica, and record that the cluster has stopped.
+  if (member.id === leader && isCutOff(observation)) return "most voters are unreachable, and may have another leader";
   if (isFullStop(observation)) {
     const returns = ({ intent }: ObservedMember): boolean => intent === "close" || (intent === undefined && keepsVoters(observation));
     if (member.intent === "leave" && others.some(returns)) return "a member that will return has to take this member's vote first";

@@ -8,6 +8,7 @@ const POLICY = { autopilot: true, deadAfterMs: DEAD_MS.dead, stableAfterMs: STAB
 const CLOSING: Node = { ...APPLICANT, role: "voter", intent: "close", report: "close", closing: "overdue" };
 const RELEASED: Node = { ...CLOSING, closing: "released" };
 const LOST_VOTER: Node = { ...APPLICANT, role: "voter", link: "lost" };
+const DOWN_VOTER: Node = { ...LOST_VOTER, link: "down" };
 const LOST_LEARNER: Node = { ...LOST_VOTER, role: "learner" };
 
 function whyLeaderWaits(others: readonly Node[], { shrinkOnClose }: { shrinkOnClose: boolean }): string | undefined {
@@ -17,6 +18,22 @@ function whyLeaderWaits(others: readonly Node[], { shrinkOnClose }: { shrinkOnCl
 
 it("a closing leader waits for a disconnected voter that could keep serving alone", () => {
   expect(whyLeaderWaits([LOST_VOTER], { shrinkOnClose: true })).toContain("may still be running");
+});
+
+it.each([
+  ["has just disconnected", [LOST_VOTER, LOST_VOTER]],
+  ["has long been unreachable", [DOWN_VOTER, DOWN_VOTER]],
+  ["includes a closing voter without consent", [DOWN_VOTER, { ...CLOSING, link: "lost" } as const]],
+  ["is three of five", [RELEASED, DOWN_VOTER, LOST_VOTER, LOST_VOTER]],
+])("a closing leader waits for a majority that %s", (_, others) => {
+  for (const shrinkOnClose of [true, false]) expect(whyLeaderWaits(others, { shrinkOnClose })).toMatch(/another leader/);
+});
+
+it.each([
+  ["it has released the others", [RELEASED, RELEASED]],
+  ["only half of the voters are unreachable", [RELEASED, DOWN_VOTER, DOWN_VOTER]],
+])("a closing leader stops if %s", (_, others) => {
+  for (const shrinkOnClose of [true, false]) expect(whyLeaderWaits(others, { shrinkOnClose })).toBeUndefined();
 });
 
 // If it waited, it would step down, and close without recording its last upload.
