@@ -56,4 +56,6 @@ export interface MemberRecovery extends Required<Pick<ClusterManager, "start" | 
   leaseReport(): unknown;
   /** The leader has let it close. `isSaved` is defined if it is the last replica. */
   onConsent(isSaved: boolean | undefined): Promise<void>;
+  /** It closes without a leader, and has failed to upload some changes. */
+  onUnsavedClose(): Promise<void>;
 }

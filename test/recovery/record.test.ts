@@ -1,19 +1,18 @@
 /** The cluster record in a real directory, and on an S3 server that ignores conditions. */
-import { mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { FileBucket } from "../../src/continuous-backup/bucket/file-bucket.ts";
 import { diagnose } from "../../src/doctor/diagnose.ts";
 import { startEtcd } from "../../src/embed/start-etcd.ts";
 import type { JoinConfig, Replica } from "../../src/index.ts";
-import type { ClusterRecord } from "../../src/recovery/protocol/record.ts";
 import { runCtl } from "../cli/ctl/support.ts";
 import { S3_ENVIRONMENT, startS3Stub } from "../continuous-backup/s3-stub.ts";
 import { archived } from "../continuous-backup/support.ts";
 import { Deployment, LONG, read } from "../embed/deployment.ts";
 import { H2Client } from "../serving/grpc/h2-client.ts";
 import { eventually } from "../support/waiting.ts";
-import { autoIn, crash, untilRecovered, untilWaiting, wipe } from "./support.ts";
+import { autoIn, crash, recordIn, setBucket, untilRecovered, untilWaiting, wipe } from "./support.ts";
 
 const FAILOVER: JoinConfig = { failover: true, failoverLease: "5s", electionTimeout: 500, heartbeatInterval: 50 };
 
@@ -21,21 +20,8 @@ async function findingsOf({ server }: Replica): Promise<string> {
   return JSON.stringify(diagnose(await server.serviceCore.report({})).findings);
 }
 
-async function recordOf({ root }: Deployment): Promise<Partial<ClusterRecord>> {
-  const record = await new FileBucket(`${root}/bucket`, "tool").read("cluster-record", AbortSignal.timeout(60_000));
-  return JSON.parse(record?.text ?? "{}");
-}
-
 function untilFailoverIs(state: string, { server }: Replica): Promise<unknown> {
   return eventually(`failover is ${state}`, async () => (await server.serviceCore.vitals()).recovery?.failover === state);
-}
-
-/** Makes the bucket a link, which changes atomically between a directory and a file. */
-function setBucket({ root }: Deployment, state: "up" | "down"): void {
-  mkdirSync(`${root}/up`, { recursive: true });
-  writeFileSync(`${root}/down`, "");
-  symlinkSync(`${root}/${state}`, `${root}/link`);
-  renameSync(`${root}/link`, `${root}/bucket`);
 }
 
 it("lets one of several concurrent swaps in a directory win", async () => {
@@ -154,21 +140,7 @@ it("records a complete backup when the last worker closes just as it takes over"
   await host.close();
   while (!last.isHost && last.status !== "failed") await nextIteration();
   await last.close();
-  expect([warnings, (await recordOf(deployment)).stop]).toEqual([[], "saved"]);
-});
-
-it("records no full stop when a leader closes just after it has lost the majority", LONG, async () => {
-  const deployment = await Deployment.create();
-  const config = { ...autoIn(deployment), shrinkOnClose: false, electionTimeout: 1000 };
-  const replicas = await Promise.all([0, 1, 2].map((at) => deployment.start(at, [0, 1, 2], config)));
-  await eventually("the record names all replicas", async () => (await recordOf(deployment)).size === 3);
-  const leader = await eventually("a replica leads", () => replicas.find(({ isLeader }) => isLeader));
-  // To the leader, this is the same as a partition, behind which the others keep serving.
-  await crash(...replicas.filter((one) => one !== leader));
-  await leader.close();
-  const { stop, leaseMs } = await recordOf(deployment);
-  expect(stop).toBeUndefined();
-  expect(leaseMs).toBeGreaterThan(0);
+  expect([warnings, (await recordIn(`${deployment.root}/bucket`)).stop]).toEqual([[], "saved"]);
 });
 
 it("restores for the same secret, and for another service only with the printed option", LONG, async () => {

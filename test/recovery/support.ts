@@ -1,9 +1,11 @@
 /** Disasters for replicas that run in this process. */
-import { rmSync } from "node:fs";
+import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { runTool } from "../../src/cli/cobra/command.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
+import { FileBucket } from "../../src/continuous-backup/bucket/file-bucket.ts";
 import type { JoinConfig, Replica } from "../../src/index.ts";
+import type { ClusterRecord } from "../../src/recovery/protocol/record.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
 import type { Outcome } from "../continuous-backup/support.ts";
 import type { Deployment } from "../embed/deployment.ts";
@@ -11,6 +13,19 @@ import { eventually } from "../support/waiting.ts";
 
 export function autoIn({ root }: Deployment): JoinConfig {
   return { backupUrl: pathToFileURL(`${root}/bucket`).href, backupRestore: "auto", backupFlushTimeout: 0 };
+}
+
+/** Makes the bucket a link, which changes atomically between a directory and a file. */
+export function setBucket({ root }: Deployment, state: "up" | "down"): void {
+  mkdirSync(`${root}/up`, { recursive: true });
+  writeFileSync(`${root}/down`, "");
+  symlinkSync(`${root}/${state}`, `${root}/link`);
+  renameSync(`${root}/link`, `${root}/bucket`);
+}
+
+export async function recordIn(directory: string): Promise<Partial<ClusterRecord>> {
+  const record = await new FileBucket(directory, "tool").read("cluster-record", AbortSignal.timeout(60_000));
+  return JSON.parse(record?.text ?? "{}");
 }
 
 /** Stops the replicas together, without a handover or a last upload. */

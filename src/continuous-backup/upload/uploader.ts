@@ -162,6 +162,10 @@ export class Uploader implements ContinuousBackup {
     return this.#isLast || (this.#isStranded && this.#member.consensus.driver.leader === NO_MEMBER);
   }
 
+  get isBehind(): boolean {
+    return this.#pendingSinceMs !== undefined || this.#restorable !== this.#archived;
+  }
+
   get timeline(): string | undefined {
     return this.#restorable && timelineOf(this.#restorable);
   }

@@ -10,7 +10,8 @@
  *
  * Invariant: a voter that leaves for good gets no consent while a member is known to return.
  *
- * Invariant: the leader gives itself no consent while a majority may be serving without it.
+ * Invariant: the leader gives itself no consent while most voters are unreachable, unless they were
+ * closing.
  */
 import { describe, keepsVoters, type Observation, type ObservedMember, type Policy, type Step, takesVotes } from "./observation.ts";
 

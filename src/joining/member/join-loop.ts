@@ -180,6 +180,7 @@ export class JoinLoop {
     // Without a leader, each replica may be the last one.
     const isSaved = (consent === undefined ? !this.hasLeader : consent.isLast) === true ? await backup?.drain(startedMs) : undefined;
     if (consent !== undefined) await this.recovery?.onConsent(isSaved);
+    else if (isSaved === false && backup?.isBehind === true) await this.recovery?.onUnsavedClose();
     return false;
   }
 

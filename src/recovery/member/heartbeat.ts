@@ -2,6 +2,8 @@
  * Renews a member's lease: from a peer that has a later heartbeat, or else by writing the record.
  *
  * Invariant: only a member whose quorum was just confirmed writes a heartbeat.
+ *
+ * Invariant: a stop never replaces the record of a later term, and only a full stop ends the lease.
  */
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -24,6 +26,12 @@ export interface LeaseReport {
   readonly beat: Beat | undefined;
   /** See `Heartbeat.recordId`. Both other fields concern only that record. */
   readonly recordId: string;
+}
+
+export interface Stop {
+  readonly isSaved: boolean;
+  /** False if other members may still be serving. */
+  readonly isFullStop: boolean;
 }
 
 const INTERVAL_MS = 5000;
@@ -106,12 +114,12 @@ export class Heartbeat {
   /**
    * For the last replica to close. A restore then need not wait, unless members rely on the lease.
    */
-  async writeStop(isSaved: boolean): Promise<void> {
+  async writeStop({ isSaved, isFullStop }: Stop): Promise<void> {
     const view = await readRecord(this.#context, this.#access);
     const { record } = view;
     if (record === undefined || !isSameCluster(record.generation.cluster, this.#generation.cluster)) return;
-    if (!(await this.#access.store.isSupported())) return;
-    const leaseMs = record.failover || this.enforces ? record.leaseMs : 0;
+    if (record.term > this.#member.consensus.driver.term || !(await this.#access.store.isSupported())) return;
+    const leaseMs = record.failover || this.enforces || !isFullStop ? record.leaseMs : 0;
     await this.#access.store.swap(view, { ...record, ...this.#position(record), leaseMs, stop: isSaved ? "saved" : "unsaved" });
   }
 

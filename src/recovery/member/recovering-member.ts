@@ -1,6 +1,7 @@
 /** Runs the fence and the recoverer beside a member. */
 import { rpcError } from "../../api/index.ts";
 import { pause, settlesWithin } from "../../base/async/waiting.ts";
+import type { Term } from "../../base/ids.ts";
 import type { RecoveryState } from "../../doctor/doctor.contract.ts";
 import type { MemberRecovery, MemberView } from "../../joining/recovery.contract.ts";
 import { SupersededError } from "../../server/failures/server-failed.ts";
@@ -11,7 +12,7 @@ import type { ReplicaStatus } from "../protocol/status.ts";
 import { type RecoveryContext, reasonOf } from "../replica/context.ts";
 import { writeNotes } from "../replica/notes.ts";
 import { CHECKING, Fence } from "./fence.ts";
-import type { LeaseReport } from "./heartbeat.ts";
+import type { LeaseReport, Stop } from "./heartbeat.ts";
 import type { Recoverer } from "./recoverer.ts";
 
 const TICK_MS = 1000;
@@ -33,6 +34,8 @@ export class RecoveringMember implements MemberRecovery {
   readonly #lastBeat = new AbortController();
   #beating: Promise<void> | undefined;
   #troubledTicks = 0;
+  /** The last term in which this member was the leader. */
+  #ledTerm: Term | undefined;
 
   constructor(context: RecoveryContext, member: ServingMember, view: MemberView, recoverer: Recoverer) {
     this.#context = context;
@@ -49,6 +52,8 @@ export class RecoveringMember implements MemberRecovery {
     const beats = AbortSignal.any([signal, this.#lastBeat.signal]);
     this.#beating = untilAborted(this.#fence.run(beats), beats);
     this.stopped = untilAborted(this.#watch(), signal);
+    this.#member.consensus.leadership.onChanged(() => this.#noteLeadership());
+    this.#noteLeadership();
     this.#tick();
   }
 
@@ -89,17 +94,32 @@ export class RecoveringMember implements MemberRecovery {
   }
 
   async onConsent(isSaved: boolean | undefined): Promise<void> {
-    const { deps, file, policy } = this.#context;
-    const { heartbeat } = this.#fence;
-    const note = async (): Promise<void> => {
-      if (isSaved === undefined) return policy.failover ? writeNotes(file, { closedEarly: true }) : undefined;
-      // A later heartbeat would overwrite the stop.
-      this.#lastBeat.abort();
-      await this.#beating;
-      await heartbeat?.writeStop(isSaved);
-    };
-    const noting = note().catch((error: unknown) => deps.logger.warn({ error: reasonOf(error) }, "failed to record the graceful shutdown"));
-    await settlesWithin(deps.clock, STOP_MS, noting);
+    const { file, policy } = this.#context;
+    if (isSaved !== undefined) await this.#awaitNote(this.#writeStop({ isSaved, isFullStop: true }));
+    else if (policy.failover) await this.#awaitNote(writeNotes(file, { closedEarly: true }));
+  }
+
+  async onUnsavedClose(): Promise<void> {
+    // Only the last leader is sure to have all acknowledged writes.
+    if (this.#ledTerm === this.#member.consensus.driver.term) await this.#awaitNote(this.#writeStop({ isSaved: false, isFullStop: false }));
+  }
+
+  async #writeStop(stop: Stop): Promise<void> {
+    // A later heartbeat would overwrite the stop.
+    this.#lastBeat.abort();
+    await this.#beating;
+    await this.#fence.heartbeat?.writeStop(stop);
+  }
+
+  async #awaitNote(writing: Promise<void>): Promise<void> {
+    const { clock, logger } = this.#context.deps;
+    const noting = writing.catch((error: unknown) => logger.warn({ error: reasonOf(error) }, "failed to record the graceful shutdown"));
+    await settlesWithin(clock, STOP_MS, noting);
+  }
+
+  #noteLeadership(): void {
+    const { isLeader, term } = this.#member.consensus.driver;
+    if (isLeader) this.#ledTerm = term;
   }
 
   #tick(): void {

@@ -154,6 +154,8 @@ export interface ContinuousBackup {
    * The same for a replica that has lost its leader and keeps running, because it may be lost next.
    */
   uploadWithoutLeader(): Promise<void>;
+  /** The member has applied changes that it has not seen in a restorable backup. */
+  readonly isBehind: boolean;
   /** The timeline of `status.archivedRevision`. */
   readonly timeline: string | undefined;
   /** Resolves when the backup no longer reads the store. */

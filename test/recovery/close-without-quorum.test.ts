@@ -1,0 +1,88 @@
+/**
+ * What a replica writes into the cluster record when it closes without a quorum. To that replica, a
+ * crash of the others is the same as a partition, behind which they keep serving.
+ */
+import { mkdirSync } from "node:fs";
+import { pathToFileURL } from "node:url";
+import { expect, it } from "vitest";
+import { FileBucket } from "../../src/continuous-backup/bucket/file-bucket.ts";
+import type { JoinConfig, Replica } from "../../src/index.ts";
+import { Deployment, LONG } from "../embed/deployment.ts";
+import { eventually } from "../support/waiting.ts";
+import { autoIn, crash, recordIn, setBucket } from "./support.ts";
+
+interface Cluster {
+  readonly deployment: Deployment;
+  /** Separate from the backup, so it stays writable while uploads fail. */
+  readonly records: string;
+  readonly leader: Replica;
+  readonly followers: readonly [Replica, Replica];
+}
+
+async function startThree(settings: JoinConfig): Promise<Cluster> {
+  const deployment = await Deployment.create();
+  const records = `${deployment.root}/records`;
+  mkdirSync(records);
+  setBucket(deployment, "up");
+  const config = { ...autoIn(deployment), backupRecordUrl: pathToFileURL(records).href, electionTimeout: 1000, ...settings };
+  const replicas = await Promise.all([0, 1, 2].map((at) => deployment.start(at, [0, 1, 2], config)));
+  await eventually("the record names all replicas and a backup", async () => {
+    const { size, timeline } = await recordIn(records);
+    return size === 3 && timeline !== undefined;
+  });
+  const leader = await eventually("a replica leads", () => replicas.find(({ isLeader }) => isLeader));
+  return { deployment, records, leader, followers: replicas.filter((one) => one !== leader) as [Replica, Replica] };
+}
+
+async function startWithUnsavedWrite(shrinkOnClose: boolean): Promise<Cluster> {
+  const cluster = await startThree({ shrinkOnClose, backupFlushTimeout: "1s" });
+  setBucket(cluster.deployment, "down");
+  await cluster.leader.client.put("k", "unsaved");
+  return cluster;
+}
+
+async function expectStop(records: string, expected: string | undefined): Promise<void> {
+  const { stop, leaseMs = 0 } = await recordIn(records);
+  expect({ stop, hasLease: leaseMs > 0 }).toEqual({ stop: expected, hasLease: true });
+}
+
+it.each([0, "20s"])("a leader records no stop if the backup is complete (flush timeout %s)", LONG, async (backupFlushTimeout) => {
+  const { records, leader, followers } = await startThree({ shrinkOnClose: false, backupFlushTimeout });
+  await crash(...followers);
+  await leader.close();
+  await expectStop(records, undefined);
+});
+
+it.each([true, false])("a leader records a failed upload and keeps the lease (shrinkOnClose %s)", LONG, async (shrinkOnClose) => {
+  const { records, leader, followers } = await startWithUnsavedWrite(shrinkOnClose);
+  await crash(...followers);
+  await leader.close();
+  await expectStop(records, "unsaved");
+});
+
+it("a leader that has stepped down after the others closed records a failed upload", LONG, async () => {
+  const { records, leader, followers } = await startWithUnsavedWrite(false);
+  await Promise.all(followers.map((one) => one.close()));
+  await eventually("the leader steps down", () => !leader.isLeader);
+  await leader.close();
+  await expectStop(records, "unsaved");
+});
+
+it("a former leader does not change the record of a later term", LONG, async () => {
+  const { records, leader, followers } = await startWithUnsavedWrite(false);
+  await crash(...followers);
+  await eventually("the leader steps down", () => !leader.isLeader);
+  const [bucket, signal] = [new FileBucket(records, "tool"), AbortSignal.timeout(60_000)];
+  const record = await recordIn(records);
+  const later = { ...record, term: (record.term ?? 0) + 1 };
+  await bucket.swap("cluster-record", JSON.stringify(later), (await bucket.read("cluster-record", signal))?.version, signal);
+  await leader.close();
+  expect(await recordIn(records)).toEqual(later);
+});
+
+it("a follower records no stop, because it may lack the last writes", LONG, async () => {
+  const { records, leader, followers } = await startWithUnsavedWrite(false);
+  await crash(leader, followers[0]);
+  await followers[1].close();
+  await expectStop(records, undefined);
+});
