@@ -7,6 +7,7 @@ import { pathToFileURL } from "node:url";
 import { expect, it } from "vitest";
 import { FileBucket } from "../../src/continuous-backup/bucket/file-bucket.ts";
 import type { JoinConfig, Replica } from "../../src/index.ts";
+import { archived } from "../continuous-backup/support.ts";
 import { Deployment, LONG } from "../embed/deployment.ts";
 import { eventually } from "../support/waiting.ts";
 import { autoIn, crash, recordIn, setBucket } from "./support.ts";
@@ -31,11 +32,13 @@ async function startThree(settings: JoinConfig): Promise<Cluster> {
     return size === 3 && timeline !== undefined;
   });
   const leader = await eventually("a replica leads", () => replicas.find(({ isLeader }) => isLeader));
+  await leader.client.put("k", "saved");
+  await archived(leader);
   return { deployment, records, leader, followers: replicas.filter((one) => one !== leader) as [Replica, Replica] };
 }
 
-async function startWithUnsavedWrite(shrinkOnClose: boolean): Promise<Cluster> {
-  const cluster = await startThree({ shrinkOnClose, backupFlushTimeout: "1s" });
+async function startWithUnsavedWrite(settings: JoinConfig = {}): Promise<Cluster> {
+  const cluster = await startThree({ shrinkOnClose: false, backupFlushTimeout: "1s", ...settings });
   setBucket(cluster.deployment, "down");
   await cluster.leader.client.put("k", "unsaved");
   return cluster;
@@ -46,22 +49,36 @@ async function expectStop(records: string, expected: string | undefined): Promis
   expect({ stop, hasLease: leaseMs > 0 }).toEqual({ stop: expected, hasLease: true });
 }
 
-it.each([0, "20s"])("a leader records no stop if the backup is complete (flush timeout %s)", LONG, async (backupFlushTimeout) => {
-  const { records, leader, followers } = await startThree({ shrinkOnClose: false, backupFlushTimeout });
+it("a leader records no stop if the backup is complete", LONG, async () => {
+  const { records, leader, followers } = await startThree({ shrinkOnClose: false });
   await crash(...followers);
   await leader.close();
   await expectStop(records, undefined);
 });
 
+it("a former leader records no stop if it cannot check a backup that it completed", LONG, async () => {
+  const { deployment, records, leader, followers } = await startWithUnsavedWrite({ backupFlushTimeout: "15s" });
+  await crash(...followers);
+  await eventually("the leader steps down", () => !leader.isLeader);
+  setBucket(deployment, "up");
+  await eventually("it has finished its upload", () => {
+    const { backupStatus, store } = leader.server;
+    return backupStatus?.archivedRevision === store.revision && !backupStatus.uploading;
+  });
+  setBucket(deployment, "down");
+  await leader.close();
+  await expectStop(records, undefined);
+});
+
 it.each([true, false])("a leader records a failed upload and keeps the lease (shrinkOnClose %s)", LONG, async (shrinkOnClose) => {
-  const { records, leader, followers } = await startWithUnsavedWrite(shrinkOnClose);
+  const { records, leader, followers } = await startWithUnsavedWrite({ shrinkOnClose });
   await crash(...followers);
   await leader.close();
   await expectStop(records, "unsaved");
 });
 
 it("a leader that has stepped down after the others closed records a failed upload", LONG, async () => {
-  const { records, leader, followers } = await startWithUnsavedWrite(false);
+  const { records, leader, followers } = await startWithUnsavedWrite();
   await Promise.all(followers.map((one) => one.close()));
   await eventually("the leader steps down", () => !leader.isLeader);
   await leader.close();
@@ -69,7 +86,7 @@ it("a leader that has stepped down after the others closed records a failed uplo
 });
 
 it("a former leader does not change the record of a later term", LONG, async () => {
-  const { records, leader, followers } = await startWithUnsavedWrite(false);
+  const { records, leader, followers } = await startWithUnsavedWrite();
   await crash(...followers);
   await eventually("the leader steps down", () => !leader.isLeader);
   const [bucket, signal] = [new FileBucket(records, "tool"), AbortSignal.timeout(60_000)];
@@ -81,7 +98,7 @@ it("a former leader does not change the record of a later term", LONG, async () 
 });
 
 it("a follower records no stop, because it may lack the last writes", LONG, async () => {
-  const { records, leader, followers } = await startWithUnsavedWrite(false);
+  const { records, leader, followers } = await startWithUnsavedWrite();
   await crash(leader, followers[0]);
   await followers[1].close();
   await expectStop(records, undefined);

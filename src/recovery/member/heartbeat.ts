@@ -111,9 +111,7 @@ export class Heartbeat {
     }
   }
 
-  /**
-   * For the last replica to close. A restore then need not wait, unless members rely on the lease.
-   */
+  /** After a full stop, a restore need not wait for the lease, unless members rely on it. */
   async writeStop({ isSaved, isFullStop }: Stop): Promise<void> {
     const view = await readRecord(this.#context, this.#access);
     const { record } = view;

@@ -103,7 +103,10 @@ function areQuorum(survivors: readonly Survivor[]): boolean {
  * If the bucket was down at a full stop, only the replicas that closed earlier know of that stop.
  */
 function mayLackLastWrites({ stop, term, index }: ClusterRecord, survivors: readonly Survivor[]): boolean {
-  if (stop === undefined) return survivors[0]?.data.closedEarly === true;
+  const newest = survivors[0]?.data;
+  if (stop === undefined) return newest?.closedEarly === true;
+  // A leader that was cut off wrote this stop, and the majority served on.
+  if (stop === "unsaved" && newest?.closedEarly === true && newest.term > term) return true;
   return stop === "unsaved" && !survivors.some(({ data }) => data.index >= index && data.term >= term);
 }
 

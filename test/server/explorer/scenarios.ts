@@ -191,6 +191,17 @@ export const JOINING_SCENARIOS: readonly JoiningScenario[] = [
     finds: ["generations-skips-volume-wait"],
   },
   {
+    name: "generations, outdated stop",
+    mode: "failover",
+    machines: [
+      { log: 3, process: "down" },
+      { log: 2, process: "down", closedEarly: true },
+    ],
+    stop: "outdated",
+    faults: ["crash"],
+    faultsMax: 1,
+  },
+  {
     name: "generations, stop, then a crash",
     mode: "failover",
     machines: [
