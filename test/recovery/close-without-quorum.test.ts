@@ -4,9 +4,11 @@
  */
 import { mkdirSync } from "node:fs";
 import { pathToFileURL } from "node:url";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { FileBucket } from "../../src/continuous-backup/bucket/file-bucket.ts";
 import type { JoinConfig, Replica } from "../../src/index.ts";
+import { Heartbeat } from "../../src/recovery/member/heartbeat.ts";
+import { RaftDriver } from "../../src/server/consensus/raft-driver.ts";
 import { archived } from "../continuous-backup/support.ts";
 import { Deployment, LONG } from "../embed/deployment.ts";
 import { eventually } from "../support/waiting.ts";
@@ -49,6 +51,22 @@ async function expectStop(records: string, expected: string | undefined): Promis
   expect({ stop, hasLease: leaseMs > 0 }).toEqual({ stop: expected, hasLease: true });
 }
 
+/** The partition heals for one message, just after the leader has decided to record a stop. */
+async function closeAsPartitionHeals({ leader, followers }: Cluster, term: number): Promise<void> {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const status = vi.spyOn(RaftDriver.prototype, "status");
+  leader.server.raftStatus();
+  const driver = status.mock.contexts[0] as RaftDriver;
+  const { writeStop } = Heartbeat.prototype;
+  vi.spyOn(Heartbeat.prototype, "writeStop").mockImplementation(async function (this: Heartbeat, stop) {
+    driver.step({ type: "heartbeat", from: followers[0].server.memberId, to: leader.server.memberId, term, commit: 0, round: 1 });
+    await eventually("it knows the later term", () => driver.term === term);
+    await writeStop.call(this, stop);
+  });
+  await leader.close();
+  expect(driver.term).toBe(term);
+}
+
 it("a leader records no stop if the backup is complete", LONG, async () => {
   const { records, leader, followers } = await startThree({ shrinkOnClose: false });
   await crash(...followers);
@@ -85,16 +103,25 @@ it("a leader that has stepped down after the others closed records a failed uplo
   await expectStop(records, "unsaved");
 });
 
-it("a former leader does not change the record of a later term", LONG, async () => {
-  const { records, leader, followers } = await startWithUnsavedWrite();
+it.each([false, true])("a former leader does not change the record of a later term (partition heals: %s)", LONG, async (heals) => {
+  const cluster = await startWithUnsavedWrite();
+  const { records, leader, followers } = cluster;
   await crash(...followers);
   await eventually("the leader steps down", () => !leader.isLeader);
   const [bucket, signal] = [new FileBucket(records, "tool"), AbortSignal.timeout(60_000)];
   const record = await recordIn(records);
   const later = { ...record, term: (record.term ?? 0) + 1 };
   await bucket.swap("cluster-record", JSON.stringify(later), (await bucket.read("cluster-record", signal))?.version, signal);
-  await leader.close();
+  await (heals ? closeAsPartitionHeals(cluster, later.term) : leader.close());
   expect(await recordIn(records)).toEqual(later);
+});
+
+it("a former leader records the term that it led, although it learns of a later one", LONG, async () => {
+  const cluster = await startWithUnsavedWrite();
+  const { term } = cluster.leader.server;
+  await crash(...cluster.followers);
+  await closeAsPartitionHeals(cluster, term + 1);
+  expect(await recordIn(cluster.records)).toMatchObject({ stop: "unsaved", term });
 });
 
 it("a follower records no stop, because it may lack the last writes", LONG, async () => {

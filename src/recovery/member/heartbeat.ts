@@ -30,8 +30,8 @@ export interface LeaseReport {
 
 export interface Stop {
   readonly isSaved: boolean;
-  /** False if other members may still be serving. */
-  readonly isFullStop: boolean;
+  /** The term that it led until it lost its quorum, which may still serve. Absent at a full stop. */
+  readonly ledTerm?: number;
 }
 
 const INTERVAL_MS = 5000;
@@ -112,13 +112,14 @@ export class Heartbeat {
   }
 
   /** After a full stop, a restore need not wait for the lease, unless members rely on it. */
-  async writeStop({ isSaved, isFullStop }: Stop): Promise<void> {
+  async writeStop({ isSaved, ledTerm }: Stop): Promise<void> {
     const view = await readRecord(this.#context, this.#access);
     const { record } = view;
     if (record === undefined || !isSameCluster(record.generation.cluster, this.#generation.cluster)) return;
-    if (record.term > this.#member.consensus.driver.term || !(await this.#access.store.isSupported())) return;
-    const leaseMs = record.failover || this.enforces || !isFullStop ? record.leaseMs : 0;
-    await this.#access.store.swap(view, { ...record, ...this.#position(record), leaseMs, stop: isSaved ? "saved" : "unsaved" });
+    const term = ledTerm ?? this.#member.consensus.driver.term;
+    if (record.term > term || !(await this.#access.store.isSupported())) return;
+    const leaseMs = record.failover || this.enforces || ledTerm !== undefined ? record.leaseMs : 0;
+    await this.#access.store.swap(view, { ...record, ...this.#position(record), term, leaseMs, stop: isSaved ? "saved" : "unsaved" });
   }
 
   get #generation(): Generation {

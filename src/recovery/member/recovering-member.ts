@@ -95,13 +95,14 @@ export class RecoveringMember implements MemberRecovery {
 
   async onConsent(isSaved: boolean | undefined): Promise<void> {
     const { file, policy } = this.#context;
-    if (isSaved !== undefined) await this.#awaitNote(this.#writeStop({ isSaved, isFullStop: true }));
+    if (isSaved !== undefined) await this.#awaitNote(this.#writeStop({ isSaved }));
     else if (policy.failover) await this.#awaitNote(writeNotes(file, { closedEarly: true }));
   }
 
   async onUnsavedClose(): Promise<void> {
+    const ledTerm = this.#ledTerm;
     // Only the last leader is sure to have all acknowledged writes.
-    if (this.#ledTerm === this.#member.consensus.driver.term) await this.#awaitNote(this.#writeStop({ isSaved: false, isFullStop: false }));
+    if (ledTerm === this.#member.consensus.driver.term) await this.#awaitNote(this.#writeStop({ isSaved: false, ledTerm }));
   }
 
   async #writeStop(stop: Stop): Promise<void> {

@@ -27,7 +27,7 @@ export interface ClusterRecord extends Owner {
   readonly leaseMs: number;
   /** All members stop serving when the lease ends. */
   readonly failover: boolean;
-  /** The last leader has closed, with or without all its changes in the backup. */
+  /** A leader has closed, with or without all its changes in the backup. */
   readonly stop?: "saved" | "unsaved" | undefined;
   /** The writer's wall clock. Leases do not depend on it. */
   readonly timeMs: number;
