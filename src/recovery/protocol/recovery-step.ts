@@ -103,10 +103,8 @@ function areQuorum(survivors: readonly Survivor[]): boolean {
  * If the bucket was down at a full stop, only the replicas that closed earlier know of that stop.
  */
 function mayLackLastWrites({ stop, term, index }: ClusterRecord, survivors: readonly Survivor[]): boolean {
-  const newest = survivors[0]?.data;
-  if (stop === undefined) return newest?.closedEarly === true;
-  // A leader that was cut off wrote this stop, and the majority served on.
-  if (stop === "unsaved" && newest?.closedEarly === true && newest.term > term) return true;
+  // An `unsaved` stop may be that of a leader that was cut off, while the majority served on.
+  if (survivors[0]?.data.closedEarly === true) return stop !== "saved";
   return stop === "unsaved" && !survivors.some(({ data }) => data.index >= index && data.term >= term);
 }
 

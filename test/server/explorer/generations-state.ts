@@ -24,11 +24,10 @@ export interface GenerationsBounds {
   /** The log at which the backup ends. */
   readonly backup?: number;
   readonly bootstrap?: boolean;
-  /**
-   * The cluster has stopped with a failed upload, and only the last of `LOGS` has all writes.
-   * `outdated`: the record has only the stop of an earlier leader that was cut off.
-   */
-  readonly stop?: "recorded" | "unrecorded" | "outdated";
+  /** The cluster has stopped with a failed upload, and only the last of `LOGS` has all writes. */
+  readonly stop?: "recorded" | "unrecorded";
+  /** The log at which an earlier leader was cut off, and recorded its own stop. */
+  readonly outdatedStop?: number;
   readonly faults: readonly Fault[];
   /** Of all kinds together. Repairs do not count. */
   readonly faultsMax: number;

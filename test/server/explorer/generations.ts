@@ -57,8 +57,8 @@ export class Generations implements Model<State> {
     });
     const clusters = [0, 1].map((id) => ({ ancestors: [], voters: replicas.filter((one) => clusterOf(one) === id).map(({ at }) => at) }));
     const first = this.#record(nextGeneration(undefined, "0"), this.#leaseMs(0), clusters[0]!.voters.length);
-    const stoppedAt = { recorded: LOGS.at(-1), outdated: LOGS[0], unrecorded: undefined }[bounds.stop ?? "unrecorded"];
-    const record: ClusterRecord = stoppedAt === undefined ? first : { ...first, ...stoppedAt, stop: "unsaved" };
+    const stoppedAt = bounds.stop === "recorded" ? LOGS.length - 1 : bounds.outdatedStop;
+    const record: ClusterRecord = stoppedAt === undefined ? first : { ...first, ...LOGS[stoppedAt], stop: "unsaved" };
     const history = { fenced: [], wasHealthy: false, wasRecordLost: false, volumeWait: bounds.stop ? VOLUME_TIMEOUT : 0, faults: 0 };
     this.initial = { replicas, clusters, record, backup: { cluster: 0, log: bounds.backup ?? 0 }, late: [], renewed: [], ...history };
   }

@@ -190,17 +190,20 @@ export const JOINING_SCENARIOS: readonly JoiningScenario[] = [
     faultsMax: 1,
     finds: ["generations-skips-volume-wait"],
   },
-  {
-    name: "generations, outdated stop",
-    mode: "failover",
-    machines: [
-      { log: 3, process: "down" },
-      { log: 2, process: "down", closedEarly: true },
-    ],
-    stop: "outdated",
-    faults: ["crash"],
-    faultsMax: 1,
-  },
+  ...[0, 2].map(
+    (outdatedStop): JoiningScenario => ({
+      name: `generations, outdated stop at log ${outdatedStop}`,
+      mode: "failover",
+      machines: [
+        { log: 3, process: "down" },
+        { log: 2, process: "down", closedEarly: true },
+      ],
+      stop: "unrecorded",
+      outdatedStop,
+      faults: ["crash"],
+      faultsMax: 1,
+    }),
+  ),
   {
     name: "generations, stop, then a crash",
     mode: "failover",
