@@ -37,12 +37,13 @@ describe("holdfastctl", () => {
     const watches = Array.from({ length: 4 }, () =>
       packed.start("holdfastctl", ["--endpoints", all.join(","), "watch", "n", "--rev", "1"]),
     );
+    await ctl("put", "n", "first");
+    for (const watch of watches) await watch.says(/PUT\nn\nfirst\n/);
+    // After the watches have started, so that their start does not use up the TTL.
     const granted = await ctl("lease", "grant", TTL);
     const lease = /lease ([0-9a-f]{16}) granted/.exec(granted.stdout.toString())?.[1] ?? "";
     const keeping = packed.start("holdfastctl", ["--endpoints", all.join(","), "lease", "keep-alive", lease]);
     await keeping.says(/keepalived/);
-    await ctl("put", "n", "first");
-    for (const watch of watches) await watch.says(/PUT\nn\nfirst\n/);
 
     const acknowledged: string[] = [];
     for (let at = 0; at < PUTS; at += 1) {

@@ -187,9 +187,10 @@ describe("the packed tool", () => {
   it(
     "keeps a lease alive until it is revoked",
     async () => {
-      const { id } = await server.services.lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 3, id: 0x1234n }), {});
+      // The TTL must outlast the start of the process.
+      const { id } = await server.services.lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 9, id: 0x1234n }), {});
       const keeping = ctl("lease", "keep-alive", "1234");
-      await keeping.says(/(?:lease 0000000000001234 keepalived with TTL\(3\)\n){2}/);
+      await keeping.says(/(?:lease 0000000000001234 keepalived with TTL\(9\)\n){2}/);
       await server.services.lease.leaseRevoke(api.LeaseRevokeRequest.create({ id }), {});
       expect(await keeping.ended).toEqual({ code: 0, signal: null });
       expect(keeping.stdout).toMatch(/lease 0000000000001234 expired or revoked\.\n$/);

@@ -35,7 +35,7 @@ function countPrimes(below: number): number {
   return count;
 }
 
-/** Allocates what stays, and what does not. */
+/** Keeps its latest 400 arrays. It never pauses, because the profile can begin at any time. */
 async function allocateUntil(done: Promise<unknown>): Promise<number> {
   const kept: number[][] = [];
   let over = false;
@@ -43,7 +43,8 @@ async function allocateUntil(done: Promise<unknown>): Promise<number> {
     over = true;
   });
   while (!over) {
-    if (kept.length < 400) kept.push(allocateKept());
+    kept.push(allocateKept());
+    if (kept.length > 400) kept.shift();
     await new Promise((resolve) => setTimeout(resolve, 1));
   }
   await stop;
