@@ -159,15 +159,15 @@ describe("a full disk", () => {
     const disk = new FailingDisk();
     const member = await lone(temporaryDirectory(), { disk });
     await put(member, "before", "1");
-    disk.nextSyncFails = code;
+    disk.nextWalSyncFails = code;
     const refusal = await refusalOf(put(member, "during", "1"));
     expect(refusal.reason).toBe("server-stopped");
     const failure = await member.failed;
     expect(failure.failure).toBe("storage");
     expect(member.status).toBe("failed");
-    const { syncs } = disk;
+    const { walSyncs } = disk;
     expect((await refusalOf(get(member, "before"))).reason).toBe("server-stopped");
-    expect(disk.syncs).toBe(syncs);
+    expect(disk.walSyncs).toBe(walSyncs);
   });
 
   test("a full disk on the leader does not block the other members, and the leader catches up afterwards", async () => {

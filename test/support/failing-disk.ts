@@ -7,15 +7,20 @@ export class FailingDisk implements Disk {
   full = false;
   /** After so many changes it is full. */
   fullAfter = Number.POSITIVE_INFINITY;
-  /** Code with which the next sync of a file fails; later ones succeed, as kernels do. */
-  nextSyncFails: string | undefined;
+  /**
+   * Code with which the next sync of a WAL segment fails; later ones succeed, as kernels do. Other
+   * files are synced in the background at any time, so they must not consume the fault.
+   */
+  nextWalSyncFails: string | undefined;
   /** After so many changes all further operations fail, as if the process had died then. */
   diesAfter = Number.POSITIVE_INFINITY;
   /** Syncs of files wait for it. */
   held: Promise<void> | undefined;
-  /** Syncs of files so far. */
-  syncs = 0;
+  /** Syncs of WAL segments so far. */
+  walSyncs = 0;
   readonly #disk = systemDisk();
+  /** The current path of each open file. A WAL segment is renamed while it is open. */
+  readonly #paths = new Map<DiskFile, string>();
 
   async makeDirectory(path: string): Promise<void> {
     this.#change("mkdir");
@@ -27,6 +32,7 @@ export class FailingDisk implements Disk {
   }
   async open(path: string, options?: { create?: boolean }): Promise<DiskFile> {
     const file = await this.#disk.open(path, options);
+    this.#paths.set(file, path);
     return {
       read: (position, length) => file.read(position, length),
       write: async (position, bytes) => {
@@ -42,11 +48,11 @@ export class FailingDisk implements Disk {
       },
       sync: async () => {
         await this.held;
-        this.#beforeSync();
+        this.#beforeSync(file);
         await file.sync();
       },
       syncNow: () => {
-        this.#beforeSync();
+        this.#beforeSync(file);
         file.syncNow();
       },
       sizeBytes: () => file.sizeBytes(),
@@ -54,12 +60,16 @@ export class FailingDisk implements Disk {
         this.#change("ftruncate");
         await file.truncate(sizeBytes);
       },
-      close: () => file.close(),
+      close: () => {
+        this.#paths.delete(file);
+        return file.close();
+      },
     };
   }
   async rename(from: string, to: string): Promise<void> {
     this.#change("rename");
     await this.#disk.rename(from, to);
+    for (const [file, path] of this.#paths) if (path === from) this.#paths.set(file, to);
   }
   async remove(path: string): Promise<void> {
     this.#change("unlink");
@@ -87,10 +97,11 @@ export class FailingDisk implements Disk {
     if (this.full) throw systemError("ENOSPC", syscall);
   }
 
-  #beforeSync(): void {
-    this.syncs += 1;
-    const code = this.nextSyncFails;
-    this.nextSyncFails = undefined;
+  #beforeSync(file: DiskFile): void {
+    if (this.#paths.get(file)?.endsWith(".wal") !== true) return;
+    this.walSyncs += 1;
+    const code = this.nextWalSyncFails;
+    this.nextWalSyncFails = undefined;
     if (code !== undefined) throw systemError(code, "fdatasync");
   }
 }
