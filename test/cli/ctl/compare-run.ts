@@ -51,7 +51,7 @@ function programOf(path: string): Tool | undefined {
   const { status, stdout } = spawnSync(path, ["version"], { encoding: "utf8" });
   const version = /etcdctl version: (\S+)/.exec(stdout ?? "")?.[1];
   if (status === 0 && version !== undefined) return { name: `etcdctl ${version}`, run: programTool(path) };
-  console.log(`skipped: ${path} is no etcdctl`);
+  console.log(`skipped: ${path} is missing or is not etcdctl`);
   return undefined;
 }
 
