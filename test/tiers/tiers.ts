@@ -2,7 +2,7 @@
  * The three tiers of tests, with their time on two idle cores. Each includes the one before it.
  *
  * - `fast`: `npm test`, in 3 minutes.
- * - `ci`: `.ci/run`, in about 37 minutes. It adds the slow files and the suites' short forms.
+ * - `ci`: `.ci/run`, in about 45 minutes. It adds the slow files and the suites' short forms.
  * - `full`: `.ci/run full`, the release check. It runs everything, with all random cases.
  */
 const TIERS = ["fast", "ci", "full"] as const;
