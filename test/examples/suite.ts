@@ -6,28 +6,28 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { NEWEST_RELEASE } from "../released/releases.ts";
+import { type Checkout, checkoutOf, missingCheckout } from "../released/checkouts.ts";
 import { hasNamespaces } from "./machines.ts";
 
 /** In a PID namespace, all replicas end with the scenario. */
 const NAMESPACES = ["-rnm", "--pid", "--fork", "--kill-child", "--mount-proc"];
 
-/** `script` gets the name of a scenario, a directory and the checkout of the newest release. */
-export async function runSuite(scenarios: Readonly<Record<string, { readonly needsRelease?: boolean }>>, script: URL): Promise<void> {
+/** `script` gets the name of a scenario, a directory and the checkout of its release. */
+export async function runSuite(scenarios: Readonly<Record<string, { readonly release?: Checkout }>>, script: URL): Promise<void> {
   const { only = "", keep } = parseArgs({ options: { only: { type: "string" }, keep: { type: "boolean" } } }).values;
   const selected = Object.entries(scenarios).filter(([name]) => only.split(",").some((part) => name.includes(part)));
   if (selected.length === 0) throw new Error(`no scenario matches "${only}"; there are: ${Object.keys(scenarios).join(", ")}`);
   if (!hasNamespaces()) throw new Error("this suite needs unprivileged user namespaces, ip and nsenter");
 
-  const released = process.env.HOLDFAST_RELEASED;
   const interrupted = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => interrupted.abort());
   let passed = 0;
   let failed = 0;
   let skipped = 0;
-  for (const [name, { needsRelease }] of selected) {
-    if (needsRelease && released === undefined) {
-      console.log(`skip ${name}: HOLDFAST_RELEASED does not name a built checkout of ${NEWEST_RELEASE}`);
+  for (const [name, { release }] of selected) {
+    const released = release && checkoutOf(release);
+    if (release !== undefined && released === undefined) {
+      console.log(`skip ${name}: ${missingCheckout(release)}`);
       skipped++;
       continue;
     }

@@ -202,9 +202,11 @@ describe.each(releasesFrom("e1b1365a"))("a member of %s", (release) => {
     const { client } = await members.start("deadlines", dataDir, { clock: clockAt(() => 3.5) });
     expect((await client.range("", { prefix: true })).kvs.map(({ key }) => key)).toEqual(["day", "ordinary"]);
   });
+});
 
-  it("opens a member with an exemption from the memory reserve, which a rollback must decide again", async () => {
-    const { sample, holds } = sampleOf("exempt", release);
+describe("an exemption of e1b1365a from the memory reserve", () => {
+  it("is removed when the member opens, so that a rollback decides again", async () => {
+    const { sample, holds } = sampleOf("exempt", "e1b1365a");
     const dataDir = members.unpack("exempt", sample);
     const identity = (): string => readFileSync(join(dataDir, "member/identity"), "latin1");
     expect(identity()).toContain(JSON.stringify(holds.exemptReserve));

@@ -1,5 +1,6 @@
 /** How the samples' `joinCluster` replicas were started, and are started again. */
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { systemClock } from "../../src/base/system/clock.ts";
 import type { Clock, JoinConfig } from "../../src/index.ts";
 
@@ -33,4 +34,9 @@ export function replicaConfig(directory: string, replica: number): JoinConfig {
     listenClientUrls: [`http://127.0.0.1:${BASE_PORT + 10 + replica}`],
     dataDir: join(directory, String(replica)),
   };
+}
+
+export function failoverConfig(directory: string, replica: number): JoinConfig {
+  const backupUrl = pathToFileURL(join(directory, "bucket")).href;
+  return { ...replicaConfig(directory, replica), backupUrl, backupRestore: "auto", failover: true, failoverLease: "10s" };
 }

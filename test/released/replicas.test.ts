@@ -3,15 +3,17 @@
  * application's work continues. The replicas are used only through the public API.
  */
 import { once } from "node:events";
+import { existsSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { RateLimiter, type ScheduledRun, schedule, WorkQueue } from "../../src/client/concurrency/index.ts";
 import { type EtcdClient, type JoinConfig, type JoinOptions, joinCluster, op, type Replica } from "../../src/index.ts";
+import { recordIn } from "../recovery/support.ts";
 import { eventually } from "../support/waiting.ts";
 import { Members, observed } from "./members.ts";
 import type { PackedFiles } from "./packed-files.ts";
 import { releasesFrom } from "./releases.ts";
-import { BASE_PORT, clockAt, FOUNDERS, HOURLY, LEFT, LOGINS, replicaConfig } from "./replica-config.ts";
+import { BASE_PORT, clockAt, FOUNDERS, failoverConfig, HOURLY, LEFT, LOGINS, replicaConfig } from "./replica-config.ts";
 import { sampleOf } from "./samples.ts";
 
 /** Two hours after the recording. */
@@ -107,5 +109,33 @@ describe.each(releasesFrom("8cbfb4d1"))("joinCluster on the data of %s", (releas
   it("does not let a replica that has left create a cluster, even as its own only peer", async () => {
     const config = replicaConfig(await unpack(sampleOf("replicas", release).sample), LEFT);
     await expect(start({ ...config, peers: config.address }, { readyTimeoutMs: 5000 })).rejects.toMatchObject({ reason: "not-ready" });
+  });
+});
+
+describe.each(releasesFrom("fc63867c"))("a service of %s after a failover", (release) => {
+  const { sample, holds } = sampleOf("recovered", release);
+  const written = ["generation/1 before the failover", "generation/2 after the failover"];
+
+  it("reopens as the same generation, which the volume of the older one joins", async () => {
+    const directory = await unpack(sample);
+    const { generation, timeMs } = await recordIn(`${directory}/bucket`);
+    const replicas = await Promise.all([1, 2].map((replica) => start(failoverConfig(directory, replica))));
+    for (const replica of replicas) expect(await observed(replica, holds.data)).toEqual(holds.data);
+    await eventually("the record has a new heartbeat", async () => (await recordIn(`${directory}/bucket`)).timeMs !== timeMs);
+    expect((await recordIn(`${directory}/bucket`)).generation).toEqual({ ...generation, number: 2 });
+
+    const { client } = await start(failoverConfig(directory, 3));
+    expect(await valuesOf(client, "generation/")).toEqual(written);
+    expect(FOUNDERS.filter((replica) => existsSync(`${directory}/${replica}/member/kept-1/wal`))).toEqual(FOUNDERS);
+    expect(await new WorkQueue(client, "mails").get(holds.jobId)).toMatchObject({ state: "waiting", value: "to a generated ID" });
+  });
+
+  it("is restored from its record and backup as the next generation, after all volumes are lost", async () => {
+    const directory = await unpack(sample);
+    for (const replica of FOUNDERS) rmSync(`${directory}/${replica}`, { recursive: true });
+    const replicas = await Promise.all(FOUNDERS.map((replica) => start(failoverConfig(directory, replica))));
+    for (const { client } of replicas) expect(await valuesOf(client, "generation/")).toEqual(written);
+    const { generation } = await recordIn(`${directory}/bucket`);
+    expect([generation?.number, generation?.replaces.length]).toEqual([3, 2]);
   });
 });

@@ -34,6 +34,11 @@ export interface TimelinesHolds extends DataHolds {
   readonly older: DataHolds & { readonly name: string };
 }
 
+export interface RecoveredHolds extends DataHolds {
+  /** A generated ID, which holds the job's position in its queue. */
+  readonly jobId: string;
+}
+
 export interface ExemptHolds {
   readonly keys: number;
   readonly exemptReserve: { readonly heapBytes: number; readonly bufferBytes: number };
@@ -94,7 +99,11 @@ export interface Samples {
   readonly secret: [PackedFiles, SecretHolds];
   readonly deadlines: [PackedFiles, DataHolds];
   readonly timelines: [PackedFiles, TimelinesHolds];
+  /** Only e1b1365a. */
   readonly exempt: [PackedFiles, ExemptHolds];
+  // From fc63867c on.
+  /** `bucket` with the cluster record, `1` and `2` of generation 2, and `3` of generation 1. */
+  readonly recovered: [PackedFiles, RecoveredHolds];
 }
 
 export type SampleName = keyof Samples;

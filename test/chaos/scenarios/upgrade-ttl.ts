@@ -1,6 +1,5 @@
 /** Keys with a short TTL through an upgrade, the rollback of one member, and its second upgrade. */
 import { createClient } from "../../../src/client/index.ts";
-import { NEWEST_RELEASE } from "../../released/releases.ts";
 import type { Member } from "../../support/process-cluster.ts";
 import type { ServerKind } from "../../support/server-process.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
@@ -12,10 +11,10 @@ const RAISED = "raised the format level";
 
 export const UPGRADE_TTL_SCENARIO: Scenario = {
   name: "rolling-upgrade-ttl",
-  about: `a key that is kept alive survives a leader of ${NEWEST_RELEASE}, and downtime counts again once all members are upgraded`,
+  about: "a key that is kept alive survives a leader of 0.4.0, and downtime counts again once all members are upgraded",
   quick: false,
   async run(stage) {
-    const released = releasedKind();
+    const released = releasedKind("0.4");
     const cluster = stage.cluster(3, { kind: released });
     await cluster.startAll();
     await using client = createClient({ endpoints: cluster.urls });

@@ -1,6 +1,7 @@
 /** A rolling upgrade from the newest release under load, and the rollback. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { type Checkout, checkoutOf, missingCheckout } from "../../released/checkouts.ts";
 import { NEWEST_RELEASE } from "../../released/releases.ts";
 import type { Member, ProcessCluster } from "../../support/process-cluster.ts";
 import { holdfastKind, type ServerKind } from "../../support/server-process.ts";
@@ -18,9 +19,9 @@ const FLAGS = ["--snapshot-count", "200", "--snapshot-catchup-entries", "100"];
 const SNAPSHOT_WRITES = 400;
 const DEADLINE_MS = 60_000;
 
-export function releasedKind(): ServerKind {
-  const checkout = process.env.HOLDFAST_RELEASED;
-  if (checkout === undefined) throw new ScenarioSkipped(`HOLDFAST_RELEASED does not name a built checkout of ${NEWEST_RELEASE}`);
+export function releasedKind(release: Checkout): ServerKind {
+  const checkout = checkoutOf(release);
+  if (checkout === undefined) throw new ScenarioSkipped(missingCheckout(release));
   const server = join(checkout, "dist/cli/holdfast.cjs");
   if (!existsSync(server)) throw new Error(`there is no ${server}: run "npm ci" in ${checkout}`);
   return holdfastKind(server);
@@ -134,7 +135,7 @@ export const UPGRADE_SCENARIOS: readonly Scenario[] = [
     about: `three members of ${NEWEST_RELEASE} are upgraded one by one under load and rolled back; in every mix each version leads, sends a snapshot, admits a member, is cut off and is killed`,
     quick: false,
     async run(stage) {
-      const released = releasedKind();
+      const released = releasedKind("newest");
       const cluster = stage.cluster(3, { kind: released, flags: FLAGS, proxies: true, secure: stage.sometimesSecure() });
       await cluster.startAll();
       const mixed = new MixedCluster(stage, cluster);

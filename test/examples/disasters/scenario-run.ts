@@ -8,10 +8,10 @@ import { Deployment } from "./deployment.ts";
 import { SCENARIOS } from "./scenarios.ts";
 
 const [name = "", directory = "", released = ""] = process.argv.slice(2);
-const { failover, needsRelease, generation = 2, run } = SCENARIOS[name] ?? assert.fail(`there is no scenario ${name}`);
+const { failover, release, generation = 2, run } = SCENARIOS[name] ?? assert.fail(`there is no scenario ${name}`);
 const app = new Deployment(await namedMachines(directory), await startBucket(directory), directory, failover);
-await app.deploy([0, 1, 2], needsRelease ? released : undefined);
-if (!needsRelease) await app.untilRecorded({ size: 3, failover });
+await app.deploy([0, 1, 2], release === undefined ? undefined : released);
+if (release === undefined) await app.untilRecorded({ size: 3, failover });
 await app.check("deployed");
 await run(app, released);
 await app.check(name);

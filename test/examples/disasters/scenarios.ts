@@ -1,15 +1,17 @@
 /** The scenarios of `npm run suite -- disasters`. Each begins with replicas 0, 1 and 2. */
+
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Checkout } from "../../released/checkouts.ts";
 import { ROOT } from "../../support/built.ts";
 import { sleep } from "../../support/waiting.ts";
 import { type Deployment, until } from "./deployment.ts";
 
 export interface Scenario {
   readonly failover: boolean;
-  /** The first replicas run the newest release. */
-  readonly needsRelease?: boolean;
+  /** The first replicas run this release. */
+  readonly release?: Checkout;
   /** The generation at the end, 2 by default. */
   readonly generation?: number;
   run(app: Deployment, released: string): Promise<void>;
@@ -126,5 +128,5 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   staging: { failover: false, run: staging },
   "bucket-outage": { failover: false, run: bucketOutage },
   "scale-up": { failover: false, generation: 1, run: (app) => app.start([3, 4, 5, 6, 7, 8, 9, 10, 11]) },
-  upgrade: { failover: true, needsRelease: true, run: upgrade },
+  upgrade: { failover: true, release: "0.4", run: upgrade },
 };

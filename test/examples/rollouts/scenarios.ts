@@ -1,5 +1,7 @@
 /** The scenarios of `npm run suite -- rollouts`. */
+
 import { randomUUID } from "node:crypto";
+import type { Checkout } from "../../released/checkouts.ts";
 import { ROOT } from "../../support/built.ts";
 import type { Fleet } from "./fleet.ts";
 import { note } from "./load.ts";
@@ -7,8 +9,8 @@ import { joinCommand, type Program, service } from "./programs.ts";
 
 export interface Scenario {
   readonly program: Program;
-  readonly needsRelease: boolean;
-  /** `released` is a built checkout of the newest release. */
+  readonly release?: Checkout;
+  /** `released` is a built checkout of `release`. */
   run(fleet: Fleet, released: string): Promise<void>;
 }
 
@@ -73,7 +75,7 @@ function deploys(count: number, sizes: readonly number[]): Scenario {
       await fleet.check(`scaled to ${size}`, toleranceOf(size));
     }
   }
-  return { program: service("dns"), needsRelease: false, run };
+  return { program: service("dns"), run };
 }
 
 interface UpgradeOptions {
@@ -98,7 +100,7 @@ function upgrade(program: Program, rollout: Rollout, { replicas = 3, hasAuthenti
     }
     await fleet.surviveFailures(toleranceOf(replicas));
   }
-  return { program, needsRelease: true, run };
+  return { program, release: "newest", run };
 }
 
 /** From plaintext to a secret, and on to another one. */
@@ -120,7 +122,7 @@ function securing(program: Program, rollout: Rollout): Scenario {
     await fleet.checkRejected(undefined);
     await fleet.checkRejected([first]);
   }
-  return { program, needsRelease: false, run };
+  return { program, run };
 }
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {

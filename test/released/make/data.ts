@@ -25,12 +25,12 @@ import {
 } from "../samples.ts";
 import { makeContinuousBackup, makeRestoredTimeline } from "./continuous-backup.ts";
 import { makeDeadlineLeases } from "./deadlines.ts";
-import { makeExemptMember } from "./exemption.ts";
 import { makeInterruptedFounder } from "./founder.ts";
 import { makeFormerMixedMember, makeTakeovers } from "./from-etcd.ts";
 import { makeMemberWithLogDirectory } from "./log-directory.ts";
 import { makeLoneMember } from "./lone-member.ts";
 import { checkKinds } from "./record-kinds.ts";
+import { makeRecoveredService } from "./recovered.ts";
 import type { Released } from "./released.ts";
 import { makeReplicas, makeSingleMachine } from "./replicas.ts";
 import { makeMemberWithSavedFiles } from "./saved-files.ts";
@@ -54,7 +54,7 @@ export async function makeData(released: Released, scratch: string): Promise<voi
   write("timelines", ...(await makeRestoredTimeline(released, place("timelines"))));
   write("secret", ...(await makeSecuredMember(released, place("secret"))));
   write("deadlines", ...(await makeDeadlineLeases(released, place("deadlines"))));
-  write("exempt", ...(await makeExemptMember(released, place("exempt"))));
+  write("recovered", ...(await makeRecoveredService(released, place("recovered"))));
 
   const oldestTime = await makeMemberWithSavedFiles(released, place("indexed"));
   await makeDirectory(released, "indexed", place("indexed"), "indexed", [""], { holds: { oldestTime } });

@@ -13,6 +13,8 @@ import { FILE, type Given, runServerCommand } from "../surface/server-command.ts
 type SettingSpec = ReturnType<typeof Embed.settingSpec>;
 type Values = Readonly<Record<string, string>>;
 
+const AUTO: Values = { "backup-restore": "auto", "backup-url": "file:///backup" };
+
 /**
  * Where any word of the kind would not do, and what has to go with it. The first is the setting's
  * own.
@@ -40,7 +42,12 @@ const VALUES: Readonly<Record<string, Values>> = {
     "backup-recipient": "age1kfcr3l544k6xthk0vqn3gpcd2657yrhx03kn9ry5amqyaqwwy9mqd8exht",
     "backup-url": "file:///backup",
   },
-  "backup-restore": { "backup-restore": "auto", "backup-url": "file:///backup" },
+  "backup-restore": AUTO,
+  "backup-record-url": { "backup-record-url": "file:///record", ...AUTO },
+  "backup-adopt": { "backup-adopt": "cluster-0123abcd", ...AUTO },
+  failover: { failover: "true", ...AUTO },
+  "failover-lease": { "failover-lease": "45s" },
+  "memory-limit-bytes": { "memory-limit-bytes": "1073741824" },
   "allow-plaintext": { "allow-plaintext": "all", "auto-tls": "true", "peer-auto-tls": "true" },
   // Only what they are without being set.
   logger: { logger: "zap" },
