@@ -98,7 +98,7 @@ export async function runAvailabilityTrial(
 /**
  * A leader needs the applied indexes of a quorum of the other voters, and etcd does not report them.
  * Without them it keeps leading, and drops proposals while too many are unapplied. So does a leader
- * that runs etcd.
+ * that runs etcd. See "slow-store-among-etcd" in exclusions.ts.
  */
 function leaderCanCompareStores({ plan, leader }: World, healthy: readonly Machine[], voters: number): boolean {
   const runsHoldfast = ({ index }: Machine): boolean => plan.etcd?.includes(index) !== true;

@@ -47,6 +47,26 @@ export const EXCLUSIONS = {
     excludes: "Double votes, two leaders, diverging logs and stale reads after a rolled-back member has broken a promise (excuses.ts).",
     limit: "Never restore one member from a disk or VM snapshot. Only a peer that has seen its later state can detect that.",
   },
+  "rollback-to-replaced-identity": {
+    excludes: "A member's stop with a history mismatch, after all members lost their identity files and one was rolled back past that.",
+    limit: "The old identity then counts as another history. A member in the minority stops with its data intact, and must be added again.",
+  },
+  "slow-store-among-etcd": {
+    excludes: "Stalled writes under a leader with a slow store, unless it and a quorum of the other voters run holdfast.",
+    limit: "etcd does not report its applied index, so such a leader does not transfer leadership. Use `move-leader`.",
+  },
+  "leases-outlive-leaders": {
+    excludes: "Requiring an abandoned lease to end while leaders keep changing, without autopilot or with etcd's rules.",
+    limit: "Each new leader then gives an ordinary lease its whole TTL again, as in etcd.",
+  },
+  "stop-after-disk-fault": {
+    excludes: "A member's stop, failed start or failed call after an I/O error or damage on its own disk (`isExplainedByDisk`).",
+    limit: "A member exits when its disk fails, and needs a supervisor that restarts it.",
+  },
+  "outnumbered-history": {
+    excludes: "The stop of an intact member after a majority was wiped, and any progress of its cluster (fork-trial.ts).",
+    limit: "Wiped members with the founding flags can form a second cluster. The member with the data stops and keeps it.",
+  },
   "flipped-bit-not-healed": {
     excludes: "Requiring a member with a flipped bit to return: the simulator may kill it before it has marked its store for healing.",
     limit: "A damaged member counts as failed until it has healed.",
@@ -54,3 +74,6 @@ export const EXCLUSIONS = {
 } as const satisfies Record<string, Exclusion>;
 
 export type ExclusionName = keyof typeof EXCLUSIONS;
+
+/** An excuse ends a run without failing it, so it must name a limit of this list. */
+export type Excuse = `${string} (${ExclusionName})`;

@@ -37,7 +37,7 @@ export function isMissingLeader({ message }: Violation): boolean {
 
 /**
  * Whether a disk fault can have caused the error. Only damaged data can break an invariant, and
- * nothing explains a programming error.
+ * nothing explains a programming error. See "stop-after-disk-fault" in exclusions.ts.
  */
 export function isExplainedByDisk(thrown: unknown, isDamaged: boolean): boolean {
   for (let error = thrown; error instanceof Error; error = error.cause) {

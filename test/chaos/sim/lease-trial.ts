@@ -81,7 +81,7 @@ export async function runLeaseTrial(
     stalls.observe(leader, world.now);
     if (kind === "leaders-slow" && leaders - leadersBefore > transfersMax(world, voters.length, stalls.longestMs))
       world.violate("A3", `${kind}: ${leaders - leadersBefore} leader changes`);
-    // Without the bound across leader changes, the trial might never end.
+    // Without the bound across leader changes, the trial might never end: "leases-outlive-leaders".
     if (!countsAcrossLeaders(world) && leaders - leadersBefore > 2 * voters.length) break;
     untilStrikeMs -= STEP_MS;
     if (untilStrikeMs > 0) continue;

@@ -12,6 +12,7 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import type { Message } from "../../../src/raft/index.ts";
 import type { WalContents } from "../../../src/wal/index.ts";
 import type { DataLossFault } from "./data-loss-faults.ts";
+import type { Excuse } from "./exclusions.ts";
 import { isExplainedByRollback, isMissingLeader, isStopOfMinority } from "./excuses.ts";
 import { ForgottenPromises } from "./forgotten-promises.ts";
 import type { Life, Machine } from "./machine.ts";
@@ -36,7 +37,7 @@ const STOPS_TO_GIVE_UP = 3;
 
 export class Recovery {
   /** The promises that rolled-back members broke unknowingly, by their description. */
-  readonly #excuses = new Map<string, (violation: Violation) => boolean>();
+  readonly #excuses = new Map<Excuse, (violation: Violation) => boolean>();
   readonly #world: World;
   readonly #voteMoves: VoteMoves;
   readonly #losses = new Map<Machine, Loss>();
@@ -64,7 +65,8 @@ export class Recovery {
   rolledBackOrigin(machine: Machine, from: string | undefined, to: string | undefined): void {
     if (from === undefined || to === undefined || from === to) return;
     const isOnlyRenamed = this.#lastHistory === ORIGINAL && this.#world.machines.every((one) => one.identitiesLost > 0);
-    if (isOnlyRenamed) this.#excuses.set(`${machine.name} was rolled back to a replaced history identity`, isStopOfMinority);
+    if (isOnlyRenamed)
+      this.#excuses.set(`${machine.name} was rolled back to a replaced history identity (rollback-to-replaced-identity)`, isStopOfMinority);
   }
 
   /** The machine is healed, or has left the cluster to come back as a new member. */
@@ -77,7 +79,7 @@ export class Recovery {
   }
 
   /** Describes the broken promise or the loss that explains the violation, if one does. */
-  excuseFor(violation: Violation): string | undefined {
+  excuseFor(violation: Violation): Excuse | undefined {
     for (const [excuse, explains] of this.#excuses) if (explains(violation)) return excuse;
     return isMissingLeader(violation) ? this.#voteMoves.describeLoss() : undefined;
   }
@@ -167,7 +169,7 @@ export class Recovery {
   }
 
   #excuse(member: MemberId, what: string, followsDeposedLeader: boolean): void {
-    const excuse = `${this.#world.nameOf(member)} ${what} before anything revealed its rollback`;
+    const excuse: Excuse = `${this.#world.nameOf(member)} ${what} before anything revealed its rollback (undetected-rollback)`;
     if (this.#excuses.has(excuse)) return;
     this.#excuses.set(excuse, (violation) => isExplainedByRollback(violation, member, followsDeposedLeader));
     this.#world.trace("world", `from here on Raft is not safe: ${excuse}`);

@@ -4,6 +4,7 @@
  */
 import type { LogIndex, MemberId, Term } from "../../../src/base/ids.ts";
 import type { Entry } from "../../../src/raft/index.ts";
+import type { Excuse } from "./exclusions.ts";
 import type { Machine } from "./machine.ts";
 import type { World } from "./world.ts";
 
@@ -46,7 +47,7 @@ export class VoteMoves {
   }
 
   /** Describes the loss, if it has left the cluster with one of two voters. */
-  describeLoss(): string | undefined {
+  describeLoss(): Excuse | undefined {
     const { oracle, byMember } = this.#world;
     const last = oracle.confs.findLastIndex(({ conf }) => conf.voters.length !== 2);
     const [before, after] = oracle.confs.slice(last);
@@ -57,6 +58,8 @@ export class VoteMoves {
     if (!isMove || change === undefined || !voters.every((id) => change.running.has(id))) return undefined;
     const lost = voters.filter((id) => change.failedSoonAfter.has(id)).map((id) => byMember.get(id));
     const name = lost.find((one) => one?.damaged === true && !isRunning(one))?.name;
-    return name && `${name} lost its data just after the leader had begun to move another voter's vote`;
+    return name === undefined
+      ? undefined
+      : `${name} lost its data just after the leader had begun to move another voter's vote (loss-while-votes-move)`;
   }
 }

@@ -21,6 +21,7 @@ import { AutopilotChecks } from "./autopilot-checks.ts";
 import { autopilotConfig } from "./autopilot-plan.ts";
 import { BackupTrial } from "./backup-trial.ts";
 import { Dice, seedFor } from "./dice.ts";
+import type { Excuse } from "./exclusions.ts";
 import { isExplainedByDisk } from "./excuses.ts";
 import type { History, ObservedLeader, Op } from "./history.ts";
 import { Joiner } from "./joiner.ts";
@@ -74,7 +75,7 @@ export class World implements History {
   readonly autopilot: AutopilotChecks | undefined;
   violation: Violation | undefined;
   /** The broken promise that explains `violation`. It came before the violation. */
-  excuse: string | undefined;
+  excuse: Excuse | undefined;
   /** When the last fault ended, once the run is calm. */
   faultsEndedAt = 0;
   steadyUntil = Number.POSITIVE_INFINITY;
@@ -463,7 +464,7 @@ export class World implements History {
       return;
     }
     this.recovery.stopped(machine, failure === "invariant", message);
-    // The last member of the original history finds itself outnumbered.
+    // The last member of the original history finds itself outnumbered: "outnumbered-history".
     if (failure === "other-history" && !machine.damaged && this.steadyUntil < this.now) {
       machine.retired = message;
       this.kill(machine, "kill");
