@@ -10,6 +10,11 @@ import { prepare, ROOT } from "./lib/setup.mjs";
 prepare();
 mkdirSync(join(ROOT, ".build"), { recursive: true });
 const files = await run(process.argv.length > 2 ? process.argv.slice(2) : ["--config=test/tiers/vitest-config.ts"]);
+for (const { name, tests } of files) {
+  const skippedTests = tests.filter(({ status }) => status === "skipped");
+  if (skippedTests.length > 0 && process.env.HOLDFAST_TESTS)
+    console.log(`skipped ${skippedTests.length} in ${relative(ROOT, name)}, such as: ${skippedTests[0].fullName}`);
+}
 for (const { name, status, tests } of files.filter(isBroken)) {
   console.log(`${status}: ${relative(ROOT, name)}`);
   for (const test of tests.filter((one) => one.status === "failed"))

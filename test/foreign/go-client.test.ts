@@ -13,12 +13,9 @@ const MINUTES = 60_000;
 
 it(
   "etcd's Go client passes its checks against holdfast",
-  async () => {
+  async ({ skip }) => {
     const found = goProgram({ download: false });
-    if ("missing" in found) {
-      console.log(`the Go client is not tried: ${found.missing} (npm run suite -- foreign would fetch them)`);
-      return;
-    }
+    if ("missing" in found) return skip(`the Go client is not tried: ${found.missing} (npm run suite -- foreign would fetch them)`);
     await using member = await testMember(PORT);
     const words = [
       "check",

@@ -27,12 +27,9 @@ async function alone(client: EtcdClient, mark: string): Promise<void> {
 
 it(
   "Go and Node share a lock, an election and a queue",
-  async () => {
+  async ({ skip }) => {
     const found = goProgram({ download: false, name: "go-node" });
-    if ("missing" in found) {
-      console.log(`Go and Node do not contend: ${found.missing} (npm run suite -- foreign would fetch them)`);
-      return;
-    }
+    if ("missing" in found) return skip(`Go and Node do not contend: ${found.missing} (npm run suite -- foreign would fetch them)`);
     await using cluster = await startTestCluster({ listen: true });
     const said = { mutex: [] as number[], election: [] as number[], queue: [] as string[] };
     const endpoints = cluster.endpoints.map((url) => url.replace("http://", "")).join(",");

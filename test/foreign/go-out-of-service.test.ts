@@ -18,12 +18,11 @@ import { goProgram, runGo } from "./go-program.ts";
 
 const NAMES = ["a", "b", "c"];
 
-it("etcd's Go client writes, watches, locks and keeps leases alive beside a member that cannot serve", { timeout: 600_000 }, async () => {
+it("etcd's Go client writes, watches, locks and keeps leases alive beside a member that cannot serve", { timeout: 600_000 }, async ({
+  skip,
+}) => {
   const found = goProgram({ download: false });
-  if ("missing" in found) {
-    console.log(`the Go client is not tried: ${found.missing}`);
-    return;
-  }
+  if ("missing" in found) return skip(`the Go client is not tried: ${found.missing}`);
   const port = await freePorts(NAMES.length);
   const urlOf = (name: string): string => `http://127.0.0.1:${port + NAMES.indexOf(name)}`;
   const disks = new Map(NAMES.map((name) => [name, new FailingDisk()]));

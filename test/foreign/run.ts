@@ -236,5 +236,5 @@ if (program !== undefined) {
   if (wanted("load")) await load(program);
 }
 if (wanted("failover")) await failover(program);
-console.log(`${passed} passed, ${failed} failed`);
+console.log(`${passed} passed, ${failed} failed, ${program === undefined ? 1 : 0} skipped`);
 process.exitCode = failed === 0 ? 0 : 1;

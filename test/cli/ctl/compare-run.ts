@@ -4,9 +4,8 @@
  *
  *   npm run suite -- compare-ctl --against /path/to/etcd [--etcdctl /path/to/etcdctl]... [--port P]
  *
- * The tools are holdfastctl, the `etcdctl` of the system (Debian's package etcd-client) and those
- * named. What is missing is skipped, and said so. Prints each difference and closes with `N passed,
- * N failed`, counting commands.
+ * The tools are holdfastctl and those named, or else the `etcdctl` on the PATH. A missing one counts
+ * as skipped. Prints each difference and closes with `N passed, N failed`, counting commands.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -81,8 +80,9 @@ function compare(what: string, names: readonly [string, string], ours: readonly 
   console.log(`${differences === 0 ? "PASS" : "FAIL"} ${what}: ${ours.length - differences} of ${ours.length} answers equal`);
 }
 
+const wanted = options.etcdctl.length > 0 ? options.etcdctl : ["etcdctl"];
+const found = wanted.flatMap((path) => programOf(path) ?? []);
 try {
-  const found = [...new Set(["etcdctl", ...options.etcdctl])].flatMap((path) => programOf(path) ?? []);
   const tools: Tool[] = [{ name: "holdfastctl", run: ourTool }, ...found];
   const toEtcd = new Map<string, Answer[]>();
   for (const tool of tools) {
@@ -98,5 +98,5 @@ try {
   process.chdir(tmpdir());
   rmSync(directory, { recursive: true, force: true });
 }
-console.log(`${passed} passed, ${failed} failed`);
+console.log(`${passed} passed, ${failed} failed, ${wanted.length - found.length} skipped`);
 process.exitCode = failed === 0 ? 0 : 1;

@@ -136,11 +136,8 @@ describe("the responses to requests of every kind", () => {
     for (const [name, { ours: outcome }] of Object.entries(DIFFERENT)) expect([name, golden.get(name)]).not.toEqual([name, outcome]);
   }, 60_000);
 
-  it("responses from real etcd still match the recording", async () => {
-    if (ORACLE_ETCD === undefined) {
-      console.log(ORACLE_MISSING);
-      return;
-    }
+  it("responses from real etcd still match the recording", async ({ skip }) => {
+    skip(ORACLE_ETCD === undefined, ORACLE_MISSING);
     const oracle = await OracleEtcd.start(ORACLE_PORT);
     try {
       const theirs: [string, Outcome][] = [];
