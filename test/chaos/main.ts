@@ -6,6 +6,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freshSeed, Seeds } from "../support/seeds.ts";
 import { etcdKind, holdfastKind } from "../support/server-process.ts";
 import { type Scenario, ScenarioFailure, ScenarioSkipped, Stage } from "./scenario.ts";
 import { AUTOPILOT_SCENARIOS } from "./scenarios/autopilot.ts";
@@ -24,7 +25,6 @@ import { THROUGHPUT_SCENARIOS } from "./scenarios/throughput.ts";
 import { UPGRADE_SCENARIOS } from "./scenarios/upgrade.ts";
 import { UPGRADE_TTL_SCENARIO } from "./scenarios/upgrade-ttl.ts";
 
-/** The last ones are left out first when time runs short. */
 const SCENARIOS: readonly Scenario[] = [
   ...KILL_SCENARIOS,
   ...PAUSE_SCENARIOS,
@@ -43,34 +43,31 @@ const SCENARIOS: readonly Scenario[] = [
   ...THROUGHPUT_SCENARIOS,
 ];
 
-/**
- * The bounded selection takes about two and a half minutes on two free processors. On a busy
- * machine it does less after the first time, and ends after the second.
- */
-const HURRY_AFTER_MS = 90_000;
-const QUICK_RUN_MS_MAX = 210_000;
-
 const USAGE = `npm run chaos -- [options]
+  --all             every scenario
   --long            every scenario, with more rounds
-  --only A,B        these scenarios (parts of their names)
-  --seed N          for the requests and the faults; chosen by the clock otherwise
+  --only A,B        these scenarios (their names, or parts of them)
+  --seed N          of the first scenario's requests and faults, random otherwise; each further one gets the next
   --rounds N        how often a scenario does what it does, instead of its own choice
   --seconds N       begin no round of a scenario after so many seconds, where it can do fewer
-  --repeat N        run the selection so often, each time with the next seed
+  --repeat N        run the selection so often
+  --budget N        then continue through the selection until N seconds have passed
   --list            what there is
   --etcd PATH       put a real etcd through it instead, to try the scenarios themselves
   --against PATH    a real etcd next to holdfast, in scenarios that compare
-  --server PATH     another build of the server's command
+  --server PATH     another build of the server's command, or an executable
   --port-base N     first of 30 ports, 26000 otherwise
   --keep            keep the directories of scenarios that passed, too`;
 
 interface Options {
+  all: boolean;
   long: boolean;
   keep: boolean;
   list: boolean;
   only: readonly string[];
   seed: number;
   repeat: number;
+  budget: string | undefined;
   rounds: number | undefined;
   seconds: number | undefined;
   portBase: number;
@@ -81,12 +78,14 @@ interface Options {
 
 function readOptions(words: readonly string[]): Options | string {
   const options: Options = {
+    all: false,
     long: false,
     keep: false,
     list: false,
     only: [],
-    seed: Date.now() % 1_000_000,
+    seed: freshSeed(),
     repeat: 1,
+    budget: undefined,
     rounds: undefined,
     seconds: undefined,
     portBase: 26_000,
@@ -97,6 +96,8 @@ function readOptions(words: readonly string[]): Options | string {
   const rest = [...words];
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     if (word === "--long") options.long = true;
+    else if (word === "--all") options.all = true;
+    else if (word === "--budget") options.budget = rest.shift();
     else if (word === "--keep") options.keep = true;
     else if (word === "--list") options.list = true;
     else if (word === "--only") options.only = (rest.shift() ?? "").split(",");
@@ -134,7 +135,7 @@ const ending = new Promise<never>((_, reject) => {
 ending.catch(() => undefined);
 
 /** True if it passed. */
-async function perform(scenario: Scenario, options: Options, seed: number, hurry: boolean): Promise<boolean | "skipped"> {
+async function perform(scenario: Scenario, options: Options, seed: number): Promise<boolean | "skipped"> {
   const directory = mkdtempSync(join(tmpdir(), `holdfast-chaos-${scenario.name}-`));
   const kind = options.etcd === "" ? holdfastKind(options.server) : etcdKind(options.etcd);
   const against = options.against === "" ? undefined : etcdKind(options.against);
@@ -145,7 +146,6 @@ async function perform(scenario: Scenario, options: Options, seed: number, hurry
     directory,
     seed,
     long: options.long,
-    hurry,
     rounds: options.rounds,
     seconds: options.seconds,
   });
@@ -181,6 +181,11 @@ async function perform(scenario: Scenario, options: Options, seed: number, hurry
   return outcome;
 }
 
+/** A whole name selects only its scenario, which then gets the seed that a failure has printed. */
+function selects(part: string, name: string): boolean {
+  return SCENARIOS.some((scenario) => scenario.name === part) ? name === part : name.includes(part);
+}
+
 async function main(): Promise<void> {
   const options = readOptions(process.argv.slice(2));
   if (typeof options === "string") {
@@ -193,28 +198,22 @@ async function main(): Promise<void> {
     return;
   }
   const chosen = SCENARIOS.filter(({ name, quick }) =>
-    options.only.length > 0 ? options.only.some((part) => name.includes(part)) : quick || options.long,
+    options.only.length > 0 ? options.only.some((part) => selects(part, name)) : quick || options.all || options.long,
   );
+  if (chosen.length === 0) throw new Error(`no scenario matches "${options.only}"; --list prints them`);
+  console.log(`Node ${process.version}, client threads: ${process.env.ETCD_THREADS ?? "default"}`);
   let [passed, failed, skipped] = [0, 0, 0];
-  const isBounded = !options.long && options.only.length === 0 && options.repeat === 1;
-  const begun = performance.now();
-  for (let round = 0; round < options.repeat; round += 1) {
-    for (const scenario of chosen) {
-      if (endedBy !== undefined) break;
-      const spent = isBounded ? performance.now() - begun : 0;
-      if (spent > QUICK_RUN_MS_MAX) {
-        console.log(`skipped ${scenario.name}: the machine is too busy, no time is left`);
-        skipped += 1;
-        continue;
-      }
-      const outcome = await perform(scenario, options, options.seed + round, spent > HURRY_AFTER_MS);
-      if (outcome === true) passed += 1;
-      else if (outcome === false) failed += 1;
-      else skipped += 1;
-    }
+  const seeds = new Seeds(options, options.repeat * chosen.length);
+  for (const seed of seeds) {
+    const outcome = await perform(chosen[(seed - seeds.first) % chosen.length] as Scenario, options, seed);
+    if (outcome === true) passed += 1;
+    else if (outcome === false) failed += 1;
+    else skipped += 1;
+    if (endedBy !== undefined) break;
   }
+  console.log(seeds.describe());
   console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
-  process.exitCode = failed === 0 && passed + skipped > 0 ? 0 : 1;
+  process.exitCode = failed === 0 && endedBy === undefined ? 0 : 1;
 }
 
 await main();

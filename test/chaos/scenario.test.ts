@@ -7,7 +7,7 @@ const LIMIT_MS = 100;
 
 function run(load: number, tookMs: number, isCorrect = true): Promise<void> {
   const kind = etcdKind("never-started");
-  const stage = new Stage({ kind, portBase: 0, directory: "", seed: 1, long: false, hurry: false, machineLoad: () => load });
+  const stage = new Stage({ kind, portBase: 0, directory: "", seed: 1, long: false, machineLoad: () => load });
   return stage.run({
     run: async () => {
       stage.requireWithin("the failover", tookMs, LIMIT_MS);

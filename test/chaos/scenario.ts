@@ -30,8 +30,6 @@ export interface StageOptions {
   readonly seed: number;
   /** All of it, not the bounded selection: scenarios repeat more often. */
   readonly long: boolean;
-  /** The machine is so busy that the bounded selection must do less. */
-  readonly hurry: boolean;
   /** Instead of what scenarios choose. */
   readonly rounds?: number | undefined;
   /** After so many no more rounds are begun, where a scenario can do fewer. */
@@ -51,7 +49,6 @@ export class Stage {
   readonly random: Random;
   readonly seed: number;
   readonly long: boolean;
-  readonly #hurry: boolean;
   readonly #rounds: number | undefined;
   readonly #lastRoundMs: number;
   readonly directory: string;
@@ -68,7 +65,6 @@ export class Stage {
     this.seed = options.seed;
     this.random = seededRandom(options.seed);
     this.long = options.long;
-    this.#hurry = options.hurry;
     this.#rounds = options.rounds;
     this.#lastRoundMs = performance.now() + 1000 * (options.seconds ?? Number.POSITIVE_INFINITY);
     this.directory = options.directory;
@@ -85,7 +81,7 @@ export class Stage {
   /** How often to do something: so often in the bounded selection, so often in the long run. */
   rounds(quick: number, long: number): number {
     if (this.#rounds !== undefined) return this.#rounds;
-    return this.long ? long : this.#hurry ? Math.ceil(quick / 2) : quick;
+    return this.long ? long : quick;
   }
 
   /** For one more round. */

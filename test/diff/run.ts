@@ -3,7 +3,7 @@
  * answers compared.
  *
  *   npm run suite -- diff --against /path/to/etcd [--over json|grpc|both] [--requests N] [--seed S]
- * [--keep-going N] [--port P]
+ * [--budget SECONDS] [--keep-going N] [--port P]
  *
  * Over gRPC the requests are the same messages, some of them altered byte by byte, and headers,
  * trailers and encoding are compared too. With `both`, a second server of our own gets the same
@@ -16,6 +16,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { seededRandom } from "../../src/base/random.ts";
+import { SEED_OPTIONS, Seeds } from "../support/seeds.ts";
 import { etcdKind, holdfastKind } from "../support/server-process.ts";
 import { sleep } from "../support/waiting.ts";
 import { watchFacts } from "./compare.ts";
@@ -30,7 +31,7 @@ const { values: options } = parseArgs({
     /** Our own, if it is not the built one. */
     server: { type: "string" },
     requests: { type: "string", default: "20000" },
-    seed: { type: "string", default: String(Date.now() % 1_000_000_000) },
+    ...SEED_OPTIONS,
     "keep-going": { type: "string", default: "5" },
     port: { type: "string", default: "26500" },
     /** Requests on one pair of servers before a fresh pair is started. */
@@ -249,7 +250,10 @@ function report(seed: number, at: number, what: string, left: string, right: str
 const total = Number(options.requests);
 const perRound = Number(options.round);
 let done = 0;
-for (let seed = Number(options.seed); done < total && wanted(); seed++) done += await round(seed, Math.min(perRound, total - done));
+const seeds = new Seeds({ ...options, fresh: true }, 1);
+while (wanted() && (done < total || seeds.hasMore))
+  done += await round(seeds.take(), done < total ? Math.min(perRound, total - done) : perRound);
+console.log(seeds.describe());
 if (referenceEnded > 0) console.log(`the reference ended by itself ${referenceEnded} times`);
 console.log(`${passed} passed, ${failed} failed`);
 process.exitCode = failed === 0 ? 0 : 1;

@@ -1,6 +1,6 @@
 /** `npm run suite -- deploy`: the deployment test. The last line is `N passed, N failed`. */
-import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
+import { SEED_OPTIONS, Seeds } from "../../support/seeds.ts";
 import { Pool } from "../sim/pool.ts";
 import { bundleDeployWorker, timeoutMsOf } from "./build.ts";
 import type { DeployPlan, ScenarioName } from "./orchestrator.ts";
@@ -10,6 +10,7 @@ const USAGE = `npm run suite -- deploy [options]
   --seeds N      the number of consecutive seeds (4, or 1 with --seed)
   --seed S       the first seed (1)
   --fresh        begin at a random seed
+  --budget N     after --seeds, continue with further seeds until N seconds have passed
   --deploys N    deploys in a row for each seed (50)
   --only A,B     only these scenarios
   --trace N      print the events and the members' logs from deploy N on
@@ -21,10 +22,10 @@ const REPLAY_DEPLOYS = 10;
 
 const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
 const { values } = parseArgs({
-  options: { seeds: text, seed: text, deploys: text, only: text, trace: text, mutant: text, jobs: text, fresh: flag, help: flag },
+  options: { ...SEED_OPTIONS, seeds: text, deploys: text, only: text, trace: text, mutant: text, jobs: text, help: flag },
 });
 
-function integer(name: "seeds" | "seed" | "deploys" | "trace" | "jobs", least: number): number | undefined {
+function integer(name: "seeds" | "deploys" | "trace" | "jobs", least: number): number | undefined {
   if (values[name] === undefined) return undefined;
   const value = Number(values[name]);
   if (Number.isSafeInteger(value) && value >= least) return value;
@@ -41,8 +42,9 @@ function describe(seed: number, { violation, deploys, simulatedMs, cpuMs, longes
 }
 
 async function main(): Promise<void> {
-  const first = integer("seed", 0) ?? (values.fresh === true ? randomInt(10 ** 9, 10 ** 13) : 1);
-  const seeds = Array.from({ length: integer("seeds", 1) ?? (values.seed === undefined ? 4 : 1) }, (_, at) => first + at);
+  const minimum = integer("seeds", 1) ?? (values.seed === undefined ? 4 : 1);
+  const seeds = new Seeds(values, minimum);
+  const { first } = seeds;
   const scenarios = values.only?.split(",") as ScenarioName[] | undefined;
   const plan = { deploys: integer("deploys", 0) ?? 50, traceFrom: integer("trace", 0), scenarios };
   const jobs = integer("jobs", 1) ?? 2;
@@ -53,7 +55,7 @@ async function main(): Promise<void> {
   const verdicts: boolean[] = [];
   const totals = new Map<string, number>();
   const work = async (): Promise<void> => {
-    for (let seed = seeds.shift(); seed !== undefined; seed = seeds.shift()) {
+    for (const seed of seeds) {
       const report = await pool.perform({ ...plan, seed });
       verdicts.push(report.kind === "judged" && report.violation === undefined);
       console.log(report.kind === "judged" ? describe(seed, report) : `seed ${seed}: FAILED ${report.message}`);
@@ -68,7 +70,7 @@ async function main(): Promise<void> {
     verdicts.push(false);
     return undefined;
   };
-  const hash = seeds.length > 1 ? await shortRun() : undefined;
+  const hash = minimum > 1 ? await shortRun() : undefined;
   await Promise.all(Array.from({ length: jobs }, work));
   const secondHash = hash === undefined ? undefined : await shortRun();
   if (secondHash !== undefined && secondHash !== hash) {
@@ -77,6 +79,7 @@ async function main(): Promise<void> {
   }
   pool.close();
   for (const what of [...totals.keys()].sort()) console.log(`${String(totals.get(what)).padStart(9)} ${what}`);
+  console.log(seeds.describe());
   const failed = verdicts.filter((passed) => !passed).length;
   console.log(`${verdicts.length - failed} passed, ${failed} failed`);
   process.exitCode = failed === 0 ? 0 : 1;

@@ -4,12 +4,12 @@
  * and stored among the regressions; `--seed S` runs one seed again and tells what happens in it.
  */
 import { spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { relative } from "node:path";
 import { MUTANTS } from "../../mutants/index.ts";
 import { bundle } from "../../support/faulty-code.ts";
+import { freshSeed, Seeds } from "../../support/seeds.ts";
 import { makePlan, type Plan, type PlanOptions } from "./plan.ts";
 import { Pool } from "./pool.ts";
 import { readRegression, regressionNames, storeRegression } from "./regressions.ts";
@@ -19,6 +19,7 @@ import { type PlainReport, plainReport } from "./worker.ts";
 
 const USAGE = `npm run sim -- [options]
   --seeds N         so many seeds; without it as many as fit into --seconds (of the first 500, without any option)
+  --budget N        after --seeds, continue with further seeds until N seconds have passed
   --from S          the first seed, 1 otherwise
   --fresh           begin at a random seed, which is printed, to run seeds that have never been run
   --seconds N       begin no seed after so many seconds of real time; 120 without --seeds
@@ -39,6 +40,7 @@ const USAGE = `npm run sim -- [options]
 
 interface Options {
   seeds: number | undefined;
+  budget: number;
   from: number;
   seconds: number | undefined;
   days: number | undefined;
@@ -64,8 +66,6 @@ interface Options {
 const SEEDS_DEFAULT = 500;
 /** Real seconds without any option: CI waits for it. */
 const SECONDS_DEFAULT = 120;
-/** Far above the seeds that people type, and so wide that two hunts practically never overlap. */
-const FRESH_SEEDS = { from: 10 ** 9, to: 10 ** 13 } as const;
 const SHRINK_RUNS_MAX = 200;
 /**
  * Real time for making all failing seeds of a hunt smaller, together; without a limit of
@@ -85,6 +85,7 @@ const RUN_TIMEOUT_BOUNDED_MS = 120_000;
 function readOptions(words: readonly string[]): Options | string {
   const options: Options = {
     seeds: undefined,
+    budget: 0,
     from: 1,
     seconds: undefined,
     days: undefined,
@@ -105,7 +106,7 @@ function readOptions(words: readonly string[]): Options | string {
   const rest = [...words];
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     if (word === "--no-shrink") options.shrink = false;
-    else if (word === "--fresh") options.from = randomInt(FRESH_SEEDS.from, FRESH_SEEDS.to);
+    else if (word === "--fresh") options.from = freshSeed();
     else if (word === "--quiet") options.quiet = true;
     else if (word === "--node") {
       options.node = rest.shift();
@@ -117,6 +118,7 @@ function readOptions(words: readonly string[]): Options | string {
       const value = Number(rest.shift());
       if (!Number.isFinite(value) || value < 0) return `${word} needs a number`;
       if (word === "--seeds") options.seeds = value;
+      else if (word === "--budget") options.budget = value;
       else if (word === "--from") options.from = value;
       else if (word === "--seconds") options.seconds = value;
       else if (word === "--days") options.days = value;
@@ -130,6 +132,7 @@ function readOptions(words: readonly string[]): Options | string {
       else return `what is ${word}?`;
     }
   }
+  if (options.budget > 0) options.seeds ??= 1;
   if (options.members !== undefined && (options.members < 1 || options.members > 7)) return "--members is from 1 to 7";
   const unknown = options.mutants.find((name) => !MUTANTS.some((mutant) => mutant.name === name));
   return unknown === undefined ? options : `no mutant is called ${unknown}`;
@@ -178,7 +181,7 @@ async function replayOne(options: Options): Promise<Tally> {
 async function hunt(options: Options): Promise<Tally> {
   const summary = new Summary();
   const { days } = options;
-  const seeds =
+  const minimum =
     options.seeds ?? (options.seconds === undefined && days === undefined && options.from === 1 ? SEEDS_DEFAULT : Number.POSITIVE_INFINITY);
   const seconds = options.seconds ?? (options.seeds === undefined && days === undefined ? SECONDS_DEFAULT : Number.POSITIVE_INFINITY);
   const timeoutMs = Number.isFinite(seconds) ? RUN_TIMEOUT_BOUNDED_MS : RUN_TIMEOUT_MS;
@@ -187,13 +190,13 @@ async function hunt(options: Options): Promise<Tally> {
   const started = performance.now();
   const left = (): number => seconds * 1000 - (performance.now() - started);
   let shrinkMsLeft = Number.isFinite(seconds) ? SHRINK_MS_MAX : 10 * SHRINK_MS_MAX;
-  let next = options.from;
+  const seeds = new Seeds({ seed: options.from, budget: options.budget }, minimum);
   console.log(`first seed ${options.from}`);
   let passed = 0;
   let failed = 0;
   let skipped = 0;
   const progress = setInterval(() => {
-    const of = Number.isFinite(seeds) ? ` of ${seeds}` : "";
+    const of = Number.isFinite(minimum) && options.budget === 0 ? ` of ${minimum}` : "";
     process.stderr.write(`${passed + failed + skipped}${of} seeds, ${failed} failed; ${summary.short(performance.now() - started)}\n`);
   }, PROGRESS_MS);
 
@@ -249,18 +252,14 @@ async function hunt(options: Options): Promise<Tally> {
   };
 
   const work = async (): Promise<void> => {
-    while (next < options.from + seeds && left() > 0 && summary.days < (days ?? Number.POSITIVE_INFINITY)) {
-      const seed = next;
-      next += 1;
-      await one(seed);
-    }
+    while (seeds.hasMore && left() > 0 && summary.days < (days ?? Number.POSITIVE_INFINITY)) await one(seeds.take());
   };
   await Promise.all(Array.from({ length: options.jobs }, work));
   clearInterval(progress);
   pool.close();
   second.close();
   console.log(summary.text(performance.now() - started, options.jobs));
-  console.log(`the same seeds again: --from ${options.from} --seeds ${next - options.from}`);
+  console.log(`the same seeds again: --from ${options.from} --seeds ${seeds.count}\n${seeds.describe()}`);
   return { passed, failed, skipped };
 }
 

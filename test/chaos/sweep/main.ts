@@ -4,8 +4,10 @@
  * `N passed, N failed`: images that were checked.
  *
  * With `--files N [--members 3] [--silent]` instead: N random damages to the files of real members.
+ * `--budget SECONDS` then continues with further batches of N.
  */
 import { parseArgs } from "node:util";
+import { SEED_OPTIONS, Seeds } from "../../support/seeds.ts";
 import { type SweepReport, sweepCrashPoints } from "./crash-points.ts";
 import { type DamageReport, sweepDamage } from "./damage.ts";
 import { sweepFiles } from "./files/sweep-files.ts";
@@ -13,7 +15,7 @@ import { sweepFiles } from "./files/sweep-files.ts";
 const { values } = parseArgs({
   options: {
     operations: { type: "string", default: "300" },
-    seed: { type: "string" },
+    ...SEED_OPTIONS,
     files: { type: "string" },
     members: { type: "string", default: "1" },
     silent: { type: "boolean", default: false },
@@ -23,11 +25,6 @@ const { values } = parseArgs({
 const operations = Number(values.operations);
 if (!Number.isSafeInteger(operations) || operations < 1) {
   console.error("--operations is a positive number");
-  process.exit(2);
-}
-const seed = values.seed === undefined ? undefined : Number(values.seed);
-if (seed !== undefined && !Number.isSafeInteger(seed)) {
-  console.error("--seed is a number");
   process.exit(2);
 }
 const startedMs = performance.now();
@@ -82,15 +79,22 @@ if (values.files !== undefined) {
     console.error("--files is a positive number, and --members is 1 or 3");
     process.exit(2);
   }
-  const from = seed ?? 1;
-  const sweep = { from, to: from + count, members: values.members === "3" ? 3 : 1, silently: values.silent, small: false } as const;
-  const { outcomes, violations } = await sweepFiles(sweep, progress("files"));
-  for (const [outcome, trials] of Object.entries(outcomes).sort()) console.log(`${trials} ${outcome}`);
-  showViolations(violations);
-  console.log(`${count - violations.length} passed, ${violations.length} failed`);
-  process.exit(violations.length === 0 ? 0 : 1);
+  const seeds = new Seeds(values, count);
+  while (seeds.hasMore) {
+    const from = seeds.take(count);
+    const sweep = { from, to: from + count, members: values.members === "3" ? 3 : 1, silently: values.silent, small: false } as const;
+    const { outcomes, violations } = await sweepFiles(sweep, progress("files"));
+    for (const [outcome, trials] of Object.entries(outcomes).sort()) console.log(`${trials} ${outcome}`);
+    showViolations(violations);
+    failed += violations.length;
+  }
+  console.log(`${seeds.describe()}\n${seeds.count - failed} passed, ${failed} failed`);
+  process.exit(failed === 0 ? 0 : 1);
 }
 
+// Without a seed, the workload is the fixed one.
+const seed = values.seed === undefined && values.fresh !== true ? undefined : new Seeds(values, 1).first;
+if (seed !== undefined) console.log(`seeds: 1 from ${seed}`);
 showCrashes(
   `one member, ${operations} operations, a crash at every change`,
   await sweepCrashPoints({

@@ -4,21 +4,22 @@
  */
 import { parseArgs } from "node:util";
 import { faultRun } from "../../../src/testing/index.ts";
+import { SEED_OPTIONS, Seeds } from "../../support/seeds.ts";
 import { BODIES } from "./bodies.ts";
 
 const { values } = parseArgs({
   options: {
     runs: { type: "string", default: "100" },
-    seed: { type: "string", default: "1" },
+    ...SEED_OPTIONS,
     only: { type: "string", default: Object.keys(BODIES).join(",") },
     duration: { type: "string", default: "20000" },
   },
 });
-const first = Number(values.seed);
+const seeds = new Seeds(values, Number(values.runs));
 const durationMs = Number(values.duration);
 let passed = 0;
 let failed = 0;
-for (let seed = first; seed < first + Number(values.runs); seed += 1) {
+for (const seed of seeds) {
   for (const name of values.only.split(",")) {
     const body = BODIES[name];
     if (body === undefined) throw new Error(`there is no ${name}; there are ${Object.keys(BODIES).join(", ")}`);
@@ -30,10 +31,11 @@ for (let seed = first; seed < first + Number(values.runs); seed += 1) {
       console.log(`${name} seed ${seed}: ${value} in ${simulatedMs} ms of simulated time (${ms} ms), ${faults.length} faults and healings`);
     } catch (error) {
       failed += 1;
-      console.error(`${name} FAILED: ${error instanceof Error ? error.message : String(error)}`);
+      console.error(`${name} seed ${seed} FAILED: ${error instanceof Error ? error.message : String(error)}`);
       if (error instanceof Error && error.cause instanceof Error) console.error(error.cause.stack);
     }
   }
 }
+console.log(seeds.describe());
 console.log(`${passed} passed, ${failed} failed`);
 process.exitCode = failed === 0 ? 0 : 1;

@@ -4,19 +4,22 @@
  */
 import { parseArgs } from "node:util";
 import { faultRun } from "../../../src/testing/index.ts";
+import { SEED_OPTIONS, Seeds } from "../../support/seeds.ts";
 import { scheduledRuns } from "./service-bodies.ts";
 
 const { values } = parseArgs({
   options: {
     runs: { type: "string", default: "100000" },
     kills: { type: "string", default: "1000" },
-    seed: { type: "string", default: "1" },
+    ...SEED_OPTIONS,
     schedules: { type: "string", default: "20" },
     duration: { type: "string", default: "120000" },
   },
 });
 const total = { runs: 0, kills: 0, repeated: 0, memberKills: 0 };
-for (let seed = Number(values.seed); total.runs < Number(values.runs) || total.kills < Number(values.kills); seed += 1) {
+const seeds = new Seeds(values, 1);
+while (seeds.hasMore || total.runs < Number(values.runs) || total.kills < Number(values.kills)) {
+  const seed = seeds.take();
   const { value, faults } = await faultRun({
     seed,
     durationMs: Number(values.duration),
@@ -30,5 +33,6 @@ for (let seed = Number(values.seed); total.runs < Number(values.runs) || total.k
     `seed ${seed}: ${total.runs} runs committed once, ${total.repeated} repeated attempts, ${total.kills} replica kills, ${total.memberKills} member kills`,
   );
 }
+console.log(seeds.describe());
 // Every failure above throws.
 console.log("1 passed, 0 failed");

@@ -26,7 +26,6 @@ async function perform(scenario: Scenario, rounds: number, context: TestContext)
     directory: scratch(),
     seed: 1,
     long: false,
-    hurry: false,
     rounds,
   });
   try {
