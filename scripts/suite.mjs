@@ -5,11 +5,12 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { chooseProgram, runBuilt, typescript } from "./lib/programs.mjs";
+import { shipped } from "./lib/runtimes.mjs";
 import { prepareModules, ROOT, SERVER } from "./lib/setup.mjs";
 
 const server = ["--server", SERVER];
 
-const { args, options, isolated } = chooseProgram("suite", {
+const { args, options, isolated, asShipped } = chooseProgram("suite", {
   explore: {
     about: "visits every state of small Raft clusters, of founding and of vote handover, within bounds",
     args: typescript("test/raft/explorer/main.ts"),
@@ -33,10 +34,13 @@ const { args, options, isolated } = chooseProgram("suite", {
   memory: {
     about: "fills, restarts, backs up and empties a member within a memory limit",
     args: typescript("test/resources/memory-run.ts", ...server),
+    // The suite chooses the threads, because they depend on the memory.
+    asShipped: { threads: false },
   },
   "kernel-memory": {
     about: "runs the memory suite in a QEMU guest, whose kernel enforces the limit; needs root",
     args: typescript("test/resources/kernel-run.ts"),
+    asShipped: { threads: false },
   },
   recipes: {
     about: "runs locks, elections, schedules and queues under simulated faults",
@@ -61,6 +65,7 @@ const { args, options, isolated } = chooseProgram("suite", {
   soak: {
     about: "checks that memory, disk, descriptors and restart time stay level over 10 million requests",
     args: typescript("test/soak/main.ts"),
+    asShipped: { threads: true },
   },
   "compare-ctl": {
     about: "compares holdfastctl with etcdctl, on both servers",
@@ -111,5 +116,5 @@ if (isolated) {
   if (error !== undefined) throw error;
   process.exitCode = status ?? 1;
 } else {
-  await runBuilt([...args, ...options]);
+  await runBuilt([...args, ...options], asShipped && shipped(asShipped));
 }

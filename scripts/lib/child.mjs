@@ -6,9 +6,9 @@ import { ROOT } from "./setup.mjs";
  * Runs Node with `args` in the repository's root, and forwards signals to it. Resolves to `{ code,
  * signal }` when it exits.
  */
-export function runNode(args, { env = process.env, cwd = ROOT } = {}) {
+export function runNode(args, { env = process.env, cwd = ROOT, execPath = process.execPath } = {}) {
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, args, { cwd, env, stdio: "inherit" });
+    const child = spawn(execPath, args, { cwd, env, stdio: "inherit" });
     const forward = (signal) => void child.kill(signal);
     const signals = ["SIGINT", "SIGTERM", "SIGHUP"];
     for (const signal of signals) process.on(signal, forward);

@@ -9,9 +9,9 @@ export function typescript(file, ...args) {
 }
 
 /** Builds if necessary, runs Node with `args`, and exits with its status. */
-export async function runBuilt(args) {
+export async function runBuilt(args, options) {
   prepare();
-  endLike(await runNode(args));
+  endLike(await runNode(args, options));
 }
 
 /**

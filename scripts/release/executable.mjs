@@ -5,13 +5,13 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { foldersOf } from "../lib/parts.mjs";
+import { NODE_VERSIONS, nodeProgram, SHIPPED_NODE } from "../lib/runtimes.mjs";
 import { ROOT } from "../lib/setup.mjs";
 import { bundle, bundlePackage, bundleProgram } from "./bundle.mjs";
 import { prependEntry, withoutSymbols } from "./elf.mjs";
 import { ENTRIES } from "./entry.mjs";
 import { packageFolder } from "./packages.mjs";
 
-export const NODE = "24.24.0";
 const KOFFI = "3.3.4";
 /** Node's own mark of the place that tells it that a program is inside. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
@@ -36,7 +36,7 @@ export async function makeExecutable({ arch, release, output }) {
   mkdirSync(join(ROOT, ".build"), { recursive: true });
   const work = mkdtempSync(join(ROOT, ".build/executable-"));
   try {
-    const runtimeFolder = packageFolder(`node-linux-${arch}@${NODE}`);
+    const runtimeFolder = packageFolder(`node-linux-${arch}@${NODE_VERSIONS[SHIPPED_NODE]}`);
     const { assets, inputs } = await programs(work);
     Object.assign(assets, addons(arch), installedFiles(work, release));
     assets["text/bcryptjs"] = written(work, "bcryptjs.js", await bundlePackage("bcryptjs"));
@@ -65,7 +65,7 @@ export async function makeExecutable({ arch, release, output }) {
 
 /** Node as it is in the executable, for the machine that makes it. */
 function runtime() {
-  return join(packageFolder(`node-linux-${process.arch}@${NODE}`), "bin/node");
+  return nodeProgram(SHIPPED_NODE);
 }
 
 async function programs(work) {

@@ -4,6 +4,7 @@
  * from pipes, so that a stopped reader never stops a member.
  */
 import { readFileSync } from "node:fs";
+import { basename, resolve } from "node:path";
 import { Program } from "./program.ts";
 import { post } from "./requests.ts";
 import { eventually } from "./waiting.ts";
@@ -14,9 +15,10 @@ export interface ServerKind {
   readonly command: readonly [string, ...string[]];
 }
 
-/** holdfast's own built command; `nodeFlags` go to the runtime. */
+/** holdfast's built command, whose runtime gets `nodeFlags`, or an executable of the release. */
 export function holdfastKind(script: string, nodeFlags: readonly string[] = []): ServerKind {
-  return { name: "holdfast", command: [process.execPath, ...nodeFlags, script] };
+  const isExecutable = basename(script).startsWith("holdfast-linux-");
+  return { name: "holdfast", command: isExecutable ? [resolve(script)] : [process.execPath, ...nodeFlags, script] };
 }
 
 export function etcdKind(binary: string): ServerKind {

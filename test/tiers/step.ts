@@ -48,14 +48,28 @@ export async function runCommand(words: readonly string[], minutes: number, env:
   return { status, output };
 }
 
-/** A step fails if its status or its last counts say so, and also if it has counted nothing. */
-export function countsOf({ status, output }: Outcome, countsAsOne = false): Counts {
+export interface CountingRules {
+  readonly countsAsOne?: boolean;
+  /** Of all results, rounded up. */
+  readonly skippedPercentMax?: number;
+}
+
+/**
+ * A step fails if its status or its last counts say so, if it has counted nothing, and if it has
+ * skipped too much. `reason` completes a sentence about a failed step.
+ */
+export function countsOf({ status, output }: Outcome, rules: CountingRules = {}): { counts: Counts; reason: string } {
   const last = [...output.matchAll(COUNTS)].at(-1) ?? [];
   const [passed = 0, counted = 0, skipped = 0] = last.slice(1).map((text) => Number(text ?? 0));
-  const failed = Math.max(counted, status !== 0 || passed + skipped === 0 ? 1 : 0);
-  if (!countsAsOne) return { passed, failed, skipped };
+  const all = passed + counted + skipped;
+  const { skippedPercentMax = 100 } = rules;
+  const allowed = passed === 0 && skippedPercentMax < 100 ? 0 : Math.ceil((all * skippedPercentMax) / 100);
+  const failed = Math.max(counted, status !== 0 || all === 0 || skipped > allowed ? 1 : 0);
+  const reason =
+    status === 0 && skipped > allowed ? `skipped ${skipped} of ${all}, but may skip ${allowed}` : `ended with status ${status}`;
+  if (rules.countsAsOne !== true) return { counts: { passed, failed, skipped }, reason };
   const verdict = failed > 0 ? "failed" : passed > 0 ? "passed" : "skipped";
-  return { passed: 0, failed: 0, skipped: 0, [verdict]: 1 };
+  return { counts: { passed: 0, failed: 0, skipped: 0, [verdict]: 1 }, reason };
 }
 
 export function describeCounts({ passed, failed, skipped }: Counts): string {

@@ -1,12 +1,13 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { parse } from "yaml";
 import { ROOT } from "../support/built.ts";
-import { selectSteps } from "./selection.ts";
+import { batchesOf } from "./run-tier.ts";
+import { rotate, selectSteps } from "./selection.ts";
 import { countsOf, describeCounts, runCommand } from "./step.ts";
-import { LEFT_OUT, STEPS } from "./tiers.ts";
+import { BUDGET_MINUTES, STEPS } from "./steps.ts";
+import { LEFT_OUT } from "./tiers.ts";
 
 describe("the tiers", () => {
   it("list only test files that exist", () => {
@@ -19,8 +20,20 @@ describe("the tiers", () => {
   it("have a step for every suite", () => {
     const { stdout } = spawnSync(process.execPath, ["scripts/suite.mjs", "--help"], { cwd: ROOT, encoding: "utf8" });
     const suites = [...stdout.matchAll(/^ {2}(\S+)/gm)].map(([, name]) => name);
-    const run = Object.values(STEPS).flatMap((step) => /^suite (\S+)/.exec(step.run)?.[1] ?? []);
+    const run = Object.values(STEPS)
+      .flatMap((steps) => Object.values(steps))
+      .flatMap((step) => /^suite (\S+)/.exec(step.run)?.[1] ?? []);
     expect(new Set(run)).toEqual(new Set(suites));
+  });
+
+  it.each(["ci", "full"] as const)("have recorded durations that fit the budget of %s", (tier) => {
+    const steps = STEPS[tier];
+    let seconds = 0;
+    for (const batch of batchesOf(steps, Object.keys(steps))) {
+      const ends = batch.reduce<[number, number]>(([a, b], name) => [Math.max(a, b), Math.min(a, b) + (steps[name]?.seconds ?? 0)], [0, 0]);
+      seconds += Math.max(...ends);
+    }
+    expect(seconds / 60).toBeLessThanOrEqual(BUDGET_MINUTES[tier]);
   });
 });
 
@@ -38,12 +51,12 @@ describe("the selection of steps", () => {
     expect(selectSteps(["a", "b", "c"], argument).join("")).toBe(expected);
   });
 
-  it("by the jobs of the nightly run has each step once, and the release files before their users", () => {
-    const { jobs } = parse(readFileSync(join(ROOT, ".github/workflows/ci.yaml"), "utf8"));
-    const [nightly = ""] = /\["full .*?\]/.exec(jobs.test.strategy.matrix.arguments) ?? [];
-    const parts = (JSON.parse(nightly) as string[]).map((words) => selectSteps(Object.keys(STEPS), words.replace("full ", "")));
-    expect(parts.flat()).toEqual(Object.keys(STEPS));
-    expect(parts.at(-1)).toContain("release");
+  it("by rotation keeps all steps, and eventually begins with each", () => {
+    const names = Object.keys(STEPS.extended);
+    const orders = Array.from({ length: 3 * names.length }, (_, rotation) => rotate(names, rotation));
+    expect(orders[0]).toEqual(names);
+    for (const order of orders) expect(order.toSorted()).toEqual(names.toSorted());
+    expect(new Set(orders.map(([first]) => first))).toEqual(new Set(names));
   });
 });
 
@@ -59,12 +72,12 @@ describe("a step of CI", () => {
     [0, "4000 passed, 3 failed\n", true, "0 passed, 1 failed, 0 skipped"],
     [0, "0 passed, 0 failed, 4 skipped\n", true, "0 passed, 0 failed, 1 skipped"],
   ])("with status %s and output %j (counted as one: %s) gives %s", (status, output, countsAsOne, counts) => {
-    expect(describeCounts(countsOf({ status, output }, countsAsOne))).toBe(counts);
+    expect(describeCounts(countsOf({ status, output }, { countsAsOne }).counts)).toBe(counts);
   });
 
   it("keeps its counts if stderr is in the middle of a line", async () => {
     const script = "printf unfinished >&2; sleep 0.2; echo '3 passed, 0 failed'; sleep 0.2; echo >&2";
-    expect(countsOf(await runCommand(["sh", "-c", script], 1, process.env))).toEqual({ passed: 3, failed: 0, skipped: 0 });
+    expect(countsOf(await runCommand(["sh", "-c", script], 1, process.env)).counts).toEqual({ passed: 3, failed: 0, skipped: 0 });
   });
 
   it("keeps an unfinished last line if a leftover process holds the pipe open", async () => {

@@ -1,9 +1,9 @@
 /**
- * The three tiers of tests, with their time on two idle cores. Each includes the one before it.
+ * The test files of each tier. Each includes the one before it. steps.ts has the other steps.
  *
- * - `fast`: `npm test`, in 3 minutes.
- * - `ci`: `.ci/run`, in about 45 minutes. It adds the slow files and the suites' short forms.
- * - `full`: `.ci/run full`, the release check. It runs everything, with all random cases.
+ * - `fast`: `npm test`.
+ * - `ci`: `.ci/run`. It adds the slow files.
+ * - `full`: `.ci/run full`, the release check. It runs all files, with all random cases.
  */
 const TIERS = ["fast", "ci", "full"] as const;
 type Tier = (typeof TIERS)[number];
@@ -19,6 +19,7 @@ const FROM_CI = [
   "src/backend/level/level.test.ts",
   "src/backend/store-directory.test.ts",
   "src/server/snapshots/receiver.test.ts",
+  "test/bench/series/series.test.ts",
   "test/chaos/sim/sim.test.ts",
   "test/chaos/sweep/**",
   "test/cli/cluster.test.ts",
@@ -146,76 +147,4 @@ export const LEFT_OUT: Readonly<Record<Tier, readonly string[]>> = {
   fast: [...WITH_RELEASE_FILES, ...ONLY_FULL, ...FROM_CI],
   ci: [...WITH_RELEASE_FILES, ...ONLY_FULL],
   full: WITH_RELEASE_FILES,
-};
-
-export interface Step {
-  /** An npm script and its arguments. `$NAME` is a variable, without which the step is skipped. */
-  readonly run: string;
-  /** Further arguments in that tier. False: the step is not part of it. */
-  readonly ci?: string | false;
-  readonly full?: string;
-  /** Further variables, without which the step is skipped. `.ci/tools` sets them. */
-  readonly needs?: readonly string[];
-  readonly env?: Readonly<Record<string, string>>;
-  /** Runs on the Node of the release's executables. */
-  readonly onNewestNode?: boolean;
-  /** For a step that repeats other tests, or that counts requests or disk images. */
-  readonly countsAsOne?: boolean;
-}
-
-const NAMESPACES = "HOLDFAST_NAMESPACES";
-
-export const STEPS: Readonly<Record<string, Step>> = {
-  typecheck: { run: "typecheck" },
-  lint: { run: "lint" },
-  test: { run: "test" },
-  conformance: { run: "conformance" },
-  "conformance-three": { run: "conformance --three", ci: false, countsAsOne: true },
-  explore: { run: "suite explore", ci: "--only crash,two,healing,restored,keep,lease" },
-  sim: { run: "sim", ci: "--seeds 20", full: "--fresh --seeds 1000" },
-  deploy: { run: "suite deploy", ci: "--seeds 2", full: "--fresh --seeds 8 --deploys 1000" },
-  failover: { run: "suite deploy --only failover", ci: "--seed 1 --deploys 1", full: "--fresh --seeds 10 --deploys 10" },
-  recipes: { run: "suite recipes", ci: "--runs 1" },
-  schedules: { run: "suite schedules", ci: "--runs 1 --kills 1 --duration 20000" },
-  mutants: { run: "mutants", ci: "--only vote" },
-  // In CI, test/chaos/sweep/sweep.test.ts is the short form.
-  sweep: { run: "sweep", ci: false, countsAsOne: true },
-  "damaged-files": { run: "sweep --files", ci: "5", full: "500", countsAsOne: true },
-  chaos: { run: "chaos", full: "--long" },
-  "rolling-upgrade": { run: "chaos --only rolling-upgrade --rounds 1 --seed 2" },
-  compatibility: { run: "suite compatibility", ci: "--short", countsAsOne: true },
-  rollouts: { run: "suite rollouts", ci: "--only short,upgrade-stop-first", needs: [NAMESPACES] },
-  disasters: { run: "suite disasters", ci: "--only two-of-three", needs: [NAMESPACES, "HOLDFAST_SEAWEEDFS"] },
-  soak: { run: "suite soak", ci: "--short" },
-  memory: { run: "suite memory", ci: "--shape long-keys --shape lists --shape puts", needs: [NAMESPACES] },
-  "memory-without-restarts": { run: "suite memory --skip-restarts", ci: false, needs: [NAMESPACES] },
-  "kernel-memory": { run: "suite kernel-memory --mode standalone", ci: false, needs: [NAMESPACES], countsAsOne: true },
-  "kernel-slice": { run: "suite kernel-memory --slice --shape puts", ci: false, needs: [NAMESPACES], countsAsOne: true },
-  backup: { run: "suite backup", ci: "--seconds 10 --points 5" },
-  "real-input": { run: "suite real-input" },
-  diff: { run: "suite diff --against $HOLDFAST_ORACLE_ETCD --over both", ci: "--requests 1000 --seed 1", countsAsOne: true },
-  // In CI, test/cli/ctl/compare.test.ts and test/foreign are the short forms of these two.
-  "compare-ctl": {
-    run: "suite compare-ctl --against $HOLDFAST_ORACLE_ETCD --etcdctl $HOLDFAST_ORACLE_ETCDCTL",
-    ci: false,
-    countsAsOne: true,
-  },
-  foreign: { run: "suite foreign", ci: false },
-  histories: { run: "suite histories", ci: "--seed 2 --count 3", full: "--count 50", needs: ["HOLDFAST_ETCD_VERSIONS"] },
-  helm: { run: "suite helm", ci: "small", needs: [NAMESPACES, "HOLDFAST_KUBERNETES", "HOLDFAST_SEAWEEDFS"] },
-  "restore-prefix": { run: "suite restore-prefix --kubernetes $HOLDFAST_KUBERNETES", needs: [NAMESPACES] },
-  release: { run: "release" },
-  kubeadm: { run: "suite kubeadm --kubernetes $HOLDFAST_KUBERNETES", ci: false, needs: [NAMESPACES, "HOLDFAST_ETCD_VERSIONS"] },
-  shipped: { run: "suite shipped", ci: false, needs: [NAMESPACES] },
-  nextjs: { run: "suite nextjs", ci: false },
-  windows: { run: "suite windows", ci: false },
-  "newest-node": {
-    run: "test",
-    ci: "test/serving/http/streams test/serving/http/gateway test/serving/grpc/server test/client/kv",
-    env: { HOLDFAST_TESTS: "fast" },
-    onNewestNode: true,
-    countsAsOne: true,
-  },
-  // Client threads are the default on machines with four or more cores.
-  "client-threads": { run: "conformance", ci: "--filter watch", env: { ETCD_THREADS: "1" }, onNewestNode: true, countsAsOne: true },
 };

@@ -1,0 +1,170 @@
+/** The steps of `.ci/run`, in their order. docs/internals/testing.md says how the time is divided. */
+import { RELEASES } from "../released/releases.ts";
+import type { Program } from "./programs.ts";
+
+export interface Step {
+  /** An npm script and its arguments. `$NAME` is a variable. */
+  readonly run: string;
+  /** Its duration on two idle cores, as the summary of `.ci/run` prints it. */
+  readonly seconds: number;
+  /** CI skips the step without them. The other tiers also require all `RELEASE_PROGRAMS`. */
+  readonly needs?: readonly Program[];
+  /** Default: 24, as in the executables. */
+  readonly node?: 20 | 24 | 26;
+  readonly env?: Readonly<Record<string, string>>;
+  /** It uses one core, no port and no real time, so it can run beside another such step. */
+  readonly oneCore?: boolean;
+  /** For a step that repeats other tests, or that counts requests or disk images. */
+  readonly countsAsOne?: boolean;
+  /** The share of its results that may be skipped for a documented reason. */
+  readonly excusedPercentMax?: number;
+}
+
+type Steps = Readonly<Record<string, Step>>;
+
+/** About one seed in 300 ends with an excuse of exclusions.ts. */
+const SIMULATED = { excusedPercentMax: 2 };
+/** In about one history of 50, etcd itself fails before the takeover. */
+const AGED = { excusedPercentMax: 15, needs: ["etcd 3.5 to 3.7"] } as const;
+/** compatibility/exceptions.ts names each test that is excused. */
+const RELEASED = { excusedPercentMax: 15, countsAsOne: true };
+const FAST_TESTS = { env: { HOLDFAST_TESTS: "fast" }, countsAsOne: true };
+const WITH_THREAD = { env: { ETCD_THREADS: "1" }, countsAsOne: true };
+const FROM_0_4 = { env: { HOLDFAST_RELEASED: "$HOLDFAST_RELEASED_0_4" } };
+const IN_GUEST = { needs: ["QEMU"], countsAsOne: true } as const;
+
+/** The step `release` builds it. */
+const EXECUTABLE = `--server release/holdfast-linux-${process.arch}`;
+const DIFF = "suite diff --against $HOLDFAST_ORACLE_ETCD --over both";
+const shapes = (...names: string[]): string => names.map((name) => `--shape ${name}`).join(" ");
+
+/** With fixed seeds, so that only a change can make it fail. */
+const CI: Steps = {
+  typecheck: { run: "typecheck", seconds: 10 },
+  lint: { run: "lint", seconds: 15 },
+  test: { run: "test", seconds: 780, node: 20 },
+  "node-24": {
+    run: "test test/serving/http/streams test/serving/http/gateway test/serving/grpc/server test/client/kv",
+    seconds: 15,
+    ...FAST_TESTS,
+  },
+  conformance: { run: "conformance", seconds: 60 },
+  "client-threads": { run: "conformance --filter watch", seconds: 20, ...WITH_THREAD },
+  explore: { run: "suite explore --only crash,two,healing,restored,keep,lease", seconds: 60, oneCore: true },
+  failover: { run: "suite deploy --only failover --seed 1 --deploys 1", seconds: 20, oneCore: true },
+  recipes: { run: "suite recipes --runs 1", seconds: 20, oneCore: true },
+  schedules: { run: "suite schedules --runs 1 --kills 1 --duration 20000", seconds: 10, oneCore: true },
+  sim: { run: "sim --seeds 20", seconds: 40, ...SIMULATED },
+  deploy: { run: "suite deploy --seeds 2", seconds: 60 },
+  mutants: { run: "mutants --only vote", seconds: 30 },
+  "damaged-files": { run: "sweep --files 5", seconds: 10, countsAsOne: true },
+  chaos: { run: "chaos --seed 1", seconds: 180 },
+  "rolling-upgrade": { run: "chaos --only rolling-upgrade --seed 2", seconds: 60, needs: ["the last release"] },
+  rollouts: { run: "suite rollouts --only short", seconds: 60, needs: ["namespaces"] },
+  disasters: { run: "suite disasters --only two-of-three", seconds: 60, needs: ["namespaces", "SeaweedFS"] },
+  memory: { run: `suite memory ${shapes("long-keys", "lists", "puts")}`, seconds: 60, needs: ["namespaces"] },
+  backup: { run: "suite backup --seconds 10 --points 5", seconds: 20 },
+  diff: { run: `${DIFF} --requests 1000 --seed 1`, seconds: 15, needs: ["etcd"], countsAsOne: true },
+  histories: { run: "suite histories --seed 2 --count 2", seconds: 40, ...AGED },
+  release: { run: "release", seconds: 120 },
+};
+
+/** A randomized step runs its minimum of fresh seeds, and more until its `--budget` is spent. */
+const FULL: Steps = {
+  typecheck: { run: "typecheck", seconds: 10 },
+  lint: { run: "lint", seconds: 15 },
+  release: { run: "release", seconds: 120 },
+  test: { run: "test", seconds: 1500 },
+  "node-20": { run: "test", seconds: 170, node: 20, ...FAST_TESTS },
+  "node-26": { run: "test", seconds: 150, node: 26, ...FAST_TESTS },
+  conformance: { run: "conformance", seconds: 60 },
+  "conformance-three": { run: "conformance --three", seconds: 150, ...WITH_THREAD },
+  "client-threads": { run: "conformance", seconds: 60, ...WITH_THREAD },
+  explore: { run: "suite explore", seconds: 400, oneCore: true },
+  sweep: { run: "sweep --quick --fresh", seconds: 90, oneCore: true, countsAsOne: true },
+  recipes: { run: "suite recipes --fresh --runs 5 --budget 180", seconds: 190, oneCore: true },
+  schedules: { run: "suite schedules --fresh --runs 5000 --kills 50 --budget 60", seconds: 70, oneCore: true },
+  sim: { run: "sim --fresh --seeds 400 --budget 600", seconds: 610, ...SIMULATED },
+  deploy: { run: "suite deploy --fresh --seeds 10 --budget 420", seconds: 460 },
+  failover: { run: "suite deploy --only failover --fresh --deploys 2 --seeds 6 --budget 150", seconds: 190 },
+  mutants: { run: "mutants --only vote", seconds: 30 },
+  "damaged-files": { run: "sweep --fresh --files 50 --budget 30", seconds: 60, countsAsOne: true },
+  chaos: { run: `chaos --all --budget 900 ${EXECUTABLE}`, seconds: 930 },
+  memory: { run: `suite memory --mode standalone ${EXECUTABLE}`, seconds: 300 },
+  "memory-embedded": { run: `suite memory --mode embedded --skip-restarts ${shapes("long-keys", "lists", "puts")}`, seconds: 40 },
+  "memory-threads": {
+    run: `suite memory --mode standalone --mib 1024 ${shapes("lists", "puts", "stalled-watcher")} ${EXECUTABLE}`,
+    seconds: 40,
+  },
+  compatibility: { run: "suite compatibility --short", seconds: 120, ...RELEASED },
+  rollouts: { run: "suite rollouts --only short,upgrade-stop-first,upgrade-join-volumes", seconds: 200 },
+  disasters: { run: "suite disasters --only two-of-three,old-volumes", seconds: 140 },
+  backup: { run: "suite backup --seconds 30 --points 30", seconds: 50 },
+  "real-input": { run: "suite real-input", seconds: 20 },
+  diff: { run: `${DIFF} --requests 5000 --round 2500 --budget 45`, seconds: 55, countsAsOne: true },
+  "compare-ctl": {
+    run: "suite compare-ctl --against $HOLDFAST_ORACLE_ETCD --etcdctl $HOLDFAST_ORACLE_ETCDCTL",
+    seconds: 40,
+    countsAsOne: true,
+  },
+  foreign: { run: "suite foreign --only failover", seconds: 60 },
+  histories: { run: "suite histories --fresh --count 8 --budget 120", seconds: 140, ...AGED },
+  helm: { run: "suite helm small upgrade", seconds: 200 },
+  "restore-prefix": { run: "suite restore-prefix --kubernetes $HOLDFAST_KUBERNETES", seconds: 40 },
+};
+
+function stepForEach(prefix: string, names: readonly string[], step: (name: string) => Step): Steps {
+  return Object.fromEntries(names.map((name) => [`${prefix}-${name}`, step(name)]));
+}
+
+const underKernel =
+  (seconds: number) =>
+  (shape: string): Step => ({ run: `suite kernel-memory --mode standalone --shape ${shape}`, seconds, ...IN_GUEST });
+
+/** Outside the release check. Their durations are estimates, and their order does not matter. */
+const EXTENDED: Steps = {
+  ...stepForEach("kernel", ["lists", "puts"], underKernel(400)),
+  windows: { run: "suite windows", seconds: 300, needs: ["Wine"] },
+  nextjs: { run: "suite nextjs", seconds: 400 },
+  kubeadm: { run: "suite kubeadm --kubernetes $HOLDFAST_KUBERNETES", seconds: 600 },
+  ...stepForEach("compatibility", RELEASES.toReversed(), (release) => ({
+    run: `suite compatibility --release ${release}`,
+    seconds: 600,
+    ...RELEASED,
+  })),
+  ...stepForEach("shipped", ["debian", "compose", "kubelet"], (part) => ({
+    run: `suite shipped --only ${part}`,
+    seconds: 600,
+    ...IN_GUEST,
+  })),
+  mutants: { run: "mutants", seconds: 2400 },
+  soak: { run: `suite soak ${EXECUTABLE}`, seconds: 3400 },
+  rollouts: { run: "suite rollouts", seconds: 1500 },
+  "rollouts-from-0.4": { run: "suite rollouts --only upgrade", seconds: 900, ...FROM_0_4 },
+  "upgrade-from-0.4": { run: "chaos --long --only rolling-upgrade", seconds: 300, ...FROM_0_4 },
+  disasters: { run: "suite disasters", seconds: 900 },
+  helm: { run: "suite helm", seconds: 900 },
+  "kernel-slice": { run: "suite kernel-memory --slice --shape puts", seconds: 600, ...IN_GUEST },
+  ...stepForEach("kernel", ["json-lists", "json-puts", "stalled-watcher", "long-keys", "huge-keys", "large-values"], underKernel(400)),
+  sweep: { run: "sweep", seconds: 900, oneCore: true, countsAsOne: true },
+  schedules: { run: "suite schedules --fresh", seconds: 720, oneCore: true },
+  "damaged-files": { run: "sweep --fresh --files 500", seconds: 400, countsAsOne: true },
+  "long-deploys": { run: "suite deploy --fresh --seeds 2 --deploys 1000", seconds: 1200 },
+  "long-failovers": { run: "suite deploy --only failover --fresh --seeds 4 --deploys 10", seconds: 450 },
+  chaos: { run: `chaos --long ${EXECUTABLE}`, seconds: 5400 },
+  "chaos-node-20": { run: "chaos --all", seconds: 900, node: 20, env: { ETCD_THREADS: "0" } },
+  "memory-node-20": { run: "suite memory", seconds: 780, node: 20 },
+  "memory-embedded": { run: "suite memory --mode embedded", seconds: 400 },
+  "memory-without-restarts": { run: `suite memory --skip-restarts ${EXECUTABLE}`, seconds: 720 },
+  ...stepForEach("kernel", ["tiny-keys", "leased-keys", "text-values", "hot-key", "leases", "watchers", "users"], underKernel(1200)),
+  backup: { run: "suite backup", seconds: 300 },
+  foreign: { run: "suite foreign", seconds: 600 },
+  histories: { run: "suite histories --fresh --count 50", seconds: 900, ...AGED },
+};
+
+export const STEPS = { ci: CI, full: FULL, extended: EXTENDED } as const;
+
+export type StepTier = keyof typeof STEPS;
+
+/** On two idle cores, without the installations. A new step must take its time from another. */
+export const BUDGET_MINUTES = { ci: 30, full: 120 } as const;
