@@ -1,9 +1,10 @@
 /**
  * `npm run bench -- <name> [options]` runs a benchmark. Without a name it lists them. Those that
- * start a server also measure etcd if given `--against /path/to/etcd`.
+ * start a server also measure etcd if given `--against /path/to/etcd`. `--runs N` repeats one.
  */
 import { join } from "node:path";
 import { chooseProgram, runBuilt, typescript } from "./lib/programs.mjs";
+import { shipped } from "./lib/runtimes.mjs";
 import { ROOT, SERVER } from "./lib/setup.mjs";
 
 const server = ["--server", SERVER];
@@ -67,4 +68,5 @@ const { args, options } = chooseProgram("bench", {
     args: typescript("test/bench/grpc.bench.ts"),
   },
 });
-await runBuilt([...args, ...options]);
+// The server chooses its client threads by this machine's cores, as it does for users.
+await runBuilt(typescript("test/bench/series/main.ts", ...args, ...options), shipped({ threads: false }));

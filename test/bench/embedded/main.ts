@@ -15,6 +15,8 @@ import type { EtcdClient } from "../../../src/client/index.ts";
 import { goProgram, runGo } from "../../foreign/go-program.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { etcdKind, processorMs, threadMs } from "../../support/server-process.ts";
+import { inFlight } from "../run/calls.ts";
+import { recordFigure } from "../series/figures.ts";
 
 const { values: options } = parseArgs({
   options: {
@@ -35,6 +37,7 @@ const numbersEach = Number(options.numbers);
 const VALUE = "v".repeat(256);
 const IN_FLIGHT = 256;
 const KEYS = 10_000;
+const READ_KEYS = 10_000;
 const READS = 50_000;
 
 type Package = typeof import("../../../src/index.ts");
@@ -43,20 +46,14 @@ const dist = options.module ?? "";
 const { startEtcd, op } = (await import(pathToFileURL(join(dist, "index.js")).href)) as Package;
 const { openSession } = (await import(pathToFileURL(join(dist, "client/concurrency/index.js")).href)) as Concurrency;
 
-interface Row {
-  readonly what: string;
-  readonly unit: string;
-  readonly figures: number[];
-}
-const rows = new Map<string, Row>();
+const rows = new Map<string, number[]>();
 function note(what: string, unit: string, figure: number): void {
-  const row = rows.get(what) ?? { what, unit, figures: [] };
-  row.figures.push(figure);
-  rows.set(what, row);
+  rows.set(what, [...(rows.get(what) ?? []), figure]);
+  recordFigure({ table: "Embedded member", row: unit === "" ? what : `${what}, ${unit}`, column: "Result", value: figure });
   console.log(`${what}: ${figure.toFixed(figure < 100 ? 1 : 0)} ${unit}`);
 }
 function median(what: string): number | undefined {
-  const { figures } = rows.get(what) ?? { figures: [] };
+  const figures = rows.get(what) ?? [];
   return [...figures].sort((a, b) => a - b)[Math.floor(figures.length / 2)];
 }
 
@@ -129,8 +126,9 @@ async function puts(client: EtcdClient, place: Place): Promise<void> {
 }
 
 async function gets(client: EtcdClient, place: Place): Promise<void> {
-  await client.put("bench/read", VALUE);
-  await latencies(`linearizable get, ${place}`, () => client.get("bench/read"));
+  const keys = Array.from({ length: READ_KEYS }, (_, n) => `bench/read/${n}`);
+  await inFlight(READ_KEYS, IN_FLIGHT, async (n) => void (await client.put(keys[n] as string, VALUE)));
+  await latencies(`linearizable get, ${place}`, () => client.get(keys[Math.floor(Math.random() * READ_KEYS)] as string));
 }
 
 /** One after the other. */
@@ -301,10 +299,6 @@ for (let round = 1; round <= rounds; round += 1) {
   if (against !== undefined) await withEtcd(against, goSequence);
 }
 
-console.log("\n| what | median | all |\n| --- | --- | --- |");
-for (const { what, unit, figures } of rows.values()) {
-  console.log(`| ${what} | ${(median(what) ?? 0).toFixed(1)} ${unit} | ${figures.map((one) => one.toFixed(0)).join(", ")} |`);
-}
 const ratio = (what: string, ours: string, theirs: string, more: boolean): void => {
   const [a, b] = [median(ours), median(theirs)];
   if (a !== undefined && b !== undefined) console.log(`${what}: ${(more ? a / b : b / a).toFixed(2)} x`);

@@ -12,8 +12,8 @@ import { onSmallMachine } from "../../support/small-machine.ts";
 import { sleep } from "../../support/waiting.ts";
 import { noise } from "../large/requests.ts";
 import { inFlight } from "../run/calls.ts";
-import { type Cell, Report } from "../run/report.ts";
 import { Target } from "../run/targets.ts";
+import { recordFigure } from "../series/figures.ts";
 
 const KEYS = 2000;
 const VALUE_BYTES = 4096;
@@ -29,7 +29,7 @@ const { values: options } = parseArgs({
   },
 });
 
-async function measure(kind: ServerKind, portBase: number): Promise<Cell[]> {
+async function measure(kind: ServerKind, portBase: number): Promise<void> {
   const sized = options.mib === undefined ? kind : onSmallMachine(kind, Number(options.mib));
   await using cluster = new Target(sized, 3, portBase, ["--auto-compaction-retention", "5m"], true);
   await cluster.startAll();
@@ -50,13 +50,16 @@ async function measure(kind: ServerKind, portBase: number): Promise<Cell[]> {
     megabytes.push(...cluster.list.map(({ process }) => residentBytes(process?.pid ?? 0, "RssAnon") / 1e6));
   }
   const mean = megabytes.reduce((a, b) => a + b) / megabytes.length;
-  return [kind.name, mean, Math.max(...megabytes), (cluster.processorMs() - startCpuMs) / 1000, failed];
+  const figures = {
+    "mean anonymous memory per member, MB": mean,
+    "peak anonymous memory of a member, MB": Math.max(...megabytes),
+    "CPU time, s": (cluster.processorMs() - startCpuMs) / 1000,
+    "failed writes": failed,
+  };
+  for (const [row, value] of Object.entries(figures)) recordFigure({ table: "Small cluster", row, column: kind.name, value });
 }
 
 const kinds = [holdfastKind(options.server), ...(options.against === undefined ? [] : [etcdKind(options.against)])];
 const portBase = await freePorts(6 * kinds.length);
 // The load is light, so both clusters run concurrently.
-const rows = await Promise.all(kinds.map((kind, at) => measure(kind, portBase + 6 * at)));
-const head = ["server", "mean", "peak", "CPU s", "failed writes"];
-const table = new Report().table(`Anonymous memory per member in MB, Node ${process.version}`, head);
-for (const row of rows) table.row(row);
+await Promise.all(kinds.map((kind, at) => measure(kind, portBase + 6 * at)));

@@ -4,6 +4,7 @@ import { constants, tmpdir } from "node:os";
 import { inspect } from "node:util";
 import { freePorts } from "../../support/free-ports.ts";
 import type { ServerKind } from "../../support/server-process.ts";
+import { recordFigure } from "../series/figures.ts";
 import { type Options, readOptions, USAGE } from "./options.ts";
 import { GB, type Run, type Scenario } from "./scenario.ts";
 import { Server, secondsOf } from "./server.ts";
@@ -36,6 +37,7 @@ async function measure(scenario: Scenario, kind: ServerKind, options: Options, t
   const note = (text: string): void => console.log(`  ${kind.name}: ${text}`);
   const record: Run["record"] = (label, value, goal) => {
     table.record(kind.name, goal === undefined ? { label } : { label, goal }, value);
+    recordFigure({ table: "Measurement", row: label, column: kind.name, value });
     note(`${label} = ${show(value)}`);
   };
   const deadline = setTimeout(() => {

@@ -15,6 +15,7 @@ import { parseArgs } from "node:util";
 import { freePorts } from "../../support/free-ports.ts";
 import { processorMs } from "../../support/server-process.ts";
 import { sleep } from "../../support/waiting.ts";
+import { recordFigure } from "../series/figures.ts";
 import { memberConfigs, Replica } from "./replicas.ts";
 
 const { values: options } = parseArgs({
@@ -34,7 +35,7 @@ const directory = mkdtempSync(join(options.directory, "holdfast-queue-"));
 const third = (total: string, index: number): number => Math.floor((Number(total) + index) / 3);
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 
-async function round(replicas: readonly Replica[], pids: readonly number[]): Promise<{ perSecond: number; text: string }> {
+async function round(replicas: readonly Replica[], pids: readonly number[]): Promise<{ perSecond: number; cpuUs: number; text: string }> {
   const cpuMs = (): number => sum(pids.map((pid) => processorMs(pid)));
   const [beganMs, cpuBeforeMs] = [performance.now(), cpuMs()];
   const ms = Number(options.seconds) * 1000;
@@ -50,7 +51,7 @@ async function round(replicas: readonly Replica[], pids: readonly number[]): Pro
   const distinct = new Set(handled).size;
   if (distinct !== sum(added)) throw new Error(`${sum(added)} jobs were added, and ${distinct} were handled`);
   const counts = `${distinct} jobs, 0 lost, ${handled.length - distinct} repeated`;
-  return { perSecond, text: `${Math.round(perSecond)} jobs/s, ${Math.round(cpuUs)} us of CPU time per job (${counts})` };
+  return { perSecond, cpuUs, text: `${Math.round(perSecond)} jobs/s, ${Math.round(cpuUs)} us of CPU time per job (${counts})` };
 }
 
 /** Returns the median rate. The first round only warms up the JavaScript compiler. */
@@ -64,9 +65,12 @@ async function measure(
     await Promise.all(replicas.map(start));
     const rates: number[] = [];
     for (let index = 0; index <= Number(options.rounds); index += 1) {
-      const { perSecond, text } = await round(replicas, [...replicas.map((one) => one.process.pid as number), ...otherPids]);
+      const { perSecond, cpuUs, text } = await round(replicas, [...replicas.map((one) => one.process.pid as number), ...otherPids]);
       console.log(`${name}, ${index === 0 ? "warm-up" : `round ${index}`}: ${text}`);
-      if (index > 0) rates.push(perSecond);
+      if (index === 0) continue;
+      rates.push(perSecond);
+      recordFigure({ table: "Work queue", row: "jobs per second", column: name, value: perSecond });
+      recordFigure({ table: "Work queue", row: "CPU time per job, µs", column: name, value: cpuUs });
     }
     return Math.round(rates.sort((a, b) => a - b)[rates.length >> 1] ?? 0);
   } finally {

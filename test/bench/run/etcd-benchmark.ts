@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { goProgram } from "../../foreign/go-program.ts";
 import { postJson } from "../../support/server-process.ts";
 import type { BenchOptions } from "./options.ts";
+import { type Measurement, recordRatios } from "./ratios.ts";
 import type { Cell, Report } from "./report.ts";
 import { median } from "./samples.ts";
 import { Target } from "./targets.ts";
@@ -45,8 +46,8 @@ const LOADS: readonly ToolLoad[] = [
   load("put", 1, 2000, VALUES),
   load("put", 100, 10_000, VALUES),
   load("put", 1000, 15_000, VALUES),
-  load("range", 1, 2500, [READ_KEY]),
-  load("range", 100, 20_000, [READ_KEY]),
+  { ...load("range", 1, 2500, [READ_KEY]), name: "range of one key x1" },
+  { ...load("range", 100, 20_000, [READ_KEY]), name: "range of one key x100" },
   load("txn-put", 100, 10_000, VALUES),
   load("txn-mixed", 100, 400, [...VALUES, "--limit", "100"]),
   load("stm", 100, 3000, ["--keys", String(KEYS), "--keys-per-txn", "2", "--val-size", "256"]),
@@ -71,12 +72,6 @@ const STORES: readonly { readonly keys: number; readonly loads: readonly ToolLoa
   { keys: 60_000, loads: [{ ...load("range", 50, 200, ["--prefix", "--limit", "1000"]), name: "range of 1,000 in 60,000 x50" }] },
 ];
 
-interface Run {
-  readonly perSecond: number;
-  readonly p99Ms: number;
-  readonly microsEach: number;
-}
-
 const HEAD = [
   "",
   ...["/s", "etcd /s", "ratio", "range"],
@@ -90,7 +85,8 @@ export async function etcdBenchmark(options: BenchOptions, report: Report): Prom
   if ("missing" in found) throw new Error(`etcd's benchmark tool cannot be had: ${found.missing}`);
   const { program } = found;
   for (const size of options.sizes) {
-    const table = report.table(`etcd's benchmark tool, ${size} member${size === 1 ? "" : "s"}${options.secure ? ", TLS" : ""}`, HEAD);
+    const title = `etcd's benchmark tool, ${size} member${size === 1 ? "" : "s"}${options.secure ? ", TLS" : ""}`;
+    const table = report.table(title, HEAD);
     for (const store of STORES) {
       const loads = store.loads.filter(({ name }) => options.loads.length === 0 || options.loads.some((chosen) => isChosen(name, chosen)));
       if (loads.length === 0) continue;
@@ -99,6 +95,7 @@ export async function etcdBenchmark(options: BenchOptions, report: Report): Prom
         for (const target of targets) await startFilled(program, target, store.keys);
         for (const each of loads) {
           const [ours, theirs] = await inTurns(program, targets, each, options.rounds);
+          for (const [round, one] of (theirs ?? []).entries()) recordRatios(title, each.name, ours?.[round] as Measurement, one);
           const megabytes = targets.map((target) => Math.round(target.residentBytes() / size / 1e6));
           if (ours !== undefined) table.row([each.name, ...cells(each, ours, theirs), ...megabytes]);
         }
@@ -116,10 +113,10 @@ async function startFilled(program: string, target: Target, keys: number): Promi
 }
 
 /** The rounds of each of them. */
-async function inTurns(program: string, targets: readonly Target[], load: ToolLoad, rounds: number): Promise<Run[][]> {
+async function inTurns(program: string, targets: readonly Target[], load: ToolLoad, rounds: number): Promise<Measurement[][]> {
   for (const [n, target] of targets.entries())
     for (let left = n === 0 ? WARM_UPS * target.list.length : 1; left > 0; left -= 1) await run(program, target, load);
-  const runs = targets.map((): Run[] => []);
+  const runs = targets.map((): Measurement[] => []);
   for (let round = 0; round < rounds; round += 1)
     for (const [n, target] of targets.entries()) runs[n]?.push(await run(program, target, load));
   return runs;
@@ -134,18 +131,18 @@ function isChosen(name: string, chosen: string): boolean {
  * Medians. A ratio is the median of those within each round: a shared machine changes its speed
  * from one to the next.
  */
-function cells(load: ToolLoad, ours: readonly Run[], theirs: readonly Run[] | undefined): Cell[] {
-  const figures = (name: keyof Run, isCompared = true): Cell[] => {
+function cells(load: ToolLoad, ours: readonly Measurement[], theirs: readonly Measurement[] | undefined): Cell[] {
+  const figures = (name: keyof Measurement, isCompared = true): Cell[] => {
     // The tool reports no percentile for fewer than a hundred calls.
-    const middle = (runs: readonly Run[] | undefined): Cell => (runs && median(runs.map((one) => one[name]))) || undefined;
-    const ratios = (theirs ?? []).map((one, round) => (ours[round] as Run)[name] / one[name]).filter(Number.isFinite);
+    const middle = (runs: readonly Measurement[] | undefined): Cell => (runs && median(runs.map((one) => one[name]))) || undefined;
+    const ratios = (theirs ?? []).map((one, round) => (ours[round] as Measurement)[name] / one[name]).filter(Number.isFinite);
     if (!isCompared || ratios.length === 0) return [middle(ours), middle(theirs), undefined, undefined];
     return [middle(ours), middle(theirs), median(ratios), `${Math.min(...ratios).toFixed(2)}-${Math.max(...ratios).toFixed(2)}`];
   };
   return [...figures("perSecond", load.paced !== true), ...figures("p99Ms"), ...figures("microsEach")];
 }
 
-async function run(program: string, target: Target, load: ToolLoad): Promise<Run> {
+async function run(program: string, target: Target, load: ToolLoad): Promise<Measurement> {
   const endpoints = target.urls.map((url) => new URL(url).host).join(",");
   const conns = Math.ceil(load.callers / 10);
   const words = ["--endpoints", endpoints, "--precise", "--clients", String(load.callers), "--conns", String(conns)];

@@ -95,7 +95,6 @@ async function run(job: LoadJob): Promise<LoadResult> {
   let measuring = false;
   let over = false;
   let failures = 0;
-  let next = 0;
   let running = job.callers;
   const ended = new Promise<void>((resolve) => {
     const everyMs = job.perSecond === undefined ? 0 : (job.callers * 1000) / job.perSecond;
@@ -109,7 +108,7 @@ async function run(job: LoadJob): Promise<LoadResult> {
           if (running === 0) resolve();
           return;
         }
-        next = next + 1 === requests.length ? 0 : next + 1;
+        const next = Math.floor(Math.random() * requests.length);
         const now = performance.now();
         // Who had to wait for the last answer is late with this call, and that counts.
         calledAt = everyMs > 0 && wasLate ? dueAt : now;

@@ -2,6 +2,7 @@
 
 import { etcdBenchmark } from "./etcd-benchmark.ts";
 import { type BenchOptions, readOptions, type Suite, USAGE, UsageError } from "./options.ts";
+import { randomReads } from "./random-reads.ts";
 import { scaleRanges } from "./ranges.ts";
 import { Report } from "./report.ts";
 import { scaleKeys, scaleLeases, scaleWatch } from "./scale.ts";
@@ -13,6 +14,7 @@ const RUNNERS: Record<Suite, (options: BenchOptions, report: Report) => Promise<
   grpc: (options, report) => networkSuite("grpc", options, report),
   threads: clientThreads,
   "etcd-benchmark": etcdBenchmark,
+  "random-reads": randomReads,
   "scale-keys": scaleKeys,
   "scale-ranges": scaleRanges,
   "scale-watch": scaleWatch,

@@ -31,11 +31,12 @@ export function contentOf(index: number, bytes: number): Uint8Array {
   return Buffer.alloc(bytes, `value-${index}-`);
 }
 
-/**
- * Different requests of one kind, over keys that exist: enough of them that no cache of one request
- * helps.
- */
-export function makeCalls(name: OperationName, shape: DataShape, count = 2048): Call[] {
+/** Requests are encoded in advance, which limits their number. */
+const CALLS_MAX = { reads: 100_000, writes: 2048 } as const;
+
+/** Different requests of one kind, over keys that exist. The load picks among them at random. */
+export function makeCalls(name: OperationName, shape: DataShape): Call[] {
+  const count = name.startsWith("range") ? Math.min(shape.keys, CALLS_MAX.reads) : CALLS_MAX.writes;
   return Array.from({ length: count }, (_, n) => {
     // A stride without a common divisor spreads the keys.
     const index = (n * 7919) % shape.keys;

@@ -3,7 +3,17 @@ import { existsSync } from "node:fs";
 import { etcdKind, holdfastKind, type ServerKind } from "../../support/server-process.ts";
 import { isOperation, OPERATIONS, type OperationName } from "./operations.ts";
 
-export const SUITES = ["json", "grpc", "threads", "etcd-benchmark", "scale-keys", "scale-ranges", "scale-watch", "scale-leases"] as const;
+export const SUITES = [
+  "json",
+  "grpc",
+  "threads",
+  "etcd-benchmark",
+  "random-reads",
+  "scale-keys",
+  "scale-ranges",
+  "scale-watch",
+  "scale-leases",
+] as const;
 export type Suite = (typeof SUITES)[number];
 /** What runs when nothing is chosen. */
 const USUAL: readonly Suite[] = ["json", "grpc", "threads"];
@@ -38,7 +48,7 @@ export const USAGE = `npm run bench -- load [options]
   --members 1,3       sizes of the clusters
   --tls yes           of json, grpc and etcd-benchmark: everybody speaks TLS, members and clients, and shows a certificate
   --seconds 2         measured time of one run, after a warm-up of a quarter of it
-  --rounds 3          how often each run is repeated; medians are printed
+  --rounds 3          how often each load is repeated on the same servers
   --keys 10000        keys that exist, of 16 bytes; --value-bytes 256
   --scale 1           part of the full size of the scale suites, such as 0.1
   --json FILE         write all numbers there

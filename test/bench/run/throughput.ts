@@ -3,6 +3,7 @@
  * so that what the machine does hits all alike.
  */
 
+import { recordFigure } from "../series/figures.ts";
 import type { BenchOptions } from "./options.ts";
 import type { ProtocolName } from "./protocols.ts";
 import type { Report } from "./report.ts";
@@ -32,7 +33,8 @@ export async function networkSuite(protocol: ProtocolName, options: BenchOptions
       for (const target of targets) await target.startAll();
       for (const target of targets) await fill(loader, target, options);
       for (const target of targets) await warmUp(loader, target, protocol, options);
-      const table = report.table(`${protocol}${options.secure ? " over TLS" : ""}, ${size} member${size === 1 ? "" : "s"}`, HEAD);
+      const title = `${protocol}${options.secure ? " over TLS" : ""}, ${size} member${size === 1 ? "" : "s"}`;
+      const table = report.table(title, HEAD);
       const loads = options.operations.flatMap((operation) => options.callers.map((callers) => ({ operation, callers })));
       const rounds = loads.map(() => targets.map((): Round[] => []));
       // All loads in each round: lines are compared with each other, too.
@@ -40,7 +42,10 @@ export async function networkSuite(protocol: ProtocolName, options: BenchOptions
         for (const [at, load] of loads.entries()) {
           for (const [n, target] of targets.entries()) {
             const job = { protocol, ...load, urls: target.urls, credentials: target.credentials, ...shape(options) };
-            rounds[at]?.[n]?.push(await loader.run(job, () => target.processorMs()));
+            const result = await loader.run(job, () => target.processorMs());
+            rounds[at]?.[n]?.push(result);
+            const place = { table: "Requests per second", row: `${title}: ${load.operation} x${load.callers}`, column: target.kind.name };
+            recordFigure({ ...place, value: summarize([result]).perSecond });
           }
         }
       }

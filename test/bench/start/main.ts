@@ -4,10 +4,10 @@
  * etcd. Then what a program waits for that embeds one.
  */
 import { parseArgs } from "node:util";
-import { median } from "../../chaos/medians.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { etcdKind, holdfastKind, type ServerKind } from "../../support/server-process.ts";
 import { Report } from "../run/report.ts";
+import { recordFigure } from "../series/figures.ts";
 import { embeddedStarts } from "./embedded.ts";
 
 const { values: options } = parseArgs({
@@ -41,23 +41,18 @@ async function measure(kind: ServerKind, size: number): Promise<readonly [Start,
 }
 
 const kinds = [holdfastKind(options.server), ...(options.against === undefined ? [] : [etcdKind(options.against)])];
-const report = new Report();
-const table = report.table("start to the first answer of every member", ["", "ms", "processor"]);
 for (const size of [1, 3]) {
-  const starts = new Map<ServerKind, (readonly [Start, Start])[]>(kinds.map((kind) => [kind, []]));
   // Fills Node's compile cache, where there is one.
   await measure(kinds[0] as ServerKind, size);
-  for (let round = 0; round < Number(options.rounds); round += 1)
-    for (const kind of kinds) starts.get(kind)?.push(await measure(kind, size));
-  for (const [kind, all] of starts) {
-    for (const [at, what] of ["empty", "again"].entries()) {
-      const each = all.map((one) => one[at] as Start);
-      table.row([
-        `${kind.name}, ${size}, ${what}`,
-        Math.round(median(each.map(({ ms }) => ms))),
-        median(each.map((one) => one.processorMs)),
-      ]);
+  for (let round = 0; round < Number(options.rounds); round += 1) {
+    for (const kind of kinds) {
+      for (const [at, { ms, processorMs }] of (await measure(kind, size)).entries()) {
+        const place = { table: at === 0 ? "First start, ms" : "Restart, ms", column: kind.name };
+        const row = size === 1 ? "one member" : "three members";
+        recordFigure({ ...place, row, value: ms });
+        recordFigure({ ...place, row: `${row}, CPU time`, value: processorMs });
+      }
     }
   }
 }
-embeddedStarts(report, options.module, 3 * Number(options.rounds));
+embeddedStarts(new Report(), options.module, 3 * Number(options.rounds));

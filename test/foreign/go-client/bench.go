@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -11,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-func bench(endpoints []string, op string, clients, conns int, warm, length time.Duration, size int) {
+func bench(endpoints []string, op string, clients, conns int, warm, length time.Duration, size, keys int) {
 	if conns > clients {
 		conns = clients
 	}
@@ -32,6 +33,12 @@ func bench(endpoints []string, op string, clients, conns int, warm, length time.
 		switch op {
 		case "range":
 			_, err = client.Get(ctx, "bench/range")
+		case "random-range":
+			var response *clientv3.GetResponse
+			key = fmt.Sprintf("k/%014d", rand.IntN(keys))
+			if response, err = client.Get(ctx, key); err == nil && len(response.Kvs) != 1 {
+				err = fmt.Errorf("%s does not exist", key)
+			}
 		case "txn":
 			_, err = client.Txn(ctx).If(clientv3.Compare(clientv3.Version(key), ">", -1)).Then(clientv3.OpPut(key, value)).Commit()
 		default:
@@ -71,11 +78,11 @@ func bench(endpoints []string, op string, clients, conns int, warm, length time.
 		sorted = append(sorted, some...)
 	}
 	sort.Slice(sorted, func(a, b int) bool { return sorted[a] < sorted[b] })
-	at := func(share float64) time.Duration {
+	at := func(share float64) float64 {
 		if len(sorted) == 0 {
 			return 0
 		}
-		return sorted[int(float64(len(sorted)-1)*share)].Round(time.Microsecond)
+		return sorted[int(float64(len(sorted)-1)*share)].Seconds() * 1000
 	}
-	fmt.Printf("%s clients %d conns %d: %.0f/s p50 %s p99 %s failed %d\n", op, clients, conns, float64(len(sorted))/took.Seconds(), at(0.5), at(0.99), failed.Load())
+	fmt.Printf("%s clients %d conns %d: %.0f/s p50 %.3fms p99 %.3fms failed %d\n", op, clients, conns, float64(len(sorted))/took.Seconds(), at(0.5), at(0.99), failed.Load())
 }

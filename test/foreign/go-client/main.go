@@ -34,10 +34,11 @@ func main() {
 		conns := flags.Int("conns", 10, "connections")
 		seconds := flags.Int("seconds", 5, "how long")
 		warm := flags.Int("warm", 1, "seconds of the same load before that")
-		op := flags.String("op", "put", "put, range or txn")
+		op := flags.String("op", "put", "put, range, random-range or txn")
+		keys := flags.Int("keys", 1, "existing keys that random-range chooses from")
 		size := flags.Int("size", 256, "bytes of a value")
 		_ = flags.Parse(os.Args[2:])
-		bench(strings.Split(*endpoints, ","), *op, *clients, *conns, time.Duration(*warm)*time.Second, time.Duration(*seconds)*time.Second, *size)
+		bench(strings.Split(*endpoints, ","), *op, *clients, *conns, time.Duration(*warm)*time.Second, time.Duration(*seconds)*time.Second, *size, *keys)
 	case "failover":
 		writers := flags.Int("writers", 8, "concurrent writers")
 		_ = flags.Parse(os.Args[2:])

@@ -1,0 +1,39 @@
+import { spawnSync } from "node:child_process";
+import { expect, it } from "vitest";
+import { ROOT } from "../../support/built.ts";
+import type { Figure } from "./figures.ts";
+import { markdownOf } from "./markdown.ts";
+
+const run = (...values: number[]): Figure[] =>
+  values.map((value, at) => ({ table: "Load", row: "puts", column: at % 2 === 0 ? "holdfast" : "etcd", value }));
+
+it("a benchmark's table has every run, including an outlier and a failure", () => {
+  expect(markdownOf([run(3000, 1000), run(500, 1000), run(4000), run(8000, 2000)]).split("\n")).toEqual([
+    "| Load | holdfast | etcd | Ratio |",
+    "| --- | --- | --- | --- |",
+    "| puts | 3,500 (3,000; 500; 4,000; 8,000) | 1,000 (1,000; 1,000; failed; 2,000) | 3 (3; 0.5; failed; 4) |",
+  ]);
+});
+
+it("a series of benchmark runs keeps the figures of a failed run, and fails", () => {
+  const benchmark = `const { recordFigure } = await import("./test/bench/series/figures.ts");
+    recordFigure({ table: "Load", row: "seconds", column: "holdfast", value: Infinity });
+    process.exit(3);`;
+  const words = [
+    "--import",
+    "tsx",
+    "test/bench/series/main.ts",
+    "--busy",
+    "--runs",
+    "2",
+    "--import",
+    "tsx",
+    "--input-type=module",
+    "-e",
+    benchmark,
+  ];
+  const { status, stdout } = spawnSync(process.execPath, words, { cwd: ROOT, encoding: "utf8" });
+  expect(stdout).toMatch(/Run 2 began .* FAILED \(3\)/);
+  expect(stdout).toContain("| seconds | ∞ (∞; ∞) |");
+  expect(status).toBe(1);
+});
