@@ -1,3 +1,4 @@
+# This workflow has never run: the project has had no hosted runner.
 name: CI
 
 on:
@@ -12,19 +13,18 @@ permissions:
   contents: read
 
 jobs:
-  test:
+  linux:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix:
-        # The nightly run and a manual one are the release check, which is too long for one job.
-        arguments: >-
+        tier: >-
           ${{ fromJSON(contains(fromJSON('["schedule", "workflow_dispatch"]'), github.event_name)
-          && '["full ..sweep", "full sweep..memory", "full memory..backup", "full backup.."]' || '[""]') }}
+          && '["full", "extended"]' || '["ci"]') }}
     # The release needs Debian's libraries, and some tests create namespaces and mounts.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
@@ -38,4 +38,28 @@ jobs:
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run ${{ matrix.arguments }}
+      - if: matrix.tier == 'ci'
+        run: .ci/run
+      - if: matrix.tier == 'full'
+        run: .ci/run full
+      # Each day begins at another step.
+      - if: matrix.tier == 'extended'
+        run: .ci/run extended --minutes 240 --rotation "$(($(date +%s) / 86400))"
+
+  platforms:
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04-arm, macos-15]
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - run: npm test
+      - if: ${{ !cancelled() }}
+        run: npm run conformance
+      - if: ${{ !cancelled() }}
+        run: npm run chaos -- --seed 1
