@@ -10,7 +10,7 @@ const IS_FAST = TIER === "fast";
  * must close what they open and undo what they change.
  */
 const ALONE = [
-  "src/backend/level/slice.test.ts",
+  "src/storage/backend/level/slice.test.ts",
   "test/peer/connection-reuse.test.ts",
   "test/serving/http/profiling.test.ts",
   "test/server/turn-work.test.ts",

@@ -15,7 +15,7 @@ const GROUPS = {
     "sources and tests": tsc("tsconfig.json"),
     "pure modules, without Node's types": tsc("tsconfig.pure.json"),
     "client, with the browser's types": tsc("tsconfig.client.json"),
-    console: tsc("src/console/tsconfig.json"),
+    console: tsc("src/console/ui/tsconfig.json"),
   },
   lint: {
     biome: tool("@biomejs/biome/bin/biome", "check", ...options, "."),

@@ -101,5 +101,5 @@ const head = `/**
  * (Apache License 2.0).
  */
 `;
-writeFileSync(join(ROOT, "src/console/kubernetes/fields.ts"), `${head}export const FIELDS = \`${lines.join("\n")}\`;\n`);
+writeFileSync(join(ROOT, "src/console/ui/kubernetes/fields.ts"), `${head}export const FIELDS = \`${lines.join("\n")}\`;\n`);
 console.log(`${kinds.length} kinds, ${order.length} messages`);

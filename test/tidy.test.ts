@@ -99,7 +99,7 @@ function rootOf(path: string): string {
 }
 
 /** Constants only: which part of the store belongs to whom. */
-const ROWS = ["src/backend/row-spaces.ts"];
+const ROWS = ["src/storage/backend/row-spaces.ts"];
 
 /**
  * Imports in one direction. "types": only types. A path: only that file. "entry": only what the
@@ -111,13 +111,13 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
   api: { base: "all", raft: "types" },
   wal: { base: "all", api: "all", raft: "types" },
   backend: { base: "all", api: "all", raft: "types" },
-  mvcc: { base: "all", api: "all", backend: [...ROWS, "src/backend/backend.ts"] },
+  mvcc: { base: "all", api: "all", backend: [...ROWS, "src/storage/backend/backend.ts"] },
   lease: { base: "all", api: "all", backend: ROWS },
-  auth: { base: "all", api: "all", backend: [...ROWS, "src/backend/backend.ts"] },
+  auth: { base: "all", api: "all", backend: [...ROWS, "src/storage/backend/backend.ts"] },
   watch: { base: "all", api: "all", mvcc: "types" },
   doctor: { base: "all", api: "types" },
   console: { base: ["src/base/text/amounts.ts", "src/base/undo-rule.ts"], doctor: "types" },
-  "etcd-compat": { base: "all", api: "all", raft: "all", wal: ["src/wal/segment.ts"] },
+  "etcd-compat": { base: "all", api: "all", raft: "all", wal: ["src/storage/wal/segment.ts"] },
   tls: { base: "all" },
   grpc: { base: "all", tls: "entry" },
   peer: { base: "all", raft: "all", api: "all", tls: "entry", "etcd-compat": "all" },
@@ -190,7 +190,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     diagnostics: "entry",
     "jobs-server": "entry",
     serving: "all",
-    console: ["src/console/contract.ts"],
+    console: ["src/console/ui/contract.ts"],
     client: ["src/client/concurrency/jobs/layout.ts", "src/client/txn.ts"],
   },
   client: { base: "all", api: "all", grpc: "entry", tls: "entry" },
@@ -408,7 +408,7 @@ describe("sources", () => {
     // Certificates expire by the wall clock.
     const server = code.filter(
       (path) =>
-        !path.startsWith("src/tls/files/") &&
+        !path.startsWith("src/net/tls/files/") &&
         [
           "server",
           "serving",

@@ -14,7 +14,7 @@ declare module "node:crypto";
 declare module "node:fs";
 declare module "node:process";
 declare module "node:tls" {
-  // biome-ignore lint/suspicious/noExplicitAny: as above, for `src/tls`.
+  // biome-ignore lint/suspicious/noExplicitAny: as above, for `src/net/tls`.
   export type ConnectionOptions = any;
   // biome-ignore lint/suspicious/noExplicitAny: as above.
   export type TLSSocket = any;

@@ -1,5 +1,5 @@
 /**
- * Builds the console from `src/console`: one HTML page with inline styles, one script, and chunks
+ * Builds the console from `src/console/ui`: one HTML page with inline styles, one script, and chunks
  * that load on demand. Each file also gets compressed copies. File names contain a content hash, so
  * browsers can cache everything except the page forever.
  */
@@ -22,7 +22,7 @@ const ASSETS = "assets";
  * files.
  */
 export function buildConsole(root, target) {
-  const source = join(root, "src/console");
+  const source = join(root, "src/console/ui");
   // Not a static import: this file is loaded before dependencies are installed.
   const { buildSync } = createRequire(import.meta.url)("esbuild");
   const { outputFiles, metafile } = buildSync({
@@ -43,7 +43,7 @@ export function buildConsole(root, target) {
     metafile: true,
     write: false,
   });
-  const outputOf = (file) => Object.entries(metafile.outputs).find(([, { entryPoint }]) => entryPoint === `src/console/${file}`)[0];
+  const outputOf = (file) => Object.entries(metafile.outputs).find(([, { entryPoint }]) => entryPoint === `src/console/ui/${file}`)[0];
   const [script, style] = [outputOf("main.tsx"), outputOf("style/console.css")];
   const files = new Map(outputFiles.map(({ path, contents }) => [basename(path), contents]));
   const icon = readFileSync(join(source, "icon.svg"));

@@ -9,8 +9,8 @@
  *   and the preceding bytes (4 bytes, big-endian).
  */
 import { type MessageType, Role, User } from "../api/index.ts";
-import type { BackendRow } from "../backend/backend.ts";
-import { RowSpace } from "../backend/row-spaces.ts";
+import type { BackendRow } from "../storage/backend/backend.ts";
+import { RowSpace } from "../storage/backend/row-spaces.ts";
 import { assert } from "../base/assert.ts";
 import { copyBytes, crc32, utf8Bytes, utf8TextStrict } from "../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";

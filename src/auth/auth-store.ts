@@ -16,7 +16,7 @@ import {
   User,
   UserAddOptions,
 } from "../api/index.ts";
-import type { BackendBatch, BackendRow } from "../backend/backend.ts";
+import type { BackendBatch, BackendRow } from "../storage/backend/backend.ts";
 import {
   base64BytesLenient,
   compareBytes,

@@ -71,7 +71,7 @@ export function fetchOver(tls: ClientTls): ClosableFetch {
 
 async function agentFor(https: Https, tls: ClientTls): Promise<Agent> {
   const { serverName, ca, rejectUnauthorized, ...rest } =
-    tls.secrets === undefined ? tls : (await import("../tls/secret/client.ts")).withCertificates(tls);
+    tls.secrets === undefined ? tls : (await import("../net/tls/secret/client.ts")).withCertificates(tls);
   const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
   const { versions } = builtin<{ readonly versions: Readonly<Record<string, string>> }>("node:process") ?? { versions: {} };
   if (versions.deno !== undefined || versions.bun !== undefined) {
@@ -80,7 +80,7 @@ async function agentFor(https: Https, tls: ClientTls): Promise<Agent> {
     return new https.Agent({ keepAlive: true, ...given, ...trust, ...(serverName === undefined ? {} : { servername: serverName }) });
   }
   // Loaded on demand.
-  const { connectSecurely } = await import("../tls/connect.ts");
+  const { connectSecurely } = await import("../net/tls/connect.ts");
   const agent = new https.Agent({ keepAlive: true });
   agent.createConnection = ({ host, port }) =>
     connectSecurely({

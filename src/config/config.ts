@@ -15,7 +15,7 @@ import { absolutePath } from "../base/system/paths.ts";
 import { closestName } from "../base/text/closest-name.ts";
 import { formatDurationMs } from "../base/text/go-duration.ts";
 import { shownValue, withoutCredentials } from "../base/text/redaction.ts";
-import type { PeerTransport } from "../peer/index.ts";
+import type { PeerTransport } from "../net/peer/index.ts";
 import type { ServerConfig, ServerDependencies } from "../server/index.ts";
 import {
   advertisedUrls,

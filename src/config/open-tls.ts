@@ -2,8 +2,8 @@
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import type { Logger } from "../base/logger.ts";
-import { ReloadingIdentity, type TlsFile, type TlsSettings } from "../tls/files/certificate-reload.ts";
-import { behindName, type TlsIdentity } from "../tls/index.ts";
+import { ReloadingIdentity, type TlsFile, type TlsSettings } from "../net/tls/files/certificate-reload.ts";
+import { behindName, type TlsIdentity } from "../net/tls/index.ts";
 import { type EtcdConfig, type ResolvedConfig, resolveConfig } from "./config.ts";
 import { isSocketFile, parseUrl } from "./urls.ts";
 
@@ -23,13 +23,13 @@ export async function openTls(config: ResolvedConfig, logger: Logger, only?: "cl
     if (settings === undefined) return undefined;
     logger.info({ "tls-info": describe(settings) }, `starting with ${side} TLS`);
     if (settings.secrets !== undefined) {
-      const { secretIdentity } = await import("../tls/secret/member.ts");
+      const { secretIdentity } = await import("../net/tls/secret/member.ts");
       const files = new ReloadingIdentity(settings, workingDirectory, logger);
       return secretIdentity(settings, { purpose: side, hosts: side === "peer" ? [] : clientHosts(config, urls), files });
     }
     if (!settings.selfSigned) return new ReloadingIdentity(settings, workingDirectory, logger);
     // Loaded on demand, because it is rarely used.
-    const { selfSigned } = await import("../tls/files/self-signed.ts");
+    const { selfSigned } = await import("../net/tls/files/self-signed.ts");
     const pair = await selfSigned({
       directory: config.server.inMemory ? undefined : join(config.server.dataDirectory, "fixtures", side),
       hosts: urls.map((url) => (url.kind === "tcp" ? url.host : "localhost")),

@@ -1,7 +1,7 @@
 /** Resolves the TLS settings by etcd's rules, and checks that the files exist and match. */
 import type { SecureVersion } from "node:tls";
-import { readTls, type TlsFile, type TlsSettings } from "../tls/files/certificate-reload.ts";
-import { missingCipherSuites, opensslCiphers, suitHttp2, unknownCipherSuite } from "../tls/files/cipher-suites.ts";
+import { readTls, type TlsFile, type TlsSettings } from "../net/tls/files/certificate-reload.ts";
+import { missingCipherSuites, opensslCiphers, suitHttp2, unknownCipherSuite } from "../net/tls/files/cipher-suites.ts";
 import type { ConfigProblem, Report } from "./config-error.ts";
 import type { ConfigNotice } from "./rules.ts";
 import type { SettingName, SettingValues } from "./settings.ts";

@@ -5,13 +5,13 @@
 
 import { ConfigError, type EtcdConfig, resolveConfig } from "../config/config.ts";
 import { parseUrl } from "../config/urls.ts";
-import { MAX_VOTERS_DEFAULT, MEMBERS_MAX, tokenDigest } from "../joining/index.ts";
-import { podNamespace } from "../joining/member/stateful-set.ts";
+import { MAX_VOTERS_DEFAULT, MEMBERS_MAX, tokenDigest } from "../add-ons/joining/index.ts";
+import { podNamespace } from "../add-ons/joining/member/stateful-set.ts";
 import type { InternalStartOptions } from "./instance/start-options.ts";
 import type { ClusterToJoin } from "./replica/cluster-to-join.ts";
 import { type EtcdServer, startEtcd } from "./start-etcd.ts";
 
-export { isScaledAway, replicaCount, SERVICE_ACCOUNT } from "../joining/member/stateful-set.ts";
+export { isScaledAway, replicaCount, SERVICE_ACCOUNT } from "../add-ons/joining/member/stateful-set.ts";
 export { type ClusterToJoin, maxVotersProblem } from "./replica/cluster-to-join.ts";
 export { enableAuthentication, rootPasswordProblem } from "./replica/root-password.ts";
 

@@ -8,22 +8,22 @@ import { readUint32, readUint64 } from "../base/bytes/big-endian.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import { hashOfText, LargeMap } from "../base/collections/large-map.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
-import { bumpMark } from "./bump-mark.ts";
-import { walkUnchecked } from "./change-walk.ts";
-import { COMPACT_ASKED_KEY, COMPACT_FINISHED_KEY, decodeMark } from "./compaction.ts";
+import { bumpMark } from "./rows/bump-mark.ts";
+import { walkUnchecked } from "./rows/change-walk.ts";
+import { COMPACT_ASKED_KEY, COMPACT_FINISHED_KEY, decodeMark } from "./history/compaction.ts";
 import { RowCorruptError } from "./errors.ts";
-import { REVISION_ROWS } from "./etcd-form.ts";
-import { RecentChanges } from "./recent-changes.ts";
-import { isRowKey, isTombstoneKey, mainOf, subOf, TOMBSTONE_KEY_BYTES } from "./revision.ts";
-import { CHECKSUM_BYTES } from "./row.ts";
-import { RowList } from "./row-list.ts";
-import { Rows } from "./rows.ts";
+import { REVISION_ROWS } from "./history/etcd-form.ts";
+import { RecentChanges } from "./rows/recent-changes.ts";
+import { isRowKey, isTombstoneKey, mainOf, subOf, TOMBSTONE_KEY_BYTES } from "./rows/revision.ts";
+import { CHECKSUM_BYTES } from "./rows/row.ts";
+import { RowList } from "./rows/row-list.ts";
+import { Rows } from "./rows/rows.ts";
 import { restoreIndex } from "./saved-index.ts";
-import { TreeIndex } from "./tree-index.ts";
+import { TreeIndex } from "./key-index/tree-index.ts";
 import type { Attachment, MvccOptions } from "./types.ts";
-import { ValueCache } from "./value-cache.ts";
-import { WireCache } from "./wire-cache.ts";
-import { rowBytes } from "./write-txn.ts";
+import { ValueCache } from "./rows/value-cache.ts";
+import { WireCache } from "./rows/wire-cache.ts";
+import { rowBytes } from "./requests/write-txn.ts";
 
 /** An empty store is at this revision. */
 export const FIRST_REVISION = 1;
@@ -130,7 +130,7 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   if (attachments !== undefined) onAttachments?.(drained(attachments));
   // A compaction may have removed the newest rows; its revision was reached all the same (BV1).
   revision = Math.max(revision, compactRevision);
-  // In a store written by an earlier build, removed rows can reappear (src/backend/level/level.ts).
+  // In a store written by an earlier build, removed rows can reappear (src/storage/backend/level/level.ts).
   // Mark the compaction as unfinished so that they are removed again.
   return {
     index,

@@ -10,14 +10,14 @@
 import type { Slicer } from "../base/async/slicer.ts";
 import { allocateBytes, type KeyString, keyStringIn } from "../base/bytes/bytes.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
-import { changeAt, changeCount, copyChange, findChange } from "./key-changes.ts";
-import { QUAD } from "./key-index.ts";
-import { positionHash, type RowList } from "./row-list.ts";
-import type { Rows } from "./rows.ts";
-import { type BuiltTree, TreeBuilder } from "./tree-builder.ts";
-import type { TreeIndex } from "./tree-index.ts";
-import { beginAt, endAt, keyAt, LEAF_KEYS_MAX, type Leaf } from "./tree-node.ts";
-import { walkLeaves } from "./tree-walks.ts";
+import { changeAt, changeCount, copyChange, findChange } from "./key-index/key-changes.ts";
+import { QUAD } from "./key-index/key-index.ts";
+import { positionHash, type RowList } from "./rows/row-list.ts";
+import type { Rows } from "./rows/rows.ts";
+import { type BuiltTree, TreeBuilder } from "./key-index/tree-builder.ts";
+import type { TreeIndex } from "./key-index/tree-index.ts";
+import { beginAt, endAt, keyAt, LEAF_KEYS_MAX, type Leaf } from "./key-index/tree-node.ts";
+import { walkLeaves } from "./key-index/tree-walks.ts";
 
 /** Limits a block to about a millisecond of work, during which requests wait. */
 const BLOCK_KEYS = 2048;

@@ -6,7 +6,7 @@
 import type { KeyString } from "../base/bytes/bytes.ts";
 import { OPEN_END } from "../base/bytes/range-end.ts";
 import type { Revision } from "../base/ids.ts";
-import type { HistoryParts } from "./history.ts";
+import type { HistoryParts } from "./history/history.ts";
 import {
   countChanges,
   type DeletedKey,
@@ -18,14 +18,14 @@ import {
   NewestProbe,
   oldVersionsAt,
   type Span,
-} from "./known-changes.ts";
-import { newestRecent } from "./newest-recent.ts";
-import { PositionList } from "./position-list.ts";
-import type { Readers } from "./readers.ts";
-import type { StoredPair } from "./row.ts";
-import { keyAt, type Leaf } from "./tree-node.ts";
-import { eachWith, type Part } from "./tree-search.ts";
-import { type Seek, seekKey, walkLeaves } from "./tree-walks.ts";
+} from "./key-index/known-changes.ts";
+import { newestRecent } from "./history/newest-recent.ts";
+import { PositionList } from "./key-index/position-list.ts";
+import type { Readers } from "./history/readers.ts";
+import type { StoredPair } from "./rows/row.ts";
+import { keyAt, type Leaf } from "./key-index/tree-node.ts";
+import { eachWith, type Part } from "./key-index/tree-search.ts";
+import { type Seek, seekKey, walkLeaves } from "./key-index/tree-walks.ts";
 
 /** Leaves scanned per step: at most 1,024 keys, about 0.1 ms. */
 const LEAVES = 8;

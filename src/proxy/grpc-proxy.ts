@@ -9,7 +9,7 @@ import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { localClient } from "../client/index.ts";
-import { ServerMetrics } from "../metrics/index.ts";
+import { ServerMetrics } from "../observability/metrics/index.ts";
 import type { Services } from "../server/index.ts";
 import {
   ClientPort,
@@ -20,8 +20,8 @@ import {
   type HttpApp,
   http2Handler,
   type ListenAddress,
-} from "../serving/index.ts";
-import type { TlsIdentity } from "../tls/index.ts";
+} from "../transports/index.ts";
+import type { TlsIdentity } from "../net/tls/index.ts";
 import { withCallLog } from "./call-log.ts";
 import { buildProxyHttp } from "./http.ts";
 import { KeepAliveCoalescer } from "./lease-keep-alive.ts";

@@ -6,10 +6,10 @@ import type { FastifyInstance, FastifyReply } from "fastify";
 import * as api from "../api/index.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
-import { secureSocket, type TlsOptions } from "../grpc/index.ts";
-import type { ServerMetrics } from "../metrics/index.ts";
+import { secureSocket, type TlsOptions } from "../net/grpc-client/index.ts";
+import type { ServerMetrics } from "../observability/metrics/index.ts";
 import type { Services } from "../server/index.ts";
-import { buildPlainApp, type HttpApp, sendError } from "../serving/index.ts";
+import { buildPlainApp, type HttpApp, sendError } from "../transports/index.ts";
 import { PROBED_KEY } from "./services.ts";
 import type { Upstream } from "./upstream.ts";
 

@@ -14,7 +14,7 @@ import { type DuplexCall, GrpcChannel } from "../client/grpc/grpc-channel.ts";
 import { Caller } from "../client/retrying-caller.ts";
 import { isCertificateRefused } from "../client/tls.ts";
 import { WatchHub } from "../client/watch-hub.ts";
-import { type Address, addressOf, CLIENT_PORT, type ConnectionOptions } from "../grpc/index.ts";
+import { type Address, addressOf, CLIENT_PORT, type ConnectionOptions } from "../net/grpc-client/index.ts";
 import type { CallContext } from "../server/index.ts";
 
 export interface UpstreamOptions extends Pick<ConnectionOptions, "clock" | "tls" | "connectTimeoutMs" | "messageBytesMax" | "keepalive"> {

@@ -7,7 +7,7 @@ export {
   type PasswordHasher,
   type TokenProvider,
 } from "../auth/index.ts";
-export { DataDirectoryLockedError } from "../backend/index.ts";
+export { DataDirectoryLockedError } from "../storage/backend/index.ts";
 export { LEASE_TTL_SECONDS_MAX } from "../lease/lease-row.ts";
 export { forwardingServices, type ServiceName, servicesFrom } from "./calls/every-method.ts";
 export type { CallContext, CallHealth, HealthService, Services, WatchSession } from "./calls/services.contract.ts";

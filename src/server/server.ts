@@ -3,7 +3,7 @@
 import type { BytePool } from "../base/async/byte-pool.ts";
 import type { ClusterId, LogIndex, MemberId, Term } from "../base/ids.ts";
 import type { MvccStore } from "../mvcc/index.ts";
-import type { PeerTransport } from "../peer/index.ts";
+import type { PeerTransport } from "../net/peer/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
 import type { WatchHub } from "../watch/index.ts";
 import type { ServerConfig, ServerDependencies } from "./config/config.ts";

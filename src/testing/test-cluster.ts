@@ -11,7 +11,7 @@ import { type EtcdClient, type LocalMember, type LocalServices, localClient } fr
 import type { EtcdConfig } from "../config/index.ts";
 import { startEtcd } from "../embed/start.ts";
 import type { EtcdServer } from "../embed/start-etcd.ts";
-import { MemoryNetwork } from "../peer/index.ts";
+import { MemoryNetwork } from "../net/peer/index.ts";
 import { fixture, type Hooks } from "./fixture.ts";
 import { Gate, gatedClock, gatedServices } from "./gate.ts";
 import { adviceForSetting } from "./options.ts";

@@ -6,11 +6,11 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createBatch, openStoreDirectory, RowSpace } from "../../src/backend/index.ts";
+import { createBatch, openStoreDirectory, RowSpace } from "../../src/storage/backend/index.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
 import { systemDisk } from "../../src/base/system/disk.ts";
-import { decodeMessages, encodeMessages } from "../../src/peer/message-codec.ts";
+import { decodeMessages, encodeMessages } from "../../src/net/peer/message-codec.ts";
 import type { Message } from "../../src/raft/index.ts";
 import { IncomingStore, type ReceivedState, StateReceiver } from "../../src/server/snapshots/index.ts";
 import { append, CLUSTER, connectAll, heartbeat, memberId, snapshotMessage, startMember } from "../peer/support.ts";

@@ -2,9 +2,9 @@ import type { ClientHttp2Stream } from "node:http2";
 import { PassThrough } from "node:stream";
 import { expect, it } from "vitest";
 import { KvService, RangeResponse } from "../../src/api/index.ts";
-import { GrpcCall } from "../../src/grpc/call.ts";
-import type { Failure } from "../../src/grpc/failure.ts";
-import { frameOf } from "../../src/grpc/framing.ts";
+import { GrpcCall } from "../../src/net/grpc-client/call.ts";
+import type { Failure } from "../../src/net/grpc-client/failure.ts";
+import { frameOf } from "../../src/net/grpc-client/framing.ts";
 
 it("a call keeps data that Node emits before the response headers", async () => {
   const stream = new PassThrough();

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { KvService, type PutRequest, PutResponse, RangeResponse } from "../../src/api/index.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient, mayHaveHappened } from "../../src/client/index.ts";
-import { frameOf, MessageReader } from "../../src/grpc/framing.ts";
+import { frameOf, MessageReader } from "../../src/net/grpc-client/framing.ts";
 import { useTestEtcd } from "../../src/testing/index.ts";
 import { answer, GrpcStub, type StubHandler } from "../support/grpc-stub.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";

@@ -7,7 +7,7 @@ import { createRequire } from "node:module";
 import type { AxeResults } from "axe-core";
 import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
 import { expect } from "vitest";
-import type { SocketRequest } from "../../src/console/contract.ts";
+import type { SocketRequest } from "../../src/console/ui/contract.ts";
 import { CHROMIUM } from "../support/chromium.ts";
 
 declare const document: { readonly activeElement: unknown };

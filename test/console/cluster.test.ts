@@ -5,7 +5,7 @@ import * as api from "../../src/api/index.ts";
 import { EMPTY_BYTES, keyStringOf, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { runWhileLeader } from "../../src/client/concurrency/index.ts";
 import { op } from "../../src/client/index.ts";
-import { consoleServiceOf } from "../../src/console-server/index.ts";
+import { consoleServiceOf } from "../../src/console/server/index.ts";
 import { startTestCluster, type TestCluster } from "../../src/testing/index.ts";
 import { eventually } from "../support/waiting.ts";
 import { allPages, b64, consoleOf, refusal, text } from "./support.ts";

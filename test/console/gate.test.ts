@@ -1,6 +1,6 @@
 /** Who asks much waits for himself. */
 import { expect, test } from "vitest";
-import { ConcurrencyLimiter } from "../../src/console-server/calls/concurrency-limiter.ts";
+import { ConcurrencyLimiter } from "../../src/console/server/calls/concurrency-limiter.ts";
 import { settle } from "../serving/http/support.ts";
 import { refusal } from "./support.ts";
 

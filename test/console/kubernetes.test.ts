@@ -6,8 +6,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { fromArray } from "../../src/console/bytes/byte-text.ts";
-import { readObject } from "../../src/console/kubernetes/object.ts";
+import { fromArray } from "../../src/console/ui/bytes/byte-text.ts";
+import { readObject } from "../../src/console/ui/kubernetes/object.ts";
 
 const GOLDEN = join(import.meta.dirname, "../golden/kubernetes");
 

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
-import type { LiveRequest, LiveResponse, TicketResponse } from "../../src/console/contract.ts";
+import type { LiveRequest, LiveResponse, TicketResponse } from "../../src/console/ui/contract.ts";
 import { op } from "../../src/index.ts";
 import { startTestEtcd, type TestEtcd } from "../../src/testing/index.ts";
 import { eventually } from "../support/waiting.ts";

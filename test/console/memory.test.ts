@@ -1,9 +1,9 @@
 /** What a member with a console remembers although nobody has looked. */
 import { expect, test } from "vitest";
 import { silentLogger } from "../../src/base/logger.ts";
-import { consoleServiceOf } from "../../src/console-server/index.ts";
-import { ConsoleRecorder } from "../../src/console-server/recorder/recorder.ts";
-import { ServerMetrics } from "../../src/metrics/index.ts";
+import { consoleServiceOf } from "../../src/console/server/index.ts";
+import { ConsoleRecorder } from "../../src/console/server/recorder/recorder.ts";
+import { ServerMetrics } from "../../src/observability/metrics/index.ts";
 import type { Server } from "../../src/server/index.ts";
 import { startTestEtcd } from "../../src/testing/index.ts";
 import { SimClock } from "../../src/testing/simulation/sim-clock.ts";

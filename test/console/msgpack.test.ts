@@ -1,8 +1,8 @@
 /** How the Jobs page shows payloads of the client's MessagePack codec. */
 import { expect, it } from "vitest";
 import { msgpack } from "../../src/client/msgpack.ts";
-import { fromArray, toText } from "../../src/console/bytes/byte-text.ts";
-import { msgpackAsJson } from "../../src/console/jobs/msgpack.ts";
+import { fromArray, toText } from "../../src/console/ui/bytes/byte-text.ts";
+import { msgpackAsJson } from "../../src/console/ui/jobs/msgpack.ts";
 
 const shown = (value: unknown): string => toText(msgpackAsJson(fromArray(msgpack().encode(value))) ?? "") ?? "";
 

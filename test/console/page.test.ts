@@ -10,7 +10,7 @@ import { runWhileLeader, schedule, WorkQueue, withLock } from "../../src/client/
 import { createClient, type EtcdClient, op } from "../../src/client/index.ts";
 import { holdfast } from "../../src/fastify/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
-import { snapshotStatus } from "../../src/offline/tools/store-tools.ts";
+import { snapshotStatus } from "../../src/add-ons/offline/tools/store-tools.ts";
 import { amount } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
 import { CHROMIUM } from "../support/chromium.ts";

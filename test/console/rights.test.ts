@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { keyStringOf, utf8Bytes } from "../../src/base/bytes/bytes.ts";
-import { consoleServiceOf } from "../../src/console-server/index.ts";
+import { consoleServiceOf } from "../../src/console/server/index.ts";
 import type { CallContext } from "../../src/server/calls/services.contract.ts";
 import { startTestEtcd, type TestEtcd } from "../../src/testing/index.ts";
 import { b64, type CallConsole, consoleOf, refusal } from "./support.ts";

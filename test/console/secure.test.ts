@@ -4,7 +4,7 @@
  */
 import { request } from "node:https";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { AboutResponse, WritesResponse } from "../../src/console/contract.ts";
+import type { AboutResponse, WritesResponse } from "../../src/console/ui/contract.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { eventually } from "../support/waiting.ts";
 import type { SecureMember } from "../tls/support.ts";

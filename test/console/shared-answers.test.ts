@@ -1,6 +1,6 @@
 /** Many people who look at the same thing cost the member one look. */
 import { expect, test } from "vitest";
-import { ResponseCache } from "../../src/console-server/calls/response-cache.ts";
+import { ResponseCache } from "../../src/console/server/calls/response-cache.ts";
 import { ManualClock, settle } from "../support/manual-clock.ts";
 import { refusal } from "./support.ts";
 

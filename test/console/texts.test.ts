@@ -1,10 +1,10 @@
 /** What the page makes of bytes: nothing is lost on the way to people's eyes and back. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { fromBase64, fromText, isRangeOfPrefix, rangeEndOf, shown, toBase64, toText, typed } from "../../src/console/bytes/byte-text.ts";
-import { indented, onOneLine } from "../../src/console/bytes/json-layout.ts";
-import { hexLines, prettyJson, recognise } from "../../src/console/bytes/values.ts";
-import { addressOf, readAddress } from "../../src/console/member/address.ts";
+import { fromBase64, fromText, isRangeOfPrefix, rangeEndOf, shown, toBase64, toText, typed } from "../../src/console/ui/bytes/byte-text.ts";
+import { indented, onOneLine } from "../../src/console/ui/bytes/json-layout.ts";
+import { hexLines, prettyJson, recognise } from "../../src/console/ui/bytes/values.ts";
+import { addressOf, readAddress } from "../../src/console/ui/member/address.ts";
 
 const bytes = fc.uint8Array({ maxLength: 40 }).map((array) => String.fromCharCode(...array));
 /** Much of it is valid, and some of it hidden. */

@@ -1,6 +1,6 @@
 /** The console's work waits for everybody else's. */
 import { expect, test } from "vitest";
-import { LowPriorityScheduler } from "../../src/console-server/calls/scheduler.ts";
+import { LowPriorityScheduler } from "../../src/console/server/calls/scheduler.ts";
 import { ManualClock, settle } from "../support/manual-clock.ts";
 
 test("low-priority tasks run one at a time, and pause while the event loop is busy", async () => {

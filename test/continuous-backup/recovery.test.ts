@@ -7,7 +7,7 @@ import { ctlTool } from "../../src/cli/ctl/tool.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import type { EtcdConfig } from "../../src/config/index.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
-import { restoreGenerated } from "../../src/offline/tools/store-tools.ts";
+import { restoreGenerated } from "../../src/add-ons/offline/tools/store-tools.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
 import { get, put } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";

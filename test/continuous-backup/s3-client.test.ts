@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { promisify } from "node:util";
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
-import { openS3Bucket } from "../../src/continuous-backup/bucket/s3-bucket.ts";
+import { openS3Bucket } from "../../src/add-ons/continuous-backup/bucket/s3-bucket.ts";
 import { put } from "../support/cluster.ts";
 import { listening } from "../support/free-ports.ts";
 import { S3_ENVIRONMENT, startS3Stub } from "./s3-stub.ts";
@@ -91,7 +91,7 @@ it("uploads for a user without HOME and a passwd entry, and leaves HOME alone fo
     import os from "node:os";
     os.homedir = () => process.env.HOME ?? (process.argv[1] === "known" ? "/from-passwd" : assert.fail("no passwd entry"));
     syncBuiltinESMExports();
-    const { openS3Bucket } = await import("${new URL("../../src/continuous-backup/bucket/s3-bucket.ts", import.meta.url)}");
+    const { openS3Bucket } = await import("${new URL("../../src/add-ons/continuous-backup/bucket/s3-bucket.ts", import.meta.url)}");
     const bucket = await openS3Bucket(${JSON.stringify(address)});
     await bucket.put(process.argv[1], new Blob([process.env.HOME ?? "unset"]).stream(), new AbortController().signal);
     bucket.close();`;

@@ -4,7 +4,7 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
 import { parseBucketUrl } from "../../src/config/backup-settings.ts";
-import { openBucket } from "../../src/continuous-backup/bucket/open-bucket.ts";
+import { openBucket } from "../../src/add-ons/continuous-backup/bucket/open-bucket.ts";
 import { put } from "../support/cluster.ts";
 import { eventually } from "../support/waiting.ts";
 import { S3_ENVIRONMENT } from "./s3-stub.ts";

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from "vitest";
 import type { LogFields, Logger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
-import { MemoryNetwork } from "../../src/peer/index.ts";
+import { MemoryNetwork } from "../../src/net/peer/index.ts";
 import { failureOf } from "../client/support.ts";
 
 const URLS = { a: "http://a.test:2380", b: "http://b.test:2380", c: "http://c.test:2380" };

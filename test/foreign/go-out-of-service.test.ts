@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../../src/base/system/clock.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import type { JoinConfig } from "../../src/index.ts";
-import { MemoryNetwork } from "../../src/peer/index.ts";
+import { MemoryNetwork } from "../../src/net/peer/index.ts";
 import { Deployment } from "../embed/deployment.ts";
 import { autoIn } from "../recovery/support.ts";
 import { put, startCluster } from "../support/cluster.ts";

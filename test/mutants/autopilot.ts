@@ -1,7 +1,7 @@
 import type { Mutant } from "./mutant.ts";
 
-const DECIDE = "src/autopilot/decide.ts";
-const HEALTH = "src/autopilot/health.ts";
+const DECIDE = "src/add-ons/autopilot/decide.ts";
+const HEALTH = "src/add-ons/autopilot/health.ts";
 
 export const AUTOPILOT_MUTANTS: readonly Mutant[] = [
   {
@@ -28,7 +28,7 @@ export const AUTOPILOT_MUTANTS: readonly Mutant[] = [
   {
     name: "autopilot-judges-by-commit",
     breaks: "a majority whose disks hang does not count as a quorum",
-    edits: [{ file: "src/autopilot/leader-view.ts", from: "endRound(peers, driver.appendedIndex)", to: "endRound(peers, driver.commit)" }],
+    edits: [{ file: "src/add-ons/autopilot/leader-view.ts", from: "endRound(peers, driver.appendedIndex)", to: "endRound(peers, driver.commit)" }],
   },
   {
     name: "autopilot-trusts-responses",

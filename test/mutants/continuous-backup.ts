@@ -5,11 +5,11 @@ export const CONTINUOUS_BACKUP_MUTANTS: readonly Mutant[] = [
   {
     name: "backup-skips-lost-journal",
     breaks: "changes that the journal has lost are read from the store",
-    edits: [{ file: "src/continuous-backup/upload/journal.ts", from: "this.#from <= index && ", to: "" }],
+    edits: [{ file: "src/add-ons/continuous-backup/upload/journal.ts", from: "this.#from <= index && ", to: "" }],
   },
   {
     name: "backup-forgets-revocations",
     breaks: "a restore has the leases of its point",
-    edits: [{ file: "src/continuous-backup/upload/journal.ts", from: '(type === "put" || !isWrittenOnce(key))', to: 'type === "put"' }],
+    edits: [{ file: "src/add-ons/continuous-backup/upload/journal.ts", from: '(type === "put" || !isWrittenOnce(key))', to: 'type === "put"' }],
   },
 ];

@@ -1,7 +1,7 @@
 /** Bugs in joining, leaving and jobs, which the deployment test must detect. */
 import type { Mutant } from "./mutant.ts";
 
-const ADMISSIONS = "src/joining/leader/admissions.ts";
+const ADMISSIONS = "src/add-ons/joining/leader/admissions.ts";
 
 export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
@@ -41,7 +41,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     breaks: "a replica that a member has contacted founds no cluster",
     edits: [
       {
-        file: "src/joining/applicant/applicant.ts",
+        file: "src/add-ons/joining/applicant/applicant.ts",
         from: "if (serviceMismatch(own, service, peerUrls) === undefined) {",
         to: "if (member === undefined && serviceMismatch(own, service, peerUrls) === undefined) {",
       },
@@ -52,7 +52,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     breaks: "a replica that has seen a cluster founds no other",
     edits: [
       {
-        file: "src/joining/applicant/applicant-step.ts",
+        file: "src/add-ons/joining/applicant/applicant-step.ts",
         from: "return record.clusters.length > 0 ? join(",
         to: "return seen.length > 0 ? join(",
       },
@@ -63,7 +63,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     breaks: "the wiped founder of a grown cluster acknowledges no write of its own",
     edits: [
       {
-        file: "src/joining/applicant/applicant.ts",
+        file: "src/add-ons/joining/applicant/applicant.ts",
         from: "replica !== undefined && !hasPeers(replica)",
         to: "replica !== undefined && (!hasPeers(replica) || replica.service.peers.join() === this.#options.config.initialAdvertisePeerUrls.join())",
       },
@@ -79,7 +79,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     breaks: "a service that has lost all its disks restores its backup",
     edits: [
       {
-        file: "src/recovery/steps/automatic.ts",
+        file: "src/add-ons/recovery/steps/automatic.ts",
         from: "return { timelines, timeline, target",
         to: "return { timelines, timeline: undefined, target",
       },
@@ -88,51 +88,51 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-serves-without-lease",
     breaks: "with failover, two generations never serve concurrently",
-    edits: [{ file: "src/recovery/member/fence.ts", from: "if (heartbeat.enforces) return NO_LEASE;", to: "" }],
+    edits: [{ file: "src/add-ons/recovery/member/fence.ts", from: "if (heartbeat.enforces) return NO_LEASE;", to: "" }],
   },
   {
     name: "fence-serves-unchecked",
     breaks: "an old volume or a paused member checks for a successor before it serves",
     edits: [
-      { file: "src/recovery/member/fence.ts", from: "if (this.#sinceTick.elapsedMs > PAUSE_MS) this.tick();", to: "return undefined;" },
+      { file: "src/add-ons/recovery/member/fence.ts", from: "if (this.#sinceTick.elapsedMs > PAUSE_MS) this.tick();", to: "return undefined;" },
     ],
   },
   {
     name: "deploy-only-leader-beats",
     breaks: "one member that reaches the bucket keeps its cluster current",
-    edits: [{ file: "src/recovery/member/heartbeat.ts", from: "WRITE_AFTER = 1.75", to: "WRITE_AFTER = 1000" }],
+    edits: [{ file: "src/add-ons/recovery/member/heartbeat.ts", from: "WRITE_AFTER = 1.75", to: "WRITE_AFTER = 1000" }],
   },
   {
     name: "deploy-drops-log-tail",
     breaks: "a recovery keeps the acknowledged writes at the end of a survivor's log",
     edits: [
-      { file: "src/recovery/steps/found-generation.ts", from: "storage.lastIndex();", to: "storage.initialState().hardState.commit;" },
+      { file: "src/add-ons/recovery/steps/found-generation.ts", from: "storage.lastIndex();", to: "storage.initialState().hardState.commit;" },
     ],
   },
   {
     name: "deploy-term-falls",
     breaks: "a recovery raises the term",
-    edits: [{ file: "src/offline/restore.ts", from: "writeLog(founders, term, options)", to: "writeLog(founders, TERM, options)" }],
+    edits: [{ file: "src/add-ons/offline/restore.ts", from: "writeLog(founders, term, options)", to: "writeLog(founders, TERM, options)" }],
   },
   {
     name: "deploy-revision-falls",
     breaks: "a recovery raises the revision",
-    edits: [{ file: "src/offline/restore.ts", from: "contents.revision < revisionMin", to: "false" }],
+    edits: [{ file: "src/add-ons/offline/restore.ts", from: "contents.revision < revisionMin", to: "false" }],
   },
   {
     name: "deploy-superseded-data-expires",
     breaks: "a superseded replica never deletes its data",
-    edits: [{ file: "src/joining/member/join-loop.ts", from: "isCompared && !isSuperseded", to: "isCompared" }],
+    edits: [{ file: "src/add-ons/joining/member/join-loop.ts", from: "isCompared && !isSuperseded", to: "isCompared" }],
   },
   {
     name: "deploy-survivor-keeps-writes",
     breaks: "a survivor without a quorum uploads its last writes",
-    edits: [{ file: "src/joining/member/join-loop.ts", from: "this.#member.backup?.uploadWithoutLeader()", to: "0" }],
+    edits: [{ file: "src/add-ons/joining/member/join-loop.ts", from: "this.#member.backup?.uploadWithoutLeader()", to: "0" }],
   },
   {
     name: "deploy-backup-keeps-hole",
     breaks: "a backup with a missing object gets a new snapshot",
-    edits: [{ file: "src/continuous-backup/upload/audit.ts", from: "this.#writer.abandonSnapshot();", to: "" }],
+    edits: [{ file: "src/add-ons/continuous-backup/upload/audit.ts", from: "this.#writer.abandonSnapshot();", to: "" }],
   },
   {
     name: "deploy-majority-discards-data",

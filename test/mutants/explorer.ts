@@ -2,8 +2,8 @@
 import type { Mutant } from "./mutant.ts";
 
 const RAFT = "src/raft/raft.ts";
-const APPLICANT = "src/joining/applicant/applicant-step.ts";
-const VOTES = "src/joining/leader/votes.ts";
+const APPLICANT = "src/add-ons/joining/applicant/applicant-step.ts";
+const VOTES = "src/add-ons/joining/leader/votes.ts";
 
 export const EXPLORER_MUTANTS: readonly Mutant[] = [
   {

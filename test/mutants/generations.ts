@@ -1,9 +1,9 @@
 /** Faults in the recovery protocol that the exhaustive search must find (test/server/explorer). */
 import type { Mutant } from "./mutant.ts";
 
-const GENERATION = "src/recovery/protocol/generation.ts";
-const HEARTBEAT = "src/recovery/protocol/heartbeat-step.ts";
-const RECOVERY = "src/recovery/protocol/recovery-step.ts";
+const GENERATION = "src/add-ons/recovery/protocol/generation.ts";
+const HEARTBEAT = "src/add-ons/recovery/protocol/heartbeat-step.ts";
+const RECOVERY = "src/add-ons/recovery/protocol/recovery-step.ts";
 
 export const GENERATIONS_MUTANTS: readonly Mutant[] = [
   {

@@ -17,7 +17,7 @@ export const HISTORY_IDENTITY_MUTANTS: readonly Mutant[] = [
   {
     name: "join-reuses-cluster-id",
     breaks: "a cluster that join founds a second time has another id than the first",
-    edits: [{ file: "src/joining/applicant/replica-flags.ts", from: "{random.bits64().toString(16)}", to: '{"same"}' }],
+    edits: [{ file: "src/add-ons/joining/applicant/replica-flags.ts", from: "{random.bits64().toString(16)}", to: '{"same"}' }],
   },
   {
     name: "restore-not-noticed",

@@ -28,7 +28,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: RAFT_MUTANTS, file: "test/mutants/raft.ts", tests: "src/raft test/raft" },
   { mutants: EXPLORER_MUTANTS, file: "test/mutants/explorer.ts", tests: "test/raft/explorer" },
   { mutants: GENERATIONS_MUTANTS, file: "test/mutants/generations.ts", tests: "test/raft/explorer" },
-  { mutants: WAL_MUTANTS, file: "test/mutants/wal.ts", tests: "src/wal test/chaos/sweep" },
+  { mutants: WAL_MUTANTS, file: "test/mutants/wal.ts", tests: "src/storage/wal test/chaos/sweep" },
   { mutants: MVCC_MUTANTS, file: "test/mutants/mvcc.ts", tests: "test/mvcc test/chaos/sweep" },
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
   { mutants: WATCH_MUTANTS, file: "test/mutants/watch.ts", tests: "test/watch" },

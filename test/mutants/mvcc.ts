@@ -4,12 +4,12 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "compaction-removes-tombstone-at-c",
     breaks: "a watch from the compacted revision sees a deletion made exactly there",
-    edits: [{ file: "src/mvcc/key-index.ts", from: "return version !== 0 || main === revision;", to: "return version !== 0;" }],
+    edits: [{ file: "src/mvcc/key-index/key-index.ts", from: "return version !== 0 || main === revision;", to: "return version !== 0;" }],
   },
   {
     name: "strip-txn-ranges",
     breaks: "a read inside a transaction at a compacted or future revision fails the transaction, on every member alike",
-    edits: [{ file: "src/mvcc/write-txn.ts", from: "if (requested === 0) return;", to: "return;" }],
+    edits: [{ file: "src/mvcc/requests/write-txn.ts", from: "if (requested === 0) return;", to: "return;" }],
   },
   {
     name: "ignore-future-check",
@@ -20,7 +20,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
         from: "if (requested > current) throw new FutureRevisionError({ requested, current });",
         to: "if (requested > current) return current;",
       },
-      { file: "src/mvcc/write-txn.ts", from: "if (requested > current) throw new FutureRevisionError({ requested, current });", to: "" },
+      { file: "src/mvcc/requests/write-txn.ts", from: "if (requested > current) throw new FutureRevisionError({ requested, current });", to: "" },
     ],
   },
   {
@@ -53,7 +53,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
     breaks: "rows that come back altered from the disk are refused",
     edits: [
       {
-        file: "src/mvcc/row.ts",
+        file: "src/mvcc/rows/row.ts",
         from: "if (crc32In(row, CHECKSUM_BYTES, row.length, seedOf(main, sub, tombstone)) !== readUint32(row, 0)) {",
         to: "if (false) {",
       },
@@ -62,19 +62,19 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   {
     name: "skip-block-checksum",
     breaks: "blocks that come back altered from the disk are rejected",
-    edits: [{ file: "src/backend/segments/frame.ts", from: " && crc32(stored) === table.checksum(block)", to: "" }],
+    edits: [{ file: "src/storage/backend/segments/frame.ts", from: " && crc32(stored) === table.checksum(block)", to: "" }],
   },
   {
     name: "compaction-ignores-readers",
     breaks: "the physical part of a compaction waits for the reads that began before it",
-    edits: [{ file: "src/mvcc/compaction.ts", from: "await readers.noneBelow(job.revision);", to: "" }],
+    edits: [{ file: "src/mvcc/history/compaction.ts", from: "await readers.noneBelow(job.revision);", to: "" }],
   },
   {
     name: "delete-range-skips-last",
     breaks: "a delete of a range deletes its last key, too",
     edits: [
       {
-        file: "src/mvcc/write-txn.ts",
+        file: "src/mvcc/requests/write-txn.ts",
         from: "index.removeRange(from, to, main, sub, before);",
         to: `const all = new PositionList();
     index.collectSlice(from, to, NEWEST, all, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
@@ -87,7 +87,7 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
     breaks: "the compares of nested transactions are decided before anything is written",
     edits: [
       {
-        file: "src/mvcc/write-txn.ts",
+        file: "src/mvcc/requests/write-txn.ts",
         from: "const succeeded = this.nextDecision();",
         to: `const decided = this.nextDecision();
     const succeeded = isTop ? decided : allHoldNow(this.parts.index, this.parts.rows, request.compare, NEWEST, true) === true;`,

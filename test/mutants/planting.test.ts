@@ -2,17 +2,17 @@ import { readdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { expect, test } from "vitest";
 import { resolveConfig } from "../../src/config/config.ts";
-import { staysAtCompaction } from "../../src/mvcc/key-index.ts";
+import { staysAtCompaction } from "../../src/mvcc/key-index/key-index.ts";
 import { bundle, importFaulty, plant } from "../support/faulty-code.ts";
 import { MUTANTS } from "./index.ts";
 import type { Mutant } from "./mutant.ts";
 
-const KEY_INDEX = "src/mvcc/key-index.ts";
+const KEY_INDEX = "src/mvcc/key-index/key-index.ts";
 const FAULT = "compaction-removes-tombstone-at-c";
 
 test("a mutant affects only the module that was imported with it", async () => {
-  const mutated = await importFaulty<typeof import("../../src/mvcc/key-index.ts")>([FAULT], KEY_INDEX);
-  const sound = await importFaulty<typeof import("../../src/mvcc/key-index.ts")>([], KEY_INDEX);
+  const mutated = await importFaulty<typeof import("../../src/mvcc/key-index/key-index.ts")>([FAULT], KEY_INDEX);
+  const sound = await importFaulty<typeof import("../../src/mvcc/key-index/key-index.ts")>([], KEY_INDEX);
   expect([mutated, sound, { staysAtCompaction }].map((module) => module.staysAtCompaction(5, 0, 5))).toEqual([false, true, true]);
 });
 

@@ -28,7 +28,7 @@ export const SURROUNDINGS_MUTANTS: readonly Mutant[] = [
     breaks: "a write to the store that failed is not taken for done",
     edits: [
       {
-        file: "src/backend/memory.ts",
+        file: "src/storage/backend/memory.ts",
         from: `this.#failure = new BackendFailedError(storage.failNextWrite);
       storage.failNextWrite = undefined;
       throw this.#failure;`,

@@ -1,6 +1,6 @@
 import type { Edit, Mutant } from "./mutant.ts";
 
-const WAL = "src/wal/wal.ts";
+const WAL = "src/storage/wal/wal.ts";
 
 const SYNCS = "const sync = append.mustSync || append.snapshot !== undefined || entries.length > 0 || electionChanged;";
 

@@ -10,7 +10,7 @@ import {
   TxnRequest,
   TxnResponse,
 } from "../../src/api/index.ts";
-import { createBatch, MemoryBackend } from "../../src/backend/index.ts";
+import { createBatch, MemoryBackend } from "../../src/storage/backend/index.ts";
 import { NO_LEASE } from "../../src/base/ids.ts";
 import { MvccStore } from "../../src/mvcc/index.ts";
 

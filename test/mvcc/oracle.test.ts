@@ -15,7 +15,7 @@ import {
   TxnRequest,
   TxnResponse,
 } from "../../src/api/index.ts";
-import { type BackendBatch, createBatch } from "../../src/backend/index.ts";
+import { type BackendBatch, createBatch } from "../../src/storage/backend/index.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
 import { seededRandom } from "../../src/base/random.ts";

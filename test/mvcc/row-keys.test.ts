@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { DeleteRangeRequest, PutRequest, RangeRequest } from "../../src/api/index.ts";
-import { createBatch, MemoryBackend } from "../../src/backend/index.ts";
+import { createBatch, MemoryBackend } from "../../src/storage/backend/index.ts";
 import { utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
 import { MvccStore } from "../../src/mvcc/index.ts";

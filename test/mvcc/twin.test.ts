@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { MemoryBackend, openStoreDirectory } from "../../src/backend/index.ts";
+import { MemoryBackend, openStoreDirectory } from "../../src/storage/backend/index.ts";
 import { amount, someOf } from "../support/amounts.ts";
 import { MvccTwin } from "../support/mvcc-twin.ts";
 

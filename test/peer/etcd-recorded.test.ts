@@ -2,10 +2,10 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import type { MemberId } from "../../src/base/ids.ts";
-import { ByteParser } from "../../src/peer/etcd/byte-parser.ts";
-import { whyFatalToEtcd } from "../../src/peer/etcd/fatal-entries.ts";
-import { decodeEtcdMessage, type EtcdMessage, EtcdType, encodeEtcdMessage } from "../../src/peer/etcd/raft-message.ts";
-import { parseStream, StreamEncoder } from "../../src/peer/etcd/streams.ts";
+import { ByteParser } from "../../src/net/peer/etcd/byte-parser.ts";
+import { whyFatalToEtcd } from "../../src/net/peer/etcd/fatal-entries.ts";
+import { decodeEtcdMessage, type EtcdMessage, EtcdType, encodeEtcdMessage } from "../../src/net/peer/etcd/raft-message.ts";
+import { parseStream, StreamEncoder } from "../../src/net/peer/etcd/streams.ts";
 import type { RecordedPeers } from "../golden/etcd-peers/record.ts";
 
 const VERSIONS = ["3.5", "3.6", "3.7"];

@@ -3,7 +3,7 @@ import { cp, mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Backend, createBatch, isLinkKey, linkKey, MemoryBackend, openStoreDirectory, RowSpace } from "../../src/backend/index.ts";
+import { type Backend, createBatch, isLinkKey, linkKey, MemoryBackend, openStoreDirectory, RowSpace } from "../../src/storage/backend/index.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { systemClock } from "../../src/base/system/clock.ts";

@@ -10,7 +10,7 @@ import {
   type PeerObserver,
   type SnapshotInfo,
   type SnapshotSource,
-} from "../../src/peer/index.ts";
+} from "../../src/net/peer/index.ts";
 import type { Message, SnapshotRequest } from "../../src/raft/index.ts";
 
 export const CLUSTER = 0xc1n as ClusterId;

@@ -2,7 +2,7 @@
  * A process that installs a snapshot into `<directory>` and dies by SIGKILL before disk operation
  * number `<step>` of it (0: never). Prints nothing; exit code 0 when it came to the end.
  */
-import { openStoreDirectory } from "../../src/backend/index.ts";
+import { openStoreDirectory } from "../../src/storage/backend/index.ts";
 import type { Disk, DiskFile } from "../../src/base/disk.ts";
 import type { ClusterId } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";

@@ -5,9 +5,9 @@ import * as http from "node:http";
 import * as https from "node:https";
 import { expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../../src/base/system/clock.ts";
-import { requestPeer } from "../../src/peer/http-request.ts";
-import { resolveLimits } from "../../src/peer/transport-context.ts";
-import { acceptTunnel, TUNNEL_HEADER } from "../../src/peer/tunnel.ts";
+import { requestPeer } from "../../src/net/peer/http-request.ts";
+import { resolveLimits } from "../../src/net/peer/transport-context.ts";
+import { acceptTunnel, TUNNEL_HEADER } from "../../src/net/peer/tunnel.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { listening } from "../support/free-ports.ts";
 

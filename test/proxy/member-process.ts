@@ -15,10 +15,10 @@ import { GrpcChannel } from "../../src/client/grpc/grpc-channel.ts";
 import type { CallContext } from "../../src/client/transport.ts";
 import { toConfig } from "../../src/config/index.ts";
 import { startEtcd } from "../../src/embed/start-etcd.ts";
-import { addressOf } from "../../src/grpc/index.ts";
-import { ServerMetrics } from "../../src/metrics/index.ts";
+import { addressOf } from "../../src/net/grpc-client/index.ts";
+import { ServerMetrics } from "../../src/observability/metrics/index.ts";
 import type { Services } from "../../src/server/index.ts";
-import { buildHttpApp } from "../../src/serving/index.ts";
+import { buildHttpApp } from "../../src/transports/index.ts";
 import { proxyTo } from "./support.ts";
 
 const [proxy = "", member = "", ...flags] = process.argv.slice(2);

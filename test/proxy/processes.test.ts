@@ -12,7 +12,7 @@ import * as api from "../../src/api/index.ts";
 import { utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { type ClientTls, createClient, type EtcdClient } from "../../src/client/index.ts";
-import { issueClientCertificate } from "../../src/tls/secret/client.ts";
+import { issueClientCertificate } from "../../src/net/tls/secret/client.ts";
 import { failureOf } from "../client/support.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { store, TestAuthority } from "../support/certificates.ts";

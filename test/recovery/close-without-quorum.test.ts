@@ -5,9 +5,9 @@
 import { mkdirSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { FileBucket } from "../../src/continuous-backup/bucket/file-bucket.ts";
+import { FileBucket } from "../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
 import type { JoinConfig, Replica } from "../../src/index.ts";
-import { Heartbeat } from "../../src/recovery/member/heartbeat.ts";
+import { Heartbeat } from "../../src/add-ons/recovery/member/heartbeat.ts";
 import { RaftDriver } from "../../src/server/consensus/raft-driver.ts";
 import { archived } from "../continuous-backup/support.ts";
 import { Deployment, LONG } from "../embed/deployment.ts";

@@ -4,7 +4,7 @@ import { beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { systemDisk } from "../../src/base/system/disk.ts";
 import { openSession } from "../../src/client/concurrency/index.ts";
 import type { Replica } from "../../src/index.ts";
-import { Mailbox } from "../../src/recovery/command/mailbox.ts";
+import { Mailbox } from "../../src/add-ons/recovery/command/mailbox.ts";
 import { S3_ENVIRONMENT, startS3Stub } from "../continuous-backup/s3-stub.ts";
 import { archived, backup } from "../continuous-backup/support.ts";
 import { Deployment, LONG, read } from "../embed/deployment.ts";

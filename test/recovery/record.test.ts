@@ -2,8 +2,8 @@
 import { readdirSync, rmSync } from "node:fs";
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { FileBucket } from "../../src/continuous-backup/bucket/file-bucket.ts";
-import { diagnose } from "../../src/doctor/diagnose.ts";
+import { FileBucket } from "../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
+import { diagnose } from "../../src/observability/doctor/diagnose.ts";
 import { startEtcd } from "../../src/embed/start-etcd.ts";
 import type { JoinConfig, Replica } from "../../src/index.ts";
 import { runCtl } from "../cli/ctl/support.ts";

@@ -3,9 +3,9 @@ import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:
 import { pathToFileURL } from "node:url";
 import { runTool } from "../../src/cli/cobra/command.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
-import { FileBucket } from "../../src/continuous-backup/bucket/file-bucket.ts";
+import { FileBucket } from "../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
 import type { JoinConfig, Replica } from "../../src/index.ts";
-import type { ClusterRecord } from "../../src/recovery/protocol/record.ts";
+import type { ClusterRecord } from "../../src/add-ons/recovery/protocol/record.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
 import type { Outcome } from "../continuous-backup/support.ts";
 import type { Deployment } from "../embed/deployment.ts";

@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { parseCommandLine, readEnvironment } from "../../src/cli/flags.ts";
 import { resolveConfig, type SettingName, toConfig } from "../../src/config/index.ts";
-import { ServerMetrics } from "../../src/metrics/index.ts";
+import { ServerMetrics } from "../../src/observability/metrics/index.ts";
 import { ROOT } from "../support/built.ts";
 
 const read = (path: string): string => readFileSync(join(ROOT, "deploy", path), "utf8");

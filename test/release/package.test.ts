@@ -160,7 +160,7 @@ describe("the packed package", () => {
       }
       await server.close();`;
     const { stdout } = await node(["--input-type=module", "-e", program], scratch);
-    expect(stdout).toContain("src/backend/directory-lock.ts:");
+    expect(stdout).toContain("src/storage/backend/directory-lock.ts:");
     expect(stdout).not.toContain("dist/member");
     expect((await node(["--enable-source-maps", "--input-type=module", "-e", program], scratch)).stdout).toBe(stdout);
   });

@@ -2,7 +2,7 @@
  * Members asked over the JSON API, which is the same in every build: the samples are filled,
  * recorded and compared by it.
  */
-import { CONSOLE_HEADER } from "../../src/console/contract.ts";
+import { CONSOLE_HEADER } from "../../src/console/ui/contract.ts";
 import { Connections, post } from "../support/requests.ts";
 import type { RevisionTime } from "./samples.ts";
 

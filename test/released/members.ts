@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "../../src/base/system/clock.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
-import { MemoryNetwork } from "../../src/peer/index.ts";
+import { MemoryNetwork } from "../../src/net/peer/index.ts";
 import { login } from "./json-api.ts";
 import { memberConfig } from "./member-config.ts";
 import { type Observed, observe } from "./observe.ts";

@@ -4,7 +4,7 @@
  */
 import { EtcdError, GrpcCode } from "../../src/base/errors.ts";
 import type { ClusterId, MemberId } from "../../src/base/ids.ts";
-import type { FetchedCluster, PeerHandlers, PeerTransport } from "../../src/peer/index.ts";
+import type { FetchedCluster, PeerHandlers, PeerTransport } from "../../src/net/peer/index.ts";
 import type { Observed } from "./observe.ts";
 import type { StateSample } from "./samples.ts";
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { isLinkKey, MemoryBackend, slicesOf } from "../../src/backend/index.ts";
+import { isLinkKey, MemoryBackend, slicesOf } from "../../src/storage/backend/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { State } from "../../src/server/state/state.ts";
 import { eventually } from "../support/waiting.ts";

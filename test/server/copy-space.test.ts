@@ -8,7 +8,7 @@ import * as api from "../../src/api/index.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { LogFields, Logger } from "../../src/base/logger.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
-import { backupHashKv } from "../../src/offline/backup-file.ts";
+import { backupHashKv } from "../../src/add-ons/offline/backup-file.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
 import { backupOf, sourceOf } from "../cli/utl/support.ts";
 import { get, hashOf, put, startCluster, type TestCluster } from "../support/cluster.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { BackendCorruptError, BackendReadError } from "../../src/backend/index.ts";
+import { BackendCorruptError, BackendReadError } from "../../src/storage/backend/index.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import type { Disk, DiskFile } from "../../src/base/disk.ts";
 import type { EtcdError } from "../../src/base/errors.ts";

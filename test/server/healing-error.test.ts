@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { adviceForOutage } from "../../src/doctor/outages.ts";
+import { adviceForOutage } from "../../src/observability/doctor/outages.ts";
 import { NEW_MEMBER } from "../../src/server/directory/heal-marker.ts";
 import { HealingError } from "../../src/server/healing/healer.ts";
 

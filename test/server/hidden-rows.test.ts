@@ -15,12 +15,12 @@ import {
   MemoryBackend,
   openStoreDirectory,
   slicesOf,
-} from "../../src/backend/index.ts";
+} from "../../src/storage/backend/index.ts";
 import { latin1Text } from "../../src/base/bytes/bytes.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
-import { ALL_ROWS } from "../../src/offline/salvage/rows.ts";
-import { salvageMember } from "../../src/offline/tools/salvage.ts";
+import { ALL_ROWS } from "../../src/add-ons/offline/salvage/rows.ts";
+import { salvageMember } from "../../src/add-ons/offline/tools/salvage.ts";
 import { isDamage } from "../../src/server/failures/damage.ts";
 import { inThreadHasher } from "../../src/server/index.ts";
 import { StateCopy } from "../../src/server/snapshots/state-copy.ts";

@@ -9,7 +9,7 @@ import { utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient } from "../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
-import { framed } from "../../src/serving/grpc/message-reader.ts";
+import { framed } from "../../src/transports/grpc/message-reader.ts";
 import { proxyTo } from "../proxy/support.ts";
 import { prepareBuild } from "../support/built.ts";
 

@@ -12,7 +12,7 @@ import { BytePool, type Hold, tooManyBytes, type WorkKind } from "../../src/base
 import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient, op } from "../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
-import { framed } from "../../src/serving/grpc/message-reader.ts";
+import { framed } from "../../src/transports/grpc/message-reader.ts";
 import { prepareBuild } from "../support/built.ts";
 import { eventually } from "../support/waiting.ts";
 

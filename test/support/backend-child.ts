@@ -6,8 +6,8 @@
  */
 import { createHash } from "node:crypto";
 import { writeSync } from "node:fs";
-import { createBatch } from "../../src/backend/index.ts";
-import { LevelBackend } from "../../src/backend/level/level.ts";
+import { createBatch } from "../../src/storage/backend/index.ts";
+import { LevelBackend } from "../../src/storage/backend/level/level.ts";
 
 const [directory = "", mode = ""] = process.argv.slice(2);
 const print = (line: string): void => {

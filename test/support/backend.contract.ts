@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Backend, BackendClosedError, type BackendRange, type BackendRow, createBatch, linkKey } from "../../src/backend/index.ts";
+import { type Backend, BackendClosedError, type BackendRange, type BackendRow, createBatch, linkKey } from "../../src/storage/backend/index.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { IS_FULL } from "./amounts.ts";
 

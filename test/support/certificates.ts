@@ -4,8 +4,8 @@
 import { generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeCertificate } from "../../src/tls/files/certificate.ts";
-import type { TlsIdentity } from "../../src/tls/index.ts";
+import { makeCertificate } from "../../src/net/tls/files/certificate.ts";
+import type { TlsIdentity } from "../../src/net/tls/index.ts";
 import { integer, nameOf, SIGNATURE_ALGORITHM, sequence, signed, time } from "./der.ts";
 
 const HOUR_MS = 3_600_000;

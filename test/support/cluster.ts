@@ -10,7 +10,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
-import { MemoryNetwork } from "../../src/peer/index.ts";
+import { MemoryNetwork } from "../../src/net/peer/index.ts";
 import { eventually } from "./waiting.ts";
 
 export const text = (value: string): Uint8Array => new TextEncoder().encode(value);

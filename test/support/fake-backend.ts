@@ -2,8 +2,8 @@
  * The smallest backend that can hold a store under test: rows in a map, nothing on disk. Counts
  * what is asked of it.
  */
-import type { Backend, BackendBatch, BackendIterator, BackendRange, BackendRow, RowVisitor } from "../../src/backend/backend.ts";
-import { visitByReading } from "../../src/backend/slices.ts";
+import type { Backend, BackendBatch, BackendIterator, BackendRange, BackendRow, RowVisitor } from "../../src/storage/backend/backend.ts";
+import { visitByReading } from "../../src/storage/backend/slices.ts";
 
 function name(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("latin1");

@@ -14,7 +14,7 @@ import {
   TxnRequest,
   type TxnResponse,
 } from "../../src/api/index.ts";
-import { type BackendBatch, createBatch } from "../../src/backend/index.ts";
+import { type BackendBatch, createBatch } from "../../src/storage/backend/index.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
 import { type LeaseView, MvccStore, type WriteOutcome } from "../../src/mvcc/index.ts";

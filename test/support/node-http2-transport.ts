@@ -5,8 +5,8 @@
  */
 import * as http2 from "node:http2";
 import type { Duplex } from "node:stream";
-import { percentEncoded } from "../../src/serving/grpc/status-message.ts";
-import type { CallHandler, GrpcCall, GrpcTransport, RequestHead, TransportOptions } from "../../src/serving/grpc/transport.ts";
+import { percentEncoded } from "../../src/transports/grpc/status-message.ts";
+import type { CallHandler, GrpcCall, GrpcTransport, RequestHead, TransportOptions } from "../../src/transports/grpc/transport.ts";
 
 type Handshake = (socket: Duplex, options: http2.ServerOptions) => http2.ServerHttp2Session;
 const { performServerHandshake } = http2 as unknown as { performServerHandshake: Handshake };

@@ -3,7 +3,7 @@
  * `certificates.ts`.
  */
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign } from "node:crypto";
-import { pem } from "../../src/tls/files/certificate.ts";
+import { pem } from "../../src/net/tls/files/certificate.ts";
 import { bitString, der, integer, nameOf, objectId, sequence, Tag, time } from "./der.ts";
 
 const HOUR_MS = 3_600_000;

@@ -4,7 +4,7 @@
  */
 import { writeSync } from "node:fs";
 import { systemDisk } from "../../src/base/system/disk.ts";
-import { Wal } from "../../src/wal/index.ts";
+import { Wal } from "../../src/storage/wal/index.ts";
 import { entries, TEST_METADATA } from "./wal-model.ts";
 
 const [directory = "", segmentBytes = ""] = process.argv.slice(2);

@@ -1,6 +1,6 @@
 /** Runs a workload on a log until its disk dies, and judges what the next life finds. */
 import type { Random } from "../../src/base/random.ts";
-import { Wal, type WalAppend, WalMissingError, type WalOptions } from "../../src/wal/index.ts";
+import { Wal, type WalAppend, WalMissingError, type WalOptions } from "../../src/storage/wal/index.ts";
 import { DiskDeadError, type ModelDisk } from "./model-disk.ts";
 import { apply, describeLog, EMPTY_LOG, type LogState, TEST_METADATA } from "./wal-model.ts";
 

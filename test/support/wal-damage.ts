@@ -4,7 +4,7 @@
  */
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { type Random, seededRandom } from "../../src/base/random.ts";
-import { Wal, WalCorruptError } from "../../src/wal/index.ts";
+import { Wal, WalCorruptError } from "../../src/storage/wal/index.ts";
 import { ModelDisk } from "./model-disk.ts";
 import { appended, describeLog, TEST_METADATA, WorkloadGenerator } from "./wal-model.ts";
 

@@ -7,7 +7,7 @@ import type { ClusterId, LogIndex, MemberId, Term } from "../../src/base/ids.ts"
 import { NO_MEMBER } from "../../src/base/ids.ts";
 import type { Random } from "../../src/base/random.ts";
 import type { ConfState, Entry, HardState, SnapshotMetadata } from "../../src/raft/entry.ts";
-import type { Wal, WalAppend, WalContents } from "../../src/wal/index.ts";
+import type { Wal, WalAppend, WalContents } from "../../src/storage/wal/index.ts";
 
 export const TEST_METADATA = { memberId: 0xa1n as MemberId, clusterId: 0xc1n as ClusterId };
 

@@ -16,8 +16,8 @@ const WITH_RELEASE_FILES = ["test/release/**"];
 
 /** Each takes several seconds of CPU time, or needs another program. */
 const FROM_CI = [
-  "src/backend/level/level.test.ts",
-  "src/backend/store-directory.test.ts",
+  "src/storage/backend/level/level.test.ts",
+  "src/storage/backend/store-directory.test.ts",
   "src/server/snapshots/receiver.test.ts",
   "test/bench/series/series.test.ts",
   "test/chaos/sim/sim.test.ts",

@@ -1,6 +1,6 @@
 /**
  * Whom running members trust: authorities as Vault, cert-manager and corporate networks give them
- * out, for clients and between members. What is decided where: `src/tls`.
+ * out, for clients and between members. What is decided where: `src/net/tls`.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

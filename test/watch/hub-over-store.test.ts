@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from "vitest";
 import { DeleteRangeRequest, KeyValue, PutRequest, RequestOp, TxnRequest } from "../../src/api/index.ts";
-import { createBatch, MemoryBackend, MemoryStorage } from "../../src/backend/index.ts";
+import { createBatch, MemoryBackend, MemoryStorage } from "../../src/storage/backend/index.ts";
 import { type KeyString, keyStringOf, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import { NO_LEASE } from "../../src/base/ids.ts";

@@ -8,7 +8,7 @@ import { expect, test } from "vitest";
 import { KeyValue } from "../../src/api/index.ts";
 import { SMALL_BYTES } from "../../src/base/async/byte-pool.contract.ts";
 import { type KeyString, utf8Bytes } from "../../src/base/bytes/bytes.ts";
-import { ChangeBuffer } from "../../src/console-server/http/change-buffer.ts";
+import { ChangeBuffer } from "../../src/console/server/http/change-buffer.ts";
 import { EVENT_OBJECT_BYTES } from "../../src/watch/backpressure.ts";
 import { createRequest, HubHarness } from "../support/watch-harness.ts";
 

@@ -34,7 +34,7 @@ export const ReportRequest: MessageType<ReportRequest> = messageType(
 );
 
 export interface ReportResponse {
-  /** A ClusterReport (src/doctor/doctor.contract.ts) as JSON. */
+  /** A ClusterReport (src/api/diagnostics.contract.ts) as JSON. */
   json: string;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Translates TLS handshake errors into Go's texts, which etcd operators know and search for.
- * `src/tls` does the same for certificate errors.
+ * `src/net/tls` does the same for certificate errors.
  */
 
 export const NO_HANDSHAKE = "tls: first record does not look like a TLS handshake";

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
 import { shownValue } from "../../base/text/redaction.ts";
-import type { TlsOptions } from "../../grpc/index.ts";
+import type { TlsOptions } from "../../net/grpc-client/index.ts";
 import { ExitError, type Invocation } from "../cobra/command.ts";
 import type { FlagSet, FlagSpec } from "../cobra/flags.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
@@ -146,7 +146,7 @@ export class Ctl {
   async useSecret(): Promise<void> {
     const hasFiles = this.flags.string("cert") !== "" || this.flags.string("cacert") !== "";
     const secrets = secretsOf(this.flags, hasFiles ? { environment: {} } : this.io);
-    if (secrets !== undefined) this.#secretTls = (await import("../../tls/secret/client.ts")).withCertificates({ secrets }, "root");
+    if (secrets !== undefined) this.#secretTls = (await import("../../net/tls/secret/client.ts")).withCertificates({ secrets }, "root");
   }
 
   /** Finds the member of `--data-dir`, if that is set. @throws ExitError */

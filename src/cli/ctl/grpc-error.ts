@@ -2,7 +2,7 @@
 import { STATUS_CODES } from "node:http";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { tlsReason } from "../../base/net/tls-reasons.ts";
-import type { Address, Failure } from "../../grpc/index.ts";
+import type { Address, Failure } from "../../net/grpc-client/index.ts";
 
 const CODE_NAMES = new Map<number, string>(Object.entries(GrpcCode).map(([name, code]) => [code, name]));
 

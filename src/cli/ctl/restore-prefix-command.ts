@@ -50,7 +50,7 @@ async function run(call: Call, ctl: Ctl, prefix: Uint8Array): Promise<void> {
   const options = pointOptions(call, flags.string("from"));
   const restore = new PrefixRestore(await ctl.connect(), ctl.timeoutMs, prefix, matcherOf(flags.string("match")));
   await restore.checkAccess();
-  const { readPrefix } = await import("../../continuous-backup/tools/read-prefix.ts");
+  const { readPrefix } = await import("../../add-ons/continuous-backup/tools/read-prefix.ts");
   const archived = await readPrefix(prefix, options).catch((error: unknown) => {
     const isExpected = EtcdError.is(error) || (error as NodeJS.ErrnoException).syscall !== undefined;
     throw isExpected ? new ExitError(Status.error, (error as Error).message) : error;

@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../base/clock.ts";
 import { tlsReason } from "../../base/net/tls-reasons.ts";
-import { secureSocket } from "../../grpc/index.ts";
+import { secureSocket } from "../../net/grpc-client/index.ts";
 import { type SrvClient, srvClients } from "../srv-clients.ts";
 import type { ProxyRun } from "./context.ts";
 

@@ -3,7 +3,7 @@
  * nothing.
  */
 import * as api from "../../api/index.ts";
-import { dryRunTakeover } from "../../offline/tools/dry-run.ts";
+import { dryRunTakeover } from "../../add-ons/offline/tools/dry-run.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import { GLOBAL_FLAGS as CLIENT_FLAGS, type Ctl, withCtl } from "../ctl/context.ts";

@@ -4,7 +4,7 @@
 
 import { EtcdError } from "../../base/errors.ts";
 import { ValueError } from "../../config/index.ts";
-import { type Patience, StoreBusyError } from "../../offline/tools/store-tools.ts";
+import { type Patience, StoreBusyError } from "../../add-ons/offline/tools/store-tools.ts";
 import { ExitError, type Invocation } from "../cobra/command.ts";
 import type { FlagSpec } from "../cobra/flags.ts";
 import { table } from "../cobra/go-format.ts";

@@ -47,7 +47,7 @@ const issue: Command<ToolIo> = {
     if (secrets === undefined) throw new ExitError(Status.badArguments, "pass --cluster-secret-file, or set ETCD_CLUSTER_SECRET");
     if (!/^\P{Cc}{1,64}$/u.test(user)) throw new ExitError(Status.badArguments, "a user name in a certificate has 1 to 64 characters");
     if (flags.has("valid-for") && validMs <= 0) throw new ExitError(Status.badArguments, "--valid-for must be greater than 0");
-    const { issueClientCertificate } = await import("../../tls/secret/client.ts");
+    const { issueClientCertificate } = await import("../../net/tls/secret/client.ts");
     const commonName = flags.bool("no-user") ? undefined : user;
     const { ca, cert, key } = issueClientCertificate(secrets, commonName, validMs > 0 ? Date.now() + validMs : undefined);
     const directory = resolve(flags.string("output-dir") || `${encodeURIComponent(user)}-certs`);

@@ -2,7 +2,7 @@
 
 import { rpcError } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import type { Failure } from "../../grpc/index.ts";
+import type { Failure } from "../../net/grpc-client/index.ts";
 import { BadAnswerError, canceledError, errorOfAnswer, UnavailableError } from "../errors.ts";
 import { certificateErrorOf } from "../tls.ts";
 

@@ -1,7 +1,7 @@
 /** The gRPC channel to one member. */
 import * as api from "../../api/index.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import { type Address, Connection, type ConnectionOptions, type Failure, frameOf, type GrpcCall } from "../../grpc/index.ts";
+import { type Address, Connection, type ConnectionOptions, type Failure, frameOf, type GrpcCall } from "../../net/grpc-client/index.ts";
 import { unlessAborted } from "../deadline.ts";
 import { BadAnswerError, isDeadlineExceeded } from "../errors.ts";
 import type { CallContext, Channel, WatchSession } from "../transport.ts";

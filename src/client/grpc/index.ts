@@ -5,7 +5,7 @@
 
 import type { Socket } from "node:net";
 import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
-import { addressOf, CLIENT_PORT } from "../../grpc/index.ts";
+import { addressOf, CLIENT_PORT } from "../../net/grpc-client/index.ts";
 import { TLS_OPTIONS } from "../checked-options.ts";
 import { portableClock } from "../clock.ts";
 import { InvalidUseError } from "../errors.ts";

@@ -1,7 +1,7 @@
 /** The public types of an embedded member. */
 
 import type { EtcdClient } from "../../client/index.ts";
-import type { ServerMetrics } from "../../metrics/index.ts";
+import type { ServerMetrics } from "../../observability/metrics/index.ts";
 import type { Intent, Server, ServerFailedError, Services } from "../../server/index.ts";
 
 /**

@@ -7,7 +7,7 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Channel, Credentials } from "../../client/index.ts";
-import type { ServerMetrics } from "../../metrics/index.ts";
+import type { ServerMetrics } from "../../observability/metrics/index.ts";
 import type { Intent, Server, ServerFailedError, Services } from "../../server/index.ts";
 import type { WorkerAccess } from "./etcd-server.ts";
 

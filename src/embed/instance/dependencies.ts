@@ -2,8 +2,8 @@
  * Supplies a server instance with the system's clock, disk, locks and store, or the injected ones.
  */
 
-import { MemoryBackend, openStoreDirectory } from "../../backend/index.ts";
-import { lockForMember } from "../../backend/lock-wait.ts";
+import { MemoryBackend, openStoreDirectory } from "../../storage/backend/index.ts";
+import { lockForMember } from "../../storage/backend/lock-wait.ts";
 import type { Disk } from "../../base/disk.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { systemDisk } from "../../base/system/disk.ts";

@@ -4,7 +4,7 @@
  */
 import { existsSync, realpathSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { systemFileLocks } from "../../backend/index.ts";
+import { systemFileLocks } from "../../storage/backend/index.ts";
 import type { ResolvedConfig } from "../../config/config.ts";
 
 export interface DirectoryWarning {

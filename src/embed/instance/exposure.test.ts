@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { silentLogger } from "../../base/logger.ts";
 import { type EtcdConfig, resolveConfig } from "../../config/config.ts";
 import { openTls } from "../../config/open-tls.ts";
-import { issueClientCertificate } from "../../tls/secret/client.ts";
+import { issueClientCertificate } from "../../net/tls/secret/client.ts";
 import { exposureOf, exposureWarning } from "./exposure.ts";
 
 const clusterSecret = "a".repeat(32);

@@ -1,14 +1,14 @@
 /** Starts the server instances of one member. All options of `Server.start` are built here. */
 
-import { autopilotAndJoining } from "../../autopilot/index.ts";
-import { DirectoryLostError } from "../../backend/index.ts";
+import { autopilotAndJoining } from "../../add-ons/autopilot/index.ts";
+import { DirectoryLostError } from "../../storage/backend/index.ts";
 import type { MemberId } from "../../base/ids.ts";
-import type { PreparedBackup } from "../../continuous-backup/index.ts";
-import { diagnostics, type ProcessVitals } from "../../diagnostics/index.ts";
-import { jobAdmission } from "../../jobs-server/index.ts";
-import type { JoinNetwork } from "../../joining/index.ts";
-import { metricsObserver } from "../../metrics/index.ts";
-import type { PreparedRecovery } from "../../recovery/index.ts";
+import type { PreparedBackup } from "../../add-ons/continuous-backup/index.ts";
+import { diagnostics, type ProcessVitals } from "../../observability/diagnostics/index.ts";
+import { jobAdmission } from "../../add-ons/jobs/index.ts";
+import type { JoinNetwork } from "../../add-ons/joining/index.ts";
+import { metricsObserver } from "../../observability/metrics/index.ts";
+import type { PreparedRecovery } from "../../add-ons/recovery/index.ts";
 import { holdsMember, Server, type ServerOptions, type Takeover } from "../../server/index.ts";
 import { discoverCluster } from "../discovery/index.ts";
 import type { EmbedContext } from "./context.ts";
@@ -49,7 +49,7 @@ export class InstanceStarter {
     }
     const { join } = options;
     const backupOptions =
-      backup && (await (await import("../../continuous-backup/index.ts")).prepareBackup(backup, context.config.memory.limitBytes, signal));
+      backup && (await (await import("../../add-ons/continuous-backup/index.ts")).prepareBackup(backup, context.config.memory.limitBytes, signal));
     const recovery = await this.#recovery(backupOptions);
     const hasOpenPeerPort = !insecure && peerExposure(context) !== undefined;
     const transport = await peers.take();
@@ -92,7 +92,7 @@ export class InstanceStarter {
     const isReplica = options.join !== undefined;
     if (!isReplica && record === undefined) return undefined;
     const secrets = tls.peer?.secrets ?? tls.client?.secrets ?? [];
-    const { prepareRecovery } = await import("../../recovery/index.ts");
+    const { prepareRecovery } = await import("../../add-ons/recovery/index.ts");
     return prepareRecovery({ backup, record, secrets, isReplica, prepared, signal: context.signal });
   }
 
@@ -102,7 +102,7 @@ export class InstanceStarter {
     if (context.config.injected.transport !== undefined) return undefined;
     let loading: Promise<JoinNetwork> | undefined;
     const load = (): Promise<JoinNetwork> => {
-      loading ??= Promise.all([import("../../joining/network/join-network.ts"), import("../discovery/machine.ts")]).then(
+      loading ??= Promise.all([import("../../add-ons/joining/network/join-network.ts"), import("../discovery/machine.ts")]).then(
         ([{ httpJoinNetwork }, { systemMachine, urlsBehind }]) => {
           const machine = systemMachine();
           return httpJoinNetwork(context, options.join?.access, (url) => urlsBehind(url, machine));

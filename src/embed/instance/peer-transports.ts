@@ -5,7 +5,7 @@ import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { descriptorLimit } from "../../base/system/descriptors.ts";
 import { localAddressOf } from "../../config/addresses.ts";
-import type { FetchOptions, HttpPeerTransport, PeerObserver, PeerTransport } from "../../peer/index.ts";
+import type { FetchOptions, HttpPeerTransport, PeerObserver, PeerTransport } from "../../net/peer/index.ts";
 import type { RemoteMembers, ServerOptions } from "../../server/index.ts";
 import type { EmbedContext } from "./context.ts";
 import { PeersOnDemand } from "./peers-on-demand.ts";
@@ -88,7 +88,7 @@ export class PeerTransports {
   async #httpTransport(listenUrls: readonly string[]): Promise<HttpPeerTransport> {
     const { clock, logger, random } = this.#context;
     const { server } = this.#context.config;
-    const { createHttpPeerTransport: create } = await import("../../peer/index.ts");
+    const { createHttpPeerTransport: create } = await import("../../net/peer/index.ts");
     return create({
       listenUrls,
       reusePort: this.#context.config.listen.reusePort,
@@ -122,7 +122,7 @@ export class PeerTransports {
 }
 
 async function fetchMembersOverHttp(url: string, options: FetchOptions): Promise<RemoteMembers | undefined> {
-  const { fetchMembers: fetch } = await import("../../peer/index.ts");
+  const { fetchMembers: fetch } = await import("../../net/peer/index.ts");
   try {
     return await fetch(url, options);
   } catch (error) {

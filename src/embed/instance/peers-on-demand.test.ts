@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import { systemClock } from "../../base/system/clock.ts";
-import { MemoryNetwork, type PeerHandlers, type PeerTransport } from "../../peer/index.ts";
+import { MemoryNetwork, type PeerHandlers, type PeerTransport } from "../../net/peer/index.ts";
 import { PeersOnDemand } from "./peers-on-demand.ts";
 
 type Message = Parameters<PeerHandlers["onMessage"]>[0];

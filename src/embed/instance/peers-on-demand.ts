@@ -3,7 +3,7 @@
  * peers, because loading it takes a fifth of the first start in a process.
  */
 import type { MemberId } from "../../base/ids.ts";
-import type { PeerAddress, PeerHandlers, PeerKind, PeerTransport } from "../../peer/index.ts";
+import type { PeerAddress, PeerHandlers, PeerKind, PeerTransport } from "../../net/peer/index.ts";
 
 export interface PeersOnDemandOptions {
   /** Gives the transport that takes over as soon as there is another member. */

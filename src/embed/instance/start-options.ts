@@ -1,5 +1,5 @@
-import type { ReplicaConfig } from "../../joining/index.ts";
-import type { MemberApiAccess } from "../../joining/network/unmanaged-cluster.ts";
+import type { ReplicaConfig } from "../../add-ons/joining/index.ts";
+import type { MemberApiAccess } from "../../add-ons/joining/network/unmanaged-cluster.ts";
 import type { StartOptions } from "../handle/etcd-server.ts";
 import type { EmbedContext } from "./context.ts";
 

@@ -3,10 +3,10 @@
  */
 import { constants, open } from "node:fs/promises";
 import { SERVER_VERSION } from "../../api/versions.ts";
-import { systemFileLocks } from "../../backend/index.ts";
+import { systemFileLocks } from "../../storage/backend/index.ts";
 import type { Disk } from "../../base/disk.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { findEtcdFiles } from "../../etcd-compat/files/index.ts";
+import { findEtcdFiles } from "../../storage/etcd-compat/files/index.ts";
 import { BootstrapError, type ServerConfig, type ServerDependencies, type Services } from "../../server/index.ts";
 import { rejectingServices } from "./switching-services.ts";
 
@@ -28,7 +28,7 @@ export interface TakeoverControl {
  */
 export async function takeOverEtcd(config: ServerConfig, deps: ServerDependencies, control: TakeoverControl): Promise<void> {
   // Loaded on demand, because only one start ever needs it.
-  const { adviceFor, takeOver, TakeoverRefusedError } = await import("../../offline/index.ts");
+  const { adviceFor, takeOver, TakeoverRefusedError } = await import("../../add-ons/offline/index.ts");
   try {
     await takeOver({ ...config, ...deps, ...control, lockLogFile });
   } catch (error) {

@@ -15,7 +15,7 @@ import {
   type HttpAppOptions,
   RequestLog,
   type Tracer,
-} from "../../serving/index.ts";
+} from "../../transports/index.ts";
 import type { WorkerAccess } from "../handle/etcd-server.ts";
 import { type EmbedContext, httpBasics } from "../instance/context.ts";
 import { boundUrl, byAddress, clientPort, handOver } from "./client-ports.ts";

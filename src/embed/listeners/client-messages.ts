@@ -1,7 +1,7 @@
 /** Control messages between a member and its client threads. */
 
 import type { ListenUrl, ResolvedConfig } from "../../config/config.ts";
-import type { ServedCounts } from "../../metrics/index.ts";
+import type { ServedCounts } from "../../observability/metrics/index.ts";
 import type { HealthService } from "../../server/index.ts";
 import type { ErrorFacts } from "../link/errors.ts";
 import type { BELL, LinkMemory } from "../link/link.ts";

@@ -11,8 +11,8 @@ import {
   type GrpcServer,
   type HttpApp,
   http2Handler,
-} from "../../serving/index.ts";
-import type { TlsIdentity, TlsRefusal } from "../../tls/index.ts";
+} from "../../transports/index.ts";
+import type { TlsIdentity, TlsRefusal } from "../../net/tls/index.ts";
 
 export interface ClientPortParts {
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 /** Serves `--listen-metrics-urls`: the metrics and the health endpoints. */
 
 import type { Services } from "../../server/index.ts";
-import { buildMetricsApp, ClientPort, ConnectionLimit, type HttpApp, http2Handler } from "../../serving/index.ts";
+import { buildMetricsApp, ClientPort, ConnectionLimit, type HttpApp, http2Handler } from "../../transports/index.ts";
 import { type EmbedContext, httpBasics } from "../instance/context.ts";
 import { switchingHealth } from "../instance/switching-services.ts";
 import { startHealth } from "../instance/take-over.ts";

@@ -1,6 +1,6 @@
 /** The settings that `holdfast join` and `joinCluster` have in common. */
 import type { Credentials } from "../../client/index.ts";
-import type { ReplicaConfig } from "../../joining/index.ts";
+import type { ReplicaConfig } from "../../add-ons/joining/index.ts";
 
 export interface ClusterToJoin extends Pick<ReplicaConfig, "dns" | "knownCluster" | "impliesMinVoters"> {
   readonly bootstrap?: boolean | undefined;

@@ -44,7 +44,7 @@ export class ReplicaHosting implements Hosting {
   }
 
   async isLeaving(clusterId: string): Promise<boolean> {
-    const { isLeavingCluster } = await import("../../recovery/tools/succession.ts");
+    const { isLeavingCluster } = await import("../../add-ons/recovery/tools/succession.ts");
     // The host reports a directory that cannot be read.
     return isLeavingCluster(this.#options.settings.dataDirectory, clusterId).catch(() => false);
   }

@@ -8,7 +8,7 @@
  */
 import { rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { DataDirectoryLockedError, type DirectoryLock, lockDirectories, systemFileLocks } from "../../backend/index.ts";
+import { DataDirectoryLockedError, type DirectoryLock, lockDirectories, systemFileLocks } from "../../storage/backend/index.ts";
 import { type HostFacts, hostFileOf } from "./host-file.ts";
 
 export class HostDirectory {

@@ -7,7 +7,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { SERVER_VERSION } from "../../api/versions.ts";
-import { isReadFault } from "../../backend/index.ts";
+import { isReadFault } from "../../storage/backend/index.ts";
 import { BytePool } from "../../base/async/byte-pool.ts";
 import { pause, unlessAborted } from "../../base/async/waiting.ts";
 import { withResolvers } from "../../base/async/with-resolvers.ts";
@@ -22,7 +22,7 @@ import { inProcess } from "../../client/index.ts";
 import { type ResolvedConfig, withBoundPorts } from "../../config/config.ts";
 import { listFeatures } from "../../config/feature-gates.ts";
 import { isSecure, parseUrl } from "../../config/urls.ts";
-import { bindMetrics, countedKv, ServerMetrics } from "../../metrics/index.ts";
+import { bindMetrics, countedKv, ServerMetrics } from "../../observability/metrics/index.ts";
 import {
   damageIn,
   type Intent,

@@ -10,7 +10,7 @@ import { type Logger, silentLogger } from "../../base/logger.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { largerHeapMiB } from "../../base/system/heap-size.ts";
 import { ConfigError, type EtcdConfig, resolveConfig } from "../../config/config.ts";
-import type { ServerMetrics } from "../../metrics/index.ts";
+import type { ServerMetrics } from "../../observability/metrics/index.ts";
 import { type Intent, type Server, ServerFailedError, type Services } from "../../server/index.ts";
 import type { Connection, MemberEvents, MemberIdentity, MemberTransport, ServingStatus } from "../handle/member-transport.ts";
 import { limitExplainer } from "../handle/program-errors.ts";

@@ -8,7 +8,7 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Random } from "../../base/random.ts";
 import { sharedLookup } from "../../base/system/lookup.ts";
-import { ConnectionLimit, type ListenAddress, Listener } from "../../serving/index.ts";
+import { ConnectionLimit, type ListenAddress, Listener } from "../../transports/index.ts";
 import { type Target, Targets } from "./targets.ts";
 
 export interface GatewayOptions {

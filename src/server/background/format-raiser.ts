@@ -2,7 +2,7 @@
 
 import * as api from "../../api/index.ts";
 import type { MemberId } from "../../base/ids.ts";
-import type { Vitals } from "../../doctor/doctor.contract.ts";
+import type { Vitals } from "../../api/diagnostics.contract.ts";
 import { CallDeadline } from "../calls/call-deadline.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { Parts } from "../member/parts.ts";

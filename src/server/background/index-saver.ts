@@ -3,7 +3,7 @@
  * After a start from a saved index, it warms the range cache in the background. The file is
  * only a cache, so a failed save is just logged.
  */
-import { linkKey } from "../../backend/index.ts";
+import { linkKey } from "../../storage/backend/index.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { hexText } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";

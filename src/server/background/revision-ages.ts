@@ -10,7 +10,7 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import { readSnapshotFile, writeSnapshotFile } from "../../wal/index.ts";
+import { readSnapshotFile, writeSnapshotFile } from "../../storage/wal/index.ts";
 
 const FILE = "revision-ages";
 const HOUR_MS = 3_600_000;

@@ -1,6 +1,6 @@
 import type { PasswordHasher, TokenProvider } from "../../auth/index.ts";
-import type { Backend } from "../../backend/backend.ts";
-import type { DirectoryLock, MemberDirectories } from "../../backend/index.ts";
+import type { Backend } from "../../storage/backend/backend.ts";
+import type { DirectoryLock, MemberDirectories } from "../../storage/backend/index.ts";
 import type { Ending } from "../../base/async/abort-listeners.ts";
 import type { BytePool } from "../../base/async/byte-pool.ts";
 import type { Clock } from "../../base/clock.ts";

@@ -10,7 +10,7 @@ import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import { hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { PeerTransport } from "../../peer/index.ts";
+import type { PeerTransport } from "../../net/peer/index.ts";
 import { CallDeadline } from "../calls/call-deadline.ts";
 import { DiskLag } from "./disk-lag.ts";
 import type { Leadership } from "./leadership.ts";

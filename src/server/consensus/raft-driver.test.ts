@@ -4,9 +4,9 @@ import { EMPTY_BYTES, utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LogIndex, MemberId } from "../../base/ids.ts";
 import { seededRandom } from "../../base/random.ts";
-import type { PeerTransport } from "../../peer/index.ts";
+import type { PeerTransport } from "../../net/peer/index.ts";
 import { EMPTY_CONF, type Message, RawNode } from "../../raft/index.ts";
-import type { WalAppend, WriteAheadLog } from "../../wal/index.ts";
+import type { WalAppend, WriteAheadLog } from "../../storage/wal/index.ts";
 import { RaftDriver, UNAPPLIED_BYTES_MAX } from "./raft-driver.ts";
 import { ServerStorage } from "./raft-storage.ts";
 

@@ -11,7 +11,7 @@ import { soon } from "../../base/async/waiting.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
-import type { PeerTransport } from "../../peer/index.ts";
+import type { PeerTransport } from "../../net/peer/index.ts";
 import type {
   ConfChange,
   ConfState,
@@ -28,7 +28,7 @@ import type {
   SoftState,
 } from "../../raft/index.ts";
 import { payloadBytes } from "../../raft/index.ts";
-import type { WriteAheadLog } from "../../wal/index.ts";
+import type { WriteAheadLog } from "../../storage/wal/index.ts";
 import type { ServerStorage } from "./raft-storage.ts";
 
 export interface RaftDriverHooks {

@@ -7,7 +7,7 @@ import * as api from "../../api/index.ts";
 import { Reader } from "../../api/wire/reader.ts";
 import { Writer } from "../../api/wire/writer.ts";
 import type { LeaseId, Term } from "../../base/ids.ts";
-import { DEADLINE_FIELD, ETCD_RULES_FIELD, FORMAT_LEVEL_FIELD, LEADER_TERM_FIELD } from "../../etcd-compat/raft/index.ts";
+import { DEADLINE_FIELD, ETCD_RULES_FIELD, FORMAT_LEVEL_FIELD, LEADER_TERM_FIELD } from "../../storage/etcd-compat/raft/index.ts";
 
 interface Bodies {
   put: api.PutRequest;

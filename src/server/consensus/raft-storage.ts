@@ -1,7 +1,7 @@
 import type { DiskFile } from "../../base/disk.ts";
 import type { LogIndex, Term } from "../../base/ids.ts";
 import { cutByBytes, type Entry, MemoryStorage, payloadBytes, type SnapshotMetadata } from "../../raft/index.ts";
-import { SpillFile } from "../../wal/index.ts";
+import { SpillFile } from "../../storage/wal/index.ts";
 
 /** The payload that is written to or read from the spill file at a time. */
 const SPILL_BLOCK_BYTES = 1024 * 1024;

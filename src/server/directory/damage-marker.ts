@@ -7,7 +7,7 @@
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../wal/index.ts";
+import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../storage/wal/index.ts";
 import { BackendBrokenError } from "../state/checked-row.ts";
 
 /** In the store's directory, so that whatever replaces the store also removes the marker. */

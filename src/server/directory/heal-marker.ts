@@ -5,7 +5,7 @@
  */
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
-import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../wal/index.ts";
+import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../storage/wal/index.ts";
 import { type Identity, type IdentityJson, identityFromJson, identityToJson } from "./identity-file.ts";
 import { type AsideKind, nextAttempt } from "./set-aside.ts";
 

@@ -1,6 +1,6 @@
 import type { Disk } from "../../base/disk.ts";
 import type { Logger } from "../../base/logger.ts";
-import { Wal } from "../../wal/index.ts";
+import { Wal } from "../../storage/wal/index.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { readHealMarker } from "./heal-marker.ts";
 import { readIdentity } from "./identity-file.ts";

@@ -9,7 +9,7 @@ import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
 import { type ClusterId, hexId, type MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../wal/index.ts";
+import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../storage/wal/index.ts";
 import type { HistoryIdentity } from "../history-identity/history-identity.ts";
 
 export interface Identity {

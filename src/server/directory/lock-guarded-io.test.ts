@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ModelDisk } from "../../../test/support/model-disk.ts";
-import { DirectoryLostError } from "../../backend/index.ts";
+import { DirectoryLostError } from "../../storage/backend/index.ts";
 import type { ServerDependencies } from "../config/config.ts";
 import { lockGuarded } from "./lock-guarded-io.ts";
 

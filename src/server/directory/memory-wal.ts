@@ -1,4 +1,4 @@
-import type { WalAppend, WriteAheadLog } from "../../wal/index.ts";
+import type { WalAppend, WriteAheadLog } from "../../storage/wal/index.ts";
 
 /**
  * The WAL of an `inMemory` member. It stores nothing, and appends complete in the next event-loop

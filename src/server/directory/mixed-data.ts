@@ -10,7 +10,7 @@
 import type { Disk } from "../../base/disk.ts";
 import type { Term } from "../../base/ids.ts";
 import type { Entry } from "../../raft/index.ts";
-import { Wal, type WalContents } from "../../wal/index.ts";
+import { Wal, type WalContents } from "../../storage/wal/index.ts";
 import { FOUNDING_TERM, fingerprintOf } from "../history-identity/history-identity.ts";
 import { isEmptyState } from "../history-identity/new-identity.ts";
 import type { State } from "../state/state.ts";

@@ -1,6 +1,6 @@
 /** The store of a member, opened and read. */
 import { ProtoDecodeError } from "../../api/index.ts";
-import type { Backend } from "../../backend/index.ts";
+import type { Backend } from "../../storage/backend/index.ts";
 import { InvariantError } from "../../base/assert.ts";
 import type { ServerDependencies } from "../config/config.ts";
 import { BackendBrokenError, State, type StateOptions } from "../state/state.ts";

@@ -26,7 +26,7 @@ export function nextAttempt(names: readonly string[], kind: AsideKind = "damaged
 
 /**
  * Deletes what earlier replacements have set aside, so that repeated ones do not fill the disk. The
- * cluster has all of that data (src/joining/leader/admissions.ts).
+ * cluster has all of that data (src/add-ons/joining/leader/admissions.ts).
  */
 export async function removeEarlierReplaced(disk: Disk, paths: DataPaths, attempt: number): Promise<void> {
   for (const parent of [paths.member, paths.wal]) {

@@ -1,7 +1,7 @@
 /** What becomes of a running member that turns out to have lost acknowledged state. */
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { MemberId } from "../../base/ids.ts";
-import type { PeerAddress, PeerTransport } from "../../peer/index.ts";
+import type { PeerAddress, PeerTransport } from "../../net/peer/index.ts";
 import { isHealable } from "../directory/identity-file.ts";
 import { replacementAdvice } from "../failures/advice.ts";
 

@@ -1,7 +1,7 @@
 /** The guard over a real raft core, in the states that whole clusters reach only by rare timing. */
 import { describe, expect, test } from "vitest";
 import * as api from "../../api/index.ts";
-import type { BackendBatch } from "../../backend/index.ts";
+import type { BackendBatch } from "../../storage/backend/index.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";

@@ -4,16 +4,16 @@
  */
 import type * as api from "../../api/index.ts";
 import type { MemberChange } from "../../api/member-change.ts";
-import type { BackendBatch } from "../../backend/index.ts";
+import type { BackendBatch } from "../../storage/backend/index.ts";
 import type { ClusterId, Revision } from "../../base/ids.ts";
-import type { ClusterReport, RecoveryState, Vitals } from "../../doctor/doctor.contract.ts";
-import type { JoinHandlers } from "../../peer/index.ts";
+import type { ClusterReport, RecoveryState, Vitals } from "../../api/diagnostics.contract.ts";
+import type { JoinHandlers } from "../../net/peer/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { ServerConfig, ServerDependencies } from "../config/config.ts";
 import type { Identity } from "../directory/identity-file.ts";
 import type { MemberData } from "./booted.ts";
 
-// -- joining (src/joining), autopilot (src/autopilot) and recovery (src/recovery) --
+// -- joining (src/add-ons/joining), autopilot (src/add-ons/autopilot) and recovery (src/add-ons/recovery) --
 
 /** Finds a place in a cluster for a member that has none. */
 export interface Applicant {
@@ -89,7 +89,7 @@ export interface ClusterManager extends Pick<JoinHandlers, "onJoinRequest" | "on
   handOver?(intent: Intent, withinMs: number): Promise<boolean>;
 }
 
-// -- job admission (src/jobs-server) --
+// -- job admission (src/add-ons/jobs) --
 
 /** May delay or reject transactions that grow the store, before they are proposed. */
 export interface TxnAdmission {
@@ -98,7 +98,7 @@ export interface TxnAdmission {
   run<T>(request: api.TxnRequest, costBytes: number, signal: AbortSignal | undefined, propose: () => Promise<T>): Promise<T>;
 }
 
-// -- diagnostics (src/diagnostics) --
+// -- diagnostics (src/observability/diagnostics) --
 
 export interface Diagnostics {
   /** This member's measurements. */
@@ -107,7 +107,7 @@ export interface Diagnostics {
   report(context: CallContext): Promise<ClusterReport>;
 }
 
-// -- takeover of etcd's data (src/offline/takeover) --
+// -- takeover of etcd's data (src/add-ons/offline/takeover) --
 
 export interface Takeover {
   /** True if there are files of etcd, or an unfinished takeover. */
@@ -116,7 +116,7 @@ export interface Takeover {
   run(): Promise<void>;
 }
 
-// -- continuous backup (src/continuous-backup) --
+// -- continuous backup (src/add-ons/continuous-backup) --
 
 export interface BackupStatus {
   readonly url: string;

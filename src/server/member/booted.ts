@@ -1,9 +1,9 @@
 /** The result of a start, from which the member is assembled. */
 
-import type { DirectoryLock } from "../../backend/index.ts";
+import type { DirectoryLock } from "../../storage/backend/index.ts";
 import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
-import type { PeerAddress } from "../../peer/index.ts";
-import type { WriteAheadLog } from "../../wal/index.ts";
+import type { PeerAddress } from "../../net/peer/index.ts";
+import type { WriteAheadLog } from "../../storage/wal/index.ts";
 import type { ServerDependencies } from "../config/config.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";
 import type { IdentityFile } from "../directory/identity-file.ts";

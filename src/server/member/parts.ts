@@ -4,7 +4,7 @@ import type { BytePool } from "../../base/async/byte-pool.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
-import type { PeerTransport } from "../../peer/index.ts";
+import type { PeerTransport } from "../../net/peer/index.ts";
 import type { LogView } from "../../raft/index.ts";
 import type { WatchHub } from "../../watch/index.ts";
 import type { ServerConfig, ServerDependencies } from "../config/config.ts";

@@ -2,7 +2,7 @@
 
 import type { MemberChange, MemberRecord } from "../../api/member-change.ts";
 import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import type { PeerAddress } from "../../peer/index.ts";
+import type { PeerAddress } from "../../net/peer/index.ts";
 import { CallDeadline } from "../calls/call-deadline.ts";
 import type { Parts } from "./parts.ts";
 

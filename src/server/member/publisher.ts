@@ -8,7 +8,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { PeerTransport } from "../../peer/index.ts";
+import type { PeerTransport } from "../../net/peer/index.ts";
 import type { ServerConfig } from "../config/config.ts";
 import type { Proposals } from "../consensus/proposals.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";

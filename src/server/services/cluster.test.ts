@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import type { MemberId } from "../../base/ids.ts";
-import { PeerUnavailableError } from "../../peer/index.ts";
+import { PeerUnavailableError } from "../../net/peer/index.ts";
 import { createClusterService } from "./cluster.ts";
 import type { ServiceCore } from "./core.ts";
 

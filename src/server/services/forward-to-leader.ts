@@ -5,7 +5,7 @@ import { endingOf } from "../../base/async/abort-listeners.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import type { PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
+import type { PeerRequestKind, PeerRequestOptions } from "../../net/peer/index.ts";
 import { LeaderBound } from "../calls/leader-bound.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";

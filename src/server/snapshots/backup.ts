@@ -8,7 +8,7 @@ import { abortError } from "../../api/rpc-errors.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { allocateBytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
-import type { BoltWriter } from "../../etcd-compat/bolt/writer.ts";
+import type { BoltWriter } from "../../storage/etcd-compat/bolt/writer.ts";
 import type { State } from "../state/state.ts";
 import { beginContents, type CopiedState, writeContents } from "./backup-contents.ts";
 import { SlowCopyWatchdog } from "./slow-copy-watchdog.ts";

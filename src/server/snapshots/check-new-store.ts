@@ -1,7 +1,7 @@
 /**
  * Reads back a store that was made of an etcd database, and compares it with what was read there.
  */
-import { type Backend, type BackendIterator, type BackendRow, isLinkKey, RowSpace } from "../../backend/index.ts";
+import { type Backend, type BackendIterator, type BackendRow, isLinkKey, RowSpace } from "../../storage/backend/index.ts";
 import { assert } from "../../base/assert.ts";
 import { equalBytes } from "../../base/bytes/bytes.ts";
 import { EtcdRows } from "../../mvcc/index.ts";

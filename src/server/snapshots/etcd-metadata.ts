@@ -2,7 +2,7 @@
 import type { MemberRecord } from "../../api/member-change.ts";
 import { equalBytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
-import type { BoltBuckets } from "../../etcd-compat/bolt/reader.ts";
+import type { BoltBuckets } from "../../storage/etcd-compat/bolt/reader.ts";
 import { EMPTY_CONF_STATE } from "../state/state.ts";
 import { SMALL_BUCKET_BYTES_MAX } from "./database-contents.ts";
 import { CLUSTER_KEYS, META_KEYS, type Pair, readCounter, readDowngrade, readHexId, readMember } from "./etcd-records.ts";

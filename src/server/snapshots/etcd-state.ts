@@ -7,7 +7,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
 import { hexId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import { BoltFile, sourceOf } from "../../etcd-compat/bolt/index.ts";
+import { BoltFile, sourceOf } from "../../storage/etcd-compat/bolt/index.ts";
 import type { ConfState, SnapshotMetadata } from "../../raft/index.ts";
 import { readContents } from "./database-contents.ts";
 import { SnapshotCorruptError } from "./errors.ts";

@@ -10,7 +10,7 @@
  * The blocks' checksums find damage early and while the stream runs; the digest covers the whole.
  */
 import { createHash, type Hash } from "node:crypto";
-import type { BackendRow } from "../../backend/backend.ts";
+import type { BackendRow } from "../../storage/backend/backend.ts";
 import { assert } from "../../base/assert.ts";
 import { allocateBytes, concatBytes, crc32, equalBytes, hexText } from "../../base/bytes/bytes.ts";
 import type { ClusterId, LogIndex, MemberId, Term } from "../../base/ids.ts";

@@ -2,11 +2,11 @@
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import { authImageRows } from "../../auth/index.ts";
-import { type Backend, type BackendBatch, type BackendRow, createBatch } from "../../backend/index.ts";
+import { type Backend, type BackendBatch, type BackendRow, createBatch } from "../../storage/backend/index.ts";
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
-import type { BoltBuckets } from "../../etcd-compat/bolt/reader.ts";
+import type { BoltBuckets } from "../../storage/etcd-compat/bolt/reader.ts";
 import { encodeLeaseRow, leaseRowKey } from "../../lease/index.ts";
 import { bumpMark, compactionMarks, EtcdRows, NO_BUMP } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";

@@ -1,4 +1,4 @@
-import type { BackendRow } from "../../backend/backend.ts";
+import type { BackendRow } from "../../storage/backend/backend.ts";
 import { readUint32, writeUint32 } from "../../base/bytes/big-endian.ts";
 import { allocateBytes, equalBytes } from "../../base/bytes/bytes.ts";
 

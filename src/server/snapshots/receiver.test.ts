@@ -11,14 +11,14 @@ import {
   MemoryBackend,
   MemoryStorage,
   RowSpace,
-} from "../../backend/index.ts";
+} from "../../storage/backend/index.ts";
 import { compareBytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { seededRandom } from "../../base/random.ts";
 import { systemClock } from "../../base/system/clock.ts";
-import type { SnapshotSource } from "../../peer/transport.ts";
+import type { SnapshotSource } from "../../net/peer/transport.ts";
 import type { SnapshotMetadata } from "../../raft/index.ts";
 import type { SnapshotHeader } from "./format.ts";
 import { IncomingStore, type IncomingStoreOptions } from "./incoming-store.ts";

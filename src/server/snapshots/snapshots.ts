@@ -5,7 +5,7 @@
  */
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { type Backend, createBatch } from "../../backend/index.ts";
+import { type Backend, createBatch } from "../../storage/backend/index.ts";
 import { assert } from "../../base/assert.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { settlesWithin } from "../../base/async/waiting.ts";
@@ -13,9 +13,9 @@ import type { Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { ClusterId, LogIndex } from "../../base/ids.ts";
 import { hexId } from "../../base/ids.ts";
-import type { PeerTransport, SnapshotInfo } from "../../peer/index.ts";
+import type { PeerTransport, SnapshotInfo } from "../../net/peer/index.ts";
 import type { SnapshotMetadata, SnapshotRequest } from "../../raft/index.ts";
-import type { WriteAheadLog } from "../../wal/index.ts";
+import type { WriteAheadLog } from "../../storage/wal/index.ts";
 import type { ServerConfig, ServerDependencies } from "../config/config.ts";
 import { backendDirectory, snapshotDirectory } from "../config/directories.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";

@@ -4,7 +4,7 @@
  * (`HistoryView`). Everything else is small and is copied to memory.
  */
 
-import { type BackendRange, type BackendRow, RowSpace } from "../../backend/index.ts";
+import { type BackendRange, type BackendRow, RowSpace } from "../../storage/backend/index.ts";
 import type { BytePool, Hold } from "../../base/async/byte-pool.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes/bytes.ts";
 import type { Revision } from "../../base/ids.ts";

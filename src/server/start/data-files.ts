@@ -1,7 +1,7 @@
 /** Opens or creates the WAL and the store for a start, and closes them if it fails. */
 import { assert } from "../../base/assert.ts";
 import type { Entry, HardState } from "../../raft/index.ts";
-import { Wal, type WalAppend, type WalContents, type WalMetadata, type WalOptions, type WriteAheadLog } from "../../wal/index.ts";
+import { Wal, type WalAppend, type WalContents, type WalMetadata, type WalOptions, type WriteAheadLog } from "../../storage/wal/index.ts";
 import { backendDirectory, snapshotDirectory } from "../config/directories.ts";
 import { ServerStorage } from "../consensus/raft-storage.ts";
 import { MemoryWal } from "../directory/memory-wal.ts";

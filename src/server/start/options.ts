@@ -1,5 +1,5 @@
 /** The input of `bootstrap`. */
-import type { WalOptions } from "../../wal/index.ts";
+import type { WalOptions } from "../../storage/wal/index.ts";
 import type { ServerConfig, ServerDependencies } from "../config/config.ts";
 import type { Applicant, BackupRestorer, Takeover } from "../member/add-ons.contract.ts";
 import type { WaitReporter } from "../member/wait-reporter.ts";

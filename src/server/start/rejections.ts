@@ -2,7 +2,7 @@
 import type { MemberRecord } from "../../api/member-change.ts";
 import { InvariantError } from "../../base/assert.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
-import type { WalMetadata } from "../../wal/index.ts";
+import type { WalMetadata } from "../../storage/wal/index.ts";
 import { advertises } from "../config/advertised-urls.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { dataPathsOf } from "../config/directories.ts";

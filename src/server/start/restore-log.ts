@@ -3,7 +3,7 @@
 import { assert } from "../../base/assert.ts";
 import { type LogIndex, NO_MEMBER, type Term } from "../../base/ids.ts";
 import type { SnapshotMetadata } from "../../raft/index.ts";
-import type { WalContents } from "../../wal/index.ts";
+import type { WalContents } from "../../storage/wal/index.ts";
 import { ServerStorage } from "../consensus/raft-storage.ts";
 import type { State } from "../state/state.ts";
 

@@ -23,7 +23,7 @@ import {
   createBatch,
   linkKey,
   sequenceOfLink,
-} from "../../backend/index.ts";
+} from "../../storage/backend/index.ts";
 import { assert } from "../../base/assert.ts";
 import { readUint32, readUint64, writeUint32, writeUint64 } from "../../base/bytes/big-endian.ts";
 import { crc32, crc32In } from "../../base/bytes/bytes.ts";

@@ -13,7 +13,7 @@
 import { Reader } from "../../api/wire/reader.ts";
 import { Writer } from "../../api/wire/writer.ts";
 import { concatBytes } from "../../base/bytes/bytes.ts";
-import { FORMAT_LEVEL_FIELD } from "../../etcd-compat/raft/index.ts";
+import { FORMAT_LEVEL_FIELD } from "../../storage/etcd-compat/raft/index.ts";
 
 /** From this level on, a lease can have a deadline row. */
 export const STORED_DEADLINES = 1;

@@ -6,7 +6,7 @@
  * longer. It names a batch by its link and is valid only for a store with that exact link. Rows
  * written after that batch are read as usual.
  */
-import { type Backend, type BackendRow, linkKey } from "../../backend/index.ts";
+import { type Backend, type BackendRow, linkKey } from "../../storage/backend/index.ts";
 import { concatBytes, crc32, crc32In, hexText, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import type { Revision } from "../../base/ids.ts";

@@ -5,7 +5,7 @@
  * those of the saved index. Failed transactions and leases write batches but create no revision, so
  * neither the quota nor a compaction would limit their links.
  */
-import { type BackendBatch, linkKey } from "../../backend/index.ts";
+import { type BackendBatch, linkKey } from "../../storage/backend/index.ts";
 import type { Revision } from "../../base/ids.ts";
 
 /** Each batch ends with two links: one with its digests, then an ordinary one. */

@@ -6,7 +6,7 @@
 
 import { decodeMember, encodeMember, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { type BackendBatch, RowSpace } from "../../backend/index.ts";
+import { type BackendBatch, RowSpace } from "../../storage/backend/index.ts";
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";

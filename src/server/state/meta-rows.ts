@@ -1,7 +1,7 @@
 /**
  * Keys of the server's own rows. The store's are in src/mvcc. Layout: docs/internals/formats.md.
  */
-import { RowSpace } from "../../backend/row-spaces.ts";
+import { RowSpace } from "../../storage/backend/row-spaces.ts";
 import { concatBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
 
 function metaKey(name: string): Uint8Array {

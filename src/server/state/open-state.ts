@@ -2,7 +2,7 @@
  * Opens a store for offline tools. Nothing is cached, and write failures are reported only to the
  * caller.
  */
-import type { Backend } from "../../backend/index.ts";
+import type { Backend } from "../../storage/backend/index.ts";
 import type { Clock } from "../../base/clock.ts";
 import { State } from "./state.ts";
 

@@ -3,7 +3,7 @@
  * backend and closed with it. A snapshot from the leader replaces the whole object.
  */
 import { AUTH_ROWS, AuthStore, CorruptAuthRowError } from "../../auth/index.ts";
-import { type Backend, type BackendBatch, type BackendRange, type BackendRow, sequenceOfLink } from "../../backend/index.ts";
+import { type Backend, type BackendBatch, type BackendRange, type BackendRow, sequenceOfLink } from "../../storage/backend/index.ts";
 import { type CancelSignal, Slicer } from "../../base/async/slicer.ts";
 import { inSlices, STEP_ITEMS, type Steps } from "../../base/async/steps.ts";
 import { readUint64 } from "../../base/bytes/big-endian.ts";

@@ -1,5 +1,5 @@
 /** How add-ons are passed to a member. Each is optional, and is created for one server instance. */
-import type { PeerTransport } from "../../peer/index.ts";
+import type { PeerTransport } from "../../net/peer/index.ts";
 import type { ServerConfig, ServerDependencies } from "../config/config.ts";
 import type {
   Applicant,

@@ -1,7 +1,7 @@
 /** Builds the components of a booted member, in an order that the compiler checks. */
 import { BytePool } from "../../base/async/byte-pool.ts";
 import { Timers } from "../../base/async/timers.ts";
-import type { PeerTransport } from "../../peer/index.ts";
+import type { PeerTransport } from "../../net/peer/index.ts";
 import { ClusterVersionDecider } from "../background/cluster-version.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { indexPlace } from "../config/directories.ts";

@@ -3,7 +3,7 @@
 import * as api from "../../api/index.ts";
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
-import type { Vitals } from "../../doctor/doctor.contract.ts";
+import type { Vitals } from "../../api/diagnostics.contract.ts";
 import { type CheckpointPolicy, clearedCheckpoints, idleCheckpoints, periodicCheckpoints } from "../../lease/index.ts";
 import { AutoCompactor } from "../background/auto-compactor.ts";
 import { CompactionRunner } from "../background/compactor.ts";

@@ -1,6 +1,6 @@
 import type { MemberRecord } from "../../api/member-change.ts";
 import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import type { PeerAddress, PeerTransport } from "../../peer/index.ts";
+import type { PeerAddress, PeerTransport } from "../../net/peer/index.ts";
 import { NEW_MEMBER } from "../directory/heal-marker.ts";
 
 export interface ReadinessFacts {

@@ -1,7 +1,7 @@
 /** Connects the handlers of the peer port to the member. */
 
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
-import type { PeerHandlers } from "../../peer/index.ts";
+import type { PeerHandlers } from "../../net/peer/index.ts";
 import { duplicateText } from "../failures/advice.ts";
 import { ServerFailedError } from "../failures/server-failed.ts";
 import type { Member } from "./member.ts";

@@ -2,7 +2,7 @@
 
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { isReadFault } from "../../backend/index.ts";
+import { isReadFault } from "../../storage/backend/index.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";

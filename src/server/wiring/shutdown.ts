@@ -1,7 +1,7 @@
 /** Stops a member: gracefully on `close`, or immediately after a fatal error. */
 
 import { rpcError } from "../../api/rpc-errors.ts";
-import { isReadFault } from "../../backend/index.ts";
+import { isReadFault } from "../../storage/backend/index.ts";
 import { InvariantError } from "../../base/assert.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { backendDirectory } from "../config/directories.ts";

@@ -2,7 +2,7 @@
  * A simulated directory lock. A process holds it until it dies, releases it, or the lock is
  * deleted.
  */
-import { DataDirectoryLockedError, type DirectoryLock, DirectoryLostError } from "../../backend/index.ts";
+import { DataDirectoryLockedError, type DirectoryLock, DirectoryLostError } from "../../storage/backend/index.ts";
 
 /** A process. */
 interface Holder {

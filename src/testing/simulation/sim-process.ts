@@ -5,7 +5,7 @@
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
 import { UnavailableError } from "../../client/index.ts";
-import type { PeerTransport } from "../../peer/index.ts";
+import type { PeerTransport } from "../../net/peer/index.ts";
 import type { Server } from "../../server/index.ts";
 import { Gate } from "../gate.ts";
 import type { DiskUser } from "./sim-disk.ts";

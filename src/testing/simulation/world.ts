@@ -2,8 +2,8 @@
  * A cluster, its clients and their network in simulated time, on one thread, driven by one seed.
  */
 
-import { autopilotAndJoining } from "../../autopilot/index.ts";
-import { DataDirectoryLockedError, type DirectoryLock, MemoryBackend, MemoryStorage } from "../../backend/index.ts";
+import { autopilotAndJoining } from "../../add-ons/autopilot/index.ts";
+import { DataDirectoryLockedError, type DirectoryLock, MemoryBackend, MemoryStorage } from "../../storage/backend/index.ts";
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
@@ -12,9 +12,9 @@ import { silentLogger } from "../../base/logger.ts";
 import { type Random, seededRandom } from "../../base/random.ts";
 import { createClient, type EtcdClient } from "../../client/index.ts";
 import { resolveConfig } from "../../config/index.ts";
-import { diagnostics } from "../../diagnostics/index.ts";
-import { jobAdmission } from "../../jobs-server/index.ts";
-import { MemoryNetwork } from "../../peer/index.ts";
+import { diagnostics } from "../../observability/diagnostics/index.ts";
+import { jobAdmission } from "../../add-ons/jobs/index.ts";
+import { MemoryNetwork } from "../../net/peer/index.ts";
 import { inThreadHasher, Server, type ServerConfig, type ServerOptions } from "../../server/index.ts";
 import { gatedClock } from "../gate.ts";
 import { ClientHost, type Target } from "./client-network.ts";

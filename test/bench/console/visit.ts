@@ -3,7 +3,7 @@
  * can ask for the same without being browsers.
  */
 import type { Page } from "playwright-core";
-import { CONSOLE_HEADER, SEEN_HEADER, type SocketRequest } from "../../../src/console/contract.ts";
+import { CONSOLE_HEADER, SEEN_HEADER, type SocketRequest } from "../../../src/console/ui/contract.ts";
 
 export interface Asked {
   readonly method: string;

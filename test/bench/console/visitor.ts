@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { WebSocket } from "ws";
-import { CONSOLE_HEADER, LIVE_PATH, SEEN_HEADER, type SocketRequest, type TicketResponse } from "../../../src/console/contract.ts";
+import { CONSOLE_HEADER, LIVE_PATH, SEEN_HEADER, type SocketRequest, type TicketResponse } from "../../../src/console/ui/contract.ts";
 import type { Asked } from "./visit.ts";
 
 const TICKET: Asked = {

@@ -1,7 +1,7 @@
 /** A service with a cluster record, under constant requests, with the tools that disasters need. */
 import { EtcdError } from "../../../src/base/errors.ts";
 import type { EtcdClient } from "../../../src/client/index.ts";
-import { type RecoveryWish, recover } from "../../../src/recovery/tools/recover.ts";
+import { type RecoveryWish, recover } from "../../../src/add-ons/recovery/tools/recover.ts";
 import { FaultyBucket } from "../sim/faulty-bucket.ts";
 import { DATA } from "../sim/machine.ts";
 import { GenerationChecks } from "./checks/generations.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { InvariantError } from "../../../src/base/assert.ts";
 import type { Message } from "../../../src/raft/index.ts";
-import type { WalContents } from "../../../src/wal/index.ts";
+import type { WalContents } from "../../../src/storage/wal/index.ts";
 import { DiskError } from "../../support/model-disk.ts";
 import { isExplainedByDisk } from "./excuses.ts";
 import type { Machine } from "./machine.ts";

@@ -1,5 +1,5 @@
 /** Carries out the faults of a plan. */
-import { TreeCursor } from "../../../src/backend/memory-tree.ts";
+import { TreeCursor } from "../../../src/storage/backend/memory-tree.ts";
 import { keyStringOf } from "../../../src/base/bytes/bytes.ts";
 import type { CopyFault } from "./copy-room.ts";
 import { loseData } from "./data-loss-faults.ts";

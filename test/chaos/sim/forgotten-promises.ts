@@ -9,7 +9,7 @@
  */
 import type { Message } from "../../../src/raft/index.ts";
 import type { Server } from "../../../src/server/server.ts";
-import type { WalContents } from "../../../src/wal/index.ts";
+import type { WalContents } from "../../../src/storage/wal/index.ts";
 
 interface Position {
   readonly index: number;

@@ -6,8 +6,8 @@
  * - H3: a founder that a running member has reached while it listened does not serve alone.
  */
 import type { ClusterId } from "../../../src/base/ids.ts";
-import { type JoinNetwork, type JoinRequest, type JoinResponse, parseResponse, type ReplicaConfig } from "../../../src/joining/protocol.ts";
-import type { JoinHandlers, PeerTransport } from "../../../src/peer/index.ts";
+import { type JoinNetwork, type JoinRequest, type JoinResponse, parseResponse, type ReplicaConfig } from "../../../src/add-ons/joining/protocol.ts";
+import type { JoinHandlers, PeerTransport } from "../../../src/net/peer/index.ts";
 import { LISTEN_MS } from "../../../src/server/member/peers.ts";
 import { CLUSTER_TOKEN, type Life, type Machine } from "./machine.ts";
 import type { World } from "./world.ts";

@@ -12,7 +12,7 @@ import type { MvccStore } from "../../../src/mvcc/index.ts";
 import type { ConfState, Entry, Message } from "../../../src/raft/index.ts";
 import { readIdentity } from "../../../src/server/directory/identity-file.ts";
 import { EMPTY_CONF_STATE, type State } from "../../../src/server/state/state.ts";
-import { Wal, type WalContents } from "../../../src/wal/index.ts";
+import { Wal, type WalContents } from "../../../src/storage/wal/index.ts";
 import type { LogEntry } from "./history.ts";
 import { DATA, type Life, LOG, type Machine } from "./machine.ts";
 import type { TraceHash } from "./trace.ts";

@@ -10,7 +10,7 @@
  */
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Message } from "../../../src/raft/index.ts";
-import type { WalContents } from "../../../src/wal/index.ts";
+import type { WalContents } from "../../../src/storage/wal/index.ts";
 import type { DataLossFault } from "./data-loss-faults.ts";
 import type { Excuse } from "./exclusions.ts";
 import { isExplainedByRollback, isMissingLeader, isStopOfMinority } from "./excuses.ts";

@@ -4,7 +4,7 @@
  * lets the faults loose; then a majority is healed and must go on (liveness.ts).
  */
 
-import { DataDirectoryLockedError } from "../../../src/backend/index.ts";
+import { DataDirectoryLockedError } from "../../../src/storage/backend/index.ts";
 import { InvariantError } from "../../../src/base/assert.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
@@ -12,8 +12,8 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import { hexId } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { seededRandom } from "../../../src/base/random.ts";
-import { EntryUntranslatableError, toEtcd } from "../../../src/etcd-compat/raft/index.ts";
-import { MemoryNetwork, type Parcel } from "../../../src/peer/memory-transport.ts";
+import { EntryUntranslatableError, toEtcd } from "../../../src/storage/etcd-compat/raft/index.ts";
+import { MemoryNetwork, type Parcel } from "../../../src/net/peer/memory-transport.ts";
 import type { CallContext, Services } from "../../../src/server/calls/services.contract.ts";
 import type { Server } from "../../../src/server/server.ts";
 import type { RemoteMembers } from "../../../src/server/start/running-members.ts";

@@ -6,7 +6,7 @@
 import * as api from "../../../src/api/index.ts";
 import { utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import { seededRandom } from "../../../src/base/random.ts";
-import { MemoryNetwork } from "../../../src/peer/index.ts";
+import { MemoryNetwork } from "../../../src/net/peer/index.ts";
 import type { WatchSession } from "../../../src/server/calls/services.contract.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { Loop } from "./loop.ts";

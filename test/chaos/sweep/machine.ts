@@ -7,7 +7,7 @@ import type { Disk, DiskFile } from "../../../src/base/disk.ts";
 import type { Logger } from "../../../src/base/logger.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
-import type { MemoryNetwork } from "../../../src/peer/index.ts";
+import type { MemoryNetwork } from "../../../src/net/peer/index.ts";
 import type { ServerConfig } from "../../../src/server/config/config.ts";
 import { Server } from "../../../src/server/server.ts";
 import { ModelDisk } from "../../support/model-disk.ts";

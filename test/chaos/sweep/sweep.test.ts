@@ -2,7 +2,7 @@
 import { describe, expect, test, vi } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { utf8Bytes } from "../../../src/base/bytes/bytes.ts";
-import { MemoryNetwork } from "../../../src/peer/index.ts";
+import { MemoryNetwork } from "../../../src/net/peer/index.ts";
 import { amount, IS_FULL, STRIDE, someOf } from "../../support/amounts.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
 import { type SweepOptions, sweepCrashPoints } from "./crash-points.ts";

@@ -10,7 +10,7 @@ import { authImageRows } from "../../../src/auth/index.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
-import { backupHashKv, backupStatus } from "../../../src/offline/backup-file.ts";
+import { backupHashKv, backupStatus } from "../../../src/add-ons/offline/backup-file.ts";
 import { Bench, backupOf, bytesOf, contentOf, fill, sourceOf } from "./support.ts";
 
 interface Golden {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
-import type { ClusterRecord } from "../../../src/recovery/protocol/record.ts";
+import type { ClusterRecord } from "../../../src/add-ons/recovery/protocol/record.ts";
 import { ROOT } from "../../support/built.ts";
 import { Program } from "../../support/program.ts";
 import { type Check, eventually, sleep } from "../../support/waiting.ts";

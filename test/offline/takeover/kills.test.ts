@@ -4,13 +4,13 @@
  * files that were kept, holdfast wherever it is started again.
  */
 import { expect, test } from "vitest";
-import type { Backend } from "../../../src/backend/index.ts";
+import type { Backend } from "../../../src/storage/backend/index.ts";
 import { equalBytes, utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
-import { takeOver } from "../../../src/offline/takeover/take-over.ts";
-import { Wal, type WalContents } from "../../../src/wal/index.ts";
+import { takeOver } from "../../../src/add-ons/offline/takeover/take-over.ts";
+import { Wal, type WalContents } from "../../../src/storage/wal/index.ts";
 import { Image } from "../../chaos/sweep/machine.ts";
 import { STRIDE } from "../../support/amounts.ts";
 import { altered, recorded, VERSIONS } from "./support.ts";

@@ -5,7 +5,7 @@
 import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
-import { systemFileLocks } from "../../../src/backend/index.ts";
+import { systemFileLocks } from "../../../src/storage/backend/index.ts";
 import { systemDisk } from "../../../src/base/system/disk.ts";
 import { startEtcd } from "../../../src/embed/start-etcd.ts";
 import { failureOf } from "../../client/support.ts";

@@ -6,7 +6,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { migrateMember } from "../../../src/offline/tools/migrate.ts";
+import { migrateMember } from "../../../src/add-ons/offline/tools/migrate.ts";
 import { failureOf } from "../../client/support.ts";
 import { everythingOf, writeAgain } from "../../support/etcd-contents.ts";
 import { etcdData, start, stateOf, VERSIONS } from "./support.ts";

@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { onTestFinished } from "vitest";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
-import { BoltFile } from "../../../src/etcd-compat/bolt/reader.ts";
-import { BoltWriter } from "../../../src/etcd-compat/bolt/writer.ts";
+import { BoltFile } from "../../../src/storage/etcd-compat/bolt/reader.ts";
+import { BoltWriter } from "../../../src/storage/etcd-compat/bolt/writer.ts";
 import { readPacked, type Unpacked, unpackInto } from "../../support/packed-directory.ts";
 
 /** What its clients saw when the etcd was started again. */

@@ -11,7 +11,7 @@ import {
   encodeSnapshotFile,
   FIRST_SEGMENT,
   snapshotFileName,
-} from "../../../src/etcd-compat/files/index.ts";
+} from "../../../src/storage/etcd-compat/files/index.ts";
 import { uint64Bytes } from "../../../src/server/snapshots/etcd-records.ts";
 import { EMPTY_CONF_STATE } from "../../../src/server/state/state.ts";
 import { altered, recorded, scratch, VERSIONS } from "./support.ts";

@@ -10,7 +10,7 @@ import type * as Disk from "../../../src/base/system/disk.ts";
 import type * as Embed from "../../../src/embed/start-etcd.ts";
 import type * as Joining from "../../../src/embed/start-in-cluster.ts";
 import type { EtcdConfig } from "../../../src/index.ts";
-import type * as Peer from "../../../src/peer/index.ts";
+import type * as Peer from "../../../src/net/peer/index.ts";
 import { memberConfig } from "../member-config.ts";
 
 export class Released {

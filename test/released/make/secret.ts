@@ -1,7 +1,7 @@
 /** A member with a cluster secret in `data`, and certificates from that secret in `root` and `peer`. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type * as Issuing from "../../../src/tls/secret/issuer.ts";
+import type * as Issuing from "../../../src/net/tls/secret/issuer.ts";
 import { type PackedFiles, packFiles } from "../packed-files.ts";
 import type { SecretHolds } from "../samples.ts";
 import type { Released } from "./released.ts";

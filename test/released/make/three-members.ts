@@ -3,7 +3,7 @@
  * it got the state of the leader, which is kept as it was streamed; then it was promoted.
  */
 import type { EtcdConfig, EtcdServer } from "../../../src/index.ts";
-import type { MemoryNetwork, PeerTransport, SnapshotInfo } from "../../../src/peer/index.ts";
+import type { MemoryNetwork, PeerTransport, SnapshotInfo } from "../../../src/net/peer/index.ts";
 import type { SnapshotRequest } from "../../../src/raft/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { base64, call } from "../json-api.ts";

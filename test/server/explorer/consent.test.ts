@@ -1,7 +1,7 @@
 /** The consents of a leader without a quorum, where the search of handover.ts ends. */
 import { expect, it } from "vitest";
-import type { ObservedMember } from "../../../src/joining/leader/observation.ts";
-import { whyNeeded } from "../../../src/joining/leader/votes.ts";
+import type { ObservedMember } from "../../../src/add-ons/joining/leader/observation.ts";
+import { whyNeeded } from "../../../src/add-ons/joining/leader/votes.ts";
 import { APPLICANT, DEAD_MS, type Node, observe, STABLE_MS } from "./handover-state.ts";
 
 const POLICY = { autopilot: true, deadAfterMs: DEAD_MS.dead, stableAfterMs: STABLE_MS, minVoters: 3, maxVoters: 3, maxLearners: 1 };

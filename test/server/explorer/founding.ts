@@ -4,9 +4,9 @@
  * Each round has any DNS view, and loses any of its responses. A replica keeps only its record
  * between rounds, so each round may also be the first after a restart.
  */
-import { type ApplicantStep, applicantStep, founderOf, type Round } from "../../../src/joining/applicant/applicant-step.ts";
-import type { JoinResponse } from "../../../src/joining/protocol.ts";
-import type { ReplicaRecord } from "../../../src/joining/replica-record.ts";
+import { type ApplicantStep, applicantStep, founderOf, type Round } from "../../../src/add-ons/joining/applicant/applicant-step.ts";
+import type { JoinResponse } from "../../../src/add-ons/joining/protocol.ts";
+import type { ReplicaRecord } from "../../../src/add-ons/joining/replica-record.ts";
 import type { IdentityJson } from "../../../src/server/directory/identity-file.ts";
 import { type Model, numbering, replaced, type Transition } from "./search.ts";
 

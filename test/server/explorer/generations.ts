@@ -1,14 +1,14 @@
 /**
- * Replicas that run the real functions of src/recovery/protocol, checked against ADR 19.
+ * Replicas that run the real functions of src/add-ons/recovery/protocol, checked against ADR 19.
  *
  * Time passes in ticks, and a quorum sends one heartbeat per tick. A tick waits for all steps of
  * the protocol, unless a fault delays them. A repair may come at any time, or never.
  */
-import { type Generation, latestOf, nextGeneration } from "../../../src/recovery/protocol/generation.ts";
-import { heartbeatStep } from "../../../src/recovery/protocol/heartbeat-step.ts";
-import type { ClusterRecord } from "../../../src/recovery/protocol/record.ts";
-import { ABSENT_MS, currentGeneration, newestSurvivor, restorerIn, whyNotRecover } from "../../../src/recovery/protocol/recovery-step.ts";
-import type { ReplicaData, ReplicaStatus } from "../../../src/recovery/protocol/status.ts";
+import { type Generation, latestOf, nextGeneration } from "../../../src/add-ons/recovery/protocol/generation.ts";
+import { heartbeatStep } from "../../../src/add-ons/recovery/protocol/heartbeat-step.ts";
+import type { ClusterRecord } from "../../../src/add-ons/recovery/protocol/record.ts";
+import { ABSENT_MS, currentGeneration, newestSurvivor, restorerIn, whyNotRecover } from "../../../src/add-ons/recovery/protocol/recovery-step.ts";
+import type { ReplicaData, ReplicaStatus } from "../../../src/add-ons/recovery/protocol/status.ts";
 import {
   breachOfClaim,
   breachOfComparison,

@@ -12,9 +12,9 @@
  *
  * A membership change is one step here. The Raft explorer covers its parts.
  */
-import { decide } from "../../../src/autopilot/decide.ts";
-import type { Observation, ObservedMember, Policy, Step } from "../../../src/joining/leader/observation.ts";
-import { whyNeeded, whyUnsettled } from "../../../src/joining/leader/votes.ts";
+import { decide } from "../../../src/add-ons/autopilot/decide.ts";
+import type { Observation, ObservedMember, Policy, Step } from "../../../src/add-ons/joining/leader/observation.ts";
+import { whyNeeded, whyUnsettled } from "../../../src/add-ons/joining/leader/votes.ts";
 import {
   APPLICANT,
   type Budget,

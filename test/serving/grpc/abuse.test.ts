@@ -1,7 +1,7 @@
 /** What clients must not be able to do: whoever breaks the protocol or its limits is disconnected or refused, and leaves memory, time and everybody else alone. */
 
 import { describe, expect, it } from "vitest";
-import { createHttp2Transport } from "../../../src/serving/grpc/http2/http2-transport.ts";
+import { createHttp2Transport } from "../../../src/transports/grpc/http2/http2-transport.ts";
 import { ManualClock } from "../http/support.ts";
 import { Flag, Frame, grpcFrame, H2Client, hpackInteger, plainBlock, requestBlock, requestFields } from "./h2-client.ts";
 import { eventually, type RawCall, settle, testTransport } from "./support.ts";

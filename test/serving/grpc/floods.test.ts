@@ -3,7 +3,7 @@
  * pings. Whoever sends more of it than can be good is read more slowly. Its calls live on, and others notice nothing.
  */
 import { describe, expect, it } from "vitest";
-import { createHttp2Transport } from "../../../src/serving/grpc/http2/http2-transport.ts";
+import { createHttp2Transport } from "../../../src/transports/grpc/http2/http2-transport.ts";
 import { BusyClock, ManualClock } from "../http/support.ts";
 import { Flag, Frame, frameBytes, grpcFrame, H2Client, requestBlock } from "./h2-client.ts";
 import { eventually, type RawCall, settle, type TestTransport, testTransport } from "./support.ts";

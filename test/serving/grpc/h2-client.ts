@@ -1,7 +1,7 @@
 /** A client that speaks HTTP/2 frame by frame, for tests and measurements: it can say everything that the protocol allows, and what it forbids. */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { type HeaderField, HpackDecoder } from "../../../src/serving/grpc/http2/hpack.ts";
+import { type HeaderField, HpackDecoder } from "../../../src/transports/grpc/http2/hpack.ts";
 
 export const Frame = {
   DATA: 0,

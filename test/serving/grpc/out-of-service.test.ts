@@ -1,6 +1,6 @@
 /** The transport's part of an outage, step by step. test/embed has whole members. */
 import { expect, it } from "vitest";
-import { FrameType } from "../../../src/serving/grpc/http2/frame.ts";
+import { FrameType } from "../../../src/transports/grpc/http2/frame.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { eventually } from "../../support/waiting.ts";
 import { H2Client } from "./h2-client.ts";

@@ -3,7 +3,7 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { describe, expect, it } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import type { CallContext } from "../../../src/server/calls/services.contract.ts";
-import { createHttp2Transport } from "../../../src/serving/grpc/http2/http2-transport.ts";
+import { createHttp2Transport } from "../../../src/transports/grpc/http2/http2-transport.ts";
 import { createNodeHttp2Transport } from "../../support/node-http2-transport.ts";
 import { STUB_HEADER, type StubWatch } from "../../support/stub-services.ts";
 import { type Answer, grpcFrame, H2Client } from "./h2-client.ts";

@@ -3,8 +3,8 @@ import { createServer, type Socket } from "node:net";
 import type { Clock } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
-import { ServerMetrics } from "../../../src/metrics/metrics.ts";
-import { createGrpcServer, type GrpcServer, type GrpcServerOptions } from "../../../src/serving/grpc/grpc-server.ts";
+import { ServerMetrics } from "../../../src/observability/metrics/metrics.ts";
+import { createGrpcServer, type GrpcServer, type GrpcServerOptions } from "../../../src/transports/grpc/grpc-server.ts";
 import {
   type CallHandler,
   DEFAULT_TRANSPORT_LIMITS,
@@ -15,7 +15,7 @@ import {
   type RequestHead,
   type TransportLimits,
   type TransportOptions,
-} from "../../../src/serving/grpc/transport.ts";
+} from "../../../src/transports/grpc/transport.ts";
 import { listening } from "../../support/free-ports.ts";
 import { type StubOverrides, type StubServices, StubWatch, stubServices } from "../../support/stub-services.ts";
 

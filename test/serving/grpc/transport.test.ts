@@ -1,4 +1,4 @@
-import { createHttp2Transport } from "../../../src/serving/grpc/http2/http2-transport.ts";
+import { createHttp2Transport } from "../../../src/transports/grpc/http2/http2-transport.ts";
 import { createNodeHttp2Transport } from "../../support/node-http2-transport.ts";
 import { transportContract } from "./transport.contract.ts";
 

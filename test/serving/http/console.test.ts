@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
-import type { ConsoleService } from "../../../src/console-server/console.contract.ts";
-import type { ConsoleOptions } from "../../../src/console-server/http/gate.ts";
-import { consolePlugin } from "../../../src/console-server/index.ts";
+import type { ConsoleService } from "../../../src/console/server/console.contract.ts";
+import type { ConsoleOptions } from "../../../src/console/server/http/gate.ts";
+import { consolePlugin } from "../../../src/console/server/index.ts";
 import { listening } from "../../support/free-ports.ts";
 import { type Answer, type Ask, ask, RawClient, type TestApp, testApp } from "./support.ts";
 

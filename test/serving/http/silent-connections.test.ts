@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { expect, it, onTestFinished } from "vitest";
-import { ClientPort, type ClientPortOptions } from "../../../src/serving/client-port.ts";
-import { ConnectionLimit } from "../../../src/serving/connection-limit.ts";
+import { ClientPort, type ClientPortOptions } from "../../../src/transports/client-port.ts";
+import { ConnectionLimit } from "../../../src/transports/connection-limit.ts";
 import { TestAuthority } from "../../support/certificates.ts";
 import { eventually, ManualClock } from "./support.ts";
 

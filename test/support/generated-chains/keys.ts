@@ -1,6 +1,6 @@
 /** Keys and signature algorithms, including those that must be rejected. */
 import { constants, createPublicKey, generateKeyPairSync, type KeyObject, sign } from "node:crypto";
-import { readDer } from "../../../src/tls/files/der.ts";
+import { readDer } from "../../../src/net/tls/files/der.ts";
 import type { Choices } from "./choices.ts";
 import { hex, nested, oid, sequence, type Value } from "./tree.ts";
 

@@ -1,6 +1,6 @@
 /** Reads what `/metrics` offers for the health checks, on etcd and earlier releases of holdfast. */
-import type { Vitals } from "../../../doctor/doctor.contract.ts";
-import { p99Of, SLOW_FSYNC_SECONDS } from "../../../doctor/index.ts";
+import type { Vitals } from "../../../api/diagnostics.contract.ts";
+import { p99Of, SLOW_FSYNC_SECONDS } from "../../../observability/doctor/index.ts";
 import type { MetricsPage } from "./probe.ts";
 
 /** With fewer, the 99th percentile is a single fsync. */

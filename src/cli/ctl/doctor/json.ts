@@ -1,6 +1,6 @@
 /** The result for scripts. The fields are documented, so they are spelled out here and stay stable. */
-import type { DiagnosedMember } from "../../../doctor/doctor.contract.ts";
-import { hexOf } from "../../../doctor/index.ts";
+import type { DiagnosedMember } from "../../../api/diagnostics.contract.ts";
+import { hexOf } from "../../../observability/doctor/index.ts";
 import type { Result } from "./survey.ts";
 import { prefixText } from "./text.ts";
 

@@ -3,9 +3,9 @@
  * members that no report covers, such as those that run etcd, are contacted at their client URLs.
  */
 import * as api from "../../../api/index.ts";
-import type { ClusterReport, Diagnosis, Finding, MemberReport } from "../../../doctor/doctor.contract.ts";
-import { adviceForOutage, diagnose, finding, hexOf, secondCluster, splitBrain } from "../../../doctor/index.ts";
-import { authorityOf } from "../../../grpc/index.ts";
+import type { ClusterReport, Diagnosis, Finding, MemberReport } from "../../../api/diagnostics.contract.ts";
+import { adviceForOutage, diagnose, finding, hexOf, secondCluster, splitBrain } from "../../../observability/doctor/index.ts";
+import { authorityOf } from "../../../net/grpc-client/index.ts";
 import type { Ctl } from "../context.ts";
 import { type Credentials, isAuthOff } from "../credentials.ts";
 import { type ConnectOptions, parseEndpoint } from "../endpoint.ts";

@@ -4,7 +4,7 @@
  */
 
 import { startEtcd } from "../../../../src/embed/start-etcd.ts";
-import { restoreBackup } from "../../../../src/offline/restore.ts";
+import { restoreBackup } from "../../../../src/add-ons/offline/restore.ts";
 import { DATA, LOG } from "../../sim/machine.ts";
 import type { Pod } from "../pod.ts";
 import { Service, type Shape } from "../service.ts";

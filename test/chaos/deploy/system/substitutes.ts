@@ -5,14 +5,14 @@ import { addAbortListener, removeAbortListener } from "../../../../src/base/asyn
 import type { Clock } from "../../../../src/base/clock.ts";
 import type { Disk } from "../../../../src/base/disk.ts";
 import type { Random } from "../../../../src/base/random.ts";
-import type { Bucket } from "../../../../src/continuous-backup/bucket/bucket.ts";
+import type { Bucket } from "../../../../src/add-ons/continuous-backup/bucket/bucket.ts";
 import type { Machine } from "../../../../src/embed/discovery/machine.ts";
 import type { EmbedContext } from "../../../../src/embed/instance/context.ts";
 import type { ServerDependencies } from "../../../../src/server/config/config.ts";
 import { EscapeError } from "../../sim/sandbox.ts";
 import { currentContainer } from "./current.ts";
 
-export { inThreadCodec as threadedCodec } from "../../../../src/backend/segments/codec.ts";
+export { inThreadCodec as threadedCodec } from "../../../../src/storage/backend/segments/codec.ts";
 export { createServer, request } from "./http.ts";
 
 export const systemClock = (): Clock => currentContainer().clock;

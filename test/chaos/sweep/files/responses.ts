@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import * as api from "../../../../src/api/index.ts";
 import { concatBytes } from "../../../../src/base/bytes/bytes.ts";
 import { seededRandom } from "../../../../src/base/random.ts";
-import { BoltFile } from "../../../../src/etcd-compat/bolt/reader.ts";
+import { BoltFile } from "../../../../src/storage/etcd-compat/bolt/reader.ts";
 import type { CallContext, Services } from "../../../../src/server/index.ts";
 import { text } from "../../../support/cluster.ts";
 

@@ -1,0 +1,93 @@
+/** Configures the AWS SDK for an address: region, checksums, proxy and credentials. */
+import { createHash, getFips } from "node:crypto";
+import { Agent as HttpAgent } from "node:http";
+import { Agent as HttpsAgent } from "node:https";
+import { homedir } from "node:os";
+import { HttpsProxyAgent } from "https-proxy-agent";
+import { getProxyForUrl } from "proxy-from-env";
+import type { BucketAddress } from "../../../config/backup-settings.ts";
+import { ArchiveError } from "../errors.ts";
+import { defaultProvider, S3Client } from "./aws-sdk.ts";
+
+export type S3Address = Extract<BucketAddress, { kind: "s3" }>;
+
+/** Its clients share their connections. */
+export interface S3Clients {
+  /** Each client reads the credentials again. */
+  create(): S3Client;
+  close(): void;
+}
+
+/** AWS redirects from here to the bucket's region. */
+const DEFAULT_REGION = "us-east-1";
+const POOL = { keepAlive: true, maxSockets: 50 };
+
+export async function s3Clients(address: S3Address): Promise<S3Clients> {
+  ensureHomeDirectory();
+  const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, AWS_REGION, AWS_REQUEST_CHECKSUM_CALCULATION } = process.env;
+  const custom = address.endpoint ?? (AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL || undefined);
+  // A custom server has no use for the region of an EC2 instance.
+  const region = address.region ?? (custom === undefined ? await configuredRegion() : AWS_REGION || DEFAULT_REGION);
+  const [httpAgent, httpsAgent] = [new HttpAgent(POOL), agentFor(custom ?? `https://${address.bucket}.s3.${region}.amazonaws.com`)];
+  // Many compatible servers reject the SDK's checksum headers. Object Lock also accepts an MD5.
+  const usesMd5 = custom !== undefined && AWS_REQUEST_CHECKSUM_CALCULATION?.toUpperCase() !== "WHEN_SUPPORTED";
+  return {
+    create() {
+      const client = new S3Client({
+        ...(address.endpoint === undefined ? {} : { endpoint: address.endpoint }),
+        region,
+        credentials: defaultProvider({ ignoreCache: true }),
+        forcePathStyle: address.pathStyle ?? custom !== undefined,
+        followRegionRedirects: true,
+        requestChecksumCalculation: usesMd5 ? "WHEN_REQUIRED" : "WHEN_SUPPORTED",
+        responseChecksumValidation: "WHEN_REQUIRED",
+        // The timeout closes the sockets of parts, which an aborted multipart upload leaves running.
+        requestHandler: { httpAgent, httpsAgent, connectionTimeout: 5000, socketTimeout: 60_000 },
+      });
+      if (usesMd5 && getFips() === 0) addContentMd5(client);
+      return client;
+    },
+    close() {
+      httpAgent.destroy();
+      httpsAgent.destroy();
+    },
+  };
+}
+
+/**
+ * The SDK looks up the home directory even if it needs no file there, and has no option for it. That
+ * throws without HOME and a passwd entry. Docker gives such a user the same value.
+ */
+function ensureHomeDirectory(): void {
+  try {
+    homedir();
+  } catch {
+    process.env.HOME = "/";
+  }
+}
+
+function configuredRegion(): Promise<string> {
+  return new S3Client({}).config.region().catch(() => DEFAULT_REGION);
+}
+
+function agentFor(endpoint: string): HttpsAgent {
+  const proxy = endpoint.startsWith("https:") ? getProxyForUrl(endpoint) : "";
+  if (proxy === "") return new HttpsAgent(POOL);
+  // The value may have a password.
+  if (!URL.canParse(proxy)) throw new ArchiveError("HTTPS_PROXY is not a URL");
+  // The library reads `host:port` as an https URL. For curl and Go it is an http one.
+  const isBare = (process.env.https_proxy || process.env.HTTPS_PROXY)?.includes("://") === false;
+  return new HttpsProxyAgent(isBare ? proxy.replace("https:", "http:") : proxy, POOL);
+}
+
+/** A middleware reaches the parts of a multipart upload too. */
+function addContentMd5(client: S3Client): void {
+  client.middlewareStack.add(
+    (next) => (args) => {
+      const { body, headers } = args.request as { body: unknown; headers: Record<string, string> };
+      if (body instanceof Uint8Array) headers["content-md5"] = createHash("md5").update(body).digest("base64");
+      return next(args);
+    },
+    { step: "build" },
+  );
+}

@@ -1,0 +1,115 @@
+/**
+ * Rejects new jobs of work queues before the store is full. A worker needs space to claim a job, so
+ * a backlog that raised the NOSPACE alarm could never drain. As in the member's space guard, this decides only
+ * whether a request is proposed.
+ *
+ * Near a limit, a queue must leave as much free as its backlog takes. So a store that is full of
+ * other data still runs the jobs of a queue that keeps up.
+ */
+import type * as api from "../../api/index.ts";
+import { abortError, rpcError } from "../../api/rpc-errors.ts";
+import { pause } from "../../base/async/waiting.ts";
+import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../base/bytes/range-end.ts";
+import { jobKeyOf } from "../../base/undo-rule.ts";
+import type { MvccStore } from "../../mvcc/index.ts";
+import type { TxnAdmission } from "../../server/member/add-ons.contract.ts";
+import type { Usage } from "../../server/space/pressure.ts";
+import type { SpaceView } from "../../server/space/space-guard.ts";
+
+/** Of the quota and the memory. Below it, every job is accepted. Autopilot compacts before it. */
+const JOBS_SHARE = 0.85;
+/** No job may take this last part, because there may be any number of short queues. */
+const WORKERS_SHARE = 0.01;
+const WORKERS_BYTES_MAX = 4 * 2 ** 20;
+/** What a job takes besides its payload, of the quota and of the memory, until it has finished. */
+const JOB_BYTES = 512;
+/** The mean size of a queue's payloads is taken from this many. */
+const SAMPLED_JOBS = 256;
+/** Smaller requests cannot overshoot much, so they are inspected only under pressure. */
+const LARGE_SHARE = 1 / 1000;
+const POLL_MS = 50;
+const POLLS_MAX = 100;
+
+type Limit = Omit<Usage, "level">;
+
+interface Backlog {
+  readonly jobs: number;
+  readonly payloadBytes: number;
+}
+
+export class JobAdmission implements TxnAdmission {
+  readonly #space: SpaceView;
+  /** Of the jobs that are admitted but not yet applied. */
+  #pendingBytes = 0;
+
+  constructor(space: SpaceView) {
+    this.#space = space;
+  }
+
+  /** A transaction that finishes a job is never limited, even if it adds others. */
+  concerns(request: api.TxnRequest, costBytes: number): boolean {
+    if (costBytes < this.#space.quotaBytes * LARGE_SHARE && this.#fits(costBytes)) return false;
+    const ops = opsOf(request);
+    return queuesAddedTo(ops).size > 0 && !ops.some((op) => queueOf(op.requestDeleteRange, "active") !== undefined);
+  }
+
+  /** @throws no-space, without raising the alarm */
+  async run<T>(request: api.TxnRequest, costBytes: number, signal: AbortSignal | undefined, propose: () => Promise<T>): Promise<T> {
+    const queues = queuesAddedTo(opsOf(request));
+    for (let polls = 0; !this.#fits(costBytes) && !this.#fits(costBytes, await backlogOf(this.#space.store(), queues)); polls += 1) {
+      if (polls === POLLS_MAX || !(this.#pendingBytes > 0 || (await this.#space.mayBeFreed(costBytes)))) throw rpcError("no-space");
+      await pause(this.#space.clock, POLL_MS, signal, abortError);
+    }
+    this.#pendingBytes += costBytes;
+    try {
+      return await propose();
+    } finally {
+      this.#pendingBytes -= costBytes;
+    }
+  }
+
+  /** Without `backlog`: whether the jobs fit behind a backlog of any size. */
+  #fits(costBytes: number, backlog?: Backlog): boolean {
+    const { quotaBytes, usedBytes, memory } = this.#space;
+    const jobBytes = backlog === undefined ? Number.POSITIVE_INFINITY : backlog.jobs * JOB_BYTES;
+    const quota = { usedBytes: usedBytes() + this.#pendingBytes + costBytes, limitBytes: quotaBytes };
+    return leavesEnough(quota, jobBytes + (backlog?.payloadBytes ?? 0) + this.#pendingBytes) && leavesEnough(memory(), jobBytes);
+  }
+}
+
+function leavesEnough(limit: Limit | undefined, backlogBytes: number): boolean {
+  if (limit === undefined || limit.usedBytes < limit.limitBytes * JOBS_SHARE) return true;
+  return limit.limitBytes - limit.usedBytes > backlogBytes + Math.min(limit.limitBytes * WORKERS_SHARE, WORKERS_BYTES_MAX);
+}
+
+/** Dead letters do not count, because no worker needs space for them. */
+async function backlogOf(store: MvccStore, queues: ReadonlySet<string>): Promise<Backlog> {
+  const browser = store.browse(0, () => undefined);
+  let [jobs, payloadBytes] = [0, 0];
+  try {
+    for (const queue of queues) {
+      const range = (folder: string): [KeyString, KeyString] => [(queue + folder) as KeyString, endOfPrefix((queue + folder) as KeyString)];
+      const count = browser.countNow(...range("ready/")) + browser.countNow(...range("active/"));
+      const sample = await browser.keys(...range("jobs/"), SAMPLED_JOBS);
+      jobs += count;
+      for (const payload of sample) payloadBytes += (store.bytesAt(payload) * count) / sample.length;
+    }
+    return { jobs, payloadBytes };
+  } finally {
+    browser.close();
+  }
+}
+
+function opsOf({ success, failure }: api.TxnRequest): api.RequestOp[] {
+  return [...success, ...failure].flatMap((op) => (op.requestTxn === undefined ? op : opsOf(op.requestTxn)));
+}
+
+function queuesAddedTo(ops: readonly api.RequestOp[]): ReadonlySet<string> {
+  return new Set(ops.flatMap((op) => queueOf(op.requestPut, "jobs") ?? []));
+}
+
+function queueOf(request: { readonly key: Uint8Array } | undefined, folder: string): string | undefined {
+  const job = request && jobKeyOf(keyStringOf(request.key));
+  return job?.folder === folder ? job.queue : undefined;
+}

@@ -1,0 +1,154 @@
+/**
+ * Counts the work queues and schedules in the store, for the metrics and the console's header.
+ * `src/client/concurrency/jobs/layout.ts` describes their keys.
+ */
+import { settlesWithin } from "../../base/async/waiting.ts";
+import { bytesOfKey, type KeyString, utf8Text } from "../../base/bytes/bytes.ts";
+import { endOfPrefix, OPEN_END } from "../../base/bytes/range-end.ts";
+import type { StoreBrowser } from "../../mvcc/index.ts";
+import type { ServiceCore } from "../../server/services/core.ts";
+
+const KINDS = ["queues", "schedules"] as const;
+const FOLDERS_MAX = 200;
+const TIME_DIGITS = 15;
+const RECORD_BYTES_MAX = 16 * 1024;
+const SLICE_MS = 2;
+/** A queue can be in any namespace, so finding all scans every key. That takes 1/200 of the time. */
+const SEARCHES_APART = 200;
+const SEARCH_PAUSE_MS_MAX = 300_000;
+
+interface Folder {
+  readonly kind: (typeof KINDS)[number];
+  readonly prefix: KeyString;
+  /** Preceded by its namespace. */
+  readonly name: string;
+}
+
+export interface JobCounts {
+  readonly waiting: number;
+  readonly delayed: number;
+  readonly active: number;
+  readonly dead: number;
+  readonly workers: number;
+}
+
+export interface JobFolder extends Folder, JobCounts {
+  /** How long the oldest waiting job has been due. */
+  readonly oldestMs: number;
+  /** Failed attempts. */
+  readonly failures: number;
+  readonly missedRuns: number;
+  readonly overdueMs: number;
+  /** The schedule's last finished run has used up its attempts. */
+  readonly isFailing: boolean;
+}
+
+type Core = Pick<ServiceCore, "clock" | "logger" | "reading" | "yieldNow">;
+
+export class JobCensus {
+  readonly #core: Core;
+  #folders: readonly Folder[] = [];
+  #searchAtMs = Number.NEGATIVE_INFINITY;
+  #latest: readonly JobFolder[] = [];
+  #counting: Promise<void> | undefined;
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** Returns the previous result if counting fails or takes longer than `withinMs`. */
+  async read(withinMs: number): Promise<readonly JobFolder[]> {
+    this.#counting ??= this.#count()
+      .catch((error: unknown) => this.#core.logger.debug({ error: String(error) }, "failed to count the jobs"))
+      .finally(() => {
+        this.#counting = undefined;
+      });
+    await settlesWithin(this.#core.clock, withinMs, this.#counting);
+    return this.#latest;
+  }
+
+  async #count(): Promise<void> {
+    const { clock } = this.#core;
+    const startedMs = clock.monotonicMs();
+    let yieldedMs = startedMs;
+    const maybeYield = async (): Promise<void> => {
+      if (clock.monotonicMs() - yieldedMs < SLICE_MS) return;
+      await this.#core.yieldNow();
+      yieldedMs = clock.monotonicMs();
+    };
+    await this.#core.reading(undefined, async ({ store }) => {
+      const browser = store.browse(0, maybeYield);
+      try {
+        if (startedMs >= this.#searchAtMs) {
+          this.#folders = (await Promise.all(KINDS.map((kind) => foldersOf(browser, kind)))).flat();
+          this.#searchAtMs = startedMs + Math.min(SEARCH_PAUSE_MS_MAX, SEARCHES_APART * (yieldedMs - startedMs));
+        }
+        const counted: JobFolder[] = [];
+        for (const folder of this.#folders) counted.push(await describe(browser, folder, clock.wallMs()));
+        this.#latest = counted;
+      } finally {
+        browser.close();
+      }
+    });
+  }
+}
+
+async function foldersOf(browser: StoreBrowser, kind: Folder["kind"]): Promise<Folder[]> {
+  const marker = `holdfast/${kind}/`;
+  const part = {
+    find: (text: string, begin: number) => text.indexOf(marker, begin),
+    length: marker.length,
+  };
+  const folders: Folder[] = [];
+  for (let from = "" as KeyString; folders.length < FOLDERS_MAX; ) {
+    const [key] = (await browser.search(from, OPEN_END, part, 1, () => false)).keys;
+    if (key === undefined) break;
+    const prefix = key.slice(0, key.indexOf("/", key.indexOf(marker) + marker.length) + 1) as KeyString;
+    if (prefix !== "") folders.push({ kind, prefix, name: utf8Text(bytesOfKey(prefix.replace(marker, "").slice(0, -1) as KeyString)) });
+    from = prefix === "" ? (`${key}\0` as KeyString) : endOfPrefix(prefix);
+  }
+  return folders;
+}
+
+export function countsOf(browser: StoreBrowser, folder: KeyString, nowMs: number): JobCounts {
+  const countIn = (name: string, from = ""): number =>
+    browser.countNow(`${folder}${name}/${from}` as KeyString, endOfPrefix(`${folder}${name}/` as KeyString));
+  const delayed = countIn("ready", String(Math.floor(nowMs) + 1).padStart(TIME_DIGITS, "0"));
+  return { waiting: countIn("ready") - delayed, delayed, active: countIn("active"), dead: countIn("dead"), workers: countIn("workers") };
+}
+
+async function describe(browser: StoreBrowser, folder: Folder, nowMs: number): Promise<JobFolder> {
+  const key = (name: string): KeyString => (folder.prefix + name) as KeyString;
+  const revisionOf = (name: string): number => browser.find(key(name))?.main ?? 0;
+  const ready = key("ready/");
+  const first = await browser.keyAt(ready, endOfPrefix(ready), 0);
+  const { dropped, next } = Object(await jsonAt(browser, key("state"))) as Record<string, unknown>;
+  return {
+    ...folder,
+    ...countsOf(browser, folder.prefix, nowMs),
+    oldestMs: Math.max(0, nowMs - (Number(first?.slice(ready.length, ready.length + TIME_DIGITS)) || nowMs)),
+    failures: numberOr(0, await jsonAt(browser, key("failures"))),
+    missedRuns: numberOr(0, dropped),
+    overdueMs: Math.max(0, nowMs - numberOr(nowMs, next)),
+    isFailing: revisionOf("last-failure") > revisionOf("last-success"),
+  };
+}
+
+/** Any client can write these keys, so nothing is assumed of their values. */
+async function jsonAt(browser: StoreBrowser, key: KeyString): Promise<unknown> {
+  const change = browser.find(key);
+  if (change === undefined) return undefined;
+  let text = "";
+  await browser.pairs([change], (pair) => {
+    if (pair !== undefined) text = utf8Text(pair.valueBytes.subarray(0, RECORD_BYTES_MAX));
+  });
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function numberOr(otherwise: number, value: unknown): number {
+  return typeof value === "number" ? value : otherwise;
+}

@@ -1,0 +1,61 @@
+/** How recovery (src/add-ons/recovery) attaches to a replica's join protocol. */
+import type { ServerConfig, ServerDependencies } from "../../server/config/config.ts";
+import type { ClusterManager, PendingRecovery } from "../../server/member/add-ons.contract.ts";
+import type { ServingMember } from "../../server/wiring/add-ons.ts";
+import type { JoinClient } from "./join-client.ts";
+import type { ReplicaConfig, Responses } from "./protocol.ts";
+import type { ReplicaFile } from "./replica-record.ts";
+
+/** A replica whose directory is locked. */
+export interface ReplicaSite {
+  readonly config: ServerConfig;
+  readonly deps: ServerDependencies;
+  readonly replica: ReplicaConfig;
+  readonly client: JoinClient;
+  readonly file: ReplicaFile;
+}
+
+/** One for each server instance. */
+export interface Recovery {
+  /** The field `recovery` of this replica's requests and responses. */
+  status(): unknown;
+  /** Receives that field of a request. */
+  onRequest(status: unknown): void;
+  /** Returns the responses without those from clusters that are known to be replaced. */
+  onResponses(responses: Responses): Responses;
+  /** The ID of a responding cluster that has replaced these. */
+  successorIn(responses: Responses, clusterIds: readonly string[]): string | undefined;
+  /** Called after each round of a replica without data, with the clusters that it has seen. */
+  withoutData(clusterIds: readonly string[]): Promise<Verdict>;
+  /** The generation that this replica has won but not founded yet. */
+  pending(): PendingRecovery | undefined;
+  attach(member: ServingMember, view: MemberView): MemberRecovery;
+  /** Resolves when it no longer uses the directory. */
+  close(): Promise<void>;
+}
+
+export type Verdict =
+  /** No cluster record applies, so the replicas may found a cluster by pledges. */
+  | { readonly outcome: "no-record" }
+  | { readonly outcome: "wait"; readonly reason?: string | undefined }
+  /** See {@link Recovery.pending}. */
+  | { readonly outcome: "recover" };
+
+export interface MemberView {
+  readonly hasLeader: boolean;
+  readonly isClosing: boolean;
+}
+
+export interface MemberRecovery extends Required<Pick<ClusterManager, "start" | "whyFenced" | "recoveryState">> {
+  readonly isSuperseded: boolean;
+  /** Why it is fenced, or what a lost quorum needs. It may name the bucket. */
+  readonly advice: string | undefined;
+  /** Other addresses at which a successor may run. */
+  readonly leads: readonly string[];
+  /** The field `lease` of its response to a probe. */
+  leaseReport(): unknown;
+  /** The leader has let it close. `isSaved` is defined if it is the last replica. */
+  onConsent(isSaved: boolean | undefined): Promise<void>;
+  /** It closes without a leader, and has failed to upload some changes. */
+  onUnsavedClose(): Promise<void>;
+}

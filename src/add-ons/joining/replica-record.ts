@@ -1,0 +1,102 @@
+/** The file `replica` in the data directory: all that a replica remembers apart from its data. */
+import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { hexId } from "../../base/ids.ts";
+import type { ServerConfig, ServerDependencies } from "../../server/config/config.ts";
+import { readIdentity } from "../../server/directory/identity-file.ts";
+import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../storage/wal/index.ts";
+import type { Pledge } from "./protocol.ts";
+
+export interface ReplicaRecord {
+  /** Random. It identifies the data directory to the other founders. */
+  readonly id: string;
+  /** The first cluster that the replica saw, or all that it saw first. With one, it never founds. */
+  readonly clusters: readonly string[];
+  readonly pledge?: Pledge | undefined;
+  /** The token of the cluster that it founds, from that decision until the cluster serves. */
+  readonly founding?: string | undefined;
+  /** Belongs to src/add-ons/recovery, and ends when the replica serves. Release 0.4.0 ignores it. */
+  readonly recovery?: object | undefined;
+}
+
+/** Stands for a cluster whose id is lost. The replica joins the next one of its service. */
+export const SOME_CLUSTER = "unknown";
+
+const FILE = "replica";
+/** Releases up to 8cbfb4d1 have these two instead. */
+const FOUNDING_FILE = "founding";
+const REMOVED_DIRECTORY = "removed";
+
+interface Place {
+  readonly config: Pick<ServerConfig, "dataDirectory" | "initialClusterToken">;
+  readonly deps: Pick<ServerDependencies, "disk" | "random" | "logger">;
+}
+
+/** The record of one server instance, with one write at a time. */
+export class ReplicaFile {
+  /** As it is on disk. */
+  record: ReplicaRecord;
+  readonly #place: Place;
+  #writing: Promise<unknown> = Promise.resolve();
+
+  /** The directory must be locked. */
+  static async open(place: Place): Promise<ReplicaFile> {
+    return new ReplicaFile(place, await readRecord(place));
+  }
+
+  private constructor(place: Place, record: ReplicaRecord) {
+    this.#place = place;
+    this.record = record;
+  }
+
+  /** Durable when it resolves. */
+  update(change: (record: ReplicaRecord) => ReplicaRecord): Promise<void> {
+    const written = this.#writing.then(async () => {
+      const record = change(this.record);
+      if (JSON.stringify(record) === JSON.stringify(this.record)) return;
+      await writeRecord(this.#place, record);
+      this.record = record;
+    });
+    this.#writing = Promise.allSettled([written]);
+    return written;
+  }
+
+  /** Resolves when nothing is being written. */
+  async settled(): Promise<void> {
+    await this.#writing;
+  }
+}
+
+async function readRecord(place: Place): Promise<ReplicaRecord> {
+  const { config, deps } = place;
+  const id = deps.random.bits64().toString(16);
+  try {
+    const bytes = await readSnapshotFile(deps.disk, config.dataDirectory, FILE);
+    return bytes === undefined ? await fromEarlierRelease(place, id) : (JSON.parse(utf8Text(bytes)) as ReplicaRecord);
+  } catch (error) {
+    if (!(error instanceof WalCorruptError || error instanceof SyntaxError)) throw error;
+    deps.logger.warn({ directory: config.dataDirectory, name: FILE }, "the replica's record is damaged; it will not found a cluster");
+    return { id, clusters: [SOME_CLUSTER] };
+  }
+}
+
+async function writeRecord({ config, deps }: Place, record: ReplicaRecord): Promise<void> {
+  await writeSnapshotFile(deps.disk, config.dataDirectory, FILE, utf8Bytes(JSON.stringify(record)));
+  await deps.disk.remove(`${config.dataDirectory}/${FOUNDING_FILE}`);
+}
+
+async function fromEarlierRelease({ config, deps: { disk, logger } }: Place, id: string): Promise<ReplicaRecord> {
+  const removed = `${config.dataDirectory}/${REMOVED_DIRECTORY}`;
+  if (await disk.exists(removed)) {
+    const identity = await readIdentity(disk, removed, logger);
+    return { id, clusters: [identity === undefined ? SOME_CLUSTER : hexId(identity.clusterId)] };
+  }
+  const founding = `${config.dataDirectory}/${FOUNDING_FILE}`;
+  if (!(await disk.exists(founding))) return { id, clusters: [] };
+  const file = await disk.open(founding);
+  try {
+    // 5de6f9a left the file empty and used the configured token.
+    return { id, clusters: [], founding: utf8Text(await file.read(0, await file.sizeBytes())) || config.initialClusterToken };
+  } finally {
+    await file.close();
+  }
+}

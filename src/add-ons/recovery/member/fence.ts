@@ -1,0 +1,121 @@
+/**
+ * Decides whether a member may serve, and runs its heartbeat.
+ *
+ * Invariant: a superseded member never serves. With failover, any other one serves only within its
+ * lease. Without failover it also serves after it has tried the bucket and its peers in vain, since
+ * its start and since its last long pause.
+ */
+import { pause, settlesWithin } from "../../../base/async/waiting.ts";
+import type { MemberView } from "../../joining/recovery.contract.ts";
+import { NEW_MEMBER } from "../../../server/directory/heal-marker.ts";
+import type { ServingMember } from "../../../server/wiring/add-ons.ts";
+import { type RecoveryContext, readRecord } from "../replica/context.ts";
+import { RECORD_TIMEOUT_MS } from "../replica/record-store.ts";
+import { takeSurvey } from "../replica/survey.ts";
+import { CONFLICT, Heartbeat } from "./heartbeat.ts";
+import { Stopwatch } from "./lease.ts";
+
+// Clients and probes get these texts, and `doctor` recognizes them.
+const SUPERSEDED = "holdfast: a recovery replaced this member's cluster; it joins the new one";
+const NO_LEASE = "holdfast: the cluster is paused, because it has no lease on the cluster record";
+export const CHECKING = "holdfast: this member is checking whether a recovery replaced its cluster";
+
+/** No lease can end unnoticed in a shorter pause. */
+const PAUSE_MS = 7000;
+/** Without a record, a start waits only for the peers that respond immediately. */
+const QUICK_SURVEY_MS = 250;
+/** If the bucket was down before a pause, the check ends well within a client's default timeout. */
+const RECHECK_MS = 1500;
+const TICKS_PER_INTERVAL = 10;
+const TICK_MS_MAX = 500;
+const STARTING_TICK_MS = 25;
+/** After a failure, each member asks all others, so a larger cluster retries less often. */
+const RETRY_MS_PER_MEMBER = 100;
+
+export class Fence {
+  readonly heartbeat: Heartbeat | undefined;
+  readonly #context: RecoveryContext;
+  readonly #member: ServingMember;
+  readonly #view: MemberView;
+  #sinceTick: Stopwatch;
+  #surveys = 0;
+  /** A request has named a successor, which no response has confirmed yet. */
+  #isSuspected = false;
+  /** Replaced whenever earlier attempts stop counting. */
+  #attempts = { haveFailed: false };
+
+  constructor(context: RecoveryContext, member: ServingMember, view: MemberView) {
+    this.#context = context;
+    this.#member = member;
+    this.#view = view;
+    this.#sinceTick = new Stopwatch(member);
+    this.heartbeat = context.record && new Heartbeat(context, context.record, member);
+  }
+
+  get whyClosed(): string | undefined {
+    const { heartbeat } = this;
+    if (this.#context.local.successor !== undefined) return SUPERSEDED;
+    if (this.#isSuspected) return CHECKING;
+    if (heartbeat === undefined || heartbeat.isUnsupported) return this.#surveys > 0 ? CHECKING : undefined;
+    if (heartbeat.lease.isValid) return undefined;
+    if (heartbeat.enforces) return NO_LEASE;
+    if (this.#sinceTick.elapsedMs > PAUSE_MS) this.tick();
+    // As in etcd, a member without a leader serves serializable reads.
+    return this.#surveys > 0 || (this.#view.hasLeader && !this.#attempts.haveFailed) ? CHECKING : undefined;
+  }
+
+  /** To be called about once a second. */
+  tick(): void {
+    const wasPaused = this.#sinceTick.elapsedMs > PAUSE_MS;
+    this.#sinceTick = new Stopwatch(this.#member);
+    if (!wasPaused || this.heartbeat === undefined || this.heartbeat.lease.isValid) return;
+    const { record } = this.#context;
+    if (this.#attempts.haveFailed && record !== undefined) void this.#survey(RECHECK_MS, readRecord(this.#context, record));
+    else {
+      this.#attempts = { haveFailed: false };
+      void this.#survey(RECORD_TIMEOUT_MS);
+    }
+  }
+
+  /** Any process can send a request, so the member confirms it at the addresses that it knows. */
+  async onSuspicion(): Promise<void> {
+    if (this.#isSuspected) return;
+    this.#isSuspected = true;
+    await this.#survey(RECORD_TIMEOUT_MS);
+    this.#isSuspected = false;
+  }
+
+  /** Runs until `signal` is aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { heartbeat } = this;
+    const { booted, deps, publisher, quarantine } = this.#member;
+    if (booted.healing !== NEW_MEMBER && !booted.fresh) void this.#survey(heartbeat === undefined ? QUICK_SURVEY_MS : RECORD_TIMEOUT_MS);
+    while (heartbeat !== undefined && !heartbeat.isUnsupported) {
+      let pauseMs = Math.min(TICK_MS_MAX, heartbeat.intervalMs / TICKS_PER_INTERVAL);
+      if (!this.#view.hasLeader) {
+        // Another replica may claim the record just as the quorum returns.
+        if (this.#context.record?.store.problem === undefined) this.#attempts = { haveFailed: false };
+      } else if (publisher.published && quarantine.healer === undefined && heartbeat.isDue) {
+        await this.#renew(heartbeat);
+        if (heartbeat.problem !== undefined) pauseMs += RETRY_MS_PER_MEMBER * this.#member.state.membership.size;
+      }
+      await pause(deps.clock, publisher.published ? pauseMs : STARTING_TICK_MS, signal);
+    }
+  }
+
+  async #renew(heartbeat: Heartbeat): Promise<void> {
+    const attempts = this.#attempts;
+    await this.#context.local.readRow();
+    const renewing = heartbeat.renew();
+    if (!(await settlesWithin(this.#member.deps.clock, RECORD_TIMEOUT_MS, renewing))) attempts.haveFailed = true;
+    await renewing;
+    // After a conflict, the next read may show a successor.
+    if (heartbeat.problem !== CONFLICT) attempts.haveFailed = heartbeat.problem !== undefined;
+  }
+
+  async #survey(withinMs: number, reading?: Promise<unknown>): Promise<void> {
+    this.#surveys += 1;
+    await settlesWithin(this.#member.deps.clock, withinMs, Promise.allSettled([takeSurvey(this.#context), reading]));
+    this.#surveys -= 1;
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * Whether replicas without a quorum may found the next generation, and from which data. These are
+ * pure functions. The compare-and-swap on the record then lets at most one replica do it.
+ *
+ * Invariants (docs/internals/adr/0019-generations.md):
+ * - Only a record that has not changed for its whole lease is replaced.
+ * - A responding quorum vetoes a recovery, whatever the record says.
+ * - While data of the current generation survives, only failover or an operator recovers.
+ * - The source is the newest state, by generation and then by log position.
+ */
+import type { LogIndex, Term } from "../../../base/ids.ts";
+import { type Generation, isSameCluster, latestOf, rankIn } from "./generation.ts";
+import type { ClusterRecord } from "./record.ts";
+import type { ReplicaData, ReplicaStatus } from "./status.ts";
+
+/** One round of responses. */
+export interface Survey {
+  /** The replicas of this service that have responded, this one included. */
+  readonly replicas: readonly ReplicaStatus[];
+  /** Describes a process that responds and may have data, but has sent no status. */
+  readonly doubt: string | undefined;
+  /** The configured addresses that have not responded. */
+  readonly silent: readonly string[];
+}
+
+export interface RecoveryPolicy {
+  readonly failover: boolean;
+  readonly bootstrap: boolean;
+  /** The replicas of a first deployment. */
+  readonly expect: number;
+  readonly volumeTimeoutMs: number;
+  /** The recovery command for this replica. */
+  readonly command: string;
+}
+
+export interface Survivor extends ReplicaStatus {
+  readonly generation: Generation;
+  readonly data: ReplicaData;
+}
+
+/** The newest restorable point of the backup. */
+export interface BackupPoint {
+  readonly cluster: string;
+  /** Undefined if the uploader's log no longer had the entry. */
+  readonly term: Term | undefined;
+  readonly index: LogIndex;
+}
+
+/** How long a restore waits for replicas that are expected, but do not respond. */
+export const ABSENT_MS = 30_000;
+
+/** The replicas know better than a record that was rolled back. */
+export function currentGeneration(recorded: Generation, { replicas }: Survey): Generation {
+  const known = replicas.flatMap(({ generation, successor }) => [generation, successor]);
+  return latestOf(recorded, known);
+}
+
+/** The replicas with data of `current` or of a generation that it replaces, newest first. */
+export function survivorsOf(current: Generation, { replicas }: Survey): Survivor[] {
+  const rank = ({ generation }: Survivor): number => rankIn(current, generation.cluster);
+  return replicas
+    .filter((one): one is Survivor => one.data !== undefined && rank(one as Survivor) >= 0)
+    .sort((a, b) => rank(b) - rank(a) || b.data.term - a.data.term || b.data.index - a.data.index || byPreference(a, b));
+}
+
+/** The veto, which binds operators too. */
+export function whyAlive({ replicas }: Survey): string | undefined {
+  const alive = replicas.find(({ hasLeader, isFounding }) => hasLeader || isFounding);
+  if (alive === undefined) return undefined;
+  return alive.isFounding ? `${alive.name} is recovering the cluster` : `the cluster has a quorum, which ${alive.name} is part of`;
+}
+
+/** Why no automatic recovery may begin. This replica has seen the same `record` for `staleMs`. */
+export function whyNotRecover(record: ClusterRecord, staleMs: number, survey: Survey, policy: RecoveryPolicy): string | undefined {
+  const veto = whyAlive(survey) ?? survey.doubt;
+  if (veto !== undefined) return veto;
+  const current = currentGeneration(record.generation, survey);
+  const all = survivorsOf(current, survey);
+  const stranger = survey.replicas.find((one) => one.data !== undefined && !all.includes(one as Survivor));
+  if (stranger !== undefined) return `${stranger.name} has data of a cluster that the cluster record does not know; see ${policy.command}`;
+  const survivors = all.filter(({ generation }) => isSameCluster(generation.cluster, current.cluster));
+  if (areQuorum(survivors)) return "a quorum of the voters responds, and has not elected a leader yet";
+  const failsOver = policy.failover && record.failover && survivors[0]?.data.hasEarlierRelease !== true;
+  if (survivors.length > 0 && !failsOver) return `${policy.failover ? "failover is not active; " : ""}${quorumLossAdvice(policy)}`;
+  if (staleMs < record.leaseMs) return `generation ${current.number} may still run; a recovery begins when its heartbeat has stopped`;
+  if (mayLackLastWrites(record, all) && staleMs < policy.volumeTimeoutMs) {
+    const wait = `a recovery waits ${Math.round(policy.volumeTimeoutMs / 1000)} s for its volume`;
+    return `the replica that closed last may have the only copy of some writes, so ${wait}; ${quorumLossAdvice(policy)}`;
+  }
+  return failsOver && all.length > 0 ? undefined : whyNotRestore(record, staleMs, survey, policy);
+}
+
+export function quorumLossAdvice({ command }: Pick<RecoveryPolicy, "command">): string {
+  return `if the missing replicas are gone for good, run: ${command}`;
+}
+
+function areQuorum(survivors: readonly Survivor[]): boolean {
+  const voters = survivors[0]?.data.voters ?? [];
+  return 2 * voters.filter((id) => survivors.some(({ data }) => data.voter === id)).length > voters.length;
+}
+
+/**
+ * If the bucket was down at a full stop, only the replicas that closed earlier know of that stop.
+ */
+function mayLackLastWrites({ stop, term, index }: ClusterRecord, survivors: readonly Survivor[]): boolean {
+  // An `unsaved` stop may be that of a leader that was cut off, while the majority served on.
+  if (survivors[0]?.data.closedEarly === true) return stop !== "saved";
+  return stop === "unsaved" && !survivors.some(({ data }) => data.index >= index && data.term >= term);
+}
+
+/**
+ * A few new replicas that are cut off must not replace a cluster whose credentials have expired.
+ */
+function whyNotRestore(record: ClusterRecord, staleMs: number, { replicas, silent }: Survey, policy: RecoveryPolicy): string | undefined {
+  if (!policy.bootstrap) return `no member of a cluster responds, and bootstrap is disabled; ${quorumLossAdvice(policy)}`;
+  const needed = Math.floor(Math.min(policy.expect, record.size) / 2) + 1;
+  if (replicas.length < needed) return `a restore needs ${needed} replicas, and ${replicas.length} respond; ${quorumLossAdvice(policy)}`;
+  if (staleMs >= ABSENT_MS || (silent.length === 0 && replicas.length >= policy.expect)) return undefined;
+  return `a restore waits up to ${ABSENT_MS / 1000} s for ${silent.join(", ") || "more replicas"}`;
+}
+
+/** The survivor with the newest state. Undefined if there is none, or the backup is newer. */
+export function newestSurvivor(current: Generation, survey: Survey, backup: BackupPoint | undefined): Survivor | undefined {
+  const [newest] = survivorsOf(current, survey);
+  if (newest === undefined || backup === undefined) return newest;
+  const lead = rankIn(current, newest.generation.cluster) - rankIn(current, backup.cluster);
+  // The backup's point is committed. A log that is longer but has an earlier term lacks it.
+  const { index, term, commit } = newest.data;
+  const hasPoint = backup.term === undefined ? commit >= backup.index : index >= backup.index && term >= backup.term;
+  return lead > 0 || (lead === 0 && hasPoint) ? newest : undefined;
+}
+
+/** The replica that downloads the backup. Several would only waste work. */
+export function restorerIn({ replicas }: Survey): ReplicaStatus | undefined {
+  return replicas.toSorted(byPreference)[0];
+}
+
+function byPreference(a: ReplicaStatus, b: ReplicaStatus): number {
+  return Number(b.canRestore) - Number(a.canRestore) || (a.instance < b.instance ? -1 : 1);
+}

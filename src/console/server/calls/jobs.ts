@@ -1,0 +1,83 @@
+/**
+ * The `jobs` call: the schedules and work queues of our client's recipes.
+ * `src/client/concurrency/jobs/layout.ts` describes their keys.
+ */
+
+import type { KeyString } from "../../../base/bytes/bytes.ts";
+import type { JobsResponse, JobsRow } from "../../ui/contract.ts";
+import { countsOf } from "../../../add-ons/jobs/index.ts";
+import type { StoreBrowser } from "../../../mvcc/index.ts";
+import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";
+import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
+import { foldersBelow } from "./folders.ts";
+import { leasedKeys } from "./locks.ts";
+import { encoded, Fields, nextPage } from "./request.ts";
+
+const RECORD_BYTES = 16 * 1024;
+const NAMESPACES_MAX = 20;
+const SLASH = "/" as KeyString;
+/** A restricted user's queues are found among this many. */
+const SEARCHED_MAX = 10_000;
+
+export const jobs: ConsoleHandler = async (core, request, context) => {
+  const fields = new Fields(request);
+  const kind = fields.choice("kind", ["schedules", "queues"]);
+  const namespace = fields.bytes("prefix") ?? "";
+  const limit = fields.number("limit", { least: 1, most: 200, otherwise: 100 });
+  const page = fields.next();
+  fields.end();
+  const root = `${namespace}holdfast/${kind}/` as KeyString;
+  const reader = await Reader.of(core, context);
+  await core.member.access.requireUser(context);
+  return withReadView(core, context, undefined, async (browser, budget): Promise<JobsResponse> => {
+    const begin = page !== undefined && page.key > root ? page.key : root;
+    const { folders, next } = reader.mayReadPrefix(root)
+      ? await foldersBelow(browser, budget, root, SLASH, begin, limit)
+      : await ownFolders(browser, budget, reader, root, limit);
+    const rows: JobsRow[] = [];
+    for (const folder of folders) {
+      const name = encoded(folder.slice(root.length, -1) as KeyString);
+      rows.push({ name, ...countsOf(browser, folder, core.member.clock.wallMs()), ...(await recordsOf(browser, budget, folder)) });
+      await budget.maybeYield();
+    }
+    const namespaces = page === undefined ? await namespacesOf(core, budget, reader, kind) : [];
+    reader.confirm();
+    return {
+      revision: String(browser.revision),
+      rows,
+      namespaces,
+      ...(next === undefined ? {} : { next: nextPage(browser.revision, next) }),
+    };
+  });
+};
+
+/** Has no cursor, which would reveal another user's name. */
+async function ownFolders(
+  browser: StoreBrowser,
+  budget: CallBudget,
+  reader: Reader,
+  root: KeyString,
+  limit: number,
+): ReturnType<typeof foldersBelow> {
+  const { folders } = await foldersBelow(browser, budget, root, SLASH, root, SEARCHED_MAX);
+  return { folders: folders.filter((folder) => reader.mayReadPrefix(folder)).slice(0, limit), next: undefined };
+}
+
+async function recordsOf(browser: StoreBrowser, budget: CallBudget, folder: KeyString): Promise<Partial<JobsRow>> {
+  const read = async (name: string): Promise<string | undefined> => {
+    const change = browser.find(`${folder}${name}` as KeyString);
+    return change && (await rowsOf(browser, budget, [change], RECORD_BYTES))[0]?.value;
+  };
+  return { state: await read("state"), lastSuccess: await read("last-success"), lastFailure: await read("last-failure") };
+}
+
+/** A worker's key has a lease, so the workers can be found without a scan of the store. */
+async function namespacesOf({ member }: ConsoleCore, budget: CallBudget, reader: Reader, kind: string): Promise<string[]> {
+  const marker = `holdfast/${kind}/`;
+  const found = new Set<KeyString>();
+  await budget.each(leasedKeys(member.state.lessor), ([key]) => {
+    const at = key.includes("/workers/") ? key.lastIndexOf(marker) : -1;
+    if (at >= 0 && found.size < NAMESPACES_MAX && reader.mayRead(key)) found.add(key.slice(0, at) as KeyString);
+  });
+  return [...found].sort().map(encoded);
+}

@@ -1,0 +1,20 @@
+/** The `queue` call: a queue's counts, and one page of its jobs in one state. */
+import type { KeyString } from "../../../../base/bytes/bytes.ts";
+import { JOB_STATES, type QueueResponse } from "../../../ui/contract.ts";
+import { countsOf } from "../../../../add-ons/jobs/index.ts";
+import type { ConsoleHandler } from "../console-core.ts";
+import { Fields } from "../request.ts";
+import { layoutIn, withQueue } from "./queue-view.ts";
+
+export const queue: ConsoleHandler = async (core, request, context): Promise<QueueResponse> => {
+  const fields = new Fields(request);
+  const layout = layoutIn(fields);
+  const state = fields.choice("state", JOB_STATES);
+  const rank = fields.number("rank", { least: 0, most: Number.MAX_SAFE_INTEGER, otherwise: 0 });
+  const limit = fields.number("limit", { least: 0, most: 50, otherwise: 20 });
+  fields.end();
+  return withQueue(core, context, layout, async (view) => ({
+    counts: countsOf(view.browser, layout.prefix as KeyString, view.nowMs),
+    jobs: await view.rows(await view.keys(view.rangeOf(state), rank, limit)),
+  }));
+};

@@ -1,0 +1,101 @@
+/** The `search` call: finds keys by a substring of the key or value. */
+import { type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../../base/bytes/range-end.ts";
+import type { SearchResponse } from "../../ui/contract.ts";
+import type { StoreBrowser } from "../../../mvcc/index.ts";
+import { notBefore } from "./browse.ts";
+import { type CallBudget, withReadView } from "./call-budget.ts";
+import { type ConsoleHandler, Reader } from "./console-core.ts";
+import { encoded, Fields, nextPage, wrongRequest } from "./request.ts";
+
+/** Values per batch, and bytes per call. Values are read from the disk, which writes also need. */
+const VALUES = 64;
+const VALUE_BYTES_MAX = 8 * 1024 * 1024;
+
+/**
+ * Like `indexOf`: the position of the next match at or after `from`, or negative if there is none.
+ */
+type Find = (text: string, from: number) => number;
+
+interface Found {
+  readonly keys: readonly KeyString[];
+  /** The key to continue from; undefined if the scan is complete. */
+  readonly next: KeyString | undefined;
+}
+
+export const search: ConsoleHandler = async (core, request, context) => {
+  const fields = new Fields(request);
+  const text = fields.bytes("text") ?? ("" as KeyString);
+  const prefix = fields.bytes("prefix") ?? ("" as KeyString);
+  const ignoreCase = fields.flag("ignoreCase", false);
+  const inValues = fields.flag("inValues", false);
+  const revision = fields.revision("revision");
+  const limit = fields.number("limit", { least: 1, most: 1000, otherwise: 100 });
+  const page = fields.next();
+  fields.end();
+  if (text.length < 1 || text.length > 1024) throw wrongRequest('"text" must be 1 to 1024 bytes');
+  const to = endOfPrefix(prefix);
+  const reader = await Reader.of(core, context);
+  reader.require(prefix, to);
+  const find = ignoreCase ? anyCase(text) : exactly(text);
+  return withReadView(core, context, page?.revision ?? revision, async (browser, budget): Promise<SearchResponse> => {
+    // Count first: counting gets slower as more changes follow the read revision.
+    const count = await browser.count(prefix, to);
+    const begin = notBefore(prefix, page?.key);
+    const { keys: found, next } = inValues
+      ? await searchValues(browser, budget, begin, to, find, limit)
+      : await browser.search(begin, to, { find, length: text.length }, limit, budget.isExhausted);
+    const looked = next === undefined ? count : Math.min(count, browser.countNow(prefix, next));
+    reader.confirm();
+    return {
+      revision: String(browser.revision),
+      keys: found.map(encoded),
+      looked,
+      count,
+      ...(next === undefined ? {} : { next: nextPage(browser.revision, next) }),
+    };
+  });
+};
+
+async function searchValues(
+  browser: StoreBrowser,
+  budget: CallBudget,
+  from: KeyString,
+  to: KeyString,
+  find: Find,
+  max: number,
+): Promise<Found> {
+  const keys: KeyString[] = [];
+  let next: KeyString | undefined = from;
+  let bytes = 0;
+  do {
+    const changes = await browser.keys(next, to, VALUES);
+    let stopped: KeyString | undefined;
+    await browser.pairs(changes, (pair, at) => {
+      const { key } = changes[at] as (typeof changes)[0];
+      if (keys.length === max) stopped ??= key;
+      else if (pair !== undefined && find(keyStringOf(pair.valueBytes), 0) >= 0) keys.push(key);
+      bytes += pair?.valueBytes.length ?? 0;
+    });
+    const last = changes.at(-1)?.key;
+    next = stopped ?? (last === undefined || changes.length < VALUES ? undefined : (`${last}\0` as KeyString));
+  } while (next !== undefined && keys.length < max && bytes < VALUE_BYTES_MAX && !budget.isExhausted());
+  return { keys, next };
+}
+
+function exactly(part: KeyString): Find {
+  return (text, from) => text.indexOf(part, from);
+}
+
+/** Ignores the case of ASCII letters only, since the encoding of other bytes is unknown. */
+function anyCase(text: KeyString): Find {
+  if (!/[a-z]/i.test(text)) return exactly(text);
+  const patterns = Array.from(text, (char) =>
+    /[a-z]/i.test(char) ? `[${char.toLowerCase()}${char.toUpperCase()}]` : `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`,
+  );
+  const expression = new RegExp(patterns.join(""), "g");
+  return (bytes, from) => {
+    expression.lastIndex = from;
+    return expression.test(bytes) ? expression.lastIndex - text.length : -1;
+  };
+}

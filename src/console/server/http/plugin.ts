@@ -1,0 +1,16 @@
+import type { HttpPluginFactory } from "../../../transports/http/plugin.ts";
+import { ConsoleGate, type ConsoleOptions } from "./gate.ts";
+import { consoleRoutes } from "./routes.ts";
+
+/** Serves the console on the client port. */
+export function consolePlugin(options: ConsoleOptions): HttpPluginFactory {
+  return (host) => {
+    const gate = new ConsoleGate({ ...host, ...options });
+    return {
+      routes: (app) => consoleRoutes(app, gate),
+      upgrade: (request, attach) => gate.upgrade(request, attach),
+      closeSockets: () => gate.closeSockets(),
+      close: () => host.gateway.close(),
+    };
+  };
+}

@@ -1,0 +1,762 @@
+/**
+ * The protocol between the console page and the member, under `/console/`. This file holds only
+ * types and constants, and only those two sides import it.
+ *
+ * **Calls.** A call is `POST console/api/NAME` with a JSON object as its body, `Content-Type:
+ * application/json`, {@link CONSOLE_HEADER} and, with authentication, `Authorization: TOKEN` as for
+ * `/v3/`. Success is status 200 with the response. Every failure has an {@link ErrorResponse} body,
+ * even if the member rejects the request before routing it. A page with an open WebSocket makes the
+ * same calls over the socket ({@link SocketCall}).
+ *
+ * **Encoding.** As in `/v3/`, revisions, lease and member IDs, and Raft terms and indexes are
+ * decimal strings ({@link Int64}), and keys and values are base64 ({@link Bytes}). Counts, byte
+ * sizes and times are numbers. Absent request fields take their defaults. Unknown fields are
+ * rejected.
+ *
+ * **Revisions.** Every response includes the `revision` that it was read at. A request with
+ * `revision` reads at that revision. Without it, the request is a serializable read of this
+ * member's current state. For consistent numbers, pass the first response's revision to later
+ * requests.
+ *
+ * **Pagination.** `next` is present if there are more results. To continue, repeat the request with
+ * `from` set to `next`. The cursor is opaque and valid only at the same revision. A call also stops
+ * after a fraction of a second of work, so a page can be short or empty and still have `next`.
+ *
+ * **Static files.** The build writes `index.html` and `assets/` to `dist/console`. Asset names
+ * contain a hash because browsers cache them indefinitely. Each file may have precompressed
+ * variants (`x.js.br` and `x.js.gz` for `x.js`). Nothing else in that folder is served.
+ */
+import type { AutoCompaction, Diagnosis } from "../../api/diagnostics.contract.ts";
+
+/** A 64-bit integer in decimal. */
+export type Int64 = string;
+/** Base64-encoded bytes; "" if empty. */
+export type Bytes = string;
+/** Milliseconds since the Unix epoch, by this member's clock. */
+export type Time = number;
+/** An opaque pagination cursor. */
+export type Next = string;
+
+/** Relative to the page, which is served at `…/console/`. */
+export const API_PATH = "api/";
+/**
+ * `…/console/api/call/kv/range` mirrors `/v3/kv/range`, and so on for every route. Requests,
+ * responses and streams are the same, but here a client certificate also identifies the user.
+ */
+export const CALL_PATH = "api/call/";
+/** `…/console/api/live?ticket=TICKET`: a WebSocket, see {@link SocketRequest}. */
+export const LIVE_PATH = "api/live";
+/** The maximum number of pending calls per socket. Exceeding it closes the socket. */
+export const SOCKET_CALLS_MAX = 16;
+/** Every call sends this header with the value "1". Pages of other origins cannot send it. */
+export const CONSOLE_HEADER = "x-holdfast-console";
+/** The page sends its token here, because a login in front of the console may use `Authorization`. */
+export const TOKEN_HEADER = "grpc-metadata-token";
+/**
+ * The newest revision that the page has seen. With this header, the member may return a recently
+ * cached response that is not older. Without it, the response is always fresh.
+ */
+export const SEEN_HEADER = "x-holdfast-seen";
+
+/** The body of every failed call. `message` is the server's text and is meant for display. */
+export interface ErrorResponse {
+  /**
+   * The gRPC status code, for example 3 invalid argument, 5 not found, 7 permission denied, 8
+   * overloaded (retry), 11 compacted or future revision, 14 no leader or not serving, 16
+   * unauthenticated.
+   */
+  readonly code: number;
+  readonly message: string;
+  /**
+   * A machine-readable reason such as "compacted", "permission-denied", "console-read-only" or
+   * "console-busy". Absent under `call/`, as in `/v3/`.
+   */
+  readonly reason?: string;
+}
+
+/** Maps each call name to its request and response types. */
+export interface ConsoleCalls {
+  about: [AboutRequest, AboutResponse];
+  tree: [TreeRequest, TreeResponse];
+  keys: [KeysRequest, KeysResponse];
+  search: [SearchRequest, SearchResponse];
+  history: [HistoryRequest, HistoryResponse];
+  deleted: [DeletedRequest, DeletedResponse];
+  changes: [ChangesRequest, ChangesResponse];
+  activity: [ActivityRequest, ActivityResponse];
+  locks: [LocksRequest, LocksResponse];
+  leases: [LeasesRequest, LeasesResponse];
+  jobs: [JobsRequest, JobsResponse];
+  queue: [QueueRequest, QueueResponse];
+  job: [JobRequest, JobResponse];
+  deadJobs: [DeadJobsRequest, DeadJobsResponse];
+  jobTxn: [JobTxnRequest, JobTxnResponse];
+  retryAllTxn: [RetryAllTxnRequest, JobTxnResponse];
+  members: [MembersRequest, MembersResponse];
+  series: [SeriesRequest, SeriesResponse];
+  times: [TimesRequest, TimesResponse];
+  storage: [StorageRequest, StorageResponse];
+  access: [AccessRequest, AccessResponse];
+  ticket: [TicketRequest, TicketResponse];
+  writes: [WritesRequest, WritesResponse];
+}
+
+export type ConsoleCall = keyof ConsoleCalls;
+
+interface AtRevision {
+  /** The revision that the response was read at. */
+  readonly revision: Int64;
+}
+
+interface Page extends AtRevision {
+  readonly next?: Next;
+}
+
+// -- Member information (needs no authentication) --
+
+export type AboutRequest = Record<string, never>;
+
+export interface AboutResponse extends AtRevision {
+  /** The etcd version that this member implements. The cluster version follows. */
+  readonly version: string;
+  readonly clusterVersion: string;
+  readonly clusterId: Int64;
+  readonly member: { readonly id: Int64; readonly name: string; readonly isLearner: boolean };
+  /** Absent while there is no leader. */
+  readonly leader?: { readonly id: Int64; readonly name: string };
+  /** The oldest readable revision; "-1" if the store was never compacted. */
+  readonly compactRevision: Int64;
+  /** The number of schedules whose last run failed. Absent if there are none. */
+  readonly failingSchedules?: number;
+  /** The member rejects writes from the console (`--console read-only`). */
+  readonly readOnly: boolean;
+  readonly auth: {
+    readonly enabled: boolean;
+    /**
+     * The caller, identified by token or certificate. Absent if the caller is not signed in or
+     * authentication is disabled.
+     */
+    readonly user?: string;
+    readonly by?: "token" | "certificate";
+    /** The caller has full access. Also true while authentication is disabled. */
+    readonly isRoot: boolean;
+  };
+  readonly alarms: readonly { readonly member: Int64; readonly alarm: "NOSPACE" | "CORRUPT" | "UNKNOWN" }[];
+  readonly limits: { readonly txnOps: number; readonly requestBytes: number };
+  /**
+   * Authentication is disabled and `--cors` is `*`. Any website open in a browser that can reach
+   * this port can then read and write through `/v3/`.
+   */
+  readonly openToPages: boolean;
+  /** The member's clock. */
+  readonly now: Time;
+}
+
+// -- Keys --
+
+export interface TreeRequest {
+  /** Default: all keys. */
+  readonly prefix?: Bytes;
+  /** Default "/". "" is rejected. */
+  readonly separator?: Bytes;
+  readonly revision?: Int64;
+  /** Folders per response: 1 to 1000, default 200. */
+  readonly limit?: number;
+  readonly from?: Next;
+}
+
+export interface TreeResponse extends Page {
+  /** The total number of keys with `prefix`, including a key equal to it. */
+  readonly count: number;
+  readonly folders: readonly Folder[];
+}
+
+/** The keys with `prefix`, which ends with the separator. */
+export interface Folder {
+  readonly prefix: Bytes;
+  readonly count: number;
+  /** `prefix` without its trailing separator is also a key. */
+  readonly isKey: boolean;
+}
+
+export interface KeysRequest {
+  /** Default: all keys. */
+  readonly prefix?: Bytes;
+  readonly revision?: Int64;
+  /** Start at this zero-based position among the keys with the prefix. Excludes `key`. */
+  readonly rank?: number;
+  /** Start at the first key greater than or equal to this one. Default: the first key. */
+  readonly key?: Bytes;
+  /** 1 to 1000, default 100. */
+  readonly limit?: number;
+  /** Bytes of each value to include: 0 to 4096, default 0. */
+  readonly valueBytes?: number;
+}
+
+/** There is no `next`: the next page starts at `rank + keys.length`. */
+export interface KeysResponse extends AtRevision {
+  /** The number of keys with `prefix`. */
+  readonly count: number;
+  /** The position of the first of `keys`, or the position it would have. */
+  readonly rank: number;
+  readonly keys: readonly KeyRow[];
+}
+
+/** A key's state at some revision. */
+export interface KeyRow {
+  readonly key: Bytes;
+  readonly createRevision: Int64;
+  readonly modRevision: Int64;
+  readonly version: Int64;
+  /** Absent if the key has no lease. */
+  readonly lease?: Int64;
+  /** The size of the whole value in bytes. */
+  readonly size: number;
+  /** The start of the value, if requested. Omitted once the response holds 1 MB of values. */
+  readonly value?: Bytes;
+}
+
+export interface SearchRequest {
+  /** The substring to find in keys, or in values with `inValues`; 1 to 1024 bytes. */
+  readonly text: Bytes;
+  /** Searching values reads from disk and is much slower. Default false. */
+  readonly inValues?: boolean;
+  readonly prefix?: Bytes;
+  /** Applies to ASCII letters only. Default false. */
+  readonly ignoreCase?: boolean;
+  readonly revision?: Int64;
+  /** Matches per response: 1 to 1000, default 100. */
+  readonly limit?: number;
+  readonly from?: Next;
+}
+
+/**
+ * Repeat the request with `next` until it is absent or there are enough matches. Searches from one
+ * client address run one at a time, so cancel those that are no longer needed.
+ */
+export interface SearchResponse extends Page {
+  readonly keys: readonly Bytes[];
+  /** The number of keys scanned so far, across all pages. `count` is the total under the prefix. */
+  readonly looked: number;
+  readonly count: number;
+}
+
+// -- History --
+
+export interface HistoryRequest {
+  readonly key: Bytes;
+  /** 1 to 1000, default 100. */
+  readonly limit?: number;
+  /**
+   * Bytes of each value to include: 0 to 65536, default 0. For a whole value, use `call/kv/range`
+   * at its revision.
+   */
+  readonly valueBytes?: number;
+  readonly from?: Next;
+}
+
+export interface HistoryResponse extends Page {
+  /** Newest first. Of the compacted history, only the version current at the compaction remains. */
+  readonly changes: readonly KeyChange[];
+  readonly compactRevision: Int64;
+}
+
+export type KeyChange = KeyPut | KeyDeletion;
+
+export interface KeyPut extends KeyRow {
+  readonly type: "put";
+  readonly time?: Time;
+}
+
+export interface KeyDeletion {
+  readonly type: "delete";
+  readonly key: Bytes;
+  readonly modRevision: Int64;
+  readonly time?: Time;
+}
+
+export interface DeletedRequest {
+  readonly prefix?: Bytes;
+  /** Keys per response: 1 to 1000, default 100. */
+  readonly limit?: number;
+  readonly valueBytes?: number;
+  /** False omits keys whose lease no longer exists. Default true. */
+  readonly leased?: boolean;
+  readonly from?: Next;
+}
+
+/** Keys that are currently deleted and whose last value is still readable, in key order. */
+export interface DeletedResponse extends Page {
+  readonly keys: readonly DeletedKey[];
+  readonly compactRevision: Int64;
+}
+
+export interface DeletedKey {
+  /** The revision of the deletion. */
+  readonly revision: Int64;
+  readonly time?: Time;
+  /** The key's last version. Read the whole value with `call/kv/range` at `revision - 1`. */
+  readonly last: KeyRow;
+  /** The key's lease no longer exists, which usually means that its end deleted the key. */
+  readonly leaseGone: boolean;
+}
+
+export interface ChangesRequest {
+  readonly prefix?: Bytes;
+  /** Selects changes in (`after`, `upTo`]. Default: all that have not been compacted. */
+  readonly upTo?: Int64;
+  readonly after?: Int64;
+  /**
+   * Changes per response: 1 to 1000, default 100. A revision is never split across pages, so a
+   * response may exceed the limit.
+   */
+  readonly limit?: number;
+  readonly valueBytes?: number;
+  /** Default true. False makes the call cheaper. */
+  readonly previousSizes?: boolean;
+  readonly from?: Next;
+}
+
+export interface ChangesResponse extends Page {
+  /** Newest first. Each group is one request or transaction. */
+  readonly groups: readonly ChangeGroup[];
+  readonly compactRevision: Int64;
+}
+
+export interface ChangeGroup {
+  readonly revision: Int64;
+  readonly time?: Time;
+  /** At most 1000 are listed. */
+  readonly changes: readonly (KeyChange & { readonly previousSize?: number })[];
+  readonly count: number;
+}
+
+export interface ActivityRequest {
+  readonly prefix?: Bytes;
+  /** Default: from the compaction revision to the current one. */
+  readonly after?: Int64;
+  readonly upTo?: Int64;
+  /** 1 to 1000, default 100. */
+  readonly bars?: number;
+}
+
+/** A histogram of changes by revision, drawn on the timeline slider. */
+export interface ActivityResponse extends AtRevision {
+  /** Bar `i` covers the revisions in (after + i * width, after + (i + 1) * width]. */
+  readonly after: Int64;
+  readonly width: number;
+  readonly bars: readonly number[];
+}
+
+export interface TimesRequest {
+  /** Up to 1000 revisions to map to times. */
+  readonly revisions?: readonly Int64[];
+  /** Up to 1000 times to map to the revision that was current at each. */
+  readonly times?: readonly Time[];
+}
+
+export interface TimesResponse extends AtRevision {
+  /** In request order, by this member's clock. Null if unknown. */
+  readonly times: readonly (Time | null)[];
+  readonly revisions: readonly (Int64 | null)[];
+  /** The oldest and newest revisions with a known time. Absent if there are none. */
+  readonly oldest?: { readonly revision: Int64; readonly time: Time };
+  readonly newest?: { readonly revision: Int64; readonly time: Time };
+}
+
+export type WritesRequest = Record<string, never>;
+
+/** Writes made through this member's console. Root sees all of them; other users see their own. */
+export interface WritesResponse {
+  /** Newest first, at most 200. */
+  readonly writes: readonly ConsoleWrite[];
+}
+
+export interface ConsoleWrite {
+  readonly time: Time;
+  /** The gRPC method name, such as "Put", "DeleteRange", "Txn" or "LeaseRevoke". */
+  readonly action: string;
+  /** Also false for a transaction whose comparisons failed. */
+  readonly succeeded: boolean;
+  /** The store's revision after the write. */
+  readonly revision?: Int64;
+  readonly user?: string;
+  readonly address: string;
+  /** At most 20. A range is represented by its start key. */
+  readonly keys: readonly Bytes[];
+  readonly count: number;
+}
+
+// -- WebSocket --
+
+export type TicketRequest = Record<string, never>;
+
+/** A single-use ticket that opens one socket as the requesting user. It expires in ten seconds. */
+export interface TicketResponse {
+  /** Absent if a proxy that forwards no WebSockets has responded. The page then only polls. */
+  readonly ticket?: string;
+}
+
+/**
+ * Calls and watches share one socket. The page chooses `id`, which can be any unused number. The
+ * socket closes when authentication is enabled or disabled.
+ */
+export type SocketRequest = SocketCall | LiveRequest;
+
+/** Any call except `ticket`. It gets exactly one `answer` or `failure`, even if it is cancelled. */
+export interface SocketCall {
+  readonly type: "call";
+  readonly id: number;
+  readonly name: ConsoleCall;
+  readonly request: object;
+  /** See {@link SEEN_HEADER}. */
+  readonly seen?: number | undefined;
+}
+
+export type SocketResponse =
+  // A page of an earlier release can stay open during an upgrade, so these names must not change.
+  | { readonly type: "answer"; readonly id: number; readonly answer: object }
+  | { readonly type: "failure"; readonly id: number; readonly error: ErrorResponse }
+  | LiveResponse;
+
+export type LiveRequest =
+  | {
+      readonly type: "watch";
+      readonly id: number;
+      readonly prefix: Bytes;
+      /**
+       * The first revision to count. Default: the next one. Past changes are counted but not sent
+       * individually, and compacted changes are not counted.
+       */
+      readonly revision?: Int64;
+      readonly valueBytes?: number;
+    }
+  /**
+   * Reports the visible key ranges [from, to), at most four, as read at `revision`. From then on,
+   * only changes in these ranges are sent. All changes are still counted.
+   */
+  | { readonly type: "show"; readonly id: number; readonly ranges: readonly (readonly [Bytes, Bytes])[]; readonly revision: Int64 }
+  | { readonly type: "cancel"; readonly id: number };
+
+export type LiveResponse =
+  /** The watch is established. `revision` is the current revision. */
+  | { readonly type: "watching"; readonly id: number; readonly revision: Int64 }
+  /** The changes since the previous message. Sent at most five times per second. */
+  | {
+      readonly type: "changes";
+      readonly id: number;
+      readonly revision: Int64;
+      /** The number of all changes, including those not listed. */
+      readonly count: number;
+      /** The number of creations and deletions. If it is 0, no key has changed its position. */
+      readonly moves: number;
+      /**
+       * Oldest first, at most 200. With visible ranges, this is the last change to each key in
+       * them. Otherwise it is the most recent changes.
+       */
+      readonly changes: readonly KeyChange[];
+      /** Some relevant changes were omitted, so the page must read the visible keys again. */
+      readonly cut: boolean;
+    }
+  | { readonly type: "ended"; readonly id: number; readonly error?: ErrorResponse };
+
+// -- Locks and leases --
+
+export interface LocksRequest {
+  /** Only locks whose name has this prefix. */
+  readonly prefix?: Bytes;
+  /** 1 to 1000, default 100. */
+  readonly limit?: number;
+  readonly from?: Next;
+}
+
+/** Locks and elections in name order, detected as keys `NAME/LEASE` attached to that lease. */
+export interface LocksResponse extends Page {
+  readonly locks: readonly Lock[];
+}
+
+export interface Lock {
+  /** Without the slash that precedes the lease ID. */
+  readonly name: Bytes;
+  /** The holder, followed by the waiters in queue order. At most 100 are listed. */
+  readonly claims: readonly Claim[];
+  readonly count: number;
+}
+
+export interface Claim {
+  readonly key: Bytes;
+  readonly lease: Int64;
+  readonly createRevision: Int64;
+  readonly since?: Time;
+  /** The `identity` option of the client's recipe, if it was set and the caller may read it. */
+  readonly identity?: Bytes;
+  /** The first 1024 bytes of the value, which usually identifies the client. */
+  readonly value: Bytes;
+  readonly size: number;
+  /** In seconds. `left` is absent if the leader could not be reached. */
+  readonly grantedTtl: number;
+  readonly left?: number;
+}
+
+export interface LeasesRequest {
+  /** 1 to 200, default 50. */
+  readonly limit?: number;
+  readonly from?: Next;
+}
+
+/** Leases in ID order. Needs the same permission as listing leases through `/v3/`. */
+export interface LeasesResponse extends Page {
+  /** The total across all pages. */
+  readonly count: number;
+  /** The number of leases before this page. */
+  readonly rank: number;
+  readonly leases: readonly LeaseRow[];
+}
+
+export interface LeaseRow {
+  readonly id: Int64;
+  /** In seconds. `left` is absent if the leader could not be reached. */
+  readonly grantedTtl: number;
+  readonly left?: number;
+  /** The number of attached keys. `key` is the first 256 bytes of one of them. */
+  readonly keys: number;
+  readonly key?: Bytes;
+}
+
+// -- Schedules and work queues --
+
+export interface JobsRequest {
+  readonly kind: "schedules" | "queues";
+  /** The namespace of the clients that run them. Default: none. */
+  readonly prefix?: Bytes;
+  /** 1 to 200, default 100. */
+  readonly limit?: number;
+  readonly from?: Next;
+}
+
+/** The folders under `holdfast/schedules/` or `holdfast/queues/`, in name order. */
+export interface JobsResponse extends Page {
+  readonly rows: readonly JobsRow[];
+  /** Up to 20 namespaces that have a running worker. Empty after the first page. */
+  readonly namespaces: readonly Bytes[];
+}
+
+/** A schedule keeps its unfinished runs in a queue, so both have the same counts. */
+export interface JobsRow extends JobCounts {
+  readonly name: Bytes;
+  /** A schedule's JSON records, up to 16 KiB each. Any client can write anything there. */
+  readonly state?: Bytes | undefined;
+  readonly lastSuccess?: Bytes | undefined;
+  readonly lastFailure?: Bytes | undefined;
+}
+
+export const JOB_STATES = ["waiting", "delayed", "active", "dead"] as const;
+export type JobState = (typeof JOB_STATES)[number];
+export type JobCounts = Readonly<Record<JobState | "workers", number>>;
+
+/**
+ * The calls about one queue need read permission on all its keys. They always read the current
+ * revision, also with a cursor.
+ */
+export interface QueueName {
+  /** The namespace of its clients. Default: none. */
+  readonly prefix?: Bytes;
+  readonly name: Bytes;
+}
+
+/** A field is absent if it does not apply, or if another program has overwritten it. */
+export interface JobRow {
+  /** Without the percent-encoding that it has in keys. */
+  readonly id: Bytes;
+  readonly state: JobState;
+  /** The job's `ready`, `active` or `dead` key. */
+  readonly key: Bytes;
+  readonly modRevision: Int64;
+  readonly attempts?: number | undefined;
+  readonly error?: string | undefined;
+  readonly dueAt?: Time | undefined;
+  readonly failedAt?: Time | undefined;
+  /** With the first 1024 bytes of the value. */
+  readonly payload?: KeyRow | undefined;
+}
+
+export interface QueueRequest extends QueueName {
+  readonly state: JobState;
+  /** The zero-based position of the first job. Default 0. */
+  readonly rank?: number;
+  /** 0 to 50, default 20. */
+  readonly limit?: number;
+}
+
+export interface QueueResponse extends AtRevision {
+  readonly counts: JobCounts;
+  /** In key order: by due time, by worker if active, and by ID if dead. */
+  readonly jobs: readonly JobRow[];
+}
+
+export interface JobRequest extends QueueName {
+  readonly id: Bytes;
+  readonly from?: Next | undefined;
+}
+
+/** Only a waiting job of an earlier release needs a scan, and so can need `next`. */
+export interface JobResponse extends Page {
+  /** The job, if it was found. */
+  readonly jobs: readonly JobRow[];
+}
+
+export interface DeadJobsRequest extends QueueName {
+  /** Found in the ID or the error, ignoring case. 1 to 1024 characters. */
+  readonly text: string;
+  /** 1 to 50, default 20. */
+  readonly limit?: number;
+  readonly from?: Next | undefined;
+}
+
+export interface DeadJobsResponse extends JobResponse {
+  /** The number of dead jobs after the cursor. */
+  readonly left: number;
+}
+
+/** `retry` applies to a dead job, `run` to a delayed one, and `remove` to any that is not active. */
+export const JOB_ACTIONS = ["retry", "run", "remove"] as const;
+export type JobAction = (typeof JOB_ACTIONS)[number];
+
+export interface JobTxnRequest extends QueueName, Pick<JobRow, "key" | "modRevision"> {
+  readonly action: JobAction;
+}
+
+/** Selects the next batch of dead jobs. Each is retried by its own nested transaction. */
+export interface RetryAllTxnRequest extends QueueName {
+  /** Jobs that died after this revision are left out. */
+  readonly upTo: Int64;
+  readonly from?: Next | undefined;
+}
+
+export interface JobTxnResponse extends Page {
+  /**
+   * A request for `call/kv/txn`, which writes only if the job is unchanged. Absent if it has
+   * changed already, or if the batch is empty.
+   */
+  readonly txn?: object;
+}
+
+// -- Cluster --
+
+export type MembersRequest = Record<string, never>;
+
+/** The state of all members and the findings, as `holdfastctl doctor` reports them. */
+export interface MembersResponse extends AtRevision, Diagnosis {}
+
+export interface SeriesRequest {
+  /** Only samples taken after this time. */
+  readonly after?: Time;
+  /** Default: all. */
+  readonly names?: readonly SeriesName[];
+}
+
+/** This member's metrics: one sample every five seconds, for up to an hour. */
+export interface SeriesResponse extends AtRevision {
+  readonly everyMs: number;
+  readonly times: readonly Time[];
+  /** Each series has the same length as `times`. Null marks an unknown value. */
+  readonly series: Readonly<Partial<Record<SeriesName, readonly (number | null)[]>>>;
+}
+
+/** The suffix gives the unit. Names without a unit are plain counts or ratios. */
+export type SeriesName =
+  | "writes-per-second"
+  | "reads-per-second"
+  | "sent-bytes-per-second"
+  | "received-bytes-per-second"
+  | "fsync-p50-seconds"
+  | "fsync-p99-seconds"
+  | "commit-p99-seconds"
+  | "proposals-pending"
+  | "proposals-failed-per-second"
+  | "leader-changes"
+  | "has-leader"
+  | "watchers"
+  | "watch-streams"
+  | "slow-watchers"
+  | "events-per-second"
+  | "leases"
+  | "keys"
+  | "revision"
+  | "applied-behind"
+  | "event-loop-busy"
+  | "memory-bytes"
+  | "heap-bytes"
+  | "store-bytes"
+  | "store-bytes-in-use"
+  | "open-files";
+
+export interface StorageRequest {
+  readonly prefix?: Bytes;
+  readonly separator?: Bytes;
+  /** Folders per response: 1 to 200, default 50. */
+  readonly limit?: number;
+  readonly from?: Next;
+}
+
+export interface StorageResponse extends Page {
+  readonly storeBytes: number;
+  readonly storeBytesInUse: number;
+  readonly quotaBytes?: number;
+  readonly compactRevision: Int64;
+  /** This member's settings. */
+  readonly autoCompaction: AutoCompaction;
+  readonly autopilot: boolean;
+  /** The total under the prefix. */
+  readonly all: Usage;
+  readonly folders: readonly (Usage & { readonly prefix: Bytes })[];
+}
+
+export interface Usage {
+  /** An exact count. */
+  readonly keys: number;
+  /**
+   * The size of the current keys and values, estimated from `sampled` evenly spaced keys. It is
+   * exact if all keys were sampled.
+   */
+  readonly bytes: number;
+  readonly sampled: number;
+  /** The number of superseded versions and tombstones that have not been compacted. */
+  readonly oldVersions: number;
+}
+
+// -- Permissions --
+
+export interface AccessRequest {
+  /** The user to check. Only root can check other users. Default: the caller. */
+  readonly user?: string;
+  /**
+   * The key to check for read and write access. With `rangeEnd` (as in `/v3/`), the whole range.
+   */
+  readonly key?: Bytes;
+  readonly rangeEnd?: Bytes;
+}
+
+export interface AccessResponse extends AtRevision {
+  readonly enabled: boolean;
+  /** Absent if authentication is disabled and the request named no user. */
+  readonly user?: string;
+  readonly isRoot: boolean;
+  readonly roles: readonly string[];
+  /**
+   * The permissions of the roles, in `/v3/` form. A `rangeEnd` of "" means a single key, and a zero
+   * byte ("AA==") means all keys from `key` onward.
+   */
+  readonly ranges: readonly {
+    readonly role: string;
+    readonly type: "READ" | "WRITE" | "READWRITE";
+    readonly key: Bytes;
+    readonly rangeEnd: Bytes;
+  }[];
+  /**
+   * Present if the request had a key. `role` is a role that grants the access on its own. It is
+   * absent for root, and if the access needs several roles combined.
+   */
+  readonly read?: { readonly allowed: boolean; readonly role?: string };
+  readonly write?: { readonly allowed: boolean; readonly role?: string };
+}

@@ -1,0 +1,21 @@
+/** Applies the undo rule to deleted keys. It is loaded on demand, and shares no code with the page. */
+import { JobFates, jobKeyOf, ownedAs, restoredKey } from "../../../base/undo-rule.ts";
+import type { ByteText } from "../bytes/byte-text.ts";
+import type { DeletedKey } from "../contract.ts";
+
+/** The key that is written for a deleted key, which is in base64. */
+export function targetOf(key: string): ByteText {
+  return restoredKey(atob(key)) as ByteText;
+}
+
+/** The chosen keys to write, in order. With `all` deleted keys, finished jobs are left out too. */
+export function planUndo(chosen: readonly DeletedKey[], all: readonly DeletedKey[] | undefined): DeletedKey[] {
+  const jobs = all && new JobFates();
+  // The list of `jobs/` alone does not show which jobs have finished.
+  const hasStates = all?.some(({ last }) => (jobKeyOf(atob(last.key))?.folder ?? "jobs") !== "jobs") === true;
+  for (const { last, revision } of hasStates ? all : []) jobs?.onDeleted(atob(last.key), Number(revision));
+  const isData = ({ last, revision }: DeletedKey): boolean =>
+    (ownedAs(atob(last.key), BigInt(last.lease ?? 0)) ?? jobs?.leftOut(atob(last.key), Number(revision))) === undefined;
+  // In this order, a job has its payload before a worker sees it.
+  return chosen.filter(isData).sort((a, b) => (targetOf(a.last.key) < targetOf(b.last.key) ? -1 : 1));
+}

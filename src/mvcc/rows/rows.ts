@@ -1,0 +1,209 @@
+/**
+ * Looks up key-values by position: in the recent changes, the prefetched rows, the caches and
+ * finally the backend. Every row from the backend is verified.
+ */
+import type { Backend } from "../../storage/backend/backend.ts";
+import { ByteArena } from "../../base/bytes/byte-arena.ts";
+import type { AnswerBudget } from "../answer-budget.ts";
+import type { ChangeEvent } from "./change-event.ts";
+import { RowCorruptError } from "../errors.ts";
+import type { RecentChanges } from "./recent-changes.ts";
+import { rowKey, rowKeyIn } from "./revision.ts";
+import { CHECKSUM_BYTES, RowReader, type StoredPair } from "./row.ts";
+import type { RowList } from "./row-list.ts";
+import type { ValueCache } from "./value-cache.ts";
+import type { WireCache } from "./wire-cache.ts";
+
+/**
+ * Rows per `getMany`: enough to keep the backend busy, few enough that decoding them takes about a
+ * millisecond.
+ */
+export const LOAD_CHUNK_ROWS = 512;
+
+/**
+ * For `prev_kv`, values up to this size are in both caches, so that a stream of large values does
+ * not evict them. Buffers that outlive two minor garbage collections cause a full one every 32 MB.
+ */
+const KEPT_TWICE_BYTES_MAX = 2048;
+/** For the same reason, larger values are cached only once they are read, or for `prev_kv`. */
+const KEPT_UNREAD_BYTES_MAX = 32 << 10;
+
+/** Above the default request limit. With this much budget per row, sizes are not looked up. */
+const LARGE_ROW_BYTES = 2 << 20;
+
+/** Rows that a prefetch holds, by main and sub revision. */
+export type PinnedRows = Map<number, Map<number, StoredPair>>;
+
+export class Rows {
+  readonly backend: Backend;
+  readonly list: RowList;
+  readonly cache: ValueCache;
+  readonly recent: RecentChanges;
+  readonly wire: WireCache;
+  readonly reader = new RowReader();
+  /**
+   * The request that is being executed, at `openMain`: later operations of a transaction read
+   * earlier ones' rows.
+   */
+  open: { changeAt(sub: number): ChangeEvent | undefined } | undefined = undefined;
+  openMain = 0;
+  /** True once a watcher has requested `prev_kv`. */
+  keepsPrevious = false;
+  readonly #pinned = new Set<PinnedRows>();
+  /** For pairs out of the range cache. */
+  readonly #arena = new ByteArena();
+  readonly #keys = new ByteArena();
+
+  constructor(options: { backend: Backend; list: RowList; cache: ValueCache; recent: RecentChanges; wire: WireCache }) {
+    this.backend = options.backend;
+    this.list = options.list;
+    this.cache = options.cache;
+    this.recent = options.recent;
+    this.wire = options.wire;
+  }
+
+  /** The pair put at that position, if it is in memory. `place` is what the index says of it. */
+  peek(main: number, sub: number, place = 0): StoredPair | undefined {
+    const pair = this.#peek(main, sub);
+    if (pair !== undefined || place === 0 || !this.wire.copyOne(place, main, this.#arena)) return pair;
+    const { bytes, offset } = this.#arena;
+    const to = offset + this.wire.copied;
+    this.reader.readMessage(bytes, offset, to, main, sub, false);
+    return this.reader.pair(bytes, main, offset, to);
+  }
+
+  /**
+   * A copy of the wire form that the range cache has at that place, which the index has just named.
+   */
+  peekWire(main: number, place: number): Uint8Array | undefined {
+    const arena = this.#arena;
+    return this.wire.copyOne(place, main, arena) ? arena.view(arena.offset, arena.offset + this.wire.copied) : undefined;
+  }
+
+  /** The size of the pair put at that position, without reading it. 0 if it has been removed. */
+  bytesAt(main: number, sub: number): number {
+    const unwritten = this.recent.at(main, sub)?.pair;
+    return unwritten?.wireLength ?? (this.backend.valueBytes(rowKeyIn(this.#keys, main, sub)) ?? CHECKSUM_BYTES) - CHECKSUM_BYTES;
+  }
+
+  /** Call this before loading rows, which could exhaust the memory. @throws answer-too-large */
+  requireFit(mains: readonly number[], subs: readonly number[], budget: AnswerBudget): void {
+    if (mains.length * LARGE_ROW_BYTES <= budget.uncheckedBytes) return;
+    budget.expect(mains.reduce((sum, main, i) => sum + this.bytesAt(main, subs[i] as number), 0));
+  }
+
+  /** Decides whether a pair that was just written goes into the value cache. */
+  keepNew(main: number, sub: number, pair: StoredPair): void {
+    const { wireLength } = pair;
+    const isKept = this.wire.keeps(wireLength)
+      ? this.keepsPrevious && wireLength <= KEPT_TWICE_BYTES_MAX
+      : this.keepsPrevious || wireLength <= KEPT_UNREAD_BYTES_MAX;
+    if (isKept) this.cache.add(main, sub, pair);
+  }
+
+  /**
+   * Keeps a pair that has just lost its `place`, until its successor is written. It must not call
+   * the index, because the caller has yet to read the index's registers.
+   */
+  keepPrevious(main: number, sub: number, place: number): void {
+    if (!this.keepsPrevious || place < this.wire.floor || this.#peek(main, sub) !== undefined) return;
+    const pair = this.peek(main, sub, place);
+    if (pair !== undefined) this.cache.borrow(main, sub, pair);
+  }
+
+  #peek(main: number, sub: number): StoredPair | undefined {
+    const event = this.open !== undefined && main === this.openMain ? this.open.changeAt(sub) : this.recent.at(main, sub);
+    if (event !== undefined) return event.pair;
+    const cached = this.cache.get(main, sub);
+    if (cached !== undefined || this.#pinned.size === 0) return cached;
+    for (const pinned of this.#pinned) {
+      const found = pinned.get(main)?.get(sub);
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  }
+
+  /**
+   * The pair put at that position; blocks the thread for a read if it is not in memory. Undefined
+   * if a compaction has removed the row. `keep` puts what was read into the cache.
+   */
+  tryLoadNow(main: number, sub: number, place = 0, keep = true): StoredPair | undefined {
+    const known = this.peek(main, sub, place);
+    if (known !== undefined) return known;
+    const row = this.backend.getSync(rowKey(main, sub));
+    if (row === undefined) return this.list.has(main, sub) ? missing(main, sub) : undefined;
+    const pair = this.#decode(row, main, sub);
+    if (keep) this.cache.add(main, sub, pair);
+    return pair;
+  }
+
+  /** As `tryLoadNow`, for a row that the index knows. @throws RowCorruptError */
+  loadNow(main: number, sub: number, place = 0): StoredPair {
+    return this.tryLoadNow(main, sub, place) ?? missing(main, sub);
+  }
+
+  /**
+   * The pairs put at these positions, in their order; undefined where a compaction has removed the
+   * row. At most about LOAD_CHUNK_ROWS positions: the caller slices. `keep` puts what was read into
+   * the cache. `places` is what the index said of them, now or earlier.
+   */
+  async tryLoadMany(
+    mains: readonly number[],
+    subs: readonly number[],
+    keep: boolean,
+    places?: readonly number[],
+  ): Promise<(StoredPair | undefined)[]> {
+    const pairs = this.#peekMany(mains, subs, places);
+    await this.#fill(pairs, mains, subs, keep);
+    for (let i = pairs.indexOf(undefined); i >= 0; i = pairs.indexOf(undefined, i + 1)) {
+      if (this.list.has(mains[i] as number, subs[i] as number)) missing(mains[i] as number, subs[i] as number);
+    }
+    return pairs;
+  }
+
+  /** As `tryLoadMany`, for rows that the index knows. @throws RowCorruptError */
+  async loadMany(mains: readonly number[], subs: readonly number[], keep: boolean, places?: readonly number[]): Promise<StoredPair[]> {
+    const pairs = this.#peekMany(mains, subs, places);
+    await this.#fill(pairs, mains, subs, keep);
+    const lost = pairs.indexOf(undefined);
+    if (lost >= 0) missing(mains[lost] as number, subs[lost] as number);
+    return pairs as StoredPair[];
+  }
+
+  #peekMany(mains: readonly number[], subs: readonly number[], places: readonly number[] | undefined): (StoredPair | undefined)[] {
+    return mains.map((main, i) => this.peek(main, subs[i] as number, places?.[i]));
+  }
+
+  /** Reads the key-values that are still missing from `pairs`. */
+  async #fill(pairs: (StoredPair | undefined)[], mains: readonly number[], subs: readonly number[], keep: boolean): Promise<void> {
+    const absent: number[] = [];
+    for (let i = 0; i < pairs.length; i += 1) if (pairs[i] === undefined) absent.push(i);
+    if (absent.length === 0) return;
+    const rows = await this.backend.getMany(absent.map((i) => rowKeyIn(this.#keys, mains[i] as number, subs[i] as number)));
+    for (let n = 0; n < absent.length; n += 1) {
+      const i = absent[n] as number;
+      const row = rows[n];
+      if (row === undefined) continue;
+      const pair = this.#decode(row, mains[i] as number, subs[i] as number);
+      if (keep) this.cache.add(mains[i] as number, subs[i] as number, pair);
+      pairs[i] = pair;
+    }
+  }
+
+  pin(rows: PinnedRows): void {
+    this.#pinned.add(rows);
+  }
+
+  unpin(rows: PinnedRows): void {
+    this.#pinned.delete(rows);
+  }
+
+  #decode(row: Uint8Array, main: number, sub: number): StoredPair {
+    this.reader.read(row, main, sub, false);
+    return this.reader.pair(row, main);
+  }
+}
+
+export function missing(main: number, sub: number): never {
+  throw new RowCorruptError({ main, sub, problem: "is missing" });
+}

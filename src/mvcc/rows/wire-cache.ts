@@ -1,0 +1,349 @@
+/**
+ * The range cache: the newest key-values in wire form, outside the garbage-collected heap. Each
+ * entry is a complete `kvs` field of a RangeResponse. Entries are stored back to back in slabs, so
+ * adjacent ones are sent as one piece without copying.
+ *
+ * Addressing. There is no object per entry. The index stores the "place" of each key's newest
+ * change (tree-node.ts, PLACE): a slab number and an entry number. Slab numbers only grow. When all
+ * slabs are full, the oldest is reused and every place below `floor` becomes invalid, so eviction
+ * need not update the index.
+ *
+ * Updates. A change of a key first removes its place from the index. A new entry of the same length
+ * overwrites the old one, which keeps entries that were written in key order contiguous.
+ *
+ * Size. The cache follows the live data. While most entries are stale, it reuses its oldest slab
+ * instead of growing, and it releases slabs after many keys were deleted.
+ *
+ * Invariants:
+ * - A slab is never overwritten while a response that references it is being sent. Updates then get
+ *   new memory, and a slab due for reuse is left to the response and replaced.
+ * - Each entry records its revision, and is read only if that matches the index.
+ */
+import { assert } from "../../base/assert.ts";
+import type { ByteArena } from "../../base/bytes/byte-arena.ts";
+import { allocateBytes, type KeyString, keyStringIn } from "../../base/bytes/bytes.ts";
+import { PLACES_MAX, type PlaceList } from "../key-index/place-list.ts";
+import { frameBytes, keyFromIn, keyLengthAt, messageFrom, NOTED_BYTES, WireSlab, writeFrame } from "./wire-slab.ts";
+
+const SLAB_BYTES_MAX = 512 * 1024;
+/** Even a small cache has several slabs, so that it can evict one at a time. */
+const SLABS_MIN = 8;
+/**
+ * Larger entries are not cached: reading them individually costs little compared with copying them.
+ */
+const PAIRS_PER_SLAB_MIN = 16;
+/** Places per slab: a power of two, and more than there can be pairs. */
+const SLAB_PLACES = 65_536;
+/** A stretch whose contiguous runs average fewer entries than this is made contiguous when read. */
+const RUN_PAIRS_LOW = 8;
+/**
+ * With more than a few runs averaging fewer bytes than this, copying is cheaper than sending
+ * pieces.
+ */
+const RUN_BYTES_LOW = 1024;
+const FEW_RUNS = 8;
+/** One read replaces at most 1/READ_SHARE of a full cache. */
+const READ_SHARE = 4;
+/** A full cache admits one in ADMITTED_SHARE long stretches. */
+const ADMITTED_SHARE = 8;
+const LONG_STRETCH_PAIRS = 64;
+/** The most slabs recycled in one call; the last one is emptied. Scanning a slab takes a few ms. */
+const TRIES_MAX = 4;
+/** With this many entries per live key the cache stops growing, and with twice as many it shrinks. */
+const ENTRIES_PER_KEY_MAX = 3;
+
+/**
+ * The entry number within the slab. Uses a mask because `%` on doubles is slow. The low bits are
+ * exact for every safe integer.
+ */
+function pairAt(place: number): number {
+  return place & (SLAB_PLACES - 1);
+}
+
+/** What this needs of the index: where the places are kept. */
+export interface PlaceKeeper {
+  isPlacedAt(key: KeyString, place: number): boolean;
+  readonly cellColumns: Float64Array;
+  readonly cell: number;
+  /** The number of live keys. */
+  readonly live: number;
+}
+
+export class WireCache {
+  readonly #index: PlaceKeeper;
+  readonly #slabBytes: number;
+  /** Slab n is at n modulo their number. */
+  readonly #slabs: (WireSlab | undefined)[];
+  /** Fewer than there are places for, while the member is short of memory. */
+  #slabsMax: number;
+  /** The slab that is being filled, counted from 1, so that 0 is no place. */
+  #newest = 0;
+  #oldest = 1;
+  #floor = SLAB_PLACES;
+  /** The entries in all slabs but the newest. */
+  #entries = 0;
+  /** Register: the length of what `copyOne` copied. */
+  copied = 0;
+  /** Slabs that were replaced but are still referenced by responses. */
+  #left = 0;
+  #longStretches = 0;
+  /** Scratch space for `read`: the first place and the length of each contiguous run. */
+  readonly #runs = new Float64Array(2 * PLACES_MAX);
+
+  /** Holds nothing if the cache is too small for any entry. */
+  constructor(bytesMax: number, index: PlaceKeeper) {
+    this.#index = index;
+    this.#slabBytes = Math.min(SLAB_BYTES_MAX, Math.floor(bytesMax / SLABS_MIN));
+    this.#slabs = new Array<WireSlab | undefined>(this.#slabBytes === 0 ? 0 : Math.floor(bytesMax / this.#slabBytes)).fill(undefined);
+    this.#slabsMax = this.#slabs.length;
+  }
+
+  get bytes(): number {
+    return (this.#newest - this.#oldest + 1) * this.#slabBytes;
+  }
+
+  /** Limits the cache to a share of its size. */
+  limit(share: number): void {
+    this.#slabsMax = Math.ceil(this.#slabs.length * share);
+    while (this.#newest - this.#oldest + 1 > this.#slabsMax) this.#takeOldest();
+  }
+
+  /** Places below this are invalid. */
+  get floor(): number {
+    return this.#floor;
+  }
+
+  /** The approximate capacity. */
+  get bytesMax(): number {
+    return this.#slabs.length * this.#slabBytes;
+  }
+
+  /** True if the next entry needs no eviction. */
+  get hasRoom(): boolean {
+    return this.#newest - this.#oldest + 1 < this.#slabsMax;
+  }
+
+  /** Releases the oldest slabs if nearly all entries are stale. */
+  trim(): void {
+    while (this.#exceeds(2 * ENTRIES_PER_KEY_MAX)) this.#takeOldest();
+  }
+
+  /**
+   * Whether a read that has already cached `bytes` may cache more. A read larger than the cache
+   * would only flush it.
+   */
+  takes(bytes: number): boolean {
+    return this.hasRoom || bytes < (this.#slabsMax * this.#slabBytes) / READ_SHARE;
+  }
+
+  /**
+   * Whether to cache this many missed entries. Eviction costs as much as reading them, so only some
+   * long stretches are admitted. A stretch that is read repeatedly soon gets in.
+   */
+  admits(pairs: number): boolean {
+    if (this.hasRoom || pairs < LONG_STRETCH_PAIRS) return true;
+    this.#longStretches += 1;
+    return this.#longStretches % ADMITTED_SHARE === 0;
+  }
+
+  /** Whether a pair of that length is kept when it is put. */
+  keeps(pairBytes: number): boolean {
+    return (frameBytes(pairBytes) + NOTED_BYTES) * PAIRS_PER_SLAB_MIN <= this.#slabBytes;
+  }
+
+  /**
+   * Keeps the wire form of a pair that was put at `main`. Returns its place; 0 if it is too large.
+   */
+  add(pair: Uint8Array, main: number): number {
+    if (!this.keeps(pair.length)) return 0;
+    const size = frameBytes(pair.length);
+    const slab = this.#slabFor(size, 1);
+    writeFrame(slab.bytes, slab.end, pair);
+    slab.close(main, size);
+    return this.#newest * SLAB_PLACES + slab.count - 1;
+  }
+
+  /** As `add`, but supersedes the key's previous entry at `place`, if any. */
+  replace(place: number, pair: Uint8Array, main: number): number {
+    if (place < this.#floor) return this.add(pair, main);
+    const slab = this.#slabAt(place);
+    const at = pairAt(place);
+    const from = slab.starts[at] as number;
+    if (slab.answers > 0 || (slab.starts[at + 1] as number) - from !== frameBytes(pair.length)) return this.add(pair, main);
+    writeFrame(slab.bytes, from, pair);
+    slab.mains[at] = main;
+    return place;
+  }
+
+  /**
+   * Copies one message, without its field tag and length, to the arena and sets `copied` to its
+   * length. Returns false if the place is stale.
+   */
+  copyOne(place: number, main: number, arena: ByteArena): boolean {
+    if (place < this.#floor) return false;
+    const slab = this.#slabAt(place);
+    const at = pairAt(place);
+    if (slab.mains[at] !== main) return false;
+    const from = messageFrom(slab.bytes, slab.starts[at] as number);
+    const to = slab.starts[at + 1] as number;
+    arena.reserve(to - from);
+    arena.bytes.set(slab.view(from, to), arena.offset);
+    this.copied = to - from;
+    return true;
+  }
+
+  /**
+   * The pairs of a list, in pieces; gaps are left out. `gapsAt` gets, for each gap, how many bytes
+   * are before it. The slabs that pieces lie in are added to `held`, for {@link release}: until
+   * then the pieces do not change.
+   */
+  read(list: PlaceList, gapsAt: number[], held: WireSlab[]): Uint8Array[] {
+    const { length, places, mains } = list;
+    const runs = this.#runs;
+    let used = 0;
+    let total = 0;
+    for (let i = 0; i < length; ) {
+      const place = places[i] as number;
+      if (place === 0) {
+        gapsAt.push(total);
+        i += 1;
+        continue;
+      }
+      const slab = this.#slabAt(place);
+      const from = pairAt(place);
+      let at = from;
+      do {
+        assert(slab.mains[at] === mains[i], "range cache entry has a different revision than the index");
+        at += 1;
+        i += 1;
+      } while (i < length && at < slab.count && places[i] === place + at - from);
+      runs[used] = place;
+      runs[used + 1] = at;
+      used += 2;
+      const runBytes = (slab.starts[at] as number) - (slab.starts[from] as number);
+      slab.readBytes += runBytes;
+      total += runBytes;
+    }
+    const count = used / 2;
+    const isCopied = (count > FEW_RUNS && total < count * RUN_BYTES_LOW) || this.#left >= this.#slabs.length;
+    const pieces = new Array<Uint8Array>(count);
+    for (let run = 0; run < used; run += 2) {
+      const place = runs[run] as number;
+      const slab = this.#slabAt(place);
+      pieces[run / 2] = slab.view(slab.starts[pairAt(place)] as number, slab.starts[runs[run + 1] as number] as number);
+      if (isCopied || held[held.length - 1] === slab) continue;
+      slab.answers += 1;
+      held.push(slab);
+    }
+    if (!isCopied) return pieces;
+    const bytes = allocateBytes(total);
+    let to = 0;
+    for (const piece of pieces) {
+      bytes.set(piece, to);
+      to += piece.length;
+    }
+    if (gapsAt.length === 0 && count * RUN_PAIRS_LOW > length) this.#gather(list, bytes);
+    return [bytes];
+  }
+
+  /** Releases the slabs that a response referenced. */
+  release(held: readonly WireSlab[]): void {
+    for (const slab of held) {
+      slab.answers -= 1;
+      if (slab.answers === 0 && slab.isLeft) this.#left -= 1;
+    }
+  }
+
+  /** Stores entries that are read together contiguously, so that the next read needs one piece. */
+  #gather(list: PlaceList, bytes: Uint8Array): void {
+    const { length, places, mains } = list;
+    if (length < RUN_PAIRS_LOW || !this.#fit(bytes.length, length)) return;
+    // Record the sizes before their slabs can be reused.
+    const sizes = this.#runs;
+    for (let i = 0; i < length; i += 1) {
+      const { starts } = this.#slabAt(places[i] as number);
+      const at = pairAt(places[i] as number);
+      sizes[i] = (starts[at + 1] as number) - (starts[at] as number);
+    }
+    const slab = this.#slabFor(bytes.length, length);
+    slab.bytes.set(bytes, slab.end);
+    list.moved(this.#newest * SLAB_PLACES + slab.count);
+    for (let i = 0; i < length; i += 1) slab.close(mains[i] as number, sizes[i] as number);
+  }
+
+  /**
+   * True if they fit into one slab. The per-entry metadata counts too, so that much of the slab is
+   * never touched.
+   */
+  #fit(bytes: number, pairs: number): boolean {
+    return bytes + pairs * NOTED_BYTES <= this.#slabBytes && pairs <= SLAB_PLACES;
+  }
+
+  #slabAt(place: number): WireSlab {
+    return this.#slabs[Math.floor(place / SLAB_PLACES) % this.#slabs.length] as WireSlab;
+  }
+
+  /**
+   * The current slab, with space for `size` bytes and `pairs` entries. If it is full, the oldest
+   * slab is recycled. That slab keeps its current entries if reads since it was filled add up to
+   * half its size. With a lower limit, a list of scattered keys would keep every slab.
+   */
+  #slabFor(size: number, pairs: number): WireSlab {
+    const slabs = this.#slabs;
+    let slab = this.#newest === 0 ? undefined : slabs[this.#newest % slabs.length];
+    for (let tries = 1; slab === undefined || !this.#fit(slab.end + size, slab.count + pairs); tries += 1) {
+      this.#entries += slab?.count ?? 0;
+      const isCleaning = this.hasRoom && tries < TRIES_MAX && this.#exceeds(ENTRIES_PER_KEY_MAX);
+      const former = isCleaning || !this.hasRoom ? this.#takeOldest() : undefined;
+      this.#newest += 1;
+      slab = former === undefined || former.isLeft ? new WireSlab(this.#slabBytes) : former;
+      slabs[this.#newest % slabs.length] = slab;
+      if (former !== undefined && (isCleaning || 2 * former.readBytes >= former.end) && tries < TRIES_MAX) this.#keepGood(former, slab);
+      else slab.clear();
+    }
+    return slab;
+  }
+
+  #exceeds(entriesPerKey: number): boolean {
+    return this.#newest - this.#oldest >= SLABS_MIN && this.#entries > entriesPerKey * this.#index.live;
+  }
+
+  /** Removes the oldest slab, which invalidates its places. */
+  #takeOldest(): WireSlab {
+    const slab = this.#slabAt(this.#floor);
+    this.#slabs[this.#oldest % this.#slabs.length] = undefined;
+    this.#oldest += 1;
+    this.#floor += SLAB_PLACES;
+    this.#entries -= slab.count;
+    if (slab.answers > 0) {
+      slab.isLeft = true;
+      this.#left += 1;
+    }
+    return slab;
+  }
+
+  /**
+   * Copies the entries that the index still references from `former` to the start of `slab`, which
+   * may be the same slab and already has its new number.
+   */
+  #keepGood(former: WireSlab, slab: WireSlab): void {
+    const index = this.#index;
+    const formerPlace = this.#floor - SLAB_PLACES;
+    const place = this.#newest * SLAB_PLACES;
+    const { bytes, count } = former;
+    let from = 0;
+    slab.clear();
+    for (let i = 0; i < count; i += 1) {
+      // What is kept is written at or before where it was.
+      const to = former.starts[i + 1] as number;
+      const main = former.mains[i] as number;
+      const keyFrom = keyFromIn(bytes, from);
+      if (index.isPlacedAt(keyStringIn(bytes, keyFrom, keyFrom + keyLengthAt(bytes, from, keyFrom)), formerPlace + i)) {
+        if (slab !== former || slab.end < from) slab.bytes.set(bytes.subarray(from, to), slab.end);
+        index.cellColumns[index.cell] = place + slab.count;
+        slab.close(main, to - from);
+      }
+      from = to;
+    }
+  }
+}

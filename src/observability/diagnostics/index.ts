@@ -1,0 +1,17 @@
+/** Measures a member and collects the state of its cluster, for `doctor` and the console. */
+import type { AddOns } from "../../server/index.ts";
+import { Reporter } from "./reporter.ts";
+import { type ProcessVitals, vitalsHere } from "./vitals.ts";
+
+export { FreeSpace } from "./process/free-space.ts";
+export { StartRecord } from "./process/start-record.ts";
+export { autoCompactionOf, type ProcessVitals } from "./vitals.ts";
+
+export function diagnostics(processVitals?: ProcessVitals): Pick<AddOns, "createDiagnostics"> {
+  return {
+    createDiagnostics(member) {
+      const reporter = new Reporter(member);
+      return { vitals: () => vitalsHere(member, processVitals), report: (context) => reporter.report(context) };
+    },
+  };
+}

@@ -1,0 +1,125 @@
+/**
+ * Collects the state of all members for `holdfastctl doctor` and the console. It uses the peer
+ * connections, so one reachable client URL is enough, and it needs no quorum.
+ */
+
+import * as api from "../../api/index.ts";
+import type { MemberRecord } from "../../api/member-change.ts";
+import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
+import { EtcdError } from "../../base/errors.ts";
+import type { MemberId } from "../../base/ids.ts";
+import type { ClusterReport, MemberReport, Vitals } from "../../api/diagnostics.contract.ts";
+import { memberStatusOf, restricted } from "../doctor/index.ts";
+import { CallDeadline } from "../../server/calls/call-deadline.ts";
+import type { CallContext } from "../../server/calls/services.contract.ts";
+import type { ServiceCore } from "../../server/services/core.ts";
+import { alarmName, statusHere } from "../../server/services/maintenance.ts";
+import type { VitalsParts } from "./vitals.ts";
+
+interface ReporterParts extends VitalsParts {
+  readonly requests: { readonly core: ServiceCore };
+}
+
+/** A member that takes longer is reported as down. */
+const RESPONSE_TIMEOUT_MS = 2000;
+
+type Observation = Pick<MemberReport, "isUp" | "version" | "problem" | "lastSeen" | "status" | "vitals">;
+
+export class Reporter {
+  readonly #member: ReporterParts;
+  /** Concurrent callers share one collection, which bounds the requests to the peers. */
+  #running: Promise<ClusterReport> | undefined;
+
+  constructor(member: ReporterParts) {
+    this.#member = member;
+  }
+
+  /** Like Status, it is open to every user. Only root sees key prefixes and client addresses. */
+  async report(context: CallContext): Promise<ClusterReport> {
+    const { core } = this.#member.requests;
+    core.admit(context, { learnerMay: true, healingMay: true });
+    const caller = await core.access.requireUser(context);
+    const isRoot = caller === undefined || core.state.auth.adminError(caller.username) === undefined;
+    this.#running ??= this.#collect().finally(() => {
+      this.#running = undefined;
+    });
+    const report = await this.#running;
+    return isRoot ? report : restricted(report);
+  }
+
+  async #collect(): Promise<ClusterReport> {
+    const member = this.#member;
+    const { clock } = member.deps;
+    const deadline = new CallDeadline(clock, RESPONSE_TIMEOUT_MS, undefined);
+    const members = await Promise.all(member.state.membership.list().map((record) => this.#describe(record, deadline))).finally(() =>
+      deadline.done(),
+    );
+    const alarms = member.state.alarms.list().map(({ memberId, alarm }) => ({ member: String(memberId), alarm: alarmName(alarm) }));
+    return { clusterId: String(member.clusterId), now: clock.wallMs(), members, alarms };
+  }
+
+  async #describe({ id, name, peerUrls, clientUrls, isLearner }: MemberRecord, deadline: CallDeadline): Promise<MemberReport> {
+    const { memberId, transport } = this.#member;
+    const isThis = id === memberId;
+    const runs = isThis || transport.kindOf === undefined ? "holdfast" : transport.kindOf(id);
+    const observed = isThis ? this.#observeSelf() : runs === "etcd" ? this.#observeEtcd(id, deadline) : this.#observePeer(id, deadline);
+    return { id: String(id), name, peerUrls, clientUrls, isLearner, isThis, runs, ...(await observed) };
+  }
+
+  async #observeSelf(): Promise<Observation> {
+    const status = memberStatusOf(statusHere(this.#member.requests.core), 0);
+    return { isUp: true, version: status.version, status, vitals: await this.#member.requests.core.vitals() };
+  }
+
+  /** etcd's peer port serves only the version. */
+  async #observeEtcd(id: MemberId, { signal }: CallDeadline): Promise<Observation> {
+    try {
+      const { etcdserver } = JSON.parse((await this.#member.transport.fetchVersion?.(id, { signal })) ?? "{}") as { etcdserver?: string };
+      return { isUp: true, version: etcdserver };
+    } catch (error) {
+      return this.#down(id, error, signal.aborted);
+    }
+  }
+
+  async #observePeer(id: MemberId, deadline: CallDeadline): Promise<Observation> {
+    const { requests, deps } = this.#member;
+    const startMs = deps.clock.monotonicMs();
+    try {
+      const response = api.StatusResponse.decode(await requests.core.requestPeer(id, "status", EMPTY_BYTES, deadline));
+      const status = memberStatusOf(response, deps.clock.monotonicMs() - startMs);
+      return { isUp: true, version: status.version, status, vitals: await this.#vitalsOf(id, deadline) };
+    } catch (error) {
+      return this.#down(id, error, deadline.signal.aborted);
+    }
+  }
+
+  async #vitalsOf(id: MemberId, deadline: CallDeadline): Promise<Vitals | undefined> {
+    const { requests } = this.#member;
+    const sent = requests.core.realWallMs();
+    try {
+      const vitals = JSON.parse(utf8Text(await requests.core.requestPeer(id, "vitals", EMPTY_BYTES, deadline))) as Vitals;
+      // The peer read its clock while the request was pending. Only the excess is a certain offset.
+      const { now = sent } = vitals;
+      return { ...vitals, clockOffsetMs: now < sent ? now - sent : Math.max(0, now - requests.core.realWallMs()) };
+    } catch (error) {
+      // Earlier releases do not know this request.
+      this.#member.deps.logger.debug({ error: String(error) }, "failed to get the vitals of a member");
+      return undefined;
+    }
+  }
+
+  #down(id: MemberId, error: unknown, isTimeout: boolean): Observation {
+    const { transport, deps } = this.#member;
+    const heardMs = transport.lastHeardMs?.(id);
+    const reason = EtcdError.is(error) ? error.message : String(error);
+    return {
+      isUp: false,
+      problem: isTimeout
+        ? `no response within ${RESPONSE_TIMEOUT_MS / 1000} s`
+        : transport.activeSince(id) === undefined
+          ? "no connection to its peer URL"
+          : reason,
+      lastSeen: heardMs === undefined ? undefined : Math.round(deps.clock.wallMs() - (deps.clock.monotonicMs() - heardMs)),
+    };
+  }
+}

@@ -1,0 +1,40 @@
+/** This member's measurements for the health checks. */
+
+import type { AutoCompaction, Vitals } from "../../api/diagnostics.contract.ts";
+import type { ServerConfig } from "../../server/config/config.ts";
+import type { Parts } from "../../server/member/parts.ts";
+import type { Peers } from "../../server/member/peers.ts";
+import type { Pressure } from "../../server/space/pressure.ts";
+
+export interface VitalsParts extends Parts<"backup" | "consensus"> {
+  readonly peers: Peers;
+  readonly background: { readonly space: { readonly pressure: Pressure } };
+}
+
+/** Measures the process and its history. */
+export type ProcessVitals = () => Promise<Vitals>;
+
+export async function vitalsHere(member: VitalsParts, processVitals: ProcessVitals | undefined): Promise<Vitals> {
+  const { deps, config, transport, peers } = member;
+  // A diagnosis must not stop the member, which may be out of file descriptors or memory.
+  const ofProcess = await processVitals?.().catch((error: unknown) => {
+    deps.logger.warn({ error: String(error) }, "failed to measure the process for a health report");
+    return undefined;
+  });
+  return {
+    ...ofProcess,
+    isComplete: true,
+    isReplica: config.isReplica === true && config.standby !== true,
+    connected: peers.ids().flatMap((id) => (transport.activeSince(id) === undefined ? [] : String(id))),
+    foreignFounders: member.consensus.secondCluster.foreignFounders.map(String),
+    memory: member.background.space.pressure.memory,
+    autoCompaction: autoCompactionOf(config),
+    autopilot: config.autopilot === true ? { actions: member.autopilotActions.recent() } : undefined,
+    backup: member.backup?.status,
+  };
+}
+
+export function autoCompactionOf({ autoCompactionMode: mode, autoCompactionRetention: retention }: ServerConfig): AutoCompaction {
+  if (retention === 0) return { mode: "off" };
+  return mode === "periodic" ? { mode, seconds: retention / 1000 } : { mode, revisions: retention };
+}

@@ -1,0 +1,150 @@
+/** Checks of alarms, the space quota and the continuous backup. */
+import { duration, size } from "../../../base/text/amounts.ts";
+import type { BackupState, DiagnosedMember, Finding, MemberReport, QuotaUsage } from "../../../api/diagnostics.contract.ts";
+import { type Check, finding, hasAutopilot, hexOf, nameOf, namesOf, type Subject } from "../subject.ts";
+
+/** The share at which a member warns in its log, too. */
+export const HIGH_SHARE = 0.8;
+const DAY_SECONDS = 24 * 3600;
+/** A forecast further out is not shown. */
+const FORECAST_MAX_SECONDS = 30 * DAY_SECONDS;
+const FORECAST_WARNING_SECONDS = 7 * DAY_SECONDS;
+/** Kubernetes compacts every five minutes, so a shorter observation may not include a compaction. */
+const OBSERVED_MIN_SECONDS = 15 * 60;
+const FRAGMENTED_MIN_BYTES = 100e6;
+const BACKUP_LAG_MAX_MS = 60_000;
+
+const COMPACT = "Compact the history (holdfastctl compact REVISION) or delete keys";
+
+export function quotaOf({ status, vitals }: MemberReport): QuotaUsage | undefined {
+  if (status?.quotaBytes === undefined) return undefined;
+  const { storeBytes: usedBytes, quotaBytes: limitBytes } = status;
+  const seconds = (limitBytes - usedBytes) / (vitals?.growth?.bytesPerSecond ?? 0);
+  return { usedBytes, limitBytes, fullInSeconds: seconds > 0 && seconds <= FORECAST_MAX_SECONDS ? Math.round(seconds) : undefined };
+}
+
+/** On etcd and earlier releases, a compaction frees no quota until the member is defragmented. */
+function needsDefragmentation({ vitals }: MemberReport): boolean {
+  return vitals?.isComplete !== true;
+}
+
+const alarms: Check = (cluster) =>
+  [...new Set(cluster.alarms.map(({ alarm }) => alarm))].map((kind) => {
+    const ids = cluster.alarms.filter(({ alarm }) => alarm === kind).map(({ member }) => member);
+    const members = cluster.members.filter(({ id }) => ids.includes(id));
+    const names = members.length > 0 ? namesOf(members) : `member ${ids.map(hexOf).join(", ")}`;
+    if (kind === "NOSPACE")
+      return finding("nospace-alarm", "critical", members, `NOSPACE alarm on ${names}: writes are rejected.`, adviceForAlarm(cluster));
+    const advice = `Requests are rejected. Replace the member as "The CORRUPT alarm" in the manual describes.`;
+    return kind === "CORRUPT"
+      ? finding("corrupt-alarm", "critical", members, `CORRUPT alarm: the data on ${names} differs from the other members.`, advice)
+      : finding("alarm", "critical", members, `${kind} alarm on ${names}.`, "List the alarms: holdfastctl alarm list");
+  });
+
+function adviceForAlarm(cluster: Subject): string {
+  if (cluster.members.some(({ vitals }) => vitals?.memory?.level === "full"))
+    return "A member is out of memory. The alarm clears itself when memory is freed.";
+  const fragmented = cluster.members.filter((member) => member.isUp && needsDefragmentation(member));
+  if (fragmented.length > 0)
+    return `${COMPACT}. Then run holdfastctl defrag on ${namesOf(fragmented)}, and finally: holdfastctl alarm disarm`;
+  if (hasAutopilot(cluster)) return "Delete keys, or raise --quota-backend-bytes. Autopilot then compacts and clears the alarm.";
+  return `${COMPACT}, or raise --quota-backend-bytes. Then run: holdfastctl alarm disarm`;
+}
+
+/** Members hold the same data, so one finding covers all that are near their quota. */
+const quota: Check = (cluster) => {
+  const shareOf = ({ quota: usage }: DiagnosedMember): number => (usage === undefined ? 0 : usage.usedBytes / usage.limitBytes);
+  const high = cluster.members.filter((member) => shareOf(member) >= HIGH_SHARE);
+  const [fullest] = high.toSorted((a, b) => shareOf(b) - shareOf(a));
+  if (fullest?.quota === undefined) return forecast(cluster);
+  const { usedBytes, limitBytes } = fullest.quota;
+  const summary = `The store uses ${Math.floor(shareOf(fullest) * 100)} % of its quota on ${namesOf(high)} (${size(usedBytes)} of ${size(limitBytes)}).`;
+  const fragmented = high.filter(needsDefragmentation);
+  const advice =
+    fragmented.length > 0
+      ? `${COMPACT}. Then run holdfastctl defrag on ${namesOf(fragmented)}, one member at a time.`
+      : hasAutopilot(cluster)
+        ? "Autopilot compacts what it may. Delete keys, or raise --quota-backend-bytes."
+        : `${COMPACT}, or raise --quota-backend-bytes. With --autopilot, the cluster compacts by itself.`;
+  return [finding("quota", "warning", high, summary, `Writes are rejected at 100 %. ${advice}`)];
+};
+
+/** With automatic compaction, an hour of growth says little: most of it may be history. */
+function forecast(cluster: Subject): Finding[] {
+  if (hasAutopilot(cluster)) return [];
+  const secondsOf = ({ quota: usage }: DiagnosedMember): number => usage?.fullInSeconds ?? Number.POSITIVE_INFINITY;
+  const [first] = cluster.members
+    .filter((member) => secondsOf(member) <= FORECAST_WARNING_SECONDS)
+    .sort((a, b) => secondsOf(a) - secondsOf(b));
+  const { growth, autoCompaction } = first?.vitals ?? {};
+  if (first === undefined || growth === undefined) return [];
+  const summary = `At the growth of the last ${duration(growth.overSeconds)}, ${nameOf(first)} reaches its quota in about ${duration(secondsOf(first))}.`;
+  const isCompacted = autoCompaction !== undefined && autoCompaction.mode !== "off";
+  const advice = isCompacted
+    ? "The next automatic compaction may free enough. Otherwise shorten --auto-compaction-retention, or raise --quota-backend-bytes."
+    : "Automatic compaction is off. Start the members with --autopilot or --auto-compaction-retention.";
+  return [
+    finding("quota-forecast", isCompacted || growth.overSeconds < OBSERVED_MIN_SECONDS ? "note" : "warning", [first], summary, advice),
+  ];
+}
+
+const fragmentation: Check = ({ members }) =>
+  members.flatMap((member) => {
+    const { storeBytes = 0, storeBytesInUse = 0 } = member.status ?? {};
+    const free = storeBytes - storeBytesInUse;
+    if (free < FRAGMENTED_MIN_BYTES || free < storeBytesInUse) return [];
+    const summary = `${size(free)} of the ${size(storeBytes)} database on ${nameOf(member)} is unused, but counts against the quota.`;
+    return [finding("fragmentation", "note", [member], summary, "Run holdfastctl defrag on it. It responds slowly meanwhile.")];
+  });
+
+const backup: Check = ({ members, now }) => {
+  const backing = members.filter(({ vitals }) => vitals?.backup !== undefined);
+  const state = backupOf(members);
+  if (state === undefined) return [];
+  const findings: Finding[] = [];
+  const lag = `Changes of the last ${duration(state.lagMs / 1000)} cannot be restored yet.`;
+  if (state.failing) {
+    const failing = backing.filter(({ vitals }) => vitals?.backup?.failing === true);
+    const summary = `The continuous backup is failing on ${namesOf(failing)}: ${state.lastError?.message ?? "no details"}.`;
+    const advice = `${state.lagMs >= 1000 ? `${lag} ` : ""}Unless the error names a remedy, check the destination and its credentials. The backup resumes by itself.`;
+    findings.push(finding("backup-failing", "warning", failing, summary, advice));
+  } else if (state.lagMs > BACKUP_LAG_MAX_MS) {
+    const error =
+      state.lastError && ` The last error was ${duration((now - state.lastError.atMs) / 1000)} ago: ${state.lastError.message}.`;
+    const advice = `The first snapshot of a large store takes a while. Otherwise check the bandwidth to the destination.${error ?? ""}`;
+    findings.push(finding("backup-lag", "warning", backing, `The continuous backup lags. ${lag}`, advice));
+  }
+  const without = members.filter(({ vitals, isLearner }) => vitals?.isComplete === true && vitals.backup === undefined && !isLearner);
+  if (without.length > 0) {
+    const advice = "The backup stops if the members that have the setting fail. Give every member the same URL.";
+    findings.push(finding("backup-partial", "note", without, `--backup-url is not set on ${namesOf(without)}.`, advice));
+  }
+  return findings;
+};
+
+export function backupOf(members: readonly MemberReport[]): BackupState | undefined {
+  const states = members.flatMap(({ vitals }) => vitals?.backup ?? []);
+  const main = states.find(({ uploading }) => uploading) ?? states[0];
+  if (main === undefined) return undefined;
+  const [worst] = states.toSorted((a, b) => Number(b.failing) - Number(a.failing) || (b.lastError?.atMs ?? 0) - (a.lastError?.atMs ?? 0));
+  return { ...main, lagMs: Math.max(...states.map(({ lagMs }) => lagMs)), failing: worst?.failing === true, lastError: worst?.lastError };
+}
+
+const clusterRecord: Check = ({ members }) => {
+  const troubled = members.filter(({ vitals }) => vitals?.recovery?.problem !== undefined);
+  const states = troubled.flatMap(({ vitals }) => vitals?.recovery ?? []);
+  const state = states.find(({ failover }) => failover === "inactive") ?? states[0];
+  if (state === undefined) return [];
+  if (state.failover === "inactive") {
+    const advice = "Until this ends, a lost quorum needs `holdfastutl recover`.";
+    return [finding("failover-inactive", "warning", troubled, `Failover is not active: ${state.problem}.`, advice)];
+  }
+  const summary = `The cluster has no heartbeat in its bucket: ${state.problem}.`;
+  const advice =
+    state.isUnsupported === true
+      ? "An automatic restore needs all founders, and does not stop old volumes from serving."
+      : "Unless the reason names a remedy, check the bucket and its credentials. New replicas that cannot reach this cluster may replace it.";
+  return [finding("cluster-record", state.isUnsupported === true ? "note" : "warning", troubled, summary, advice)];
+};
+
+export const STORAGE_CHECKS: readonly Check[] = [alarms, quota, fragmentation, backup, clusterRecord];

@@ -1,0 +1,87 @@
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
+
+/**
+ * A write failed, now or earlier: nothing more can be trusted to reach the store in order, so every
+ * call fails until the store is closed and opened again (docs/internals/failure-catalogue.md: BW14,
+ * BW15). `cause` is the first error.
+ */
+export class BackendFailedError extends EtcdError {
+  constructor(cause: unknown) {
+    super("backend-failed", GrpcCode.Unavailable, `backend: a write failed: ${textOf(cause)}`, { cause });
+    this.name = "BackendFailedError";
+  }
+}
+
+const FAULT_CODES: ReadonlySet<unknown> = new Set(["EIO", "ESTALE", "ETIMEDOUT", "ENOTCONN"]);
+const READING_CALLS: ReadonlySet<unknown> = new Set(["read", "open", "stat", "fstat", "access", "scandir"]);
+const CAUSES_MAX = 10;
+
+/**
+ * True if the error, or one of its causes, says that the device failed a read. That is no evidence
+ * of damage: shared storage fails this way for a moment, and on all members concurrently.
+ */
+export function isReadFault(error: unknown): boolean {
+  let at = error;
+  for (let i = 0; i < CAUSES_MAX && at instanceof Error; i += 1, at = at.cause) {
+    const { code, syscall } = at as Error & { code?: unknown; syscall?: unknown };
+    if (FAULT_CODES.has(code) && READING_CALLS.has(syscall)) return true;
+  }
+  return false;
+}
+
+/** A read failed. After {@link isReadFault}, a store of segments must be opened again. */
+export class BackendReadError extends EtcdError {
+  constructor(cause: unknown) {
+    super("backend-read", GrpcCode.Unavailable, `backend: a read failed: ${textOf(cause)}`, { cause });
+    this.name = "BackendReadError";
+  }
+}
+
+/**
+ * The store is damaged (found at open or by a read). It is a view of the log: rebuild it, never
+ * repair it (docs/internals/failure-catalogue.md: BW17).
+ */
+export class BackendCorruptError extends EtcdError {
+  constructor(cause: unknown) {
+    super("backend-corrupt", GrpcCode.DataLoss, `backend: the store is damaged: ${textOf(cause)}`, { cause });
+    this.name = "BackendCorruptError";
+  }
+}
+
+/** A call after `close`, or one that `close` overtook. */
+export class BackendClosedError extends EtcdError {
+  constructor() {
+    super("backend-closed", GrpcCode.Unavailable, "backend: closed");
+    this.name = "BackendClosedError";
+  }
+}
+
+/** Another process (or another part of this one) uses the data directory, or that of the log. */
+export class DataDirectoryLockedError extends EtcdError {
+  readonly directory: string;
+
+  constructor(directory: string, cause: unknown) {
+    super("data-directory-locked", GrpcCode.FailedPrecondition, `the data directory is in use by another process (lock on ${directory})`, {
+      cause,
+    });
+    this.name = "DataDirectoryLockedError";
+    this.directory = directory;
+  }
+}
+
+/** The directory lock was lost. The member must stop writing and acknowledge nothing more. */
+export class DirectoryLostError extends EtcdError {
+  readonly directory: string;
+
+  constructor(directory: string, why: string) {
+    super("directory-lost", GrpcCode.Unavailable, `another process may use the data by now: ${why} (lock on ${directory})`);
+    this.name = "DirectoryLostError";
+    this.directory = directory;
+  }
+}
+
+/** LevelDB's own message is the innermost cause. */
+function textOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  return error.cause instanceof Error ? error.cause.message : error.message;
+}

@@ -1,0 +1,148 @@
+/**
+ * Reads single rows from segments.
+ *
+ * A blocking read of a small block from the page cache takes a tenth of the time of a job in the
+ * thread pool. Small blocks are therefore read on this thread, until such reads start to wait for
+ * the disk. The values are copies, because the caller may keep one much longer than its block.
+ */
+import { ByteArena } from "../../../base/bytes/byte-arena.ts";
+import type { BlockCodec } from "./codec.ts";
+import { type Segment, uncompressed } from "./segment.ts";
+import type { RowPlace } from "./segment-list.ts";
+
+const BLOCKING_BYTES_MAX = 32 << 10;
+/** A slower read is assumed to have waited for the disk. */
+const CACHED_READ_MS = 0.1;
+/** After waits of this length, no read blocks for `REST_FACTOR` times as long. */
+const WAITS_MS_MAX = 2;
+const REST_FACTOR = 5;
+/** The work of one event-loop iteration. */
+const STEP_BYTES = 1 << 20;
+/** Leaves threads of the pool to the WAL. */
+const PARALLEL_READS = 2;
+
+export interface RowReaderOptions {
+  readonly codec: BlockCodec;
+  readonly nowMs: () => number;
+  readonly yieldNow: () => Promise<void>;
+}
+
+/** A block, and the wanted rows in it. */
+interface Wanted {
+  readonly segment: Segment;
+  readonly block: number;
+  /** Indexes into the caller's list. */
+  readonly slots: number[];
+}
+
+export class RowReader {
+  readonly #options: RowReaderOptions;
+  readonly #arena = new ByteArena();
+  readonly #buffer = new Uint8Array(BLOCKING_BYTES_MAX);
+  /** A request that reads row by row often reads neighbours. */
+  #last: { readonly segment: Segment; readonly block: number; readonly plain: Uint8Array } | undefined;
+  #waitsMs = 0;
+  #restsUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: RowReaderOptions) {
+    this.#options = options;
+  }
+
+  /** Blocks the thread. @throws BackendCorruptError */
+  readNow({ segment, row }: RowPlace): Uint8Array {
+    const block = segment.table.blockOf(row);
+    if (this.#last?.segment !== segment || this.#last.block !== block)
+      this.#last = { segment, block, plain: segment.plainNow(block, this.#buffer) };
+    return this.#copy(segment.table.valueIn(this.#last.plain, block, row));
+  }
+
+  /** Reads each block once. @throws BackendCorruptError */
+  async read(places: readonly (RowPlace | undefined)[]): Promise<(Uint8Array | undefined)[]> {
+    const values = new Array<Uint8Array | undefined>(places.length).fill(undefined);
+    const take = ({ segment, block, slots }: Wanted, plain: Uint8Array): void => {
+      for (const slot of slots) values[slot] = this.#copy(segment.table.valueIn(plain, block, (places[slot] as RowPlace).row));
+    };
+    const all = blocksOf(places);
+    for (const { segment } of all) segment.hold();
+    try {
+      for (let from = 0, to = 0; from < all.length; from = to) {
+        if (from > 0) await this.#options.yieldNow();
+        for (let bytes = 0; to < all.length && bytes < STEP_BYTES; to += 1) bytes += sizeOf(all[to] as Wanted);
+        await this.#step(all.slice(from, to), take);
+      }
+    } finally {
+      for (const { segment } of all) segment.release();
+    }
+    return values;
+  }
+
+  async #step(blocks: readonly Wanted[], take: (wanted: Wanted, plain: Uint8Array) => void): Promise<void> {
+    const left: Wanted[] = [];
+    const stored: (Uint8Array | undefined)[] = [];
+    for (const wanted of blocks) {
+      const isPlain = wanted.segment.table.storedBytes(wanted.block) === sizeOf(wanted);
+      const bytes = this.#tryNow(wanted, isPlain ? this.#buffer : undefined);
+      if (isPlain && bytes !== undefined) take(wanted, bytes);
+      else {
+        left.push(wanted);
+        stored.push(bytes);
+      }
+    }
+    if (left.length === 0) return;
+    const queue = left.entries();
+    const readNext = async (): Promise<void> => {
+      for (const [i, { segment, block }] of queue) stored[i] ??= (await segment.stored([block]))[0];
+    };
+    for (const outcome of await Promise.allSettled(Array.from({ length: PARALLEL_READS }, readNext))) {
+      if (outcome.status === "rejected") throw outcome.reason;
+    }
+    const plain = await uncompressed(this.#options.codec, stored as Uint8Array[], left.map(sizeOf));
+    for (const [i, wanted] of left.entries()) take(wanted, plain[i] as Uint8Array);
+  }
+
+  /** The stored block, or undefined if it should not be read on this thread. */
+  #tryNow({ segment, block }: Wanted, buffer: Uint8Array | undefined): Uint8Array | undefined {
+    const { nowMs } = this.#options;
+    const startMs = nowMs();
+    if (startMs < this.#restsUntilMs || segment.table.storedBytes(block) > BLOCKING_BYTES_MAX) return undefined;
+    const bytes = segment.storedNow(block, buffer);
+    const endMs = nowMs();
+    if (endMs - startMs > CACHED_READ_MS) this.#waitsMs += endMs - startMs;
+    if (this.#waitsMs > WAITS_MS_MAX) {
+      this.#restsUntilMs = endMs + REST_FACTOR * this.#waitsMs;
+      this.#waitsMs = 0;
+    }
+    return bytes;
+  }
+
+  #copy(value: Uint8Array): Uint8Array {
+    const copy = this.#arena.take(value.length);
+    copy.set(value);
+    return copy;
+  }
+}
+
+function blocksOf(places: readonly (RowPlace | undefined)[]): Wanted[] {
+  const byPlace = new Map<Segment, Map<number, Wanted>>();
+  const all: Wanted[] = [];
+  for (let slot = 0; slot < places.length; slot += 1) {
+    const place = places[slot];
+    if (place === undefined) continue;
+    const { segment, row } = place;
+    const block = segment.table.blockOf(row);
+    const blocks = byPlace.get(segment) ?? new Map<number, Wanted>();
+    byPlace.set(segment, blocks);
+    const known = blocks.get(block);
+    if (known !== undefined) known.slots.push(slot);
+    else {
+      const wanted = { segment, block, slots: [slot] };
+      blocks.set(block, wanted);
+      all.push(wanted);
+    }
+  }
+  return all;
+}
+
+function sizeOf({ segment, block }: Wanted): number {
+  return segment.table.plainBytes(block);
+}

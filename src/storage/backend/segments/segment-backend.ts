@@ -1,0 +1,544 @@
+/**
+ * The store on disk (docs/internals/adr/0014-segment-store.md).
+ *
+ * Revisions are only ever appended and later deleted, so they are written once, to segment files.
+ * All other rows are few, and are held in memory. Each batch is appended to the **active** segment,
+ * with its deletions and its other rows. A full segment is **sealed**, and the catalog then takes
+ * over what it says about those. Opening the store reads the catalog, the row table of each sealed
+ * segment, and the active segment.
+ *
+ * Invariants:
+ * 1. The catalog plus the complete batches of the active segment are the state after some batch,
+ *    which is not before the last checkpoint.
+ * 2. The catalog reflects only batches that are durable, and names only files that are durable.
+ *    Replaying batches that it already reflects leads to the same state.
+ * 3. A file is deleted only when a durable catalog does not name it.
+ * 4. No byte is returned, or copied into another segment, unless it has matched its checksum.
+ * 5. Opening the store changes no segment. Repairs wait for the first write, so that a member which
+ *    rejects its data leaves it as it was.
+ */
+import { assert } from "../../../base/assert.ts";
+import { bytesOfKey, compareBytes, copyBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
+import { compareBytes as compareShort } from "../../../base/bytes/bytes-portable.ts";
+import type { Backend, BackendBatch, BackendIterator, BackendOperation, BackendRange, MergeThrottle, RowVisitor } from "../backend.ts";
+import { createBatch } from "../batch.ts";
+import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError, isReadFault } from "../errors.ts";
+import { MemoryBackend } from "../memory.ts";
+import { isSegmentKey, SEGMENT_KEYS } from "../row-spaces.ts";
+import { Serializer } from "../serializer.ts";
+import { concatenated } from "../slices.ts";
+import { type CatalogHead, encodeChanges, loadCatalog } from "./catalog.ts";
+import type { Frame } from "./frame.ts";
+import { readJournal } from "./journal.ts";
+import {
+  ACTIVE_GARBAGE_BYTES_MAX,
+  choosePair,
+  chooseRun,
+  copyRows,
+  KEPT_SHARE,
+  neededBytes,
+  PLAIN_BYTES_MAX,
+  sparseShare,
+} from "./merge.ts";
+import { RowReader, type RowReaderOptions } from "./row-reader.ts";
+import { rethrowFor, Segment, type SegmentDirectory, segmentId, segmentName } from "./segment.ts";
+import { SegmentIterator } from "./segment-iterator.ts";
+import { SegmentList } from "./segment-list.ts";
+import { addFrames, SegmentWriter } from "./segment-writer.ts";
+
+export interface SegmentBackendOptions extends SegmentDirectory, RowReaderOptions {
+  /** Open. The store closes it, also when it fails to open. */
+  readonly catalog: Backend;
+  /** The size at which a segment is sealed. The default grows with the store. */
+  readonly segmentBytes?: number | undefined;
+}
+
+/** A store needs one segment of spare disk space, and a start reads one. Each is an open file. */
+const SEGMENT_BYTES_MIN = 4 << 20;
+const SEGMENT_BYTES_MAX = 64 << 20;
+const SEGMENTS_PER_STORE = 32;
+/** Bounds the memory and the time that one save of the catalog takes. */
+const UNSAVED_ROWS_MAX = 50_000;
+/** Disk space that a merge leaves to the WAL. */
+const FREE_BYTES_MIN = 4 << 20;
+/** A repair writes the end of the active segment again in pieces of this size. */
+const REWRITE_BYTES = 1 << 20;
+const NEW_HEAD: CatalogHead = { activeId: 1, syncedBytes: 0, nextId: 2 };
+
+export class SegmentBackend implements Backend {
+  readonly #options: SegmentBackendOptions;
+  readonly #segments = new SegmentList();
+  readonly #otherRows: MemoryBackend;
+  readonly #reader: RowReader;
+  /** Everything that changes the active segment or the catalog. */
+  readonly #changes = new Serializer();
+  readonly #merges = new Serializer();
+  #active!: Segment;
+  /** Undefined until the first change. */
+  #writer: SegmentWriter | undefined;
+  /** So much of the active segment was known to be durable when the store was opened. */
+  #syncedAtOpen = 0;
+  #nextId = 0;
+  /** What the catalog lacks. A row maps to whether the catalog may have an older version. */
+  readonly #unsavedRows = new Map<KeyString, boolean>();
+  readonly #unsavedSegments = new Set<Segment>();
+  /** Set during a merge, whose copy may have been made before these deletions. */
+  #deletedMeanwhile: Uint8Array[] | undefined;
+  #isWriting = false;
+  #failure: Error | undefined;
+  #onFailure: ((error: Error) => void) | undefined;
+  #closing: Promise<void> | undefined;
+
+  /** The directory must exist. @throws BackendCorruptError, the system's error */
+  static async open(options: SegmentBackendOptions): Promise<SegmentBackend> {
+    const backend = new SegmentBackend(options);
+    try {
+      await backend.#load();
+      return backend;
+    } catch (error) {
+      await backend.close();
+      throw error;
+    }
+  }
+
+  private constructor(options: SegmentBackendOptions) {
+    this.#options = options;
+    this.#otherRows = new MemoryBackend(undefined, options.yieldNow);
+    this.#reader = new RowReader(options);
+  }
+
+  async #load(): Promise<void> {
+    const options = this.#options;
+    const { disk, directory } = options;
+    const { head, sealed } = await loadCatalog(options.catalog, (rows) => this.#otherRows.write(rows));
+    const { activeId, syncedBytes, nextId } = head ?? NEW_HEAD;
+    // A crash while the first segment is sealed leaves the second, but never a third.
+    if (head === undefined && (await disk.list(directory))?.some((name) => (segmentId(name) ?? 0) > nextId) === true) {
+      throw new BackendCorruptError(new Error("the catalog is missing"));
+    }
+    this.#nextId = nextId;
+    for (const { id, footer, deletions } of sealed) {
+      const segment = await Segment.openSealed(options, id, footer);
+      segment.table.deleteAll(deletions);
+      this.#segments.add(segment);
+    }
+    const opening = disk.open(`${directory}/${segmentName(activeId)}`, { create: head === undefined });
+    const file = await opening.catch((error: unknown) => rethrowFor(activeId, error));
+    this.#active = new Segment(options, activeId, file);
+    const journal = await readJournal(file, activeId, syncedBytes);
+    this.#syncedAtOpen = journal.syncedBytes;
+    for (const frames of journal.batches) await this.#apply(frames);
+  }
+
+  // -- reading --
+
+  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    return (await this.getMany([key]))[0];
+  }
+
+  getSync(key: Uint8Array): Uint8Array | undefined {
+    this.#assertUsable();
+    if (!isSegmentKey(key)) return this.#otherRows.getSync(key);
+    const place = this.#segments.find(key);
+    try {
+      return place === undefined ? undefined : this.#reader.readNow(place);
+    } catch (error) {
+      throw this.#readError(error);
+    }
+  }
+
+  async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+    const values = await this.#read(() => this.#reader.read(keys.map((key) => this.#segments.find(key))));
+    this.#assertUsable();
+    return values.map((value, i) => value ?? this.#otherRows.getSync(keys[i] as Uint8Array));
+  }
+
+  valueBytes(key: Uint8Array): number | undefined {
+    this.#assertUsable();
+    const place = this.#segments.find(key);
+    return place?.segment.table.valueBytes(place.row) ?? this.#otherRows.valueBytes(key);
+  }
+
+  iterate(range: BackendRange): BackendIterator {
+    this.#assertUsable();
+    const { before, inside, after } = split(range);
+    const segments = new SegmentIterator(inside.gte, (gte, rowsMax, bytesMax) =>
+      this.#read(() => this.#segments.read(gte, inside.lt, rowsMax, bytesMax)),
+    );
+    return concatenated([this.#otherRows.iterate(before), segments, this.#otherRows.iterate(after)], () => this.#assertUsable());
+  }
+
+  async *visitRows(range: BackendRange, visitor: RowVisitor): AsyncGenerator<void, void, undefined> {
+    this.#assertUsable();
+    const { before, inside, after } = split(range);
+    yield* this.#otherRows.visitRows(before, visitor);
+    yield* this.#segments.visit(inside.gte, inside.lt, visitor);
+    yield* this.#otherRows.visitRows(after, visitor);
+  }
+
+  async sizeBytes(): Promise<number> {
+    this.#assertUsable();
+    return this.#fileBytes + (await this.#options.catalog.sizeBytes());
+  }
+
+  tableBytes(): number {
+    return this.#segments.all.reduce((bytes, { table }) => bytes + table.memoryBytes, 0);
+  }
+
+  get #sealed(): Segment[] {
+    return this.#segments.all.filter((segment) => segment !== this.#active);
+  }
+
+  get #fileBytes(): number {
+    return this.#sealed.reduce((bytes, segment) => bytes + segment.sizeBytes, this.#active.sizeBytes);
+  }
+
+  get #segmentBytes(): number {
+    return this.#options.segmentBytes ?? Math.min(SEGMENT_BYTES_MAX, Math.max(SEGMENT_BYTES_MIN, this.#fileBytes / SEGMENTS_PER_STORE));
+  }
+
+  // -- writing --
+
+  async write(batch: BackendBatch): Promise<void> {
+    this.#assertUsable();
+    assert(!this.#isWriting, "writes to the backend overlap");
+    if (batch.operations.length === 0) return;
+    this.#isWriting = true;
+    try {
+      await this.#change(async (writer) => {
+        await this.#apply(await writer.append(this.#ascending(batch.operations)));
+        const { sizeBytes, table } = this.#active;
+        const isFull = sizeBytes >= this.#segmentBytes || table.bytes >= PLAIN_BYTES_MAX || this.#unsavedRows.size >= UNSAVED_ROWS_MAX;
+        if (isFull) await this.#sealActive(writer);
+      });
+    } finally {
+      this.#isWriting = false;
+    }
+  }
+
+  *#ascending(operations: Iterable<BackendOperation>): Generator<BackendOperation, void, undefined> {
+    let last = this.#segments.lastKey ?? EMPTY_BYTES;
+    for (const operation of operations) {
+      const { type, key } = operation;
+      if (isSegmentKey(key)) {
+        const isNew = compareShort(key, last) > 0;
+        assert(isNew || type === "del", "revision is not written in ascending order");
+        // Deletions are applied last, so one that precedes its row must not be recorded.
+        if (type === "del" && isNew) continue;
+        if (isNew) last = key;
+      }
+      yield operation;
+    }
+  }
+
+  /** Makes a batch of the active segment readable. */
+  async #apply(frames: readonly Frame[]): Promise<void> {
+    const others = createBatch();
+    const deleted: Uint8Array[] = [];
+    for (const { changes } of frames) {
+      for (const change of changes) {
+        if (isSegmentKey(change.key)) deleted.push(change.key);
+        else {
+          this.#markUnsaved(change);
+          if (change.type === "put") others.put(change.key, change.value);
+          else others.delete(change.key);
+        }
+      }
+    }
+    if (others.operations.length > 0) await this.#otherRows.write(others);
+    addFrames(this.#active, frames);
+    this.#segments.add(this.#active);
+    for (const key of deleted) this.#delete(key);
+  }
+
+  /** A lease that is granted and revoked between two saves leaves no tombstone in the catalog. */
+  #markUnsaved({ type, key }: BackendOperation): void {
+    const name = keyStringOf(key);
+    const isInCatalog = this.#unsavedRows.get(name) ?? this.#otherRows.valueBytes(key) !== undefined;
+    if (type === "put" || isInCatalog) this.#unsavedRows.set(name, isInCatalog);
+    else this.#unsavedRows.delete(name);
+  }
+
+  #delete(key: Uint8Array): void {
+    const place = this.#segments.find(key);
+    if (place === undefined) return;
+    place.segment.table.delete(place.row);
+    if (place.segment === this.#active) return;
+    this.#unsavedSegments.add(place.segment);
+    this.#deletedMeanwhile?.push(copyBytes(key));
+  }
+
+  checkpoint(): Promise<void> {
+    return this.#change((writer) => writer.sync());
+  }
+
+  /** Runs `work` after all earlier changes. An error poisons the store. */
+  #change(work: (writer: SegmentWriter) => Promise<void>): Promise<void> {
+    return this.#changes.run(async () => {
+      this.#assertUsable();
+      try {
+        this.#writer ??= await this.#repair();
+        await work(this.#writer);
+      } catch (error) {
+        throw this.#poison(error);
+      }
+    });
+  }
+
+  /** Removes what a crash has left, and makes durable what was read when the store was opened. */
+  async #repair(): Promise<SegmentWriter> {
+    const { disk, directory, catalog } = this.#options;
+    const { file, sizeBytes } = this.#active;
+    // After a failed fsync, pages may be in the cache but marked as written (catalogue BW19).
+    for (let at = this.#syncedAtOpen; at < sizeBytes; at += REWRITE_BYTES) {
+      await file.write(at, await file.read(at, Math.min(REWRITE_BYTES, sizeBytes - at)));
+    }
+    const isTorn = (await file.sizeBytes()) > sizeBytes;
+    if (isTorn) await file.truncate(sizeBytes);
+    if (isTorn || this.#syncedAtOpen < sizeBytes) await file.sync();
+    if (this.#active.id !== NEW_HEAD.activeId) await catalog.checkpoint();
+    const used = new Set([this.#active, ...this.#sealed].map(({ id }) => id));
+    for (const name of (await disk.list(directory)) ?? []) {
+      if (!used.has(segmentId(name) ?? this.#active.id)) await disk.remove(`${directory}/${name}`);
+    }
+    await disk.syncDirectory(directory);
+    return new SegmentWriter(this.#options, this.#active);
+  }
+
+  async #sealActive(writer: SegmentWriter): Promise<void> {
+    const full = this.#active;
+    await writer.seal();
+    this.#writer = await SegmentWriter.create(this.#options, this.#nextId++);
+    this.#active = this.#writer.segment;
+    const isEmpty = full.table.rows === 0;
+    if (!isEmpty) this.#unsavedSegments.add(full);
+    await this.#saveCatalog(this.#writer, isEmpty ? [full] : []);
+  }
+
+  /** Saves all that the catalog lacks, and then deletes the files of the dropped segments. */
+  async #saveCatalog(writer: SegmentWriter, dropped: readonly Segment[]): Promise<void> {
+    const { catalog, disk } = this.#options;
+    try {
+      await writer.sync();
+      const head = { activeId: this.#active.id, syncedBytes: this.#active.sizeBytes, nextId: this.#nextId };
+      const batch = await encodeChanges(
+        { head, rows: this.#unsavedChanges(), sealed: this.#unsavedSegments, dropped },
+        this.#options.yieldNow,
+      );
+      this.#unsavedRows.clear();
+      this.#unsavedSegments.clear();
+      // A write may make LevelDB merge its tables, and it aborts the process on a damaged one.
+      for await (const _ of catalog.checkFiles?.() ?? []);
+      await catalog.write(batch);
+      await catalog.checkpoint();
+    } finally {
+      for (const segment of dropped) await segment.close();
+    }
+    for (const segment of dropped) await disk.remove(segment.path);
+    await catalog.rotateLogs?.();
+  }
+
+  *#unsavedChanges(): Generator<BackendOperation, void, undefined> {
+    for (const name of this.#unsavedRows.keys()) {
+      const key = bytesOfKey(name);
+      const value = this.#otherRows.getSync(key);
+      yield value === undefined ? { type: "del", key } : { type: "put", key, value };
+    }
+  }
+
+  // -- returning disk space --
+
+  async reclaim(afterStep?: MergeThrottle): Promise<void> {
+    this.#assertUsable();
+    const active = this.#active;
+    const garbageBytes = active.sizeBytes - neededBytes(active);
+    const sealsEarly = garbageBytes > ACTIVE_GARBAGE_BYTES_MAX && garbageBytes > active.sizeBytes / 4;
+    if (sealsEarly) {
+      await this.#change(async (writer) => {
+        if (this.#active === active) await this.#sealActive(writer);
+      });
+    }
+    const share = sparseShare(this.#sealed);
+    await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share, sealsEarly, afterStep);
+  }
+
+  async defragment(): Promise<void> {
+    await this.#change(async (writer) => {
+      if (this.#active.sizeBytes > 0) await this.#sealActive(writer);
+    });
+    await this.#mergeAll(
+      (segment) => segment.table.liveRows < segment.table.rows || neededBytes(segment) <= segment.sizeBytes * KEPT_SHARE,
+      true,
+    );
+  }
+
+  /** The number of merges is limited by the present segments, so that it ends under any load. */
+  #mergeAll(isSparse: (segment: Segment) => boolean, hasSealedEarly: boolean, afterStep?: MergeThrottle): Promise<void> {
+    return this.#merges.run(async () => {
+      this.#assertUsable();
+      const left = new Set(this.#sealed.filter(({ table }) => table.liveRows > 0));
+      // Dropping these needs no disk space, and makes some for the others.
+      let hasMerged = await this.#merge(
+        this.#sealed.filter((segment) => !left.has(segment)),
+        afterStep,
+      );
+      const isDue = (segment: Segment): boolean => left.has(segment) && isSparse(segment);
+      while (this.#sealed.some(isDue)) {
+        const bytesMax = Math.min(this.#segmentBytes, (await this.#spareBytes()) / 2);
+        const run = chooseRun(this.#sealed, isDue, bytesMax);
+        for (const segment of run) left.delete(segment);
+        if (await this.#merge(run, afterStep)) hasMerged = true;
+      }
+      // A store that only grows has no need to write its rows a second time.
+      if (!hasMerged && !hasSealedEarly) return;
+      for (let pairs = this.#sealed.length; pairs > 0; pairs -= 1) {
+        if (!(await this.#merge(choosePair(this.#sealed, this.#segmentBytes), afterStep))) return;
+      }
+    });
+  }
+
+  /** The disk space that a merge may take. */
+  async #spareBytes(): Promise<number> {
+    const { disk, directory } = this.#options;
+    return ((await disk.freeBytes?.(directory)) ?? Number.POSITIVE_INFINITY) - FREE_BYTES_MIN;
+  }
+
+  /** False if the run is empty, or there is no disk space for its copy. */
+  async #merge(run: readonly Segment[], afterStep: MergeThrottle | undefined): Promise<boolean> {
+    const bytes = run.reduce((sum, segment) => sum + neededBytes(segment), 0);
+    if (run.length === 0 || (bytes > 0 && bytes > (await this.#spareBytes()))) return false;
+    const deleted: Uint8Array[] = [];
+    this.#deletedMeanwhile = deleted;
+    let copy: Segment | undefined;
+    try {
+      if (run.some(({ table }) => table.liveRows > 0)) {
+        copy = await this.#copyOf(run, afterStep);
+        if (copy === undefined) return false;
+      }
+      await this.#change((writer) => {
+        this.#deletedMeanwhile = undefined;
+        this.#segments.remove(run);
+        for (const segment of run) this.#unsavedSegments.delete(segment);
+        const dropped = [...run];
+        if (copy?.table.rows === 0) dropped.push(copy);
+        else if (copy !== undefined) {
+          this.#segments.add(copy);
+          this.#unsavedSegments.add(copy);
+          for (const key of deleted) this.#delete(key);
+        }
+        copy = undefined;
+        return this.#saveCatalog(writer, dropped);
+      });
+      return true;
+    } finally {
+      this.#deletedMeanwhile = undefined;
+      await copy?.close();
+    }
+  }
+
+  /** Undefined if disk space runs low. A failure to write the copy leaves the store usable. */
+  async #copyOf(run: readonly Segment[], afterStep: MergeThrottle | undefined): Promise<Segment | undefined> {
+    // The repair deletes unknown files, and may free the name that the copy is about to take.
+    await this.#change(() => Promise.resolve());
+    const writer = await SegmentWriter.create(this.#options, this.#nextId++);
+    let isComplete = false;
+    try {
+      const { nowMs, yieldNow } = this.#options;
+      let startMs = nowMs();
+      isComplete = await copyRows(run, writer, async (bytes) => {
+        await (afterStep?.(nowMs() - startMs, bytes) ?? yieldNow());
+        const { table } = writer.segment;
+        const hasSpace = (await this.#spareBytes()) > table.encodedBytes(table.blocks);
+        this.#assertUsable();
+        startMs = nowMs();
+        return hasSpace;
+      });
+      return isComplete ? writer.segment : undefined;
+    } catch (error) {
+      throw error instanceof BackendCorruptError || isReadFault(error) ? this.#readError(error) : error;
+    } finally {
+      if (!isComplete) {
+        await writer.idle();
+        await writer.segment.close();
+        await this.#options.disk.remove(writer.segment.path);
+      }
+    }
+  }
+
+  // -- damage, errors and the end --
+
+  async *checkFiles(): AsyncGenerator<number, void, undefined> {
+    try {
+      this.#assertUsable();
+      yield* this.#options.catalog.checkFiles?.() ?? [];
+      for (const segment of [...this.#sealed, this.#active]) {
+        yield* segment.check(() => this.#closing === undefined && (segment === this.#active || this.#segments.all.includes(segment)));
+      }
+    } catch (error) {
+      throw this.#readError(error);
+    }
+    this.#assertUsable();
+  }
+
+  onFailure(listener: (error: Error) => void): void {
+    this.#onFailure = listener;
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= Promise.resolve().then(async () => {
+      await this.#merges.idle();
+      await this.#changes.idle();
+      await this.#writer?.idle();
+      const files = [...new Set([...this.#segments.all, this.#active])].map((segment) => segment?.close());
+      // Nothing is lost if a close fails: only what a checkpoint has fsynced is promised.
+      await Promise.allSettled(files);
+      await this.#options.catalog.close();
+    });
+    return this.#closing;
+  }
+
+  async #read<T>(read: () => Promise<T>): Promise<T> {
+    this.#assertUsable();
+    try {
+      return await read();
+    } catch (error) {
+      throw this.#readError(error);
+    }
+  }
+
+  #assertUsable(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#closing !== undefined) throw new BackendClosedError();
+  }
+
+  #poison(error: unknown): Error {
+    if (error instanceof BackendCorruptError) return this.#fail(error);
+    return this.#fail(error instanceof BackendFailedError ? error : new BackendFailedError(error));
+  }
+
+  /** Reports it, because after a merge or a read no writer may come along to notice. */
+  #fail(error: Error): Error {
+    if (this.#failure !== undefined) return this.#failure;
+    this.#failure = error;
+    this.#onFailure?.(error);
+    return error;
+  }
+
+  #readError(error: unknown): Error {
+    if (this.#failure !== undefined) return this.#failure;
+    if (this.#closing !== undefined) return new BackendClosedError();
+    if (isReadFault(error)) return this.#fail(new BackendReadError(error));
+    return error instanceof BackendCorruptError ? this.#fail(error) : new BackendReadError(error);
+  }
+}
+
+/** The parts of a range before, inside and after the keys of segments. Each may be empty. */
+function split({ gte, lt }: BackendRange): { before: BackendRange; inside: typeof SEGMENT_KEYS; after: BackendRange } {
+  const atLeast = (key: Uint8Array): Uint8Array => (compareBytes(gte, key) > 0 ? gte : key);
+  const atMost = (key: Uint8Array): Uint8Array => (lt !== undefined && compareBytes(lt, key) < 0 ? lt : key);
+  return {
+    before: { gte, lt: atMost(SEGMENT_KEYS.gte) },
+    inside: { gte: atLeast(SEGMENT_KEYS.gte), lt: atMost(SEGMENT_KEYS.lt) },
+    after: { gte: atLeast(SEGMENT_KEYS.lt), lt },
+  };
+}

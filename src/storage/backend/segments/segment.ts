@@ -1,0 +1,237 @@
+/** One segment file and its row table. Every byte that it returns has matched its checksum. */
+import { assert } from "../../../base/assert.ts";
+import { allocateBytes, crc32 } from "../../../base/bytes/bytes.ts";
+import type { Disk, DiskFile } from "../../../base/disk.ts";
+import type { BackendRow } from "../backend.ts";
+import { BackendCorruptError } from "../errors.ts";
+import { type BlockCodec, decompressNow } from "./codec.ts";
+import { isIntactBlock, storedBlock } from "./frame.ts";
+import { RowTable } from "./row-table.ts";
+
+/** What all segments of a store share. */
+export interface SegmentDirectory {
+  /** Its files must have `readNow`. */
+  readonly disk: Disk;
+  readonly directory: string;
+  readonly codec: BlockCodec;
+}
+
+/** Where a sealed segment stores its row table: after its frames, up to the end of the file. */
+export interface Footer {
+  readonly offset: number;
+  readonly length: number;
+  readonly checksum: number;
+}
+
+/** Blocks that are closer than this are read with one call. */
+const GAP_BYTES_MAX = 32 << 10;
+const CHECK_BYTES = 1 << 20;
+
+export function segmentName(id: number): string {
+  return `${String(id).padStart(8, "0")}.seg`;
+}
+
+/** Undefined for the name of another file. */
+export function segmentId(name: string): number | undefined {
+  return /^\d{8,10}\.seg$/.test(name) ? Number.parseInt(name, 10) : undefined;
+}
+
+export function segmentDamage(id: number, what: string): BackendCorruptError {
+  return new BackendCorruptError(new Error(`the segment ${segmentName(id)} ${what}`));
+}
+
+/** @throws BackendCorruptError if the error says that data is lost, and otherwise the error */
+export function rethrowFor(id: number, error: unknown): never {
+  const { code } = error as { code?: string };
+  throw code === "ENOENT" ? segmentDamage(id, "is missing") : error;
+}
+
+export class Segment {
+  readonly id: number;
+  readonly file: DiskFile;
+  readonly table: RowTable;
+  /** Of its complete batches, and of its footer. */
+  sizeBytes = 0;
+  /** Undefined until it is sealed. */
+  footer: Footer | undefined;
+  readonly #place: SegmentDirectory;
+  /** Reads that need the file to stay open. */
+  #readers = 0;
+  #onIdle: (() => void) | undefined;
+
+  constructor(place: SegmentDirectory, id: number, file: DiskFile, table = new RowTable()) {
+    this.#place = place;
+    this.id = id;
+    this.file = file;
+    this.table = table;
+  }
+
+  /** Reads only the footer. @throws BackendCorruptError, the system's error */
+  static async openSealed(place: SegmentDirectory, id: number, footer: Footer): Promise<Segment> {
+    const path = `${place.directory}/${segmentName(id)}`;
+    const file = await place.disk.open(path, { readOnly: true }).catch((error: unknown) => rethrowFor(id, error));
+    try {
+      const segment = new Segment(place, id, file, RowTable.decode(await readFooter(file, id, footer)));
+      segment.sizeBytes = footer.offset + footer.length;
+      segment.footer = footer;
+      return segment;
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
+  }
+
+  get path(): string {
+    return `${this.#place.directory}/${segmentName(this.id)}`;
+  }
+
+  /** Keeps the file open until `release`, even if the segment is replaced meanwhile. */
+  hold(): void {
+    this.#readers += 1;
+  }
+
+  release(): void {
+    this.#readers -= 1;
+    if (this.#readers === 0) this.#onIdle?.();
+  }
+
+  /** Waits for the readers. Call it once. */
+  async close(): Promise<void> {
+    if (this.#readers > 0) {
+      await new Promise<void>((resolve) => {
+        this.#onIdle = resolve;
+      });
+    }
+    await this.file.close();
+  }
+
+  /** The block as it is stored, read on this thread into `buffer` if it fits. */
+  storedNow(block: number, buffer?: Uint8Array): Uint8Array {
+    const { table, file } = this;
+    const length = table.storedBytes(block);
+    const bytes = buffer !== undefined && length <= buffer.length ? buffer.subarray(0, length) : allocateBytes(length);
+    assert(file.readNow !== undefined, "the store's disk has no blocking reads");
+    try {
+      if (file.readNow(table.offset(block), bytes) !== length) throw segmentDamage(this.id, "is truncated");
+    } catch (error) {
+      rethrowFor(this.id, error);
+    }
+    return this.#verified(block, bytes);
+  }
+
+  /** The block's values, read on this thread. `scratch` may be overwritten, but is not returned. */
+  plainNow(block: number, scratch: Uint8Array): Uint8Array {
+    const size = this.table.plainBytes(block);
+    return this.table.storedBytes(block) < size ? decompressNow(this.storedNow(block, scratch), size) : this.storedNow(block);
+  }
+
+  /** These blocks, which must ascend, as they are stored. The caller holds the segment. */
+  async stored(blocks: readonly number[]): Promise<Uint8Array[]> {
+    const { table } = this;
+    const endOf = (block: number): number => table.offset(block) + table.storedBytes(block);
+    const result: Uint8Array[] = [];
+    for (let from = 0, to = 1; from < blocks.length; from = to, to += 1) {
+      while (to < blocks.length && table.offset(blocks[to] as number) - endOf(blocks[to - 1] as number) <= GAP_BYTES_MAX) to += 1;
+      const offset = table.offset(blocks[from] as number);
+      const length = endOf(blocks[to - 1] as number) - offset;
+      const run = await this.file.read(offset, length).catch((error: unknown) => rethrowFor(this.id, error));
+      for (const block of blocks.slice(from, to)) result.push(this.#verified(block, storedBlock(table, block, run, -offset)));
+    }
+    return result;
+  }
+
+  /**
+   * The rows in [from, to) that are not deleted, in whole blocks, until `rowsMax` or `bytesMax` is
+   * reached. `next` is the row to continue from. The values are views of shared buffers.
+   */
+  async rows(from: number, to: number, rowsMax: number, bytesMax: number): Promise<{ rows: BackendRow[]; next: number }> {
+    const { table } = this;
+    const { blocks, next } = this.#liveBlocks(from, to, rowsMax, bytesMax);
+    this.hold();
+    const stored = await this.stored(blocks).finally(() => this.release());
+    const sizes = blocks.map((block) => table.plainBytes(block));
+    const plain = await uncompressed(this.#place.codec, stored, sizes);
+    const rows: BackendRow[] = [];
+    for (const [i, block] of blocks.entries()) {
+      for (let row = Math.max(from, table.firstRow(block)), end = Math.min(to, table.firstRow(block + 1)); row < end; row += 1) {
+        if (!table.isDeleted(row)) rows.push([table.keys.at(row), table.valueIn(plain[i] as Uint8Array, block, row)]);
+      }
+    }
+    return { rows, next };
+  }
+
+  /**
+   * Verifies the footer and every block that is still needed, while `isUsed` holds. Yields the
+   * bytes read. @throws BackendCorruptError
+   */
+  async *check(isUsed: () => boolean): AsyncGenerator<number, void, undefined> {
+    const { table, footer } = this;
+    const exists = await this.#place.disk.exists(this.path);
+    if (!isUsed()) return;
+    if (!exists) throw segmentDamage(this.id, "is missing");
+    if (footer !== undefined) {
+      this.hold();
+      await checkFooter(this.file, this.id, footer).finally(() => this.release());
+      yield footer.length;
+    }
+    for (let row = 0, end = table.rows; row < end && isUsed(); ) {
+      const { blocks, next } = this.#liveBlocks(row, end, Number.POSITIVE_INFINITY, CHECK_BYTES);
+      row = next;
+      this.hold();
+      const stored = await this.stored(blocks).finally(() => this.release());
+      yield stored.reduce((total, { length }) => total + length, 0);
+    }
+  }
+
+  #liveBlocks(from: number, to: number, rowsMax: number, bytesMax: number): { blocks: number[]; next: number } {
+    const { table } = this;
+    const blocks: number[] = [];
+    let next = from;
+    for (let block = table.blockOf(from), rows = 0, bytes = 0; next < to && rows < rowsMax && bytes < bytesMax; block += 1) {
+      const before = rows;
+      for (const end = Math.min(to, table.firstRow(block + 1)); next < end; next += 1) if (!table.isDeleted(next)) rows += 1;
+      if (rows === before) continue;
+      blocks.push(block);
+      bytes += table.plainBytes(block);
+    }
+    return { blocks, next };
+  }
+
+  #verified(block: number, stored: Uint8Array): Uint8Array {
+    if (isIntactBlock(this.table, block, stored)) return stored;
+    throw segmentDamage(this.id, `has a damaged block at offset ${this.table.offset(block)}`);
+  }
+}
+
+/** Decompresses those of the blocks that are shorter than their `sizes`. */
+export async function uncompressed(codec: BlockCodec, stored: readonly Uint8Array[], sizes: readonly number[]): Promise<Uint8Array[]> {
+  const isCompressed = (_: unknown, i: number): boolean => (stored[i] as Uint8Array).length < (sizes[i] as number);
+  if (!stored.some(isCompressed)) return [...stored];
+  const results = (await codec.decompress(stored.filter(isCompressed), sizes.filter(isCompressed))).values();
+  return stored.map((block, i) => (isCompressed(block, i) ? (results.next().value as Uint8Array) : block));
+}
+
+async function readFooter(file: DiskFile, id: number, footer: Footer): Promise<Uint8Array> {
+  const bytes = await readExactly(file, id, footer.offset, footer.length);
+  requireChecksum(id, footer, crc32(bytes));
+  return bytes;
+}
+
+/** In pieces, because a footer may be several times as large as its table in memory. */
+async function checkFooter(file: DiskFile, id: number, footer: Footer): Promise<void> {
+  let checksum = 0;
+  for (let at = 0; at < footer.length; at += CHECK_BYTES) {
+    checksum = crc32(await readExactly(file, id, footer.offset + at, Math.min(CHECK_BYTES, footer.length - at)), checksum);
+  }
+  requireChecksum(id, footer, checksum);
+}
+
+async function readExactly(file: DiskFile, id: number, offset: number, length: number): Promise<Uint8Array> {
+  const bytes = await file.read(offset, length).catch((error: unknown) => rethrowFor(id, error));
+  if (bytes.length < length) throw segmentDamage(id, "is truncated");
+  return bytes;
+}
+
+function requireChecksum(id: number, footer: Footer, checksum: number): void {
+  if (checksum !== footer.checksum) throw segmentDamage(id, "has a damaged row table");
+}

@@ -1,0 +1,81 @@
+/**
+ * The fields that holdfast adds to requests in the log, under numbers that etcd does not use.
+ * holdfast members read them when applying an entry. They are stripped for etcd members, which
+ * therefore store the same bytes whichever member leads.
+ */
+import { ProtoDecodeError } from "../../../api/wire/decode-error.ts";
+import { Reader } from "../../../api/wire/reader.ts";
+import { concatBytes, EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
+import type { Term } from "../../../base/ids.ts";
+
+/** The term of the proposing leader: see `RaftRequestOf.leaderTerm`. */
+export const LEADER_TERM_FIELD = 20_000;
+/**
+ * 1: apply exactly as etcd does, even where holdfast normally differs, because etcd members apply
+ * it too.
+ */
+export const ETCD_RULES_FIELD = 20_001;
+/**
+ * The bytes that the entry has in etcd's log, where they are of the form that etcd 3.5 still
+ * writes.
+ */
+export const OLD_FORM_FIELD = 20_002;
+/** See `RaftRequestOf.formatLevel`. */
+export const FORMAT_LEVEL_FIELD = 20_003;
+/** See `RaftRequestOf.deadlineMs`. */
+export const DEADLINE_FIELD = 20_004;
+
+const COMPACTION_FIELD = 7;
+
+export interface OwnFields {
+  readonly leaderTerm: Term;
+  readonly etcdRules: boolean;
+  readonly oldForm: Uint8Array | undefined;
+  /** It is a compaction. */
+  readonly isCompaction: boolean;
+  /** The request without these fields: a view, or a copy if one was in the middle. */
+  readonly rest: Uint8Array;
+}
+
+/** @throws ProtoDecodeError */
+export function readOwnFields(data: Uint8Array): OwnFields {
+  const reader = new Reader(data);
+  const end = data.length;
+  let leaderTerm = 0;
+  let etcdRules = false;
+  let isCompaction = false;
+  let oldForm: Uint8Array | undefined;
+  const kept: Uint8Array[] = [];
+  let keptFrom = 0;
+  while (reader.pos < end) {
+    const from = reader.pos;
+    const tag = reader.tag(end);
+    const field = tag >>> 3;
+    if (field < LEADER_TERM_FIELD || field > DEADLINE_FIELD) {
+      if (field === COMPACTION_FIELD) isCompaction = true;
+      reader.skip(tag, end);
+      continue;
+    }
+    if (field === OLD_FORM_FIELD) oldForm = reader.view(end);
+    else if ((tag & 7) !== 0) throw new ProtoDecodeError("invalid-wire-format");
+    else if (field === LEADER_TERM_FIELD) leaderTerm = reader.counterUnsigned(end);
+    else if (field === ETCD_RULES_FIELD) etcdRules = reader.bool(end);
+    else reader.skip(tag, end);
+    if (from > keptFrom) kept.push(data.subarray(keptFrom, from));
+    keptFrom = reader.pos;
+  }
+  if (end > keptFrom) kept.push(data.subarray(keptFrom, end));
+  const rest = kept.length === 1 ? (kept[0] as Uint8Array) : kept.length === 0 ? EMPTY_BYTES : concatBytes(kept);
+  return { leaderTerm, etcdRules, oldForm, isCompaction, rest };
+}
+
+/** The tag of {@link ETCD_RULES_FIELD} and its value. */
+const MARK = Uint8Array.of(0x88, 0xe2, 0x09, 1);
+
+/**
+ * A request that our members apply as etcd does. Empty data, the beginning of a term, stays empty.
+ * @throws ProtoDecodeError
+ */
+export function withEtcdRules(data: Uint8Array): Uint8Array {
+  return data.length === 0 || readOwnFields(data).etcdRules ? data : concatBytes([data, MARK]);
+}
