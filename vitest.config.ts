@@ -11,9 +11,9 @@ const IS_FAST = TIER === "fast";
  */
 const ALONE = [
   "src/storage/backend/level/slice.test.ts",
-  "test/peer/connection-reuse.test.ts",
-  "test/serving/http/profiling.test.ts",
-  "test/server/turn-work.test.ts",
+  "test/modules/peer/connection-reuse.test.ts",
+  "test/modules/transports/http/profiling.test.ts",
+  "test/modules/server/turn-work.test.ts",
 ];
 
 /** Short tests end before optimized code repays its compilation, a fifth of their CPU time. */

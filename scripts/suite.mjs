@@ -13,7 +13,7 @@ const server = ["--server", SERVER];
 const { args, options, isolated, asShipped } = chooseProgram("suite", {
   explore: {
     about: "visits every state of small Raft clusters, of founding and of vote handover, within bounds",
-    args: typescript("test/raft/explorer/main.ts"),
+    args: typescript("test/suites/explore/main.ts"),
   },
   deploy: {
     about: "deploys, scales and crashes a simulated service that uses joinCluster",
@@ -21,11 +21,11 @@ const { args, options, isolated, asShipped } = chooseProgram("suite", {
   },
   rollouts: {
     about: "deploys, scales and upgrades examples/service as real processes under load",
-    args: typescript("test/examples/rollouts/main.ts"),
+    args: typescript("test/suites/examples/rollouts/main.ts"),
   },
   disasters: {
     about: "destroys some or all machines of examples/service, with a real S3 server and under load",
-    args: typescript("test/examples/disasters/main.ts"),
+    args: typescript("test/suites/examples/disasters/main.ts"),
   },
   compatibility: {
     about: "runs each release's own public-API tests and doc examples against this build",
@@ -33,78 +33,78 @@ const { args, options, isolated, asShipped } = chooseProgram("suite", {
   },
   memory: {
     about: "fills, restarts, backs up and empties a member within a memory limit",
-    args: typescript("test/resources/memory-run.ts", ...server),
+    args: typescript("test/suites/memory/memory-run.ts", ...server),
     // The suite chooses the threads, because they depend on the memory.
     asShipped: { threads: false },
   },
   "kernel-memory": {
     about: "runs the memory suite in a QEMU guest, whose kernel enforces the limit; needs root",
-    args: typescript("test/resources/kernel-run.ts"),
+    args: typescript("test/suites/memory/kernel-run.ts"),
     asShipped: { threads: false },
   },
   recipes: {
     about: "runs locks, elections, schedules and queues under simulated faults",
-    args: typescript("test/client/concurrency/main.ts"),
+    args: typescript("test/suites/recipes/main.ts"),
   },
   schedules: {
     about: "checks 100,000 scheduled runs while simulated replicas and members are killed",
-    args: typescript("test/client/concurrency/schedules-run.ts"),
+    args: typescript("test/suites/recipes/schedules-run.ts"),
   },
   "real-input": {
     about: "stores the manifests and READMEs of node_modules, and reads them back",
-    args: typescript("test/real-input/main.ts", SERVER, ROOT),
+    args: typescript("test/suites/real-input/main.ts", SERVER, ROOT),
   },
   foreign: {
     about: "runs etcd's Go client and npm's etcd3 against holdfast",
-    args: typescript("test/foreign/run.ts", ...server),
+    args: typescript("test/suites/foreign/run.ts", ...server),
   },
   diff: {
     about: "compares the responses of holdfast and etcd to random requests",
-    args: typescript("test/diff/run.ts"),
+    args: typescript("test/suites/diff/run.ts"),
   },
   soak: {
     about: "checks that memory, disk, descriptors and restart time stay level over 10 million requests",
-    args: typescript("test/soak/main.ts"),
+    args: typescript("test/suites/soak/main.ts"),
     asShipped: { threads: true },
   },
   "compare-ctl": {
     about: "compares holdfastctl with etcdctl, on both servers",
-    args: typescript("test/cli/ctl/compare-run.ts", ...server),
+    args: typescript("test/suites/compare-ctl/main.ts", ...server),
   },
   histories: {
     about: "takes over etcd data directories with generated histories",
-    args: typescript("test/offline/takeover/aged/main.ts", ...server),
+    args: typescript("test/suites/histories/main.ts", ...server),
   },
   nextjs: {
     about: "follows docs/guides/nextjs.md in a real Next.js application; needs the npm registry",
-    args: typescript("test/nextjs/main.ts"),
+    args: typescript("test/suites/nextjs/main.ts"),
   },
   windows: {
     about: "runs members, tools and npm scripts with Node for Windows, under Wine",
-    args: [join(ROOT, "test/windows/run.mjs")],
+    args: [join(ROOT, "test/suites/windows/run.mjs")],
   },
   backup: {
     about: "destroys a cluster after faults, and compares 200 points of its continuous backup",
-    args: typescript("test/continuous-backup/disaster-run.ts", ...server),
+    args: typescript("test/suites/backup/disaster-run.ts", ...server),
   },
   "restore-prefix": {
     about: "brings a deleted namespace back under kube-apiserver; needs root",
-    args: typescript("test/continuous-backup/kubernetes-run.ts"),
+    args: typescript("test/suites/backup/kubernetes-run.ts"),
     isolated: true,
   },
   helm: {
     about: "installs, upgrades, scales and destroys the Helm chart's cluster under load; needs root",
-    args: typescript("test/helm/main.ts"),
+    args: typescript("test/suites/helm/main.ts"),
     isolated: true,
   },
   kubeadm: {
     about: "follows docs/guides/replacing-etcd.md on a kubeadm cluster; needs root",
-    args: typescript("test/offline/takeover/kubeadm/main.ts"),
+    args: typescript("test/suites/kubeadm/main.ts"),
     isolated: true,
   },
   shipped: {
     about: "runs the release under systemd, Podman and a kubelet in a QEMU guest; needs root",
-    args: typescript("test/guest/shipped/main.ts"),
+    args: typescript("test/suites/guest/shipped/main.ts"),
   },
 });
 

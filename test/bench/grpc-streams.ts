@@ -12,7 +12,7 @@
 import { request } from "node:http";
 import { parseArgs } from "node:util";
 import * as api from "../../src/api/index.ts";
-import { grpcFrame, H2Client } from "../serving/grpc/h2-client.ts";
+import { grpcFrame, H2Client } from "../modules/transports/grpc/h2-client.ts";
 import { ProcessCluster } from "../support/process-cluster.ts";
 import { etcdKind, holdfastKind, type ServerKind } from "../support/server-process.ts";
 import { eventually, sleep } from "../support/waiting.ts";

@@ -19,7 +19,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
 import { ServerMetrics } from "../../src/observability/metrics/metrics.ts";
 import { createGrpcServer } from "../../src/transports/grpc/grpc-server.ts";
-import { frameBytes, grpcFrame, hpackInteger, plainBlock } from "../serving/grpc/h2-client.ts";
+import { frameBytes, grpcFrame, hpackInteger, plainBlock } from "../modules/transports/grpc/h2-client.ts";
 import { createNodeHttp2Transport } from "../support/node-http2-transport.ts";
 import { ProcessCluster } from "../support/process-cluster.ts";
 import { etcdKind, processorMs } from "../support/server-process.ts";

@@ -13,7 +13,7 @@ import { systemDisk } from "../../src/base/system/disk.ts";
 import { decodeMessages, encodeMessages } from "../../src/net/peer/message-codec.ts";
 import type { Message } from "../../src/raft/index.ts";
 import { IncomingStore, type ReceivedState, StateReceiver } from "../../src/server/snapshots/index.ts";
-import { append, CLUSTER, connectAll, heartbeat, memberId, snapshotMessage, startMember } from "../peer/support.ts";
+import { append, CLUSTER, connectAll, heartbeat, memberId, snapshotMessage, startMember } from "../modules/peer/support.ts";
 import { sourceOf } from "../support/copied-rows.ts";
 import { eventually } from "../support/waiting.ts";
 

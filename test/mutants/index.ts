@@ -25,13 +25,13 @@ export interface MutantGroup {
 }
 
 const GROUPS: readonly MutantGroup[] = [
-  { mutants: RAFT_MUTANTS, file: "test/mutants/raft.ts", tests: "src/raft test/raft" },
-  { mutants: EXPLORER_MUTANTS, file: "test/mutants/explorer.ts", tests: "test/raft/explorer" },
-  { mutants: GENERATIONS_MUTANTS, file: "test/mutants/generations.ts", tests: "test/raft/explorer" },
+  { mutants: RAFT_MUTANTS, file: "test/mutants/raft.ts", tests: "src/raft test/modules/raft" },
+  { mutants: EXPLORER_MUTANTS, file: "test/mutants/explorer.ts", tests: "test/suites/explore/raft" },
+  { mutants: GENERATIONS_MUTANTS, file: "test/mutants/generations.ts", tests: "test/suites/explore/raft" },
   { mutants: WAL_MUTANTS, file: "test/mutants/wal.ts", tests: "src/storage/wal test/chaos/sweep" },
-  { mutants: MVCC_MUTANTS, file: "test/mutants/mvcc.ts", tests: "test/mvcc test/chaos/sweep" },
+  { mutants: MVCC_MUTANTS, file: "test/mutants/mvcc.ts", tests: "test/modules/mvcc test/chaos/sweep" },
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
-  { mutants: WATCH_MUTANTS, file: "test/mutants/watch.ts", tests: "test/watch" },
+  { mutants: WATCH_MUTANTS, file: "test/mutants/watch.ts", tests: "test/modules/watch" },
   { mutants: MEMORY_MUTANTS, file: "test/mutants/memory.ts", tests: "src/base/async src/server/space" },
   { mutants: HISTORY_IDENTITY_MUTANTS, file: "test/mutants/history-identity.ts" },
   { mutants: CONTINUOUS_BACKUP_MUTANTS, file: "test/mutants/continuous-backup.ts" },

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { S3_ENVIRONMENT, startS3Stub } from "../continuous-backup/s3-stub.ts";
+import { S3_ENVIRONMENT, startS3Stub } from "../modules/continuous-backup/s3-stub.ts";
 import { ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ProcessCluster } from "../support/process-cluster.ts";

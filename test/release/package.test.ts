@@ -11,7 +11,7 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { SETTINGS } from "../../src/config/settings-table.ts";
-import { S3_ENVIRONMENT, startS3Stub } from "../continuous-backup/s3-stub.ts";
+import { S3_ENVIRONMENT, startS3Stub } from "../modules/continuous-backup/s3-stub.ts";
 import { someOf } from "../support/amounts.ts";
 import { checkedOnce, PACKAGE_TYPES } from "../support/known-good.ts";
 

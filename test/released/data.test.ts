@@ -11,7 +11,7 @@ import { runTool } from "../../src/cli/cobra/command.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startInCluster } from "../../src/embed/start-in-cluster.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
-import { recordingIo } from "../cli/ctl/support.ts";
+import { recordingIo } from "../modules/cli/ctl/support.ts";
 import { eventually } from "../support/waiting.ts";
 import { base64, call, oldestRevisionTime } from "./json-api.ts";
 import { backupSource, joiningConfig, memberConfig, restoreFlags } from "./member-config.ts";

@@ -8,7 +8,7 @@ import { createServer } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { RateLimiter, type ScheduledRun, schedule, WorkQueue } from "../../src/client/concurrency/index.ts";
 import { type EtcdClient, type JoinConfig, type JoinOptions, joinCluster, op, type Replica } from "../../src/index.ts";
-import { recordIn } from "../recovery/support.ts";
+import { recordIn } from "../modules/recovery/support.ts";
 import { eventually } from "../support/waiting.ts";
 import { Members, observed } from "./members.ts";
 import type { PackedFiles } from "./packed-files.ts";

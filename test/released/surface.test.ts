@@ -12,7 +12,7 @@ import { grpcProxy } from "../../src/cli/proxy/grpc-proxy-command.ts";
 import { runCli } from "../../src/cli/run.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startEtcd } from "../../src/index.ts";
-import { recordingIo } from "../cli/ctl/support.ts";
+import { recordingIo } from "../modules/cli/ctl/support.ts";
 import { RELEASES, releasesFrom } from "./releases.ts";
 import { type Answer, callEach, type Form, PEER_STEPS, play, STEPS, SURFACE_CONFIG } from "./surface/calls.ts";
 import { calls, type ReleasedSetting, settings, tools } from "./surface/released.ts";

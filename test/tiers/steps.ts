@@ -44,7 +44,7 @@ const CI: Steps = {
   lint: { run: "lint", seconds: 15 },
   test: { run: "test", seconds: 780, node: 20 },
   "node-24": {
-    run: "test test/serving/http/streams test/serving/http/gateway test/serving/grpc/server test/client/kv",
+    run: "test test/modules/transports/http/streams test/modules/transports/http/gateway test/modules/transports/grpc/server test/modules/client/kv",
     seconds: 15,
     ...FAST_TESTS,
   },

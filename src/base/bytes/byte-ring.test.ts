@@ -1,6 +1,6 @@
 /**
  * Both sides of a ring in every order in which two threads can get on, step by step. Real threads
- * under load are in `test/embed/thread-link.test.ts`.
+ * under load are in `test/modules/embed/thread-link.test.ts`.
  */
 import { describe, expect, it, vi } from "vitest";
 import { IS_FULL } from "../../../test/support/amounts.ts";

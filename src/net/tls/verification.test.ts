@@ -1,6 +1,6 @@
 /**
  * Each rule for certificates with one that follows it and one that does not. What Go says to
- * thousands of others: `test/foreign/go-verify.test.ts`.
+ * thousands of others: `test/suites/foreign/go-verify.test.ts`.
  */
 import { generateKeyPairSync } from "node:crypto";
 import { describe, expect, it } from "vitest";

@@ -2,7 +2,7 @@
  * The interface between the gRPC layer and its transport. A transport turns sockets into calls: it
  * does framing, header compression, flow control and abuse protection, and knows nothing of
  * messages or methods. The gRPC layer knows nothing of connections.
- * test/serving/grpc/transport.contract.ts specifies what every transport must do.
+ * test/modules/transports/grpc/transport.contract.ts specifies what every transport must do.
  */
 import type { Duplex } from "node:stream";
 import type { Clock } from "../../base/clock.ts";

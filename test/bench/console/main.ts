@@ -5,7 +5,7 @@
 
 import { parseArgs } from "node:util";
 import type { Browser } from "playwright-core";
-import { launch } from "../../console/browser.ts";
+import { launch } from "../../modules/console/browser.ts";
 import { CHROMIUM } from "../../support/chromium.ts";
 import { holdfastKind, processorMs, type ServerKind } from "../../support/server-process.ts";
 import { calm } from "../run/calm.ts";

@@ -12,7 +12,7 @@ import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { Worker } from "node:worker_threads";
 import type { EtcdClient } from "../../../src/client/index.ts";
-import { goProgram, runGo } from "../../foreign/go-program.ts";
+import { goProgram, runGo } from "../../suites/foreign/go-program.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { etcdKind, processorMs, threadMs } from "../../support/server-process.ts";
 import { inFlight } from "../run/calls.ts";

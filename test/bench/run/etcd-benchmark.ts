@@ -6,7 +6,7 @@
 
 import { spawn } from "node:child_process";
 import { join } from "node:path";
-import { goProgram } from "../../foreign/go-program.ts";
+import { goProgram } from "../../suites/foreign/go-program.ts";
 import { postJson } from "../../support/server-process.ts";
 import type { BenchOptions } from "./options.ts";
 import { type Measurement, recordRatios } from "./ratios.ts";

@@ -5,7 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient, op } from "../../../src/client/index.ts";
-import { goProgram, runGo } from "../../foreign/go-program.ts";
+import { goProgram, runGo } from "../../suites/foreign/go-program.ts";
 import { inFlight } from "./calls.ts";
 import { calm } from "./calm.ts";
 import { keyOf } from "./operations.ts";

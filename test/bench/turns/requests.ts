@@ -1,6 +1,6 @@
 /** Every request that may take long, at its limit. */
 import * as api from "../../../src/api/index.ts";
-import { grpcFrame, H2Client } from "../../serving/grpc/h2-client.ts";
+import { grpcFrame, H2Client } from "../../modules/transports/grpc/h2-client.ts";
 import { post } from "../../support/requests.ts";
 import { keyOf } from "../run/operations.ts";
 

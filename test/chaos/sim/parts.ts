@@ -4,8 +4,8 @@
  * sound code.
  */
 import { setVerify } from "../../../src/base/assert.ts";
-import { Violation as RaftViolation, runCluster } from "../../raft/cluster.ts";
-import { runStrangeLeader } from "../../raft/strange-leader.ts";
+import { Violation as RaftViolation, runCluster } from "../../modules/raft/cluster.ts";
+import { runStrangeLeader } from "../../modules/raft/strange-leader.ts";
 import { runWalDamage } from "../../support/wal-damage.ts";
 
 export const PART_NAMES = {

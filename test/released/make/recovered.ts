@@ -1,8 +1,8 @@
 /** A service after a failover: its bucket, two volumes of generation 2, and one of generation 1. */
 import type * as Concurrency from "../../../src/client/concurrency/index.ts";
 import type * as Holdfast from "../../../src/index.ts";
-import { archived } from "../../continuous-backup/support.ts";
-import { crash, recordIn, untilRecovered } from "../../recovery/support.ts";
+import { archived } from "../../modules/continuous-backup/support.ts";
+import { crash, recordIn, untilRecovered } from "../../modules/recovery/support.ts";
 import { eventually } from "../../support/waiting.ts";
 import { observe } from "../observe.ts";
 import { type PackedFiles, packFiles } from "../packed-files.ts";

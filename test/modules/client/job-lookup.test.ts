@@ -1,0 +1,119 @@
+/** Jobs by their IDs: lookups that do not scan the queue, and duplicates that a caller can detect. */
+import { describe, expect, it } from "vitest";
+import { WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { type EtcdClient, op } from "../../../src/client/index.ts";
+import { startTestEtcd, type TestEtcd } from "../../../src/testing/index.ts";
+import { eventually } from "../../support/waiting.ts";
+import { faultyClient } from "./support.ts";
+
+const quiet = { onError: () => undefined };
+const PREFIX = "holdfast/queues/q/";
+
+/** Returns the number of requests that finding the job takes. A scan of `ready` takes three or more. */
+async function requestsFor(etcd: TestEtcd, id: string): Promise<number> {
+  let requests = 0;
+  await using client = faultyClient(etcd, { loseAnswer: () => ++requests < 0 });
+  expect((await new WorkQueue(client, "q").get(id))?.id).toBe(id);
+  return requests;
+}
+
+async function keysOfJobs(client: EtcdClient): Promise<string[]> {
+  const { keys } = await client.keys(PREFIX, { prefix: true });
+  return keys.map(({ key }) => key).filter((key) => !/added|workers|failures/.test(key));
+}
+
+describe("a lookup", { timeout: 60_000 }, () => {
+  it("does not scan the queue for a job that was added in any way", async () => {
+    await using etcd = await startTestEtcd();
+    const queue = new WorkQueue(etcd.client, "q");
+    const generated = await Promise.all([queue.add(""), queue.add(""), queue.add("", { delayMs: 60_000 })]);
+    await queue.add("", { id: "add" });
+    await queue.tryAdd("", { id: "tryAdd" });
+    await queue.add("", { id: "looks-like-1-2" });
+    const txn = etcd.client.txn().do(queue.addOp("", { id: "addOp" }));
+    await txn.commit();
+    const ids = [...generated, "add", "tryAdd", "looks-like-1-2", "addOp"];
+    expect(await Promise.all(ids.map((id) => requestsFor(etcd, id)))).toEqual([1, 1, 1, 2, 2, 2, 2]);
+    for (const id of ids) expect(await queue.reschedule(id, { delayMs: 5000 })).toBe(true);
+    expect(await Promise.all(ids.map((id) => requestsFor(etcd, id)))).toEqual(ids.map(() => 2));
+    for (const id of ids) expect(await queue.cancel(id)).toBe(true);
+    expect(await keysOfJobs(etcd.client)).toEqual([]);
+  });
+
+  it("does not scan the queue for a job that has failed, was interrupted or was retried", async () => {
+    await using etcd = await startTestEtcd();
+    const queue = new WorkQueue(etcd.client, "q", { ...quiet, backoffMs: 3_600_000 });
+    const strict = new WorkQueue(etcd.client, "q", { ...quiet, attempts: 1 });
+    const ids: string[] = [];
+    const reject = (): Promise<never> => Promise.reject(new Error("no route"));
+    for (const [one, handler, state] of [
+      [queue, reject, "delayed"],
+      [strict, reject, "dead"],
+      [queue, () => new Promise(() => undefined), "active"],
+    ] as const) {
+      const id = await one.add("");
+      const worker = one.work(handler);
+      await eventually(`the job is ${state}`, async () => (await one.get(id))?.state === state);
+      await worker.close({ graceMs: 0 });
+      ids.push(id);
+    }
+    expect(await queue.retry(ids[1] as string)).toBe(true);
+    for (const id of ids) expect(await requestsFor(etcd, id)).toBeLessThanOrEqual(2);
+    await queue.reschedule(ids[0] as string, { delayMs: 0 });
+    await using _worker = queue.work(() => undefined);
+    await eventually("no key is left", async () => (await keysOfJobs(etcd.client)).length === 0);
+  });
+
+  it("finds, reschedules and cancels the jobs of earlier releases, which have no hint", async () => {
+    await using etcd = await startTestEtcd();
+    const { client } = etcd;
+    const put = (id: string) => op.put(`${PREFIX}ready/${"0".repeat(14)}7-0000/${id}`, '{"attempt":0,"failures":0}');
+    await client
+      .txn()
+      .do(op.put(`${PREFIX}jobs/new`, "a"), put("new"), op.put(`${PREFIX}jobs/moved`, "b"))
+      .commit();
+    await client.txn().do(put("moved")).commit();
+    const queue = new WorkQueue(client, "q");
+    expect([(await queue.get("new"))?.value, (await queue.get("moved"))?.value]).toEqual(["a", "b"]);
+    expect([await queue.reschedule("new", { delayMs: 1 }), await queue.cancel("new"), await queue.cancel("moved")]).not.toContain(false);
+    expect(await keysOfJobs(client)).toEqual([]);
+  });
+
+  it("leaves hints out of a transaction that is too long with them", async () => {
+    await using etcd = await startTestEtcd();
+    const queue = new WorkQueue(etcd.client, "q");
+    const add = (count: number): Promise<unknown> => {
+      const ops = Array.from({ length: count }, (_, n) => queue.addOp("", { id: `${count}/${n}` }));
+      return etcd.client
+        .txn()
+        .do(...ops)
+        .commit();
+    };
+    await Promise.all([add(125), add(126)]);
+    await expect(add(127)).rejects.toMatchObject({ reason: "too-many-ops" });
+    expect([(await queue.counts()).waiting, await etcd.client.count(`${PREFIX}due/`, { prefix: true })]).toEqual([251, 125]);
+    expect((await queue.get("126/5"))?.state).toBe("waiting");
+  });
+});
+
+describe("tryAdd", { timeout: 60_000 }, () => {
+  it("reports which of many concurrent jobs are duplicates, and keeps their first values", async () => {
+    await using etcd = await startTestEtcd();
+    const queue = new WorkQueue(etcd.client, "q");
+    await queue.add("first", { id: "old" });
+    const calls = ["a", "old", "b", "a"].map((id, at) => queue.tryAdd(`${at}`, { id }));
+    expect(await Promise.all([queue.add("", { id: "c" }), ...calls])).toEqual(["c", true, false, true, false]);
+    expect([(await queue.get("old"))?.value, (await queue.get("a"))?.value]).toEqual(["first", "0"]);
+    await expect(queue.tryAdd("", {} as never)).rejects.toThrow("tryAdd needs the option id");
+  });
+
+  it("reports the outcome of its first request if the response to that is lost", async () => {
+    await using etcd = await startTestEtcd();
+    let calls = 0;
+    await using client = faultyClient(etcd, { loseAnswer: (path) => path.endsWith("/Txn") && ++calls % 2 === 1 });
+    const queue = new WorkQueue(client, "q");
+    expect(await queue.tryAdd("", { id: "a" })).toBe(true);
+    expect(await Promise.all(["b", "a"].map((id) => queue.tryAdd("", { id })))).toEqual([true, false]);
+    expect(calls).toBe(4);
+  });
+});

@@ -1,0 +1,73 @@
+/** What a member with a console remembers although nobody has looked. */
+import { expect, test } from "vitest";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { consoleServiceOf } from "../../../src/console/server/index.ts";
+import { ConsoleRecorder } from "../../../src/console/server/recorder/recorder.ts";
+import { ServerMetrics } from "../../../src/observability/metrics/index.ts";
+import type { Server } from "../../../src/server/index.ts";
+import { startTestEtcd } from "../../../src/testing/index.ts";
+import { SimClock } from "../../../src/testing/simulation/sim-clock.ts";
+import { eventually } from "../../support/waiting.ts";
+import { b64, consoleOf } from "./support.ts";
+
+test("the revision at the start is noted immediately", async () => {
+  const member = () => ({ store: { revision: 7 } }) as Server;
+  const memory = await ConsoleRecorder.open({
+    clock: new SimClock(),
+    startedMs: 0,
+    logger: silentLogger,
+    metrics: new ServerMetrics(),
+    member,
+    file: undefined,
+  });
+  expect(memory.newest?.revision).toBe(7);
+  await memory.close();
+});
+
+test("revision times survive a restart, and metric series are available", async () => {
+  const etcd = await startTestEtcd({ onDisk: true, listen: true, config: { console: "on" } });
+  try {
+    const memory = async () => {
+      await etcd.clock.advance(1000);
+      return (await (await askOverHttp("times", {})).json()) as { newest?: { revision: string } };
+    };
+    const askOverHttp = (name: string, request: object): Promise<Response> =>
+      fetch(`${etcd.endpoints[0]}/console/api/${name}`, {
+        method: "POST",
+        headers: { "Content-Type": "application/json", "X-Holdfast-Console": "1" },
+        body: JSON.stringify(request),
+      });
+    await eventually(async () => (await memory()).newest !== undefined);
+    const ask = consoleOf(etcd.server);
+    // What comes while the machine stands still has no time: then the next one has.
+    const timed = await eventually(async () => {
+      const { revision } = await etcd.client.put("a", "b");
+      await eventually(async () => (await memory()).newest?.revision === String(revision));
+      const [change] = (await ask("history", { key: b64("a") })).changes;
+      return change?.time !== undefined && change;
+    });
+    const series = await eventually(async () => {
+      await etcd.clock.advance(5000);
+      const answer = await ask("series", {});
+      return answer.times.length > 1 && answer;
+    });
+    expect(series.everyMs).toBe(5000);
+    expect(series.series.keys?.at(-1)).toBe(1);
+    expect(series.series["memory-bytes"]?.at(-1)).toBeGreaterThan(1_000_000);
+    expect(Object.keys(series.series).length).toBe(25);
+    expect(Object.keys((await ask("series", { names: ["keys"] })).series)).toEqual(["keys"]);
+    // A write changes no reading.
+    const service = await consoleServiceOf(etcd.server.server);
+    const shared = (seen: number): Promise<object> => service.call("series", {}, { caller: "", seen });
+    await eventually(async () => (await shared(0)) === (await shared((await etcd.client.put("b", "")).revision)));
+
+    await etcd.restart();
+    const again = await eventually(async () => {
+      const { changes } = (await (await askOverHttp("history", { key: b64("a") })).json()) as { changes: (typeof timed)[] };
+      return changes.find(({ modRevision, time }) => modRevision === timed.modRevision && time !== undefined);
+    });
+    expect(again.time).toBe(timed.time);
+  } finally {
+    await etcd.close();
+  }
+});

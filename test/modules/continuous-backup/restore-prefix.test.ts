@@ -1,0 +1,164 @@
+import { describe, expect, it } from "vitest";
+import * as api from "../../../src/api/index.ts";
+import { runTool } from "../../../src/cli/cobra/command.ts";
+import { ctlTool } from "../../../src/cli/ctl/tool.ts";
+import { openSession, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
+import { recordingIo } from "../cli/ctl/support.ts";
+import { get, put, text } from "../../support/cluster.ts";
+import { eventually } from "../../support/waiting.ts";
+import { archived, Site } from "./support.ts";
+
+it("restore-prefix brings deleted keys back after a compaction, and touches others only on request", async () => {
+  await using site = new Site();
+  const member = await site.start("data", { listenClientUrls: ["http://127.0.0.1:0"] });
+  const { kv, lease } = member.services;
+  for (const key of ["app/changed", "app/deleted", "app/raced", "app/same", "apple"]) await put(member, key, "old");
+  for (const [key, id] of [
+    ["app/leased", 1n],
+    ["app/expired", 2n],
+  ] as const) {
+    await lease.leaseGrant(api.LeaseGrantRequest.create({ id, ttl: 600 }), {});
+    await kv.put(api.PutRequest.create({ key: text(key), value: text("old"), lease: id }), {});
+  }
+  await member.client.put("ttl/code", "old", { ttlSeconds: 600 });
+  const { revision } = member.server.store;
+  for (const key of ["app/deleted", "app/raced", "app/leased", "apple"]) await member.client.delete(key);
+  await lease.leaseRevoke(api.LeaseRevokeRequest.create({ id: 2n }), {});
+  for (const key of ["app/changed", "app/created"]) await put(member, key, "new");
+  await kv.compact(api.CompactionRequest.create({ revision: member.server.store.revision, physical: true }), {});
+  await archived(member);
+
+  const run = async (
+    flags: readonly string[],
+    answer?: () => Promise<string>,
+    prefix = "app/",
+  ): Promise<{ status: number; output: string }> => {
+    const recorded = recordingIo();
+    const io = { ...recorded.io, stdin: { ...recorded.io.stdin, readLine: async () => answer?.() } };
+    const words = ["--endpoints", member.clientUrls[0] as string, "--command-timeout", "60s", "restore-prefix", prefix, "--from", site.url];
+    const status = await runTool(ctlTool, [...words, "--to-revision", String(revision), ...flags], io, io);
+    return { status, output: recorded.stdout().toString() + recorded.stderr() };
+  };
+  const keys = ["changed", "created", "deleted", "expired", "leased", "raced"];
+  const values = (): Promise<unknown[]> => Promise.all(keys.map((key) => get(member, `app/${key}`)));
+  const before = member.server.store.revision;
+
+  expect((await run(["--dry-run"])).output.split("\n").slice(1)).toEqual([
+    'skip      "app/changed" (changed since then; needs --overwrite)',
+    'skip      "app/created" (created since then; needs --delete-new)',
+    'create    "app/deleted" (deleted since then)',
+    'skip      "app/expired" (deleted, and its lease is gone; needs --grant-leases)',
+    'create    "app/leased" (deleted since then)',
+    'create    "app/raced" (deleted since then)',
+    "3 to restore, 3 skipped, 1 unchanged",
+    "",
+  ]);
+  expect((await run(["--dry-run", "--match", "ed$(?<!(chang|creat|expir|leas)ed)"])).output).toContain(
+    "2 to restore, 0 skipped, 0 unchanged",
+  );
+  expect(await run([])).toMatchObject({ status: 1, output: expect.stringContaining("nothing was written") });
+  expect(member.server.store.revision).toBe(before);
+
+  const raced = await run([], () => put(member, "app/raced", "new").then(() => "y"));
+  expect(raced).toMatchObject({ status: 1, output: expect.stringContaining('conflict  "app/raced"') });
+  expect(await values()).toEqual(["new", "new", "old", undefined, "old", "new"]);
+  expect(member.server.store.revision).toBe(before + 3);
+
+  expect(await run(["--yes", "--overwrite", "--delete-new", "--grant-leases"])).toMatchObject({ status: 0 });
+  expect(await values()).toEqual(["old", undefined, "old", "old", "old", "old"]);
+  expect(await get(member, "apple")).toBeUndefined();
+  for (const id of [1n, 2n]) {
+    const { grantedTtl, keys: attached } = await lease.leaseTimeToLive(api.LeaseTimeToLiveRequest.create({ id, keys: true }), {});
+    expect([grantedTtl, attached.length]).toEqual([600, 1]);
+  }
+  expect((await run([])).output).toContain("0 to restore, 0 skipped, 6 unchanged");
+
+  await member.client.leases.revoke((await member.client.get("ttl/code"))?.lease ?? 0n);
+  expect(await run(["--yes", "--grant-leases"], undefined, "ttl/")).toMatchObject({ status: 0 });
+  expect(api.deadlineOf((await member.client.get("ttl/code"))?.lease ?? 0n)).toBeDefined();
+});
+
+it("restore-prefix brings back waiting and running jobs, but no finished job and no lock", async () => {
+  await using site = new Site();
+  const member = await site.start("data", { listenClientUrls: ["http://127.0.0.1:0"] });
+  const { client } = member;
+  await using session = await openSession(client);
+  await session.mutex("holdfast/lock").lock();
+  const queue = new WorkQueue(client, "mails", { onError: () => undefined });
+  for (const name of ["finished", "running", "waiting"]) await queue.add(name);
+  const gates = new Map<string, () => void>();
+  const first = queue.work(({ value }) => new Promise<void>((resolve) => gates.set(value, resolve)), { concurrency: 2 });
+  await eventually("two jobs run", () => gates.size === 2);
+  const { revision } = member.server.store;
+  const closed = first.close();
+  gates.get("finished")?.();
+  await eventually("one has finished", async () => (await queue.counts()).active === 1);
+  await client.delete("holdfast/", { prefix: true });
+  gates.get("running")?.();
+  await closed;
+  await archived(member);
+
+  const { io, stdout } = recordingIo();
+  const words = [
+    `--endpoints=${member.clientUrls}`,
+    "restore-prefix",
+    "holdfast/",
+    "--from",
+    site.url,
+    `--to-revision=${revision}`,
+    "--yes",
+  ];
+  for (const _ of ["first", "again"]) expect(await runTool(ctlTool, words, io, io)).toBe(0);
+  expect(stdout().toString()).toMatch(/skip +"holdfast\/lock\/\w+" \(a lock.*needs --rerun-jobs/s);
+  expect(await client.count("holdfast/lock", { prefix: true })).toBe(0);
+  expect(await queue.counts()).toMatchObject({ waiting: 2, active: 0, workers: 0 });
+  const ran: string[] = [];
+  const second = queue.work(({ value }) => void ran.push(value));
+  await eventually("both have run", () => ran.length === 2);
+  await second.close();
+  expect(ran).toEqual(["running", "waiting"]);
+});
+
+describe("restore-prefix of jobs whose end the backup lacks", () => {
+  const UNSAVED = { backupUrl: "", listenClientUrls: ["http://127.0.0.1:0"] };
+
+  /** The backup ends with two waiting jobs. Returns its last revision. */
+  async function saveJobs(site: Site): Promise<number> {
+    const member = await site.start("data");
+    for (const id of ["finished", "waiting"]) await new WorkQueue(member.client, "q").add("", { id });
+    await archived(member);
+    await member.close();
+    return member.server.store.revision;
+  }
+
+  async function restoredJobs(site: Site, { client, clientUrls }: EtcdServer, revision: number): Promise<string[]> {
+    const { io } = recordingIo();
+    const words = [`--endpoints=${clientUrls}`, "--command-timeout=60s", "restore-prefix", "holdfast/queues/q/", "--from", site.url];
+    expect(await runTool(ctlTool, [...words, `--to-revision=${revision}`, "--yes"], io, io)).toBe(0);
+    return (await client.keys("holdfast/queues/q/jobs/", { prefix: true })).keys.map(({ key }) => key.split("/").at(-1) as string);
+  }
+
+  it.each([
+    ["restores those that the cluster's history shows as unfinished", false, ["waiting"]],
+    ["restores none if that history is compacted", true, []],
+  ])("%s", async (_, compacts, expected) => {
+    await using site = new Site();
+    const revision = await saveJobs(site);
+    const member = await site.start("data", UNSAVED);
+    const queue = new WorkQueue(member.client, "q");
+    await queue.reschedule("waiting", { delayMs: 3_600_000 });
+    const worker = queue.work(() => undefined);
+    await eventually("one has finished", async () => (await queue.get("finished")) === undefined);
+    await worker.close();
+    await member.client.delete("holdfast/", { prefix: true });
+    if (compacts) await member.client.compact(member.server.store.revision);
+    expect(await restoredJobs(site, member, revision)).toEqual(expected);
+  });
+
+  it("restores all into a new cluster", async () => {
+    await using site = new Site();
+    const revision = await saveJobs(site);
+    expect(await restoredJobs(site, await site.start("other", UNSAVED), revision)).toEqual(["finished", "waiting"]);
+  });
+});

@@ -1,0 +1,164 @@
+/** Which older timelines the retention deletes, and which one a restore takes by default. */
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, it } from "vitest";
+import { threadedCodec } from "../../../src/storage/backend/segments/codec.ts";
+import { runTool } from "../../../src/cli/cobra/command.ts";
+import { utlTool } from "../../../src/cli/utl/tool.ts";
+import type { EtcdConfig } from "../../../src/config/index.ts";
+import { encodeObject } from "../../../src/add-ons/continuous-backup/format/object.ts";
+import { recordingIo } from "../cli/ctl/support.ts";
+import { put } from "../../support/cluster.ts";
+import { eventually } from "../../support/waiting.ts";
+import { archived, backup, Site, stateOfMember, timelinesOf } from "./support.ts";
+
+/** Writes two keys. Returns the timeline, and the flags that restore only the first key. */
+async function run(site: Site, name: string, config: EtcdConfig = {}): Promise<{ timeline: string; early: string[] }> {
+  const member = await site.start(name, config);
+  await archived(member);
+  const { revision } = await member.client.put(`${name}/1`, "");
+  await member.client.put(`${name}/2`, "");
+  await archived(member);
+  await member.close();
+  return { timeline: (await timelinesOf(site.url)).at(-1)?.timeline as string, early: ["--to-revision", String(revision)] };
+}
+
+async function restore(site: Site, name: string, flags: readonly string[] = []): Promise<void> {
+  const { status, stderr } = await backup("restore", site.url, "--data-dir", site.path(name), ...flags);
+  if (status !== 0) throw new Error(stderr);
+}
+
+/** Runs a member until it has pruned twice, so that the first pruning has certainly ended. */
+async function outlastRetention(site: Site, name: string): Promise<void> {
+  const member = await site.start(name, { backupRetention: 300, backupSnapshotInterval: 100, backupUploadInterval: 20 });
+  await archived(member);
+  const snapshots = join(site.bucket, readdirSync(site.bucket).sort().at(-1) as string, "snapshots");
+  const markers = new Set<string>();
+  await eventually("the retention has applied", async () => {
+    await put(member, "tick", "");
+    for (const object of readdirSync(snapshots)) if (object.endsWith(".oldest")) markers.add(object);
+    return markers.size >= 2;
+  });
+  await archived(member);
+  await member.close();
+}
+
+const statesOf = async (site: Site): Promise<string[]> => (await timelinesOf(site.url)).map(({ state }) => state);
+
+it("backup delete protects the unrelated timeline that was written last, and deletes the other", async () => {
+  await using site = new Site();
+  const production = await run(site, "production");
+  const other = await run(site, "other", { initialClusterToken: "other" });
+  await run(site, "production");
+  expect((await backup("delete", site.url, "--timeline", production.timeline)).stderr).toContain("has the newest state");
+  expect(await backup("delete", site.url, "--timeline", other.timeline)).toMatchObject({ status: 0 });
+});
+
+describe("the retention", { timeout: 60_000 }, () => {
+  it("keeps the timeline with the writes after a restored point, until the operator deletes it", async () => {
+    await using site = new Site();
+    const { timeline, early } = await run(site, "old");
+    await restore(site, "new", early);
+    await outlastRetention(site, "new");
+    expect((await site.restored(["--timeline", timeline])).contents).toMatch(/^2 keys/);
+    expect((await backup("list", site.url)).stdout).toMatch(new RegExp(`is kept until you delete it.*continues ${timeline}`, "s"));
+
+    const current = (await timelinesOf(site.url))[1]?.timeline as string;
+    expect((await backup("delete", site.url, "--timeline", current)).stderr).toContain("has the newest state");
+    expect((await backup("delete", site.url, "--timeline", "..")).stderr).toContain("has no timeline");
+    expect(await backup("delete", site.url, "--timeline", timeline)).toMatchObject({ status: 0 });
+    expect(readdirSync(site.bucket)).toEqual([current]);
+    expect(await backup("verify", site.url)).toMatchObject({ status: 0 });
+  });
+
+  it("deletes from a chain of restores only the timelines that were restored whole", async () => {
+    await using site = new Site();
+    await run(site, "a");
+    await restore(site, "b");
+    const b = await run(site, "b");
+    await restore(site, "c", b.early);
+    await run(site, "c");
+    await restore(site, "d");
+    const d = await run(site, "d");
+    expect(await statesOf(site)).toEqual(["expiring", "kept", "expiring", "current"]);
+    await outlastRetention(site, "d");
+    expect(readdirSync(site.bucket).sort()).toEqual([b.timeline, d.timeline]);
+  });
+
+  it("keeps a timeline whose only later change is a user", async () => {
+    await using site = new Site();
+    await run(site, "old");
+    await restore(site, "new");
+    const old = await site.start("old");
+    await old.client.auth.addUser("late", "password");
+    await old.close();
+    await outlastRetention(site, "new");
+    expect(await statesOf(site)).toEqual(["kept", "current"]);
+  });
+
+  it("deletes the timeline before --force-new-cluster", async () => {
+    await using site = new Site();
+    await run(site, "data");
+    await run(site, "data", { forceNewCluster: true });
+    expect(await statesOf(site)).toEqual(["expiring", "current"]);
+  });
+
+  it("keeps a timeline of release 0.3.0, which has no origin", async () => {
+    await using site = new Site();
+    const { timeline } = await run(site, "old");
+    rmSync(join(site.bucket, timeline, "origin"));
+    await restore(site, "new");
+    await outlastRetention(site, "new");
+    expect(await statesOf(site)).toEqual(["kept", "current"]);
+  });
+
+  it("keeps a parent that release 0.4.0 has recorded, which does not say how much was restored", async () => {
+    await using site = new Site();
+    const old = await run(site, "old");
+    await restore(site, "new", old.early);
+    const path = `${(await run(site, "new")).timeline}/origin`;
+    const origin = { ancestors: [old.timeline], replaces: { [old.timeline]: 1000 } };
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of encodeObject({ path, origin }, [], { codec: threadedCodec })) chunks.push(chunk);
+    writeFileSync(join(site.bucket, path), Buffer.concat(chunks));
+    await outlastRetention(site, "new");
+    expect(await statesOf(site)).toEqual(["kept", "current"]);
+  });
+});
+
+describe("a restore without --timeline", { timeout: 60_000 }, () => {
+  async function restoreThroughFile(site: Site, name: string, flags: readonly string[]): Promise<void> {
+    await site.restored(flags);
+    const { io } = recordingIo();
+    expect(await runTool(utlTool, ["snapshot", "restore", site.path("restored.db"), "--data-dir", site.path(name)], io, io)).toBe(0);
+  }
+
+  it("takes a cluster that was restored from an older snapshot file", async () => {
+    await using site = new Site();
+    await restoreThroughFile(site, "new", (await run(site, "old")).early);
+    await run(site, "new");
+    const member = await site.start("new");
+    await archived(member);
+    expect((await site.restored()).contents).toBe((await stateOfMember(member)).contents);
+    expect(await statesOf(site)).toEqual(["kept", "current"]);
+  });
+
+  it("does not take such a cluster while the earlier one still runs, even if that is idle", async () => {
+    await using site = new Site();
+    await restoreThroughFile(site, "drill", (await run(site, "production")).early);
+    await run(site, "drill");
+    await site.start("production");
+    await eventually("both are current", async () => (await statesOf(site)).join() === "current,current");
+    await expect(site.restored()).rejects.toThrow("--timeline");
+  });
+
+  it("takes a cluster that started empty only after it has run for its retention", async () => {
+    await using site = new Site();
+    await run(site, "old");
+    await run(site, "empty");
+    await expect(site.restored()).rejects.toThrow("--timeline");
+    await outlastRetention(site, "empty");
+    expect((await site.restored()).contents).toMatch(/^3 keys/);
+    expect(await statesOf(site)).toEqual(["kept", "current"]);
+  });
+});

@@ -1,0 +1,59 @@
+/** Disasters for replicas that run in this process. */
+import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { pathToFileURL } from "node:url";
+import { runTool } from "../../../src/cli/cobra/command.ts";
+import { utlTool } from "../../../src/cli/utl/tool.ts";
+import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
+import type { JoinConfig, Replica } from "../../../src/index.ts";
+import type { ClusterRecord } from "../../../src/add-ons/recovery/protocol/record.ts";
+import { recordingIo } from "../cli/ctl/support.ts";
+import type { Outcome } from "../continuous-backup/support.ts";
+import type { Deployment } from "../embed/deployment.ts";
+import { eventually } from "../../support/waiting.ts";
+
+export function autoIn({ root }: Deployment): JoinConfig {
+  return { backupUrl: pathToFileURL(`${root}/bucket`).href, backupRestore: "auto", backupFlushTimeout: 0 };
+}
+
+/** Makes the bucket a link, which changes atomically between a directory and a file. */
+export function setBucket({ root }: Deployment, state: "up" | "down"): void {
+  mkdirSync(`${root}/up`, { recursive: true });
+  writeFileSync(`${root}/down`, "");
+  symlinkSync(`${root}/${state}`, `${root}/link`);
+  renameSync(`${root}/link`, `${root}/bucket`);
+}
+
+export async function recordIn(directory: string): Promise<Partial<ClusterRecord>> {
+  const record = await new FileBucket(directory, "tool").read("cluster-record", AbortSignal.timeout(60_000));
+  return JSON.parse(record?.text ?? "{}");
+}
+
+/** Stops the replicas together, without a handover or a last upload. */
+export async function crash(...replicas: readonly Replica[]): Promise<void> {
+  for (const { server } of replicas) server.fail(new Error("the machine is lost"));
+  await Promise.all(replicas.map((replica) => replica.failed.then(() => replica.close())));
+}
+
+export function wipe(deployment: Deployment, at: number): void {
+  rmSync(deployment.dataDir(at), { recursive: true });
+}
+
+export async function recover(dataDir: string, ...flags: readonly string[]): Promise<Outcome> {
+  const { io, stdout, stderr } = recordingIo();
+  const status = await runTool(utlTool, ["recover", "--data-dir", dataDir, ...flags], io, io);
+  return { status, stdout: stdout().toString(), stderr: stderr() };
+}
+
+export async function untilWaiting(replica: Replica, text: string): Promise<void> {
+  await eventually(
+    () => replica.waitingFor?.includes(text),
+    () => `"${text}" is in "${replica.waitingFor}"`,
+  );
+}
+
+export async function untilRecovered(oldCluster: string, ...replicas: readonly Replica[]): Promise<void> {
+  await eventually(
+    () => replicas.every(({ status, clusterId }) => status === "ready" && clusterId !== oldCluster),
+    () => `all serve in a new cluster: ${replicas.map(({ waitingFor }) => waitingFor)}`,
+  );
+}

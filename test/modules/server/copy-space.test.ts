@@ -1,0 +1,179 @@
+/** Backups and states for other members on disks that have no room for a copy of the store. */
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, expect, onTestFinished, test } from "vitest";
+import * as api from "../../../src/api/index.ts";
+import { EtcdError } from "../../../src/base/errors.ts";
+import type { LogFields, Logger } from "../../../src/base/logger.ts";
+import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
+import { backupHashKv } from "../../../src/add-ons/offline/backup-file.ts";
+import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
+import { backupOf, sourceOf } from "../cli/utl/support.ts";
+import { get, hashOf, put, startCluster, type TestCluster } from "../../support/cluster.ts";
+import { SmallFileSystem } from "../../support/small-file-system.ts";
+import { eventually, sleep } from "../../support/waiting.ts";
+
+/** Random, so that the store cannot compress it by more than a quarter. */
+const VALUE = randomBytes(750_000).toString("base64");
+const KEYS = 50;
+const STORE_BYTES = KEYS * VALUE.length;
+
+let cluster: TestCluster | undefined;
+afterEach(async () => {
+  await cluster?.close();
+  cluster = undefined;
+});
+
+function mount(megabytes: number): SmallFileSystem | undefined {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-space-"));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const place = SmallFileSystem.mount(join(directory, "disk"), megabytes);
+  if (place !== undefined) onTestFinished(() => place.unmount());
+  return place;
+}
+
+/**
+ * Writes one key after the other until it is stopped, and must be answered each time, if not on
+ * time where others need the processor.
+ */
+function writing(member: EtcdServer): { stop(): Promise<number> } {
+  let count = 0;
+  let stopped = false;
+  const done = (async () => {
+    while (!stopped) {
+      try {
+        await put(member, `small/${count % 50}`, String(count));
+        count += 1;
+      } catch (error) {
+        if (!EtcdError.is(error) || error.reason !== "timeout") throw error;
+      }
+      await sleep(1);
+    }
+  })();
+  // Whoever stops it hears of a failure.
+  done.catch(() => undefined);
+  return {
+    async stop() {
+      stopped = true;
+      await done;
+      return count;
+    },
+  };
+}
+
+/** With their revisions. */
+async function keysOf(member: EtcdServer): Promise<readonly api.KeyValue[]> {
+  const everything = new Uint8Array(1);
+  const request = api.RangeRequest.create({ key: everything, rangeEnd: everything, serializable: true, keysOnly: true });
+  return (await member.services.kv.range(request, {})).kvs;
+}
+
+/** A logger that keeps messages with their errors. */
+function recording(lines: string[]): Logger {
+  const line = (fields: LogFields, message: string): void => void lines.push(`${message} ${String(fields.error ?? "")}`);
+  const logger: Logger = { debug: () => undefined, info: line, warn: line, error: line, child: () => logger };
+  return logger;
+}
+
+test("with a fifth of the store's size free, under writes, a backup is made and a member joins", async (context) => {
+  const leadersDisk = mount(240);
+  const joinersDisk = mount(150);
+  if (leadersDisk === undefined || joinersDisk === undefined) {
+    context.skip("no file system can be mounted here");
+    return;
+  }
+  const lines: string[] = [];
+  const disks: Record<string, SmallFileSystem> = { a: leadersDisk, b: joinersDisk };
+  cluster = await startCluster(["a"], { snapshotCount: 25, snapshotCatchupEntries: 10, maxWals: 0, valueCacheBytes: 0 }, (name) => ({
+    dataDir: join((disks[name] as SmallFileSystem).path, "data"),
+    logger: recording(lines),
+  }));
+  const all = cluster;
+  const leader = all.member("a");
+  for (let i = 0; i < KEYS; i++) await put(leader, `large/${i}`, VALUE);
+  await leader.server.state.writer.flushed();
+  leadersDisk.leave(STORE_BYTES / 5);
+  const writer = writing(leader);
+
+  const backup = await backupOf(leader);
+  expect(backup.length).toBeGreaterThan(STORE_BYTES);
+  const { hash, hashRevision } = await backupHashKv(sourceOf(backup), 0);
+  expect(hash).toBe(await hashOf(leader, hashRevision));
+  for (let i = 0; i < 2 * KEYS; i++) expect(await get(leader, `large/${i % KEYS}`)).toHaveLength(VALUE.length);
+
+  // Less room than the state needs: it is refused with the numbers, and nothing else happens to
+  // anybody.
+  joinersDisk.leave(STORE_BYTES / 2);
+  await leader.services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: ["http://b.test:2380"], isLearner: true }), {});
+  const joiner = await all.start("b", {
+    initialClusterState: "existing",
+    initialCluster: "a=http://a.test:2380,b=http://b.test:2380",
+  });
+  await eventually(
+    "it is refused",
+    () => lines.some((line) => /^failed to send database snapshot.*not enough disk space.*bytes are needed/.test(line)),
+    60_000,
+  );
+  expect(joiner.status).not.toBe("failed");
+  joinersDisk.free();
+  joinersDisk.leave(STORE_BYTES * 1.2);
+  await eventually("the state arrives", () => lines.some((line) => line.startsWith("applied snapshot")), 60_000);
+
+  expect(await writer.stop()).toBeGreaterThan(100);
+  const { revision } = leader.server.store;
+  await eventually("it has everything", () => joiner.server.store.revision >= revision, 60_000);
+  expect(await keysOf(joiner)).toEqual(await keysOf(leader));
+  for (let i = 0; i < KEYS; i++) expect(await get(joiner, `large/${i}`, { serializable: true })).toBe(VALUE);
+  expect([leader.status, leader.isLeader]).toEqual(["ready", true]);
+  expect(lines.filter((line) => /^(server error|holdfast: )/.test(line))).toEqual([]);
+}, 180_000);
+
+test("a backup whose reader stands still ends when a compaction has waited for it long enough, and nothing stays behind", async () => {
+  const clock = new VirtualClock();
+  cluster = await startCluster(["a"], { valueCacheBytes: 0, clock });
+  const member = cluster.member("a");
+  for (let i = 0; i < 20; i++) await put(member, "key", randomBytes(50_000).toString("hex"));
+  const { maintenance, kv } = member.services;
+  const backup = maintenance.snapshot(api.SnapshotRequest.create(), {})[Symbol.asyncIterator]();
+  const first = await backup.next();
+  expect(first.done).toBe(false);
+  const { backend, store } = member.server.state;
+  const sizeBytes = await backend.sizeBytes();
+  let isCompacted = false;
+  const compacted = kv.compact(api.CompactionRequest.create({ revision: store.revision, physical: true }), {}).then(() => {
+    isCompacted = true;
+  });
+  // While nobody reads, any time that a backup takes is right; from now on it must get on.
+  await clock.advance(30_000);
+  expect(isCompacted).toBe(false);
+  await clock.advance(60_000);
+  await compacted;
+  // What had been read already still comes.
+  const rest = async (): Promise<void> => {
+    while ((await backup.next()).done !== true);
+  };
+  await expect(rest()).rejects.toMatchObject({ reason: "copy-too-slow" });
+  expect(await backup.next()).toMatchObject({ done: true });
+  await eventually("the space is given back", async () => {
+    await maintenance.defragment(api.DefragmentRequest.create({}), {});
+    return (await backend.sizeBytes()) < sizeBytes / 5;
+  });
+  expect((await backupOf(member)).length).toBeGreaterThan(0);
+}, 60_000);
+
+test.for(["its call is canceled", "its member stops"])("an abandoned backup is released when %s", async (ending) => {
+  cluster = await startCluster(["a"]);
+  const member = cluster.member("a");
+  await put(member, "key", VALUE);
+  const { store } = member.server.state;
+  const call = new AbortController();
+  const backup = member.services.maintenance.snapshot(api.SnapshotRequest.create(), { signal: call.signal })[Symbol.asyncIterator]();
+  await backup.next();
+  expect(store.readerCount).toBe(1);
+  if (ending === "its member stops") await member.close();
+  else call.abort();
+  expect(store.readerCount).toBe(0);
+  await expect(backup.next()).rejects.toThrow();
+});

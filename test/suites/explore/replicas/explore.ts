@@ -1,0 +1,12 @@
+/** The entry point that is bundled with the mutants. */
+import type { Exploration } from "../raft/explore.ts";
+import { Founding } from "./founding.ts";
+import { Generations } from "./generations.ts";
+import { Handover } from "./handover.ts";
+import type { JoiningScenario } from "./scenarios.ts";
+import { search } from "./search.ts";
+
+export function explore(scenario: JoiningScenario): Exploration {
+  if ("machines" in scenario) return search(new Generations(scenario));
+  return "replicas" in scenario ? search(new Founding(scenario)) : search(new Handover(scenario));
+}
