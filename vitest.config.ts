@@ -20,7 +20,7 @@ const ALONE = [
 const LESS_INLINING = ["--max-inlined-bytecode-size=60", "--max-inlined-bytecode-size-cumulative=200"];
 
 /** These files take longest. */
-const SLOWEST = /\/test\/(offline\/takeover\/|peer\/etcd-|console\/page\.)/;
+const SLOWEST = /\/test\/modules\/(offline\/takeover\/|peer\/etcd-|console\/page\.)/;
 
 /**
  * A fresh clone has no recorded durations, so vitest starts the largest files first. A small, slow

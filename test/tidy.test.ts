@@ -93,9 +93,23 @@ function importsOf(path: string): Import[] {
 
 const imports = sources.flatMap(importsOf);
 
-/** `src/raft/log.ts` is of root "raft", `src/index.ts` of "". */
+/** The folders of `src`, from lowest to highest. Each imports only lower ones, even for types. */
+const LAYERS = [
+  ...["base", "raft", "api", "storage", "mvcc", "lease", "watch", "auth", "net", "server", "config", "client"],
+  ...["add-ons", "observability", "transports", "console", "proxy", "embed", "cli", "fastify", "testing", "index.ts"],
+];
+
+/** A root is a folder of `src`, or of one of its groups. */
+const ROOT_FOLDER = /^src\/(?:(?:add-ons|net|observability|storage)\/)?((?:console\/)?[^/]+)\//;
+
+/** `src/storage/wal/wal.ts` is of root "wal", `src/index.ts` of "". */
 function rootOf(path: string): string {
-  return /^src\/([^/]+)\//.exec(path)?.[1] ?? "";
+  return ROOT_FOLDER.exec(path)?.[1] ?? "";
+}
+
+/** `src/storage/wal/wal.ts` is "wal/wal.ts". */
+function fromRoot(path: string): string {
+  return path.replace(ROOT_FOLDER, "$1/");
 }
 
 /** Constants only: which part of the store belongs to whom. */
@@ -116,10 +130,10 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
   auth: { base: "all", api: "all", backend: [...ROWS, "src/storage/backend/backend.ts"] },
   watch: { base: "all", api: "all", mvcc: "types" },
   doctor: { base: "all", api: "types" },
-  console: { base: ["src/base/text/amounts.ts", "src/base/undo-rule.ts"], doctor: "types" },
+  "console/ui": { base: ["src/base/text/amounts.ts", "src/base/undo-rule.ts"], api: "types" },
   "etcd-compat": { base: "all", api: "all", raft: "all", wal: ["src/storage/wal/segment.ts"] },
   tls: { base: "all" },
-  grpc: { base: "all", tls: "entry" },
+  "grpc-client": { base: "all", tls: "entry" },
   peer: { base: "all", raft: "all", api: "all", tls: "entry", "etcd-compat": "all" },
   server: {
     base: "all",
@@ -133,7 +147,6 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     watch: "all",
     peer: "all",
     "etcd-compat": "all",
-    doctor: "entry",
   },
   config: { base: "all", tls: "all", peer: "types", server: "types" },
   offline: {
@@ -165,7 +178,6 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     base: "all",
     api: "entry",
     wal: "entry",
-    doctor: "types",
     server: "all",
     config: "all",
     offline: "entry",
@@ -173,10 +185,10 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     joining: "all",
   },
   diagnostics: { base: "all", api: "all", wal: "entry", tls: "entry", doctor: "entry", server: "all", config: "types", metrics: "types" },
-  "jobs-server": { base: "all", api: "all", mvcc: "entry", server: "all" },
-  metrics: { base: "all", api: "all", peer: "types", server: "all", "jobs-server": "entry" },
-  serving: { base: "all", api: "all", grpc: "entry", tls: "entry", metrics: "all", server: "entry" },
-  "console-server": {
+  jobs: { base: "all", api: "all", mvcc: "entry", server: "all" },
+  metrics: { base: "all", api: "all", peer: "types", server: "all", jobs: "entry" },
+  transports: { base: "all", api: "all", "grpc-client": "entry", tls: "entry", metrics: "all", server: "entry" },
+  "console/server": {
     base: "all",
     api: "all",
     wal: "entry",
@@ -188,20 +200,20 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     metrics: "entry",
     server: "all",
     diagnostics: "entry",
-    "jobs-server": "entry",
-    serving: "all",
-    console: ["src/console/ui/contract.ts"],
+    jobs: "entry",
+    transports: "all",
+    "console/ui": ["src/console/ui/contract.ts"],
     client: ["src/client/concurrency/jobs/layout.ts", "src/client/txn.ts"],
   },
-  client: { base: "all", api: "all", grpc: "entry", tls: "entry" },
+  client: { base: "all", api: "all", "grpc-client": "entry", tls: "entry" },
   proxy: {
     base: "all",
     api: "all",
     watch: "all",
-    grpc: "entry",
+    "grpc-client": "entry",
     tls: "entry",
     metrics: "all",
-    serving: "entry",
+    transports: "entry",
     server: "entry",
     client: "all",
   },
@@ -221,18 +233,18 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     recovery: "entry",
     autopilot: "entry",
     diagnostics: "entry",
-    "jobs-server": "entry",
+    jobs: "entry",
     metrics: "entry",
-    serving: "entry",
+    transports: "entry",
     client: "entry",
     doctor: "entry",
-    "console-server": "entry",
+    "console/server": "entry",
   },
   cli: {
     tls: "entry",
     base: "all",
     api: "entry",
-    grpc: "entry",
+    "grpc-client": "entry",
     server: "entry",
     offline: "entry",
     "continuous-backup": "entry",
@@ -252,7 +264,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     server: "entry",
     autopilot: "entry",
     diagnostics: "entry",
-    "jobs-server": "entry",
+    jobs: "entry",
     client: "entry",
     config: "entry",
     embed: "entry",
@@ -266,7 +278,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
  * needs for TLS; and the version strings, which `--version` prints without anything else.
  */
 const ENTRY_POINT =
-  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(attach|start|start-etcd|start-in-cluster|listeners\/console-url)\.ts$|^src\/((?:continuous-backup|offline|recovery)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/joining\/(network\/|member\/stateful-set\.ts$)|^src\/diagnostics\/process\/process-vitals\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
+  /^(?:[^/]+|console\/server|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^api\/versions\.ts$|^embed\/(attach|start|start-etcd|start-in-cluster|listeners\/console-url)\.ts$|^((?:continuous-backup|offline|recovery)\/tools|tls\/(?:files|secret))\/|^client\/grpc\/index\.ts$|^joining\/(network\/|member\/stateful-set\.ts$)|^diagnostics\/process\/process-vitals\.ts$|^tls\/connect\.ts$|^backend\/lock-wait\.ts$/;
 
 /**
  * The folders of a root, from lowest to highest. A file imports only its own and lower folders, and
@@ -282,35 +294,35 @@ const FOLDER_ORDER: Readonly<Record<string, readonly string[]>> = {
 };
 
 function folderOf(path: string): string {
-  return /^src\/[^/]+\/([^/]+)\//.exec(path)?.[1] ?? ".";
+  return /^[^/]+\/([^/]+)\//.exec(fromRoot(path))?.[1] ?? ".";
 }
 
 /** Which part may use which package. */
 const PACKAGES: Readonly<Record<string, RegExp>> = {
-  "@peculiar/asn1-schema": /^src\/tls\/files\/certificate\.ts$/,
-  "@peculiar/asn1-x509": /^src\/tls\/files\/certificate\.ts$/,
-  "@aws-sdk/client-s3": /^src\/continuous-backup\/bucket\/aws-sdk\.ts$/,
-  "@aws-sdk/credential-provider-node": /^src\/continuous-backup\/bucket\/aws-sdk\.ts$/,
-  "https-proxy-agent": /^src\/continuous-backup\/bucket\/s3-client\.ts$/,
-  "proxy-from-env": /^src\/continuous-backup\/bucket\/s3-client\.ts$/,
-  "@aws-sdk/lib-storage": /^src\/continuous-backup\/bucket\/aws-sdk\.ts$/,
-  "age-encryption": /^src\/continuous-backup\/format\/encryption\.ts$/,
-  bcryptjs: /^src\/auth\//,
-  jose: /^src\/auth\//,
-  level: /^src\/backend\/level\/(level|slice)\.ts$/,
-  ws: /^src\/((serving|console-server)\/http|client)\//,
-  "prom-client": /^src\/metrics\//,
-  pino: /^src\/cli\//,
-  "msgpackr/pack": /^src\/client\/msgpack\.ts$/,
-  "msgpackr/unpack-no-eval": /^src\/console\/jobs\/msgpack\.ts$/,
-  croner: /^src\/client\/concurrency\/schedule\/timetable\.ts$/,
-  fastify: /^src\/(fastify\/|serving\/(http|profiling)\/|console-server\/http\/|proxy\/http\.ts$)/,
-  koffi: /^src\/base\/system\/koffi\.ts$/,
-  preact: /^src\/console\//,
-  "preact/hooks": /^src\/console\//,
-  "@preact/signals": /^src\/console\//,
-  diff: /^src\/console\//,
-  yaml: /^src\/(config|cli)\//,
+  "@peculiar/asn1-schema": /^tls\/files\/certificate\.ts$/,
+  "@peculiar/asn1-x509": /^tls\/files\/certificate\.ts$/,
+  "@aws-sdk/client-s3": /^continuous-backup\/bucket\/aws-sdk\.ts$/,
+  "@aws-sdk/credential-provider-node": /^continuous-backup\/bucket\/aws-sdk\.ts$/,
+  "https-proxy-agent": /^continuous-backup\/bucket\/s3-client\.ts$/,
+  "proxy-from-env": /^continuous-backup\/bucket\/s3-client\.ts$/,
+  "@aws-sdk/lib-storage": /^continuous-backup\/bucket\/aws-sdk\.ts$/,
+  "age-encryption": /^continuous-backup\/format\/encryption\.ts$/,
+  bcryptjs: /^auth\//,
+  jose: /^auth\//,
+  level: /^backend\/level\/(level|slice)\.ts$/,
+  ws: /^((transports|console\/server)\/http|client)\//,
+  "prom-client": /^metrics\//,
+  pino: /^cli\//,
+  "msgpackr/pack": /^client\/msgpack\.ts$/,
+  "msgpackr/unpack-no-eval": /^console\/ui\/jobs\/msgpack\.ts$/,
+  croner: /^client\/concurrency\/schedule\/timetable\.ts$/,
+  fastify: /^(fastify\/|transports\/(http|profiling)\/|console\/server\/http\/|proxy\/http\.ts$)/,
+  koffi: /^base\/system\/koffi\.ts$/,
+  preact: /^console\/ui\//,
+  "preact/hooks": /^console\/ui\//,
+  "@preact/signals": /^console\/ui\//,
+  diff: /^console\/ui\//,
+  yaml: /^(config|cli)\//,
 };
 
 const PURE_ROOTS = new Set(["raft", "mvcc", "lease", "watch"]);
@@ -330,6 +342,13 @@ describe("imports", () => {
     ).toEqual([]);
   });
 
+  it("go in one direction between the folders of src", () => {
+    expect(LAYERS.toSorted()).toEqual(readdirSync(join(ROOT, "src")));
+    const levelOf = (path: string): number => LAYERS.indexOf(path.split("/")[1] ?? "");
+    const upward = imports.filter(({ from, target }) => target.startsWith("src/") && levelOf(target) > levelOf(from));
+    expect(upward.map(describeImport)).toEqual([]);
+  });
+
   it("follow the table of roots", () => {
     const wrong = imports.filter(({ from, target, typesOnly }) => {
       if (!target.startsWith("src/")) return target.startsWith("test/") && !(isTest(from) && target.startsWith("test/support/"));
@@ -338,7 +357,7 @@ describe("imports", () => {
       const rule = TABLE[own]?.[other];
       if (rule === undefined) return true;
       if (rule === "types") return !typesOnly && !isTest(from);
-      if (rule === "entry") return !ENTRY_POINT.test(target);
+      if (rule === "entry") return !ENTRY_POINT.test(fromRoot(target));
       return rule !== "all" && !rule.includes(target);
     });
     expect(wrong.map(describeImport)).toEqual([]);
@@ -370,7 +389,7 @@ describe("imports", () => {
   it("take packages only where they belong", () => {
     const wrong = imports.filter(({ from, target }) => {
       if (isTest(from) || target.startsWith("src/") || target.startsWith("node:")) return false;
-      return PACKAGES[target]?.test(from) !== true;
+      return PACKAGES[target]?.test(fromRoot(from)) !== true;
     });
     expect(wrong.map(describeImport)).toEqual([]);
   });
@@ -411,19 +430,19 @@ describe("sources", () => {
         !path.startsWith("src/net/tls/files/") &&
         [
           "server",
-          "serving",
-          "console-server",
+          "transports",
+          "console/server",
           "peer",
           "offline",
           "continuous-backup",
           "joining",
           "autopilot",
           "diagnostics",
-          "jobs-server",
+          "jobs",
           "etcd-compat",
           "metrics",
           "tls",
-          "grpc",
+          "grpc-client",
           "wal",
           "backend",
           "auth",
@@ -436,7 +455,7 @@ describe("sources", () => {
   });
 
   it("listen to abort signals without causing Node's leak warning", () => {
-    const others = code.filter((path) => path !== "src/base/async/abort-listeners.ts" && rootOf(path) !== "console");
+    const others = code.filter((path) => path !== "src/base/async/abort-listeners.ts" && rootOf(path) !== "console/ui");
     expect(uses(others, /\b(?:add|remove)EventListener\(/g)).toEqual([]);
   });
 
@@ -517,11 +536,11 @@ describe("texts", () => {
     if (problems.length > 0) throw new Error(problems.join("\n\n"));
   });
 
-  it("the architecture page names every source root, and only existing files", () => {
+  it("the architecture page names the folders of src in their order, and only existing files", () => {
     const page = textOf("docs/internals/architecture.md");
     const rows = page.split("\n").filter((line) => line.startsWith("| `src/"));
     const roots = rows.flatMap((row) => [...(row.split(" | ")[0] ?? "").matchAll(/`src\/([a-z-]+)`/g)].map(([, root]) => root));
-    expect(roots.sort()).toEqual(readdirSync(join(ROOT, "src")).filter((name) => !name.endsWith(".ts")));
+    expect(roots).toEqual(LAYERS.filter((name) => !name.endsWith(".ts")));
     const named = [...page.matchAll(/`([\w/-]+\.c?ts)`/g)].map(([, path = ""]) => path);
     expect(named.length).toBeGreaterThan(50);
     expect(named.filter((path) => !files.some((file) => `/${file}`.endsWith(`/${path}`)))).toEqual([]);

@@ -13,7 +13,7 @@ import { foldersOf, licenseTexts, spdxOf } from "./parts.mjs";
 import { writeSettingTexts } from "./setting-texts.mjs";
 import { writeTracingHints } from "./tracing-hints.mjs";
 
-const AWS_SDK = "continuous-backup/bucket/aws-sdk.js";
+const AWS_SDK = "add-ons/continuous-backup/bucket/aws-sdk.js";
 /** These import the member's code statically. */
 const MEMBER_ENTRIES = ["testing/index.js", "embed/thread/worker.js", "cli/etcd.js"];
 /** Dependencies stay in `node_modules`. Function names stay, for stack traces. */

@@ -9,12 +9,12 @@
  *   and the preceding bytes (4 bytes, big-endian).
  */
 import { type MessageType, Role, User } from "../api/index.ts";
-import type { BackendRow } from "../storage/backend/backend.ts";
-import { RowSpace } from "../storage/backend/row-spaces.ts";
 import { assert } from "../base/assert.ts";
 import { copyBytes, crc32, utf8Bytes, utf8TextStrict } from "../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
+import type { BackendRow } from "../storage/backend/backend.ts";
+import { RowSpace } from "../storage/backend/row-spaces.ts";
 
 /** The key range of all auth rows, in the form that the backend's `iterate` takes. */
 export const AUTH_ROWS: { readonly gte: Uint8Array; readonly lt: Uint8Array } = {

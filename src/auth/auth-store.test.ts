@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import * as api from "../api/index.ts";
-import type { BackendBatch, BackendOperation, BackendRow } from "../storage/backend/backend.ts";
 import { base64Text, latin1Bytes, latin1Text, utf8Bytes } from "../base/bytes/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
+import type { BackendBatch, BackendOperation, BackendRow } from "../storage/backend/backend.ts";
 import { authImageRows, CorruptAuthRowError, readAuthRows } from "./auth-rows.ts";
 import { AuthStore } from "./auth-store.ts";
 

@@ -16,7 +16,6 @@ import {
   User,
   UserAddOptions,
 } from "../api/index.ts";
-import type { BackendBatch, BackendRow } from "../storage/backend/backend.ts";
 import {
   base64BytesLenient,
   compareBytes,
@@ -29,6 +28,7 @@ import {
 } from "../base/bytes/bytes.ts";
 import { endOf } from "../base/bytes/range-end.ts";
 import type { Revision } from "../base/ids.ts";
+import type { BackendBatch, BackendRow } from "../storage/backend/backend.ts";
 import { type AuthImage, FIRST_AUTH_REVISION, readAuthRows, roleRow, roleRowKey, switchRow, userRow, userRowKey } from "./auth-rows.ts";
 import { type KeyInterval, pointInterval } from "./key-intervals.ts";
 import { byBytes, NameList } from "./name-list.ts";

@@ -5,12 +5,12 @@
 import { describe, expect, it } from "vitest";
 import { seeds } from "../../test/support/amounts.ts";
 import * as api from "../api/index.ts";
-import type { BackendBatch } from "../storage/backend/backend.ts";
 import { atOnce } from "../base/async/steps.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString, keyStringOf, latin1Bytes } from "../base/bytes/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
 import type { LeaseId } from "../base/ids.ts";
 import { type Random, seededRandom } from "../base/random.ts";
+import type { BackendBatch } from "../storage/backend/backend.ts";
 import { AuthStore } from "./auth-store.ts";
 import type { Permissions } from "./permissions.ts";
 import {

@@ -1,7 +1,7 @@
 /** The flags and the progress lines of the commands that read a continuous backup. */
 
-import { parseDurationMs } from "../base/text/go-duration.ts";
 import type { ArchiveOptions, PointOptions } from "../add-ons/continuous-backup/tools/open-archive.ts";
+import { parseDurationMs } from "../base/text/go-duration.ts";
 import { ExitError, type Invocation } from "./cobra/command.ts";
 import type { FlagSpec } from "./cobra/flags.ts";
 import type { ToolIo } from "./cobra/tool-io.ts";

@@ -3,10 +3,10 @@
  * (docs/internals/adr/0017-joining.md). `holdfast join` and `joinCluster` both run on it.
  */
 
-import { ConfigError, type EtcdConfig, resolveConfig } from "../config/config.ts";
-import { parseUrl } from "../config/urls.ts";
 import { MAX_VOTERS_DEFAULT, MEMBERS_MAX, tokenDigest } from "../add-ons/joining/index.ts";
 import { podNamespace } from "../add-ons/joining/member/stateful-set.ts";
+import { ConfigError, type EtcdConfig, resolveConfig } from "../config/config.ts";
+import { parseUrl } from "../config/urls.ts";
 import type { InternalStartOptions } from "./instance/start-options.ts";
 import type { ClusterToJoin } from "./replica/cluster-to-join.ts";
 import { type EtcdServer, startEtcd } from "./start-etcd.ts";

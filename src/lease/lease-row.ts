@@ -7,11 +7,11 @@
  * seconds (8), checkpointed remaining seconds or 0 (8), CRC-32 of key and the bytes before it (4)
  */
 
-import { RowSpace } from "../storage/backend/row-spaces.ts";
 import { assert } from "../base/assert.ts";
 import { crc32 } from "../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { hexId, type LeaseId } from "../base/ids.ts";
+import { RowSpace } from "../storage/backend/row-spaces.ts";
 
 const KEY_BYTES = 9;
 const VALUE_VERSION = 1;

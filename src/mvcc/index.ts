@@ -1,21 +1,22 @@
 /** The multi-version key-value store. */
 
 export { type MemoryMeter, OBJECT_COPIES } from "./answer-budget.ts";
-export { bumpMark, NO_BUMP } from "./rows/bump-mark.ts";
-export { TXN_DEPTH_MAX } from "./requests/checks.ts";
 export { ExecutionFailedError, RowCorruptError } from "./errors.ts";
 export { compactionMarks, EtcdRows, parseRevisionKey, REVISION_ROWS, revisionKey } from "./history/etcd-form.ts";
-export { HistoryHash, type RevisionHash } from "./rows/hash.ts";
 export type { HistoryLimits, HistoryPage } from "./history/history.ts";
 export type { HistorySize } from "./history/history-sizes.ts";
 export type { HistoryView } from "./history/history-view.ts";
+export type { RevisionSlice, RevisionViewInterface } from "./history/revision-view.ts";
 export { weightOfKeys } from "./key-index/key-weight.ts";
 export type { ChangedTogether, DeletedKey, KnownChange } from "./key-index/known-changes.ts";
 export type { RowTotals } from "./open.ts";
+export { TXN_DEPTH_MAX } from "./requests/checks.ts";
 export type { Prefetched } from "./requests/prefetch.ts";
 export { type AnyRead, returnsMany } from "./requests/response-memory.ts";
+export { BYTES_PER_KEY } from "./requests/weight.ts";
+export { bumpMark, NO_BUMP } from "./rows/bump-mark.ts";
+export { HistoryHash, type RevisionHash } from "./rows/hash.ts";
 export type { RevisionPosition } from "./rows/revision.ts";
-export type { RevisionSlice, RevisionViewInterface } from "./history/revision-view.ts";
 export { isStoredPair, plainPair } from "./rows/row.ts";
 export { RowList } from "./rows/row-list.ts";
 export { type SavedIndex, SavedIndexError } from "./saved-index.ts";
@@ -32,4 +33,3 @@ export type {
   ReadOptions,
   WriteOutcome,
 } from "./types.ts";
-export { BYTES_PER_KEY } from "./requests/weight.ts";

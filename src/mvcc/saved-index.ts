@@ -12,12 +12,12 @@ import { allocateBytes, type KeyString, keyStringIn } from "../base/bytes/bytes.
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
 import { changeAt, changeCount, copyChange, findChange } from "./key-index/key-changes.ts";
 import { QUAD } from "./key-index/key-index.ts";
-import { positionHash, type RowList } from "./rows/row-list.ts";
-import type { Rows } from "./rows/rows.ts";
 import { type BuiltTree, TreeBuilder } from "./key-index/tree-builder.ts";
 import type { TreeIndex } from "./key-index/tree-index.ts";
 import { beginAt, endAt, keyAt, LEAF_KEYS_MAX, type Leaf } from "./key-index/tree-node.ts";
 import { walkLeaves } from "./key-index/tree-walks.ts";
+import { positionHash, type RowList } from "./rows/row-list.ts";
+import type { Rows } from "./rows/rows.ts";
 
 /** Limits a block to about a millisecond of work, during which requests wait. */
 const BLOCK_KEYS = 2048;

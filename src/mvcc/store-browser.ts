@@ -7,6 +7,8 @@ import type { KeyString } from "../base/bytes/bytes.ts";
 import { OPEN_END } from "../base/bytes/range-end.ts";
 import type { Revision } from "../base/ids.ts";
 import type { HistoryParts } from "./history/history.ts";
+import { newestRecent } from "./history/newest-recent.ts";
+import type { Readers } from "./history/readers.ts";
 import {
   countChanges,
   type DeletedKey,
@@ -19,13 +21,11 @@ import {
   oldVersionsAt,
   type Span,
 } from "./key-index/known-changes.ts";
-import { newestRecent } from "./history/newest-recent.ts";
 import { PositionList } from "./key-index/position-list.ts";
-import type { Readers } from "./history/readers.ts";
-import type { StoredPair } from "./rows/row.ts";
 import { keyAt, type Leaf } from "./key-index/tree-node.ts";
 import { eachWith, type Part } from "./key-index/tree-search.ts";
 import { type Seek, seekKey, walkLeaves } from "./key-index/tree-walks.ts";
+import type { StoredPair } from "./rows/row.ts";
 
 /** Leaves scanned per step: at most 1,024 keys, about 0.1 ms. */
 const LEAVES = 8;

@@ -27,46 +27,46 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "../api/index.ts";
-import type { BackendBatch } from "../storage/backend/backend.ts";
 import { assert } from "../base/assert.ts";
 import { Slicer } from "../base/async/slicer.ts";
 import { inSlices, type Steps } from "../base/async/steps.ts";
 import { ByteArena } from "../base/bytes/byte-arena.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import type { Revision } from "../base/ids.ts";
+import type { BackendBatch } from "../storage/backend/backend.ts";
 import { AnswerBudget } from "./answer-budget.ts";
-import type { ChangeEvent } from "./rows/change-event.ts";
-import type { ChangeList } from "./rows/changes.ts";
-import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./requests/checks.ts";
-import { COMPACT_ASKED_KEY, Compactor, encodeMark } from "./history/compaction.ts";
 import { executionError } from "./errors.ts";
-import { CompactionHashes, HistoryHash, type RevisionHash } from "./rows/hash.ts";
+import { COMPACT_ASKED_KEY, Compactor, encodeMark } from "./history/compaction.ts";
 import { type HistoryLimits, type HistoryPage, type HistoryParts, hashHistory, readHistory } from "./history/history.ts";
 import { type HistorySize, measureHistory } from "./history/history-sizes.ts";
 import { HistoryView } from "./history/history-view.ts";
-import { LongTxn } from "./requests/long-txn.ts";
-import { FIRST_REVISION, type Opened, type RowTotals, readAll } from "./open.ts";
+import { Readers } from "./history/readers.ts";
+import { measureDeletions, NO_DELETIONS, type RetainedDeletions } from "./history/retained-deletions.ts";
+import { RevisionView, type RevisionViewInterface } from "./history/revision-view.ts";
+import { checkRows, readUnread } from "./history/unread-rows.ts";
 import { PlaceList } from "./key-index/place-list.ts";
+import type { TreeIndex } from "./key-index/tree-index.ts";
+import { FIRST_REVISION, type Opened, type RowTotals, readAll } from "./open.ts";
+import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./requests/checks.ts";
+import { LongTxn } from "./requests/long-txn.ts";
 import { Needs, type Prefetched } from "./requests/prefetch.ts";
 import { RangeRead, rangeSingle } from "./requests/range.ts";
 import { lowestRevision, readOnlyTxn, readOnlyTxnNow } from "./requests/read-only-txn.ts";
-import { Readers } from "./history/readers.ts";
-import { RecentChanges } from "./rows/recent-changes.ts";
 import { type AnyRead, responseMemory } from "./requests/response-memory.ts";
-import { measureDeletions, NO_DELETIONS, type RetainedDeletions } from "./history/retained-deletions.ts";
-import type { RevisionPosition } from "./rows/revision.ts";
-import { RevisionView, type RevisionViewInterface } from "./history/revision-view.ts";
-import type { StoredPair } from "./rows/row.ts";
-import { LOAD_CHUNK_ROWS, missing, Rows } from "./rows/rows.ts";
-import { saveIndex } from "./saved-index.ts";
-import { StoreBrowser, type Turn } from "./store-browser.ts";
-import type { TreeIndex } from "./key-index/tree-index.ts";
-import type { LeaseView, MvccOptions, Prepared, PrepareOptions, ReadOptions, WriteOutcome } from "./types.ts";
-import { checkRows, readUnread } from "./history/unread-rows.ts";
-import { ValueCache } from "./rows/value-cache.ts";
 import { weightOf } from "./requests/weight.ts";
 import { isWireRange, WireRange } from "./requests/wire-range.ts";
 import { WriteTxn, type WriteTxnParts } from "./requests/write-txn.ts";
+import type { ChangeEvent } from "./rows/change-event.ts";
+import type { ChangeList } from "./rows/changes.ts";
+import { CompactionHashes, HistoryHash, type RevisionHash } from "./rows/hash.ts";
+import { RecentChanges } from "./rows/recent-changes.ts";
+import type { RevisionPosition } from "./rows/revision.ts";
+import type { StoredPair } from "./rows/row.ts";
+import { LOAD_CHUNK_ROWS, missing, Rows } from "./rows/rows.ts";
+import { ValueCache } from "./rows/value-cache.ts";
+import { saveIndex } from "./saved-index.ts";
+import { StoreBrowser, type Turn } from "./store-browser.ts";
+import type { LeaseView, MvccOptions, Prepared, PrepareOptions, ReadOptions, WriteOutcome } from "./types.ts";
 
 /**
  * Written changes kept as events: for watchers a little behind. Bytes are a share of the cache's.

@@ -1,10 +1,10 @@
 /** The store's interface types. The class is in `store.ts`. */
 import type { KeyValue } from "../api/index.ts";
-import type { Backend, BackendBatch } from "../storage/backend/backend.ts";
 import type { CancelSignal } from "../base/async/slicer.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import type { EtcdError } from "../base/errors.ts";
 import type { LeaseId, Revision } from "../base/ids.ts";
+import type { Backend, BackendBatch } from "../storage/backend/backend.ts";
 import type { MemoryMeter } from "./answer-budget.ts";
 import type { RevisionPosition } from "./rows/revision.ts";
 import type { SavedIndex } from "./saved-index.ts";

@@ -9,6 +9,7 @@ import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { localClient } from "../client/index.ts";
+import type { TlsIdentity } from "../net/tls/index.ts";
 import { ServerMetrics } from "../observability/metrics/index.ts";
 import type { Services } from "../server/index.ts";
 import {
@@ -21,7 +22,6 @@ import {
   http2Handler,
   type ListenAddress,
 } from "../transports/index.ts";
-import type { TlsIdentity } from "../net/tls/index.ts";
 import { withCallLog } from "./call-log.ts";
 import { buildProxyHttp } from "./http.ts";
 import { KeepAliveCoalescer } from "./lease-keep-alive.ts";

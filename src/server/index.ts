@@ -7,8 +7,8 @@ export {
   type PasswordHasher,
   type TokenProvider,
 } from "../auth/index.ts";
-export { DataDirectoryLockedError } from "../storage/backend/index.ts";
 export { LEASE_TTL_SECONDS_MAX } from "../lease/lease-row.ts";
+export { DataDirectoryLockedError } from "../storage/backend/index.ts";
 export { forwardingServices, type ServiceName, servicesFrom } from "./calls/every-method.ts";
 export type { CallContext, CallHealth, HealthService, Services, WatchSession } from "./calls/services.contract.ts";
 export type { ServerConfig, ServerDependencies } from "./config/config.ts";

@@ -6,13 +6,13 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createBatch, openStoreDirectory, RowSpace } from "../../src/storage/backend/index.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
 import { systemDisk } from "../../src/base/system/disk.ts";
 import { decodeMessages, encodeMessages } from "../../src/net/peer/message-codec.ts";
 import type { Message } from "../../src/raft/index.ts";
 import { IncomingStore, type ReceivedState, StateReceiver } from "../../src/server/snapshots/index.ts";
+import { createBatch, openStoreDirectory, RowSpace } from "../../src/storage/backend/index.ts";
 import { append, CLUSTER, connectAll, heartbeat, memberId, snapshotMessage, startMember } from "../modules/peer/support.ts";
 import { sourceOf } from "../support/copied-rows.ts";
 import { eventually } from "../support/waiting.ts";

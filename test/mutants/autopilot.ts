@@ -28,7 +28,9 @@ export const AUTOPILOT_MUTANTS: readonly Mutant[] = [
   {
     name: "autopilot-judges-by-commit",
     breaks: "a majority whose disks hang does not count as a quorum",
-    edits: [{ file: "src/add-ons/autopilot/leader-view.ts", from: "endRound(peers, driver.appendedIndex)", to: "endRound(peers, driver.commit)" }],
+    edits: [
+      { file: "src/add-ons/autopilot/leader-view.ts", from: "endRound(peers, driver.appendedIndex)", to: "endRound(peers, driver.commit)" },
+    ],
   },
   {
     name: "autopilot-trusts-responses",

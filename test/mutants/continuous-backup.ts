@@ -10,6 +10,8 @@ export const CONTINUOUS_BACKUP_MUTANTS: readonly Mutant[] = [
   {
     name: "backup-forgets-revocations",
     breaks: "a restore has the leases of its point",
-    edits: [{ file: "src/add-ons/continuous-backup/upload/journal.ts", from: '(type === "put" || !isWrittenOnce(key))', to: 'type === "put"' }],
+    edits: [
+      { file: "src/add-ons/continuous-backup/upload/journal.ts", from: '(type === "put" || !isWrittenOnce(key))', to: 'type === "put"' },
+    ],
   },
 ];

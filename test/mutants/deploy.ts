@@ -94,7 +94,11 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     name: "fence-serves-unchecked",
     breaks: "an old volume or a paused member checks for a successor before it serves",
     edits: [
-      { file: "src/add-ons/recovery/member/fence.ts", from: "if (this.#sinceTick.elapsedMs > PAUSE_MS) this.tick();", to: "return undefined;" },
+      {
+        file: "src/add-ons/recovery/member/fence.ts",
+        from: "if (this.#sinceTick.elapsedMs > PAUSE_MS) this.tick();",
+        to: "return undefined;",
+      },
     ],
   },
   {
@@ -106,7 +110,11 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     name: "deploy-drops-log-tail",
     breaks: "a recovery keeps the acknowledged writes at the end of a survivor's log",
     edits: [
-      { file: "src/add-ons/recovery/steps/found-generation.ts", from: "storage.lastIndex();", to: "storage.initialState().hardState.commit;" },
+      {
+        file: "src/add-ons/recovery/steps/found-generation.ts",
+        from: "storage.lastIndex();",
+        to: "storage.initialState().hardState.commit;",
+      },
     ],
   },
   {

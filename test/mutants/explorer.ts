@@ -1,4 +1,4 @@
-/** Faults that only the exhaustive search is required to find (test/{raft,server}/explorer). */
+/** Faults that only the exhaustive search is required to find (test/suites/explore). */
 import type { Mutant } from "./mutant.ts";
 
 const RAFT = "src/raft/raft.ts";

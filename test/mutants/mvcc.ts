@@ -20,7 +20,11 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
         from: "if (requested > current) throw new FutureRevisionError({ requested, current });",
         to: "if (requested > current) return current;",
       },
-      { file: "src/mvcc/requests/write-txn.ts", from: "if (requested > current) throw new FutureRevisionError({ requested, current });", to: "" },
+      {
+        file: "src/mvcc/requests/write-txn.ts",
+        from: "if (requested > current) throw new FutureRevisionError({ requested, current });",
+        to: "",
+      },
     ],
   },
   {

@@ -31,7 +31,7 @@ test("a mutant whose text is missing or ambiguous is rejected with advice", asyn
     edits: [{ file, from, to: "" }],
   });
   await expect(plant([mutant("no such text")])).rejects.toThrow(
-    /mutant a-fault cannot be planted: .* stands 0 times in src\/mvcc\/key-index\.ts/,
+    /mutant a-fault cannot be planted: .* stands 0 times in src\/mvcc\/key-index\/key-index\.ts/,
   );
   await expect(plant([mutant(": number")])).rejects.toThrow(/stands \d+ times/);
   await expect(plant([mutant("x", "src/mvcc/no-such-file.ts")])).rejects.toThrow("there is no src/mvcc/no-such-file.ts");

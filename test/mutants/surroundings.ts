@@ -1,7 +1,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const BACKEND = "test/chaos/sim/backend.ts";
-const MEMORY = 'import { MemoryBackend, MemoryStorage } from "../../../src/backend/memory.ts";';
+const MEMORY = 'import { MemoryBackend, MemoryStorage } from "../../../src/storage/backend/memory.ts";';
 
 /**
  * What the members rely on, or their clients do, where only the simulator has it: a careless store,
@@ -12,7 +12,7 @@ export const SURROUNDINGS_MUTANTS: readonly Mutant[] = [
     name: "position-in-separate-batch",
     breaks: "the effects of entries and the position behind them are written together",
     edits: [
-      { file: BACKEND, from: MEMORY, to: `${MEMORY}\nimport { isLinkKey, RowSpace } from "../../../src/backend/row-spaces.ts";` },
+      { file: BACKEND, from: MEMORY, to: `${MEMORY}\nimport { isLinkKey, RowSpace } from "../../../src/storage/backend/row-spaces.ts";` },
       {
         file: BACKEND,
         from: "return this.#inner.write(batch);",

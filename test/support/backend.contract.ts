@@ -4,8 +4,15 @@
  */
 import { randomBytes } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Backend, BackendClosedError, type BackendRange, type BackendRow, createBatch, linkKey } from "../../src/storage/backend/index.ts";
 import { seededRandom } from "../../src/base/random.ts";
+import {
+  type Backend,
+  BackendClosedError,
+  type BackendRange,
+  type BackendRow,
+  createBatch,
+  linkKey,
+} from "../../src/storage/backend/index.ts";
 import { IS_FULL } from "./amounts.ts";
 
 const ROUNDS = IS_FULL ? 300 : 60;

@@ -1,11 +1,12 @@
 /** The state of a member without the member: what a raw store holds, as it is sent to others. */
-import { type Backend, isLinkKey, MemoryBackend } from "../../src/storage/backend/index.ts";
+
 import type { Clock } from "../../src/base/clock.ts";
 import type { ClusterId } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
 import type { SnapshotSource } from "../../src/net/peer/index.ts";
 import { type CopiedRows, IncomingStore, type SnapshotHeader, StateReceiver, StateSource } from "../../src/server/snapshots/index.ts";
+import { type Backend, isLinkKey, MemoryBackend } from "../../src/storage/backend/index.ts";
 import { ModelDisk } from "./model-disk.ts";
 
 /** The rows of a store that nobody changes meanwhile, without the links of its batches. */

@@ -1,9 +1,10 @@
 /** The real segment store on a model disk. Only its catalog, LevelDB in production, is a fake. */
+
+import type { Disk } from "../../src/base/disk.ts";
 import type { Backend } from "../../src/storage/backend/backend.ts";
 import { MemoryBackend, type MemoryStorage } from "../../src/storage/backend/memory.ts";
 import { inThreadCodec } from "../../src/storage/backend/segments/codec.ts";
 import { SegmentBackend } from "../../src/storage/backend/segments/segment-backend.ts";
-import type { Disk } from "../../src/base/disk.ts";
 
 const atOnce = (): Promise<void> => Promise.resolve();
 

@@ -14,10 +14,10 @@ import {
   TxnRequest,
   type TxnResponse,
 } from "../../src/api/index.ts";
-import { type BackendBatch, createBatch } from "../../src/storage/backend/index.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
 import { type LeaseView, MvccStore, type WriteOutcome } from "../../src/mvcc/index.ts";
+import { type BackendBatch, createBatch } from "../../src/storage/backend/index.ts";
 import { FakeBackend } from "./fake-backend.ts";
 import { latin1 } from "./mvcc-requests.ts";
 

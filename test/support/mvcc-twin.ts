@@ -5,7 +5,6 @@
  */
 
 import { EncodedRange, KeyValue, RangeResponse, type ResponseHeader, type TxnRequest } from "../../src/api/index.ts";
-import { type Backend, type BackendBatch, createBatch } from "../../src/storage/backend/index.ts";
 import type { KeyString } from "../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
@@ -13,6 +12,7 @@ import { type Random, seededRandom } from "../../src/base/random.ts";
 import { type LeaseView, type MvccEvent, MvccStore, type Prepared, type SavedIndex, type WriteOutcome } from "../../src/mvcc/index.ts";
 import { rowKeyFrom } from "../../src/mvcc/rows/revision.ts";
 import { WirePair } from "../../src/mvcc/rows/wire-pair.ts";
+import { type Backend, type BackendBatch, createBatch } from "../../src/storage/backend/index.ts";
 import { FakeBackend } from "./fake-backend.ts";
 import { ModelError, type ModelEvent, MvccModel } from "./mvcc-model.ts";
 import { AWKWARD_KEYS, isReadOnly, RequestMaker } from "./mvcc-requests.ts";

@@ -6,14 +6,14 @@
 
 import type { MemberChange } from "../../api/member-change.ts";
 import { hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import type { Parts } from "../../server/member/parts.ts";
+import type { Peers } from "../../server/member/peers.ts";
+import type { Writes } from "../../server/services/writes.ts";
 import { Admissions, REMOVED_BY_AUTOPILOT, type Steering } from "../joining/leader/admissions.ts";
 import { describe, type Observation, type Policy, type Step } from "../joining/leader/observation.ts";
 import { whyNeeded, whyUnsettled } from "../joining/leader/votes.ts";
 import type { JoinLoop } from "../joining/member/join-loop.ts";
 import { type Decision, type JoinRequest, MAX_VOTERS_DEFAULT, MEMBERS_MAX, MOVE_TO_TLS } from "../joining/protocol.ts";
-import type { Parts } from "../../server/member/parts.ts";
-import type { Peers } from "../../server/member/peers.ts";
-import type { Writes } from "../../server/services/writes.ts";
 import { Cooldowns } from "./cooldowns.ts";
 import { decide, hasReplicas } from "./decide.ts";
 import { LeaderView } from "./leader-view.ts";

@@ -5,8 +5,8 @@
  * has therefore not seen the other members fail for an hour.
  */
 import type { LogIndex, MemberId } from "../../base/ids.ts";
-import type { Health } from "../joining/leader/observation.ts";
 import type { PeerStatus } from "../../raft/index.ts";
+import type { Health } from "../joining/leader/observation.ts";
 import type { ProbeResult, Report } from "./probe.ts";
 
 interface Tracked {

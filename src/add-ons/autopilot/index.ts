@@ -1,6 +1,8 @@
 /** Attaches autopilot and the join protocol to a member. */
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import { hexId } from "../../base/ids.ts";
+import type { ClusterManager } from "../../server/member/add-ons.contract.ts";
+import type { AddOns, ServingMember } from "../../server/wiring/add-ons.ts";
 import { applicantAt } from "../joining/applicant/applicant.ts";
 import { JoinClient } from "../joining/join-client.ts";
 import { JoinLoop, type JoinLoopOptions } from "../joining/member/join-loop.ts";
@@ -9,8 +11,6 @@ import { type JoinNetwork, type JoinRequest, type JoinResponse, type ReplicaConf
 import type { Recovery, ReplicaSite } from "../joining/recovery.contract.ts";
 import { ReplicaFile } from "../joining/replica-record.ts";
 import { serveStandby } from "../joining/standby-request.ts";
-import type { ClusterManager } from "../../server/member/add-ons.contract.ts";
-import type { AddOns, ServingMember } from "../../server/wiring/add-ons.ts";
 import { Autopilot } from "./autopilot.ts";
 import { reportOf } from "./probe.ts";
 

@@ -2,9 +2,9 @@
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
+import type { Peers } from "../../server/member/peers.ts";
 import type { Health, ObservedMember, Presence } from "../joining/leader/observation.ts";
 import type { JoinLoop } from "../joining/member/join-loop.ts";
-import type { Peers } from "../../server/member/peers.ts";
 import type { Cooldowns } from "./cooldowns.ts";
 import { HealthTracker } from "./health.ts";
 import type { ProbeParts } from "./probe.ts";

@@ -4,10 +4,10 @@ import * as api from "../../api/index.ts";
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
-import type { JoinLoop } from "../joining/member/join-loop.ts";
 import { CallDeadline } from "../../server/calls/call-deadline.ts";
 import type { Intent } from "../../server/member/add-ons.contract.ts";
 import type { Parts } from "../../server/member/parts.ts";
+import type { JoinLoop } from "../joining/member/join-loop.ts";
 
 export type ProbeParts = Parts<"consensus" | "publisher">;
 

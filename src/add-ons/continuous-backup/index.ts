@@ -1,10 +1,10 @@
 /** Continuous backup, as a member runs it. The restore commands use `tools/`. */
 
 import { Readable } from "node:stream";
-import { threadedCodec } from "../../storage/backend/segments/codec.ts";
 import type { BackupConfig } from "../../config/backup-settings.ts";
 import type { AddOns } from "../../server/index.ts";
 import type { FoundingSite } from "../../server/member/add-ons.contract.ts";
+import { threadedCodec } from "../../storage/backend/segments/codec.ts";
 import { openBucket } from "./bucket/open-bucket.ts";
 import { TimedBucket } from "./bucket/timed-bucket.ts";
 import { messageOf } from "./errors.ts";

@@ -7,10 +7,10 @@ import { equalBytes, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
 import { crc32c } from "../../base/bytes/crc32c.ts";
 import { hashOfText, LargeMap } from "../../base/collections/large-map.ts";
 import type { Revision } from "../../base/ids.ts";
-import { BoltFile, type BoltSource } from "../../storage/etcd-compat/bolt/reader.ts";
 import { HistoryHash, parseRevisionKey, type RevisionHash } from "../../mvcc/index.ts";
 import { BackupRefusedError, compactionOf, SMALL_BUCKET_BYTES_MAX } from "../../server/snapshots/database-contents.ts";
 import { META_KEYS } from "../../server/snapshots/etcd-records.ts";
+import { BoltFile, type BoltSource } from "../../storage/etcd-compat/bolt/reader.ts";
 
 const SECTOR_BYTES = 512;
 const DIGEST_BYTES = 32;

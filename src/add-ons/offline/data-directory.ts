@@ -4,14 +4,12 @@
  */
 import type * as api from "../../api/index.ts";
 import { decodeMemberChange } from "../../api/member-change.ts";
-import type { Backend } from "../../storage/backend/index.ts";
 import { latin1Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, type Revision } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { BoltSource } from "../../storage/etcd-compat/bolt/index.ts";
 import type { RevisionHash } from "../../mvcc/index.ts";
 import { decodeConfChange, type Entry } from "../../raft/index.ts";
 import { decodeRaftRequest, type RaftRequest } from "../../server/consensus/raft-request.ts";
@@ -21,6 +19,8 @@ import { otherHistoryText } from "../../server/failures/advice.ts";
 import { SWITCH_MARKER } from "../../server/snapshots/swap.ts";
 import { openState } from "../../server/state/open-state.ts";
 import type { State } from "../../server/state/state.ts";
+import type { Backend } from "../../storage/backend/index.ts";
+import type { BoltSource } from "../../storage/etcd-compat/bolt/index.ts";
 import { LOCK_NAME, Wal, type WalContents } from "../../storage/wal/index.ts";
 import { saveBackup } from "./save-backup.ts";
 

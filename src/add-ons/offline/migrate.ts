@@ -4,20 +4,26 @@
  */
 
 import { compareMinor } from "../../api/versions.ts";
-import type { Backend } from "../../storage/backend/index.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
 import { hexId, type LogIndex, type Revision } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import { parentOf } from "../../base/system/paths.ts";
-import { type EtcdEntry, encodeFirstSegment, encodeSnapshotFile, FIRST_SEGMENT, snapshotFileName } from "../../storage/etcd-compat/files/index.ts";
-import { EntryUntranslatableError, toEtcd } from "../../storage/etcd-compat/raft/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { type Identity, readIdentity } from "../../server/directory/identity-file.ts";
 import { mixedDataText } from "../../server/directory/mixed-data.ts";
 import { SWITCH_MARKER } from "../../server/snapshots/swap.ts";
 import { openState } from "../../server/state/open-state.ts";
 import type { State } from "../../server/state/state.ts";
+import type { Backend } from "../../storage/backend/index.ts";
+import {
+  type EtcdEntry,
+  encodeFirstSegment,
+  encodeSnapshotFile,
+  FIRST_SEGMENT,
+  snapshotFileName,
+} from "../../storage/etcd-compat/files/index.ts";
+import { EntryUntranslatableError, toEtcd } from "../../storage/etcd-compat/raft/index.ts";
 import { Wal, type WalContents } from "../../storage/wal/index.ts";
 import { rejectForked, rejectWith, StoreUnusableError } from "./data-directory.ts";
 import { decidesAlone, replay } from "./salvage/replay.ts";

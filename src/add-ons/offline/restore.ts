@@ -7,7 +7,6 @@
 import { dirname } from "node:path";
 import { encodeMemberChange, type MemberRecord } from "../../api/member-change.ts";
 import { CLUSTER_VERSION, compareMinor } from "../../api/versions.ts";
-import type { Backend } from "../../storage/backend/index.ts";
 import { equalBytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
@@ -15,18 +14,24 @@ import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { type ClusterId, compareIds, type MemberId, NO_MEMBER, type Revision, type Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import { BoltFile, type BoltSource } from "../../storage/etcd-compat/bolt/reader.ts";
 import { type ConfState, type Entry, encodeConfChange } from "../../raft/index.ts";
 import { advertisedUrlsMismatch } from "../../server/config/advertised-urls.ts";
 import type { ServerConfig, ServerDependencies } from "../../server/config/config.ts";
 import { clusterIdOf, memberIdOf } from "../../server/config/ids.ts";
 import { RestoreMarker } from "../../server/directory/restore-marker.ts";
 import { readBack } from "../../server/snapshots/check-new-store.ts";
-import { type DatabaseContents, type ReadingOptions, readContents, SMALL_BUCKET_BYTES_MAX } from "../../server/snapshots/database-contents.ts";
+import {
+  type DatabaseContents,
+  type ReadingOptions,
+  readContents,
+  SMALL_BUCKET_BYTES_MAX,
+} from "../../server/snapshots/database-contents.ts";
 import { CLUSTER_KEYS } from "../../server/snapshots/etcd-records.ts";
 import { type ClusterMetadata, type NewStoreOptions, writeStore } from "../../server/snapshots/new-store.ts";
 import { FORMAT_LEVEL } from "../../server/state/format-level.ts";
 import { EMPTY_CONF_STATE } from "../../server/state/state.ts";
+import type { Backend } from "../../storage/backend/index.ts";
+import { BoltFile, type BoltSource } from "../../storage/etcd-compat/bolt/reader.ts";
 import { Wal } from "../../storage/wal/index.ts";
 import { checkDigest, hasDigest } from "./backup-file.ts";
 

@@ -1,9 +1,10 @@
 /** One server instance's recovery, from the locked directory to the running member. */
+
+import type { PendingRecovery } from "../../server/member/add-ons.contract.ts";
+import type { ServingMember } from "../../server/wiring/add-ons.ts";
 import { fromMembers, type Responses } from "../joining/protocol.ts";
 import type { MemberRecovery, MemberView, Recovery, Verdict } from "../joining/recovery.contract.ts";
 import { SOME_CLUSTER } from "../joining/replica-record.ts";
-import type { PendingRecovery } from "../../server/member/add-ons.contract.ts";
-import type { ServingMember } from "../../server/wiring/add-ons.ts";
 import { Recoverer } from "./member/recoverer.ts";
 import { RecoveringMember } from "./member/recovering-member.ts";
 import { isSameCluster, replaces } from "./protocol/generation.ts";

@@ -4,7 +4,14 @@ import type { Socket } from "node:net";
 import { UnavailableError } from "../../client/errors.ts";
 import { errorOfFailure as libraryErrorOf } from "../../client/grpc/failures.ts";
 import { GrpcChannel } from "../../client/grpc/grpc-channel.ts";
-import { type Address, CLIENT_PORT, Connection, type ConnectionOptions, KEEPALIVE_MIN_MS, type TlsOptions } from "../../net/grpc-client/index.ts";
+import {
+  type Address,
+  CLIENT_PORT,
+  Connection,
+  type ConnectionOptions,
+  KEEPALIVE_MIN_MS,
+  type TlsOptions,
+} from "../../net/grpc-client/index.ts";
 import { clock } from "./clock.ts";
 import { errorOfFailure } from "./grpc-error.ts";
 

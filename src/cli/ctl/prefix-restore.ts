@@ -5,11 +5,11 @@
  * revision, because Kubernetes takes a revision as the version of one object.
  */
 
+import type { ArchivedPrefix } from "../../add-ons/continuous-backup/tools/read-prefix.ts";
 import * as api from "../../api/index.ts";
 import { bytesOfKey, concatBytes, copyBytes, equalBytes, type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { jobKeyOf, type LeftOut, ownedAs, restoredKey, scopeOf } from "../../base/undo-rule.ts";
-import type { ArchivedPrefix } from "../../add-ons/continuous-backup/tools/read-prefix.ts";
 import { ExitError } from "../cobra/command.ts";
 import type { Client } from "./client.ts";
 import { Status } from "./context.ts";

@@ -1,9 +1,9 @@
 /** backup list, verify, restore, delete and keygen: the commands for a continuous backup. */
 import { writeFile } from "node:fs/promises";
-import { shellWord } from "../../base/text/shell-word.ts";
 import { deleteFromArchive } from "../../add-ons/continuous-backup/tools/delete.ts";
 import { generateKeys, type ListedTimeline, listArchive, verifyArchive } from "../../add-ons/continuous-backup/tools/inspect.ts";
 import { type RestoredPoint, restoreToDirectory, restoreToFile } from "../../add-ons/continuous-backup/tools/restore.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { archiveOptions, IDENTITY_FLAG, POINT_FLAGS, pointOptions, TIMELINE_FLAG, timeText } from "../backup-flags.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";

@@ -2,8 +2,9 @@
  * check-migration: checks a running etcd cluster, or the data directory of one member. Changes
  * nothing.
  */
-import * as api from "../../api/index.ts";
+
 import { dryRunTakeover } from "../../add-ons/offline/tools/dry-run.ts";
+import * as api from "../../api/index.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import { GLOBAL_FLAGS as CLIENT_FLAGS, type Ctl, withCtl } from "../ctl/context.ts";

@@ -2,9 +2,9 @@
  * What the commands on files share: global flags, the output formats, and what becomes of errors.
  */
 
+import { type Patience, StoreBusyError } from "../../add-ons/offline/tools/store-tools.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { ValueError } from "../../config/index.ts";
-import { type Patience, StoreBusyError } from "../../add-ons/offline/tools/store-tools.ts";
 import { ExitError, type Invocation } from "../cobra/command.ts";
 import type { FlagSpec } from "../cobra/flags.ts";
 import { table } from "../cobra/go-format.ts";

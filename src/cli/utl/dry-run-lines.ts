@@ -1,7 +1,7 @@
 /** The output of `check-migration --data-dir`. */
 
-import { hexId } from "../../base/ids.ts";
 import { type DryRun, megabytes } from "../../add-ons/offline/tools/dry-run.ts";
+import { hexId } from "../../base/ids.ts";
 
 const FLAGS_ACCEPTED = "accepted; certificates and ports were not opened";
 const FLAGS_NOT_CHECKED = "not checked; append -- and etcd's flags to check them";

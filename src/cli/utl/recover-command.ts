@@ -3,10 +3,10 @@
  */
 import { open, stat } from "node:fs/promises";
 import { resolve } from "node:path";
+import { type RecoveryWish, recover as recoverCluster } from "../../add-ons/recovery/tools/recover.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { systemDisk } from "../../base/system/disk.ts";
 import { systemRandom } from "../../base/system/random.ts";
-import { type RecoveryWish, recover as recoverCluster } from "../../add-ons/recovery/tools/recover.ts";
 import { IDENTITY_FLAG, POINT_FLAGS, targetOf } from "../backup-flags.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";

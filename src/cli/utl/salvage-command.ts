@@ -1,7 +1,7 @@
 /** salvage: makes a backup from the data directory of a member that fails to start. */
 
-import { shellWord } from "../../base/text/shell-word.ts";
 import { salvageMember } from "../../add-ons/offline/tools/salvage.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import { exactly, formatOf, logTo, orFail, patienceOf, Status, show } from "./context.ts";

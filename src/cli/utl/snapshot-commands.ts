@@ -1,7 +1,7 @@
 /** snapshot status and restore. */
 
-import { hexId } from "../../base/ids.ts";
 import { type RestoreSettings, restoreSnapshot, snapshotStatus } from "../../add-ons/offline/tools/store-tools.ts";
+import { hexId } from "../../base/ids.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { FlagSet, FlagSpec } from "../cobra/flags.ts";
 import { siBytes } from "../cobra/go-format.ts";

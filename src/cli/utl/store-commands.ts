@@ -1,9 +1,9 @@
 /** hashkv, defrag, migrate. */
 import { stat } from "node:fs/promises";
-import { SERVER_VERSION, STORAGE_VERSION } from "../../api/versions.ts";
-import { shellWord } from "../../base/text/shell-word.ts";
 import { migrateMember } from "../../add-ons/offline/tools/migrate.ts";
 import { defragmentOffline, downgradeStore, offlineHashKv, storeOf } from "../../add-ons/offline/tools/store-tools.ts";
+import { SERVER_VERSION, STORAGE_VERSION } from "../../api/versions.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { siBytes } from "../cobra/go-format.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";

@@ -1,8 +1,8 @@
 /** wal inspect: what a member's log holds. */
 
-import { hexId } from "../../base/ids.ts";
 import { describeEntry, type WalInspection } from "../../add-ons/offline/index.ts";
 import { inspectLog } from "../../add-ons/offline/tools/store-tools.ts";
+import { hexId } from "../../base/ids.ts";
 import type { Command } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import { type Call, exactly, formatOf, logTo, orFail, patienceOf, show } from "./context.ts";

@@ -5,9 +5,9 @@
 
 import { LightAbort } from "../../base/async/light-abort.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
-import type { SeriesResponse } from "../ui/contract.ts";
 import type { MvccEvent } from "../../mvcc/index.ts";
 import type { CallContext } from "../../server/calls/services.contract.ts";
+import type { SeriesResponse } from "../ui/contract.ts";
 
 export interface ConsoleContext extends CallContext {
   /** The client's IP address. Used for concurrency limits, never for authorization. */

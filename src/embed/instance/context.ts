@@ -6,9 +6,9 @@ import type { Disk } from "../../base/disk.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Random } from "../../base/random.ts";
 import type { ResolvedConfig } from "../../config/config.ts";
+import type { TlsIdentity } from "../../net/tls/index.ts";
 import type { ServerMetrics } from "../../observability/metrics/index.ts";
 import type { Server, ServerDependencies, Services } from "../../server/index.ts";
-import type { TlsIdentity } from "../../net/tls/index.ts";
 
 export interface EmbedContext {
   /** Replaced once, when the ports are bound. */

@@ -2,8 +2,6 @@
  * Supplies a server instance with the system's clock, disk, locks and store, or the injected ones.
  */
 
-import { MemoryBackend, openStoreDirectory } from "../../storage/backend/index.ts";
-import { lockForMember } from "../../storage/backend/lock-wait.ts";
 import type { Disk } from "../../base/disk.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { systemDisk } from "../../base/system/disk.ts";
@@ -11,6 +9,8 @@ import { SystemMemoryGauge } from "../../base/system/memory-gauge.ts";
 import { realTimers } from "../../base/system/timers.ts";
 import type { ResolvedConfig } from "../../config/config.ts";
 import type { ServerDependencies } from "../../server/index.ts";
+import { MemoryBackend, openStoreDirectory } from "../../storage/backend/index.ts";
+import { lockForMember } from "../../storage/backend/lock-wait.ts";
 import type { EmbedContext } from "./context.ts";
 import { closeFilesToOthers } from "./private-files.ts";
 

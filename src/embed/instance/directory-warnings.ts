@@ -4,8 +4,8 @@
  */
 import { existsSync, realpathSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { systemFileLocks } from "../../storage/backend/index.ts";
 import type { ResolvedConfig } from "../../config/config.ts";
+import { systemFileLocks } from "../../storage/backend/index.ts";
 
 export interface DirectoryWarning {
   readonly code: string;

@@ -1,6 +1,7 @@
 /** Determines which processes can use a member's ports. */
-import type { ListenUrl } from "../../config/config.ts";
+
 import type { Exposure } from "../../api/diagnostics.contract.ts";
+import type { ListenUrl } from "../../config/config.ts";
 import { certificatesIn, type TlsIdentity } from "../../net/tls/index.ts";
 import type { EmbedContext } from "./context.ts";
 

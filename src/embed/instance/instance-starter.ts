@@ -1,15 +1,15 @@
 /** Starts the server instances of one member. All options of `Server.start` are built here. */
 
 import { autopilotAndJoining } from "../../add-ons/autopilot/index.ts";
-import { DirectoryLostError } from "../../storage/backend/index.ts";
-import type { MemberId } from "../../base/ids.ts";
 import type { PreparedBackup } from "../../add-ons/continuous-backup/index.ts";
-import { diagnostics, type ProcessVitals } from "../../observability/diagnostics/index.ts";
 import { jobAdmission } from "../../add-ons/jobs/index.ts";
 import type { JoinNetwork } from "../../add-ons/joining/index.ts";
-import { metricsObserver } from "../../observability/metrics/index.ts";
 import type { PreparedRecovery } from "../../add-ons/recovery/index.ts";
+import type { MemberId } from "../../base/ids.ts";
+import { diagnostics, type ProcessVitals } from "../../observability/diagnostics/index.ts";
+import { metricsObserver } from "../../observability/metrics/index.ts";
 import { holdsMember, Server, type ServerOptions, type Takeover } from "../../server/index.ts";
+import { DirectoryLostError } from "../../storage/backend/index.ts";
 import { discoverCluster } from "../discovery/index.ts";
 import type { EmbedContext } from "./context.ts";
 import { serverDependencies } from "./dependencies.ts";
@@ -49,7 +49,8 @@ export class InstanceStarter {
     }
     const { join } = options;
     const backupOptions =
-      backup && (await (await import("../../add-ons/continuous-backup/index.ts")).prepareBackup(backup, context.config.memory.limitBytes, signal));
+      backup &&
+      (await (await import("../../add-ons/continuous-backup/index.ts")).prepareBackup(backup, context.config.memory.limitBytes, signal));
     const recovery = await this.#recovery(backupOptions);
     const hasOpenPeerPort = !insecure && peerExposure(context) !== undefined;
     const transport = await peers.take();

@@ -3,11 +3,11 @@
  */
 import { constants, open } from "node:fs/promises";
 import { SERVER_VERSION } from "../../api/versions.ts";
-import { systemFileLocks } from "../../storage/backend/index.ts";
 import type { Disk } from "../../base/disk.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { findEtcdFiles } from "../../storage/etcd-compat/files/index.ts";
 import { BootstrapError, type ServerConfig, type ServerDependencies, type Services } from "../../server/index.ts";
+import { systemFileLocks } from "../../storage/backend/index.ts";
+import { findEtcdFiles } from "../../storage/etcd-compat/files/index.ts";
 import { rejectingServices } from "./switching-services.ts";
 
 /** True if there are files of etcd, or an unfinished takeover. */

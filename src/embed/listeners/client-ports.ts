@@ -4,6 +4,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import { hasIpv6Listener } from "../../base/net/wildcard.ts";
 import type { ListenUrl, ResolvedConfig } from "../../config/config.ts";
+import type { TlsIdentity, TlsRefusal } from "../../net/tls/index.ts";
 import {
   ClientPort,
   type ClientPortOptions,
@@ -12,7 +13,6 @@ import {
   type HttpApp,
   http2Handler,
 } from "../../transports/index.ts";
-import type { TlsIdentity, TlsRefusal } from "../../net/tls/index.ts";
 
 export interface ClientPortParts {
   readonly clock: Clock;

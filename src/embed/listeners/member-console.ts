@@ -1,9 +1,9 @@
 /** Connects the health checks and the web console, if it is enabled, to an embedded member. */
 
 import { join } from "node:path";
+import type { Vitals } from "../../api/diagnostics.contract.ts";
 import { type ConsoleRecorder, consolePlugin, consoleServiceOf, openRecorder } from "../../console/server/index.ts";
 import { FreeSpace, StartRecord } from "../../observability/diagnostics/index.ts";
-import type { Vitals } from "../../api/diagnostics.contract.ts";
 import type { HttpAppOptions } from "../../transports/index.ts";
 import type { EmbedContext } from "../instance/context.ts";
 import { exposureOf, openClientUrls } from "../instance/exposure.ts";
@@ -49,7 +49,10 @@ export class MemberConsole {
 
   /** A member without client URLs begins to record at the first of these requests. */
   async vitals(): Promise<Vitals> {
-    const [{ processVitals }] = await Promise.all([import("../../observability/diagnostics/process/process-vitals.ts"), this.openRecorder()]);
+    const [{ processVitals }] = await Promise.all([
+      import("../../observability/diagnostics/process/process-vitals.ts"),
+      this.openRecorder(),
+    ]);
     const { config, metrics, tls } = this.#context;
     const hasAuthentication = this.#context.instance()?.state.auth.enabled === true;
     // CORS hides responses from a page, but stops neither its writes nor its WebSockets.

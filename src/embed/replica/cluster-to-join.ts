@@ -1,6 +1,7 @@
 /** The settings that `holdfast join` and `joinCluster` have in common. */
-import type { Credentials } from "../../client/index.ts";
+
 import type { ReplicaConfig } from "../../add-ons/joining/index.ts";
+import type { Credentials } from "../../client/index.ts";
 
 export interface ClusterToJoin extends Pick<ReplicaConfig, "dns" | "knownCluster" | "impliesMinVoters"> {
   readonly bootstrap?: boolean | undefined;

@@ -2,12 +2,12 @@
 
 import { isIP } from "node:net";
 import { hostname } from "node:os";
+import { isScaledAway, SERVICE_ACCOUNT } from "../../add-ons/joining/member/stateful-set.ts";
 import { readSecrets } from "../../base/net/cluster-secret.ts";
 import { withoutCredentials } from "../../base/text/redaction.ts";
 import { ConfigError, type ConfigProblem, type EtcdConfig, resolveConfig } from "../../config/config.ts";
 import { ValueError } from "../../config/go-values.ts";
 import { isSecure, isSocketFile, type ParsedUrl, parseUrl, withAddress } from "../../config/urls.ts";
-import { isScaledAway, SERVICE_ACCOUNT } from "../../add-ons/joining/member/stateful-set.ts";
 import { limitExplainer } from "../handle/program-errors.ts";
 import { type HostOptions, hostOptionsOf } from "../transports/host-options.ts";
 import { type ClusterToJoin, maxVotersProblem } from "./cluster-to-join.ts";

@@ -7,7 +7,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { SERVER_VERSION } from "../../api/versions.ts";
-import { isReadFault } from "../../storage/backend/index.ts";
 import { BytePool } from "../../base/async/byte-pool.ts";
 import { pause, unlessAborted } from "../../base/async/waiting.ts";
 import { withResolvers } from "../../base/async/with-resolvers.ts";
@@ -35,6 +34,7 @@ import {
   shortageIn,
   UnreadableDiskError,
 } from "../../server/index.ts";
+import { isReadFault } from "../../storage/backend/index.ts";
 import type { Connection, MemberEvents, MemberIdentity, MemberTransport, ServingStatus } from "../handle/member-transport.ts";
 import { limitExplainer } from "../handle/program-errors.ts";
 import { readyWithin } from "../handle/ready.ts";

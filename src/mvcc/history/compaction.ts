@@ -15,25 +15,26 @@
  * after a restart, the work resumes. The first mark also keeps the store's revision from
  * decreasing, whichever rows remain (BV1).
  */
-import type { BackendBatch } from "../../storage/backend/backend.ts";
-import { RowSpace } from "../../storage/backend/row-spaces.ts";
+
 import { assert } from "../../base/assert.ts";
 import { Slicer } from "../../base/async/slicer.ts";
 import { readUint32, readUint64, writeUint64 } from "../../base/bytes/big-endian.ts";
 import { ByteArena } from "../../base/bytes/byte-arena.ts";
 import { concatBytes, crc32, type KeyString, utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Revision } from "../../base/ids.ts";
-import { walkChanges } from "../rows/change-walk.ts";
+import type { BackendBatch } from "../../storage/backend/backend.ts";
+import { RowSpace } from "../../storage/backend/row-spaces.ts";
 import { RowCorruptError } from "../errors.ts";
+import { findGarbage } from "../key-index/tree-garbage.ts";
+import type { TreeIndex } from "../key-index/tree-index.ts";
+import { rowBytes } from "../requests/write-txn.ts";
+import { walkChanges } from "../rows/change-walk.ts";
 import { type CompactionHashes, HistoryHash } from "../rows/hash.ts";
-import type { Readers } from "./readers.ts";
 import { isTombstoneKey, mainOf, rowKey, rowKeyFrom, rowKeyIn, subOf, tombstoneKeyIn } from "../rows/revision.ts";
 import { CHECKSUM_BYTES } from "../rows/row.ts";
 import { missing, type Rows } from "../rows/rows.ts";
-import { findGarbage } from "../key-index/tree-garbage.ts";
-import type { TreeIndex } from "../key-index/tree-index.ts";
 import type { MvccOptions } from "../types.ts";
-import { rowBytes } from "../requests/write-txn.ts";
+import type { Readers } from "./readers.ts";
 
 function markKey(name: string): Uint8Array {
   return concatBytes([new Uint8Array([RowSpace.meta]), utf8Bytes(`v/${name}`)]);

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
 import { ByteArena } from "../../base/bytes/byte-arena.ts";
 import { hexText, keyStringOf, utf8Bytes } from "../../base/bytes/bytes.ts";
-import { EtcdRows, parseRevisionKey, revisionKey } from "./etcd-form.ts";
 import { rowKey, tombstoneKey } from "../rows/revision.ts";
 import { encodePut, encodeTombstone } from "../rows/row.ts";
+import { EtcdRows, parseRevisionKey, revisionKey } from "./etcd-form.ts";
 
 const arena = new ByteArena();
 

@@ -3,14 +3,15 @@
  * restoring etcd's: the revision key of 17 or 18 bytes, and the bare KeyValue message without our
  * checksum. The order of the keys is the same in both forms.
  */
-import { RowSpace } from "../../storage/backend/row-spaces.ts";
+
 import { readUint64 } from "../../base/bytes/big-endian.ts";
 import { ByteArena } from "../../base/bytes/byte-arena.ts";
 import type { LeaseId, Revision } from "../../base/ids.ts";
-import { COMPACT_ASKED_KEY, COMPACT_FINISHED_KEY, decodeMark, encodeMark } from "./compaction.ts";
+import { RowSpace } from "../../storage/backend/row-spaces.ts";
 import { RowCorruptError } from "../errors.ts";
 import { hashedKey, isRowKey, isTombstoneKey, mainOf, rowKeyIn, SUB_MAX, subOf, tombstoneKeyIn } from "../rows/revision.ts";
 import { CHECKSUM_BYTES, RowReader, sealRow } from "../rows/row.ts";
+import { COMPACT_ASKED_KEY, COMPACT_FINISHED_KEY, decodeMark, encodeMark } from "./compaction.ts";
 
 /** The key range of all revision rows, for the backend's `iterate`. */
 export const REVISION_ROWS: { readonly gte: Uint8Array; readonly lt: Uint8Array } = {

@@ -5,12 +5,12 @@
 import type { Slicer } from "../../base/async/slicer.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import type { Revision } from "../../base/ids.ts";
-import type { HistoryParts } from "./history.ts";
 import { changeAt, changeCount, newestChange } from "../key-index/key-changes.ts";
-import { rowKey, tombstoneKey } from "../rows/revision.ts";
 import { beginAt, endAt, keyAt, type Leaf } from "../key-index/tree-node.ts";
 import { walkLeaves } from "../key-index/tree-walks.ts";
 import { rowBytes } from "../requests/write-txn.ts";
+import { rowKey, tombstoneKey } from "../rows/revision.ts";
+import type { HistoryParts } from "./history.ts";
 
 /** What a compaction at `revision` removes. */
 export interface HistorySize {

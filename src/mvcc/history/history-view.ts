@@ -4,16 +4,17 @@
  * later revisions are left out. The view shows the rows that remain once the current compaction has
  * finished, regardless of its progress, and no row that the index lacks.
  */
-import type { BackendIterator, BackendRow } from "../../storage/backend/backend.ts";
+
 import { assert } from "../../base/assert.ts";
 import type { Slicer } from "../../base/async/slicer.ts";
 import type { Revision } from "../../base/ids.ts";
-import { walkChanges } from "../rows/change-walk.ts";
-import type { HistoryParts } from "./history.ts";
+import type { BackendIterator, BackendRow } from "../../storage/backend/backend.ts";
 import type { RowTotals } from "../open.ts";
-import type { Readers } from "./readers.ts";
+import { walkChanges } from "../rows/change-walk.ts";
 import { isTombstoneKey, mainOf, rowKeyFrom, subOf, TOMBSTONE_KEY_BYTES } from "../rows/revision.ts";
 import { keyIn, RowReader } from "../rows/row.ts";
+import type { HistoryParts } from "./history.ts";
+import type { Readers } from "./readers.ts";
 
 export class HistoryView {
   readonly #parts: HistoryParts;

@@ -1,9 +1,10 @@
 /** Reading changes in order of revisions: the history for watchers, and the hash over it. */
 
-import type { BackendRow } from "../../storage/backend/backend.ts";
 import type { Slicer } from "../../base/async/slicer.ts";
 import { bytesOfKey, type KeyString } from "../../base/bytes/bytes.ts";
 import type { Revision } from "../../base/ids.ts";
+import type { BackendRow } from "../../storage/backend/backend.ts";
+import type { TreeIndex } from "../key-index/tree-index.ts";
 import { NO_BUMP } from "../rows/bump-mark.ts";
 import { ChangeEvent } from "../rows/change-event.ts";
 import { walkChanges } from "../rows/change-walk.ts";
@@ -12,7 +13,6 @@ import { HistoryHash } from "../rows/hash.ts";
 import { isTombstoneKey, rowKey as keyOfRow, mainOf, rowKeyFrom, subOf } from "../rows/revision.ts";
 import { CHECKSUM_BYTES, tombstoneWire } from "../rows/row.ts";
 import type { Rows } from "../rows/rows.ts";
-import type { TreeIndex } from "../key-index/tree-index.ts";
 import type { MvccEvent } from "../types.ts";
 
 /** Rows and bytes per read from the backend. */

@@ -1,6 +1,6 @@
 import type { KeyString } from "../../base/bytes/bytes.ts";
-import type { ChangeEvent } from "../rows/change-event.ts";
 import type { ChangedTogether, KnownChange, Newest, Span } from "../key-index/known-changes.ts";
+import type { ChangeEvent } from "../rows/change-event.ts";
 import type { RecentChanges } from "../rows/recent-changes.ts";
 
 /** The most events scanned in one call. */

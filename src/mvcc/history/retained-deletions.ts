@@ -2,10 +2,11 @@
  * A compaction keeps the deletions of its own revision, because a watch from there must see them.
  * After a compaction at the current revision, only another write can make them removable.
  */
-import { TOMBSTONE_KEY_BYTES } from "../rows/revision.ts";
-import { tombstoneBytes } from "../rows/row.ts";
+
 import type { TreeIndex } from "../key-index/tree-index.ts";
 import { rowBytes } from "../requests/write-txn.ts";
+import { TOMBSTONE_KEY_BYTES } from "../rows/revision.ts";
+import { tombstoneBytes } from "../rows/row.ts";
 
 export interface RetainedDeletions {
   readonly keys: number;

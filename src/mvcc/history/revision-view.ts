@@ -11,10 +11,10 @@ import type { Revision } from "../../base/ids.ts";
 import { ChangeEvent } from "../rows/change-event.ts";
 import { walkChanges } from "../rows/change-walk.ts";
 import type { ChangeList } from "../rows/changes.ts";
-import { eventOfRow, type HistoryParts } from "./history.ts";
-import type { Readers } from "./readers.ts";
 import { type RevisionPosition, rowKey, rowKeyFrom, subOf } from "../rows/revision.ts";
 import type { MvccEvent } from "../types.ts";
+import { eventOfRow, type HistoryParts } from "./history.ts";
+import type { Readers } from "./readers.ts";
 
 /** A slice takes about a millisecond to read. */
 const SLICE_EVENTS = 512;

@@ -3,9 +3,9 @@
 import type { Slicer } from "../../base/async/slicer.ts";
 import type { Revision } from "../../base/ids.ts";
 import { walkChanges } from "../rows/change-walk.ts";
-import type { HistoryParts } from "./history.ts";
 import { isTombstoneKey, mainOf, rowKeyFrom, subOf } from "../rows/revision.ts";
 import { CHECKSUM_BYTES } from "../rows/row.ts";
+import type { HistoryParts } from "./history.ts";
 
 const READ_ROWS = 1024;
 const READ_BYTES = 1 << 20;

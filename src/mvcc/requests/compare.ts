@@ -7,10 +7,10 @@ import type { Slicer } from "../../base/async/slicer.ts";
 import { compareBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { NO_LEASE } from "../../base/ids.ts";
 import { PositionList } from "../key-index/position-list.ts";
-import { endOf, RANGE_NOW_PAIRS_MAX } from "./range.ts";
+import type { TreeIndex } from "../key-index/tree-index.ts";
 import type { StoredPair } from "../rows/row.ts";
 import { LOAD_CHUNK_ROWS, type Rows } from "../rows/rows.ts";
-import type { TreeIndex } from "../key-index/tree-index.ts";
+import { endOf, RANGE_NOW_PAIRS_MAX } from "./range.ts";
 
 /** True if the target is stored in the row rather than in the index. */
 function needsRow(compare: Compare): boolean {

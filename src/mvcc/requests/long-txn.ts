@@ -19,15 +19,15 @@ import type { Slicer } from "../../base/async/slicer.ts";
 import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { AnswerBudget } from "../answer-budget.ts";
+import { weightOfKeys } from "../key-index/key-weight.ts";
+import { NEWEST } from "../key-index/tree-index.ts";
 import type { ChangeEvent } from "../rows/change-event.ts";
 import { DeletedKeys, ManyChanges, ManyRows } from "../rows/changes.ts";
-import { allHold, decideLater } from "./compare.ts";
 import { DeletionList } from "../rows/deletion-list.ts";
-import { weightOfKeys } from "../key-index/key-weight.ts";
-import { endOf, RangeRead, responseHeader } from "./range.ts";
 import { SUB_MAX, TOMBSTONE_KEY_BYTES } from "../rows/revision.ts";
-import { NEWEST } from "../key-index/tree-index.ts";
 import type { LeaseView } from "../types.ts";
+import { allHold, decideLater } from "./compare.ts";
+import { endOf, RangeRead, responseHeader } from "./range.ts";
 import { emptyResponseOp, rowBytes, WriteTxn, type WriteTxnParts } from "./write-txn.ts";
 
 /** Keys deleted between two clock checks. */

@@ -6,11 +6,11 @@ import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../.
 import type { Slicer } from "../../base/async/slicer.ts";
 import { keyStringOf } from "../../base/bytes/bytes.ts";
 import type { Revision } from "../../base/ids.ts";
-import { allHoldNow, compareNeeds } from "./compare.ts";
 import { PositionList } from "../key-index/position-list.ts";
-import { endOf, RangeRead } from "./range.ts";
-import { LOAD_CHUNK_ROWS, type PinnedRows, type Rows } from "../rows/rows.ts";
 import { NEWEST, type TreeIndex } from "../key-index/tree-index.ts";
+import { LOAD_CHUNK_ROWS, type PinnedRows, type Rows } from "../rows/rows.ts";
+import { allHoldNow, compareNeeds } from "./compare.ts";
+import { endOf, RangeRead } from "./range.ts";
 
 /** A prefetch holds about this much. Execution reads further rows one at a time. */
 const PINNED_BYTES_MAX = 8 << 20;

@@ -13,9 +13,9 @@ import { MergeSort } from "../../base/collections/merge-sort.ts";
 import { NO_LEASE } from "../../base/ids.ts";
 import { AnswerBudget, PAIR_OVERHEAD_BYTES } from "../answer-budget.ts";
 import { PositionList } from "../key-index/position-list.ts";
+import { NEWEST, type TreeIndex } from "../key-index/tree-index.ts";
 import type { StoredPair } from "../rows/row.ts";
 import { LOAD_CHUNK_ROWS, type Rows } from "../rows/rows.ts";
-import { NEWEST, type TreeIndex } from "../key-index/tree-index.ts";
 import { WirePair } from "../rows/wire-pair.ts";
 
 /** Keys per step of a sliced walk: well below a millisecond. */

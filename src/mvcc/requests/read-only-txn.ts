@@ -4,8 +4,8 @@ import { assert } from "../../base/assert.ts";
 import type { Slicer } from "../../base/async/slicer.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { AnswerBudget } from "../answer-budget.ts";
-import { allHold, allHoldNow } from "./compare.ts";
 import type { HistoryParts } from "../history/history.ts";
+import { allHold, allHoldNow } from "./compare.ts";
 import { RangeRead, rangeSingle, responseHeader } from "./range.ts";
 import { checkTxnRevision } from "./write-txn.ts";
 

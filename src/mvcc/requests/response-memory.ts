@@ -8,8 +8,8 @@ import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { OBJECT_COPIES, PAIR_OVERHEAD_BYTES } from "../answer-budget.ts";
 import type { HistoryParts } from "../history/history.ts";
 import { PositionList } from "../key-index/position-list.ts";
-import { endOf, examinedMax, isFromIndex } from "./range.ts";
 import { NEWEST } from "../key-index/tree-index.ts";
+import { endOf, examinedMax, isFromIndex } from "./range.ts";
 import { isWireRange } from "./wire-range.ts";
 
 const WALK_KEYS = 512;

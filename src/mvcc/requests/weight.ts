@@ -11,8 +11,8 @@ import {
 import { EMPTY_BYTES, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { HistoryParts } from "../history/history.ts";
 import { PositionList } from "../key-index/position-list.ts";
-import { endOf } from "./range.ts";
 import { NEWEST, type TreeIndex } from "../key-index/tree-index.ts";
+import { endOf } from "./range.ts";
 
 /** Copying and summing so many bytes takes as long as changing a key. */
 export const BYTES_PER_KEY = 4096;

@@ -7,11 +7,11 @@ import type { Slicer } from "../../base/async/slicer.ts";
 import { allocateBytes, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { AnswerBudget } from "../answer-budget.ts";
 import { PLACES_MAX, type PlaceList } from "../key-index/place-list.ts";
-import { endOf, hasFilters, responseHeader } from "./range.ts";
+import type { TreeIndex } from "../key-index/tree-index.ts";
 import type { StoredPair } from "../rows/row.ts";
 import type { Rows } from "../rows/rows.ts";
-import type { TreeIndex } from "../key-index/tree-index.ts";
 import { frameBytes, type WireSlab, writeFrame } from "../rows/wire-slab.ts";
+import { endOf, hasFilters, responseHeader } from "./range.ts";
 
 /** Leaves per step of a sliced count. */
 const COUNT_LEAVES = 64;

@@ -21,21 +21,21 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "../../api/index.ts";
-import type { BackendBatch } from "../../storage/backend/backend.ts";
 import { assert } from "../../base/assert.ts";
 import type { ByteArena } from "../../base/bytes/byte-arena.ts";
 import { EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { type LeaseId, NO_LEASE } from "../../base/ids.ts";
-import { ChangeEvent } from "../rows/change-event.ts";
-import { allHoldNow, decide } from "./compare.ts";
-import { KeyRanges } from "./key-ranges.ts";
+import type { BackendBatch } from "../../storage/backend/backend.ts";
 import { PositionList } from "../key-index/position-list.ts";
-import { endOf, RangeRead, rangeSingle, responseHeader } from "./range.ts";
+import { NEWEST, type TreeIndex } from "../key-index/tree-index.ts";
+import { ChangeEvent } from "../rows/change-event.ts";
 import { type RevisionPosition, ROW_KEY_BYTES, rowKeyIn, SUB_MAX, TOMBSTONE_KEY_BYTES, tombstoneKeyIn } from "../rows/revision.ts";
 import { encodePut, encodeTombstone } from "../rows/row.ts";
 import type { Rows } from "../rows/rows.ts";
-import { NEWEST, type TreeIndex } from "../key-index/tree-index.ts";
 import type { LeaseView } from "../types.ts";
+import { allHoldNow, decide } from "./compare.ts";
+import { KeyRanges } from "./key-ranges.ts";
+import { endOf, RangeRead, rangeSingle, responseHeader } from "./range.ts";
 
 /** Counted for every row besides its key and value. */
 export const ROW_OVERHEAD_BYTES = 16;

@@ -8,10 +8,11 @@
  *
  * Invariant: the bumped revision is at or below the compacted revision, and no row has it.
  */
-import { RowSpace } from "../../storage/backend/row-spaces.ts";
+
 import { readUint32, readUint64, writeUint32, writeUint64 } from "../../base/bytes/big-endian.ts";
 import { concatBytes, crc32, utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Revision } from "../../base/ids.ts";
+import { RowSpace } from "../../storage/backend/row-spaces.ts";
 import { RowCorruptError } from "../errors.ts";
 
 export const NO_BUMP: Revision = 0;

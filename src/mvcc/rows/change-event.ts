@@ -1,9 +1,9 @@
 import type { KeyValue } from "../../api/index.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes/bytes.ts";
 import { NO_LEASE, type Revision } from "../../base/ids.ts";
+import type { ExecutedEvent } from "../types.ts";
 import type { RevisionPosition } from "./revision.ts";
 import type { StoredPair } from "./row.ts";
-import type { ExecutedEvent } from "../types.ts";
 
 /**
  * A change reported by the store. Its KeyValue message is built lazily, as only watchers need it.

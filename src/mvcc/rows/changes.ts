@@ -3,15 +3,16 @@
  * delete a million keys, and an object per key would cost more than the deletion. A range deletion
  * therefore keeps only a list of the previous positions, and builds events and rows on demand.
  */
-import type { BackendBatch, BackendOperation, BackendOperations } from "../../storage/backend/backend.ts";
+
 import { ByteArena } from "../../base/bytes/byte-arena.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
+import type { BackendBatch, BackendOperation, BackendOperations } from "../../storage/backend/backend.ts";
+import type { TreeIndex } from "../key-index/tree-index.ts";
+import type { ManyEvents } from "../types.ts";
 import { ChangeEvent } from "./change-event.ts";
 import type { DeletionList } from "./deletion-list.ts";
 import { TOMBSTONE_KEY_BYTES, tombstoneKeyIn } from "./revision.ts";
 import { encodeTombstone, tombstoneBytes } from "./row.ts";
-import type { TreeIndex } from "../key-index/tree-index.ts";
-import type { ManyEvents } from "../types.ts";
 
 /** What one revision changed, by sub revision. Arrays are such lists. */
 export interface ChangeList extends Iterable<ChangeEvent> {

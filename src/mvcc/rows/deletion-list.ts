@@ -10,10 +10,10 @@
 import { assert } from "../../base/assert.ts";
 import { bytesOfKey, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { changeAt, findChange } from "../key-index/key-changes.ts";
-import type { RevisionPosition } from "./revision.ts";
 import type { TreeIndex } from "../key-index/tree-index.ts";
 import { type Leaf, ownKeyAt } from "../key-index/tree-node.ts";
 import { walkLeaves } from "../key-index/tree-walks.ts";
+import type { RevisionPosition } from "./revision.ts";
 
 /** One key in so many is kept, so that a search can start near its goal. */
 const KEYS_PER_MARK = 512;

@@ -4,8 +4,8 @@
  * are contiguous, so a lookup is a subtraction.
  */
 
-import type { BackendBatch } from "../../storage/backend/backend.ts";
 import { assert } from "../../base/assert.ts";
+import type { BackendBatch } from "../../storage/backend/backend.ts";
 import type { ChangeEvent } from "./change-event.ts";
 import { type ChangeList, ManyChanges } from "./changes.ts";
 

@@ -9,10 +9,10 @@
  *     main (8 bytes), "_", sub (8 bytes), "t" for a deletion
  */
 
-import { RowSpace } from "../../storage/backend/row-spaces.ts";
 import { readUint32, readUint64, writeUint32, writeUint64 } from "../../base/bytes/big-endian.ts";
 import type { ByteArena } from "../../base/bytes/byte-arena.ts";
 import type { Revision } from "../../base/ids.ts";
+import { RowSpace } from "../../storage/backend/row-spaces.ts";
 
 /** Position of one change: revision and its number inside the revision. */
 export interface RevisionPosition {

@@ -2,11 +2,12 @@
  * Looks up key-values by position: in the recent changes, the prefetched rows, the caches and
  * finally the backend. Every row from the backend is verified.
  */
-import type { Backend } from "../../storage/backend/backend.ts";
+
 import { ByteArena } from "../../base/bytes/byte-arena.ts";
+import type { Backend } from "../../storage/backend/backend.ts";
 import type { AnswerBudget } from "../answer-budget.ts";
-import type { ChangeEvent } from "./change-event.ts";
 import { RowCorruptError } from "../errors.ts";
+import type { ChangeEvent } from "./change-event.ts";
 import type { RecentChanges } from "./recent-changes.ts";
 import { rowKey, rowKeyIn } from "./revision.ts";
 import { CHECKSUM_BYTES, RowReader, type StoredPair } from "./row.ts";

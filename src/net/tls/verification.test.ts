@@ -5,7 +5,14 @@
 import { generateKeyPairSync } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { encode, nested, oid, sequence, text } from "../../../test/support/generated-chains/tree.ts";
-import { ExtendedUsage, makeAuthority, makeOdd, type OddCertificate, type OddParts, Usage } from "../../../test/support/odd-certificates.ts";
+import {
+  ExtendedUsage,
+  makeAuthority,
+  makeOdd,
+  type OddCertificate,
+  type OddParts,
+  Usage,
+} from "../../../test/support/odd-certificates.ts";
 import { authoritiesIn } from "./authorities.ts";
 import { verifyCertificates } from "./verification.ts";
 import { VerificationError } from "./x509/verification-error.ts";

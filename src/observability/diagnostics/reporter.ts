@@ -3,17 +3,17 @@
  * connections, so one reachable client URL is enough, and it needs no quorum.
  */
 
+import type { ClusterReport, MemberReport, Vitals } from "../../api/diagnostics.contract.ts";
 import * as api from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
-import type { ClusterReport, MemberReport, Vitals } from "../../api/diagnostics.contract.ts";
-import { memberStatusOf, restricted } from "../doctor/index.ts";
 import { CallDeadline } from "../../server/calls/call-deadline.ts";
 import type { CallContext } from "../../server/calls/services.contract.ts";
 import type { ServiceCore } from "../../server/services/core.ts";
 import { alarmName, statusHere } from "../../server/services/maintenance.ts";
+import { memberStatusOf, restricted } from "../doctor/index.ts";
 import type { VitalsParts } from "./vitals.ts";
 
 interface ReporterParts extends VitalsParts {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { diagnose } from "./diagnose.ts";
 import type { BackupState, ClusterReport, MemberReport, MemberStatus, Vitals } from "../../api/diagnostics.contract.ts";
+import { diagnose } from "./diagnose.ts";
 import { restricted } from "./reports.ts";
 import { splitBrain } from "./split.ts";
 

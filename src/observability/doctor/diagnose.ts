@@ -1,10 +1,20 @@
 /** Runs all checks on a report and summarizes them. */
+
+import type {
+  ClusterReport,
+  DiagnosedMember,
+  Diagnosis,
+  Finding,
+  Health,
+  MemberReport,
+  Severity,
+  Traffic,
+} from "../../api/diagnostics.contract.ts";
 import { plural } from "../../base/text/amounts.ts";
 import { AVAILABILITY_CHECKS } from "./checks/availability.ts";
 import { RESOURCE_CHECKS } from "./checks/resources.ts";
 import { SETUP_CHECKS } from "./checks/setup.ts";
 import { backupOf, quotaOf, STORAGE_CHECKS } from "./checks/storage.ts";
-import type { ClusterReport, DiagnosedMember, Diagnosis, Finding, Health, MemberReport, Severity, Traffic } from "../../api/diagnostics.contract.ts";
 import { notChecked } from "./not-checked.ts";
 import { secondCluster } from "./split.ts";
 import { isInCrashLoop, nameOf, ownErrors, type Subject } from "./subject.ts";

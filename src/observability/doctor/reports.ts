@@ -1,6 +1,7 @@
 /** Helpers for the code that builds a ClusterReport, in a member or in `holdfastctl`. */
-import type { StatusResponse } from "../../api/index.ts";
+
 import type { ClusterReport, MemberStatus, Vitals } from "../../api/diagnostics.contract.ts";
+import type { StatusResponse } from "../../api/index.ts";
 
 export function memberStatusOf(status: StatusResponse, roundTripMs: number): MemberStatus {
   return {

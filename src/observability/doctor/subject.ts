@@ -1,6 +1,7 @@
 /** The cluster as the checks see it, and helpers to word their findings. */
-import { hexId } from "../../base/ids.ts";
+
 import type { ClusterReport, DiagnosedMember, Finding, Id, MemberReport, Severity } from "../../api/diagnostics.contract.ts";
+import { hexId } from "../../base/ids.ts";
 
 /** In 15 minutes. Kubernetes waits up to five minutes between restarts. */
 const CRASH_LOOP = 3;

@@ -1,9 +1,9 @@
 /** Connects the events of a member's components to its metrics. */
 
+import { censusOf } from "../../add-ons/jobs/index.ts";
 import { SERVER_VERSION } from "../../api/versions.ts";
 import type { Clock } from "../../base/clock.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
-import { censusOf } from "../../add-ons/jobs/index.ts";
 import type { ServerObserver, TimedWork } from "../../server/member/observer.ts";
 import type { Server } from "../../server/server.ts";
 import { quotaBytes } from "../../server/space/pressure.ts";

@@ -1,8 +1,8 @@
 /** The leader raises the cluster's format level once all members understand it. */
 
+import type { Vitals } from "../../api/diagnostics.contract.ts";
 import * as api from "../../api/index.ts";
 import type { MemberId } from "../../base/ids.ts";
-import type { Vitals } from "../../api/diagnostics.contract.ts";
 import { CallDeadline } from "../calls/call-deadline.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { Parts } from "../member/parts.ts";

@@ -3,12 +3,13 @@
  * After a start from a saved index, it warms the range cache in the background. The file is
  * only a cache, so a failed save is just logged.
  */
-import { linkKey } from "../../storage/backend/index.ts";
+
 import { pause } from "../../base/async/waiting.ts";
 import { hexText } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { RowTotals } from "../../mvcc/index.ts";
+import { linkKey } from "../../storage/backend/index.ts";
 import { isDamage } from "../failures/damage.ts";
 import { type IndexPlace, writeIndex } from "../state/index-file.ts";
 import type { State } from "../state/state.ts";

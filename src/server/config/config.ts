@@ -1,6 +1,4 @@
 import type { PasswordHasher, TokenProvider } from "../../auth/index.ts";
-import type { Backend } from "../../storage/backend/backend.ts";
-import type { DirectoryLock, MemberDirectories } from "../../storage/backend/index.ts";
 import type { Ending } from "../../base/async/abort-listeners.ts";
 import type { BytePool } from "../../base/async/byte-pool.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -8,6 +6,8 @@ import type { Disk } from "../../base/disk.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { MemoryGauge } from "../../base/memory-gauge.ts";
 import type { Random } from "../../base/random.ts";
+import type { Backend } from "../../storage/backend/backend.ts";
+import type { DirectoryLock, MemberDirectories } from "../../storage/backend/index.ts";
 
 /**
  * What one member runs with: resolved, validated and frozen by `config/config.ts` (all problems

@@ -4,9 +4,10 @@
  * this member changes nothing and no fsync succeeds, so nothing more is acknowledged. If the lock
  * has a grace period, inline fsyncs succeed until it ends.
  */
-import type { Backend, DirectoryLock } from "../../storage/backend/index.ts";
+
 import type { Clock } from "../../base/clock.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
+import type { Backend, DirectoryLock } from "../../storage/backend/index.ts";
 import type { ServerDependencies } from "../config/config.ts";
 
 export function lockGuarded(deps: ServerDependencies, lock: DirectoryLock): ServerDependencies {

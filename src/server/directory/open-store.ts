@@ -1,7 +1,7 @@
 /** The store of a member, opened and read. */
 import { ProtoDecodeError } from "../../api/index.ts";
-import type { Backend } from "../../storage/backend/index.ts";
 import { InvariantError } from "../../base/assert.ts";
+import type { Backend } from "../../storage/backend/index.ts";
 import type { ServerDependencies } from "../config/config.ts";
 import { BackendBrokenError, State, type StateOptions } from "../state/state.ts";
 import { rejectIfMarked } from "./damage-marker.ts";

@@ -1,13 +1,13 @@
 /** The guard over a real raft core, in the states that whole clusters reach only by rare timing. */
 import { describe, expect, test } from "vitest";
 import * as api from "../../api/index.ts";
-import type { BackendBatch } from "../../storage/backend/index.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { seededRandom } from "../../base/random.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { EMPTY_CONF, type Entry, MemoryStorage, type Message, RawNode } from "../../raft/index.ts";
+import type { BackendBatch } from "../../storage/backend/index.ts";
 import { encodeRaftRequest, raftRequest } from "../consensus/raft-request.ts";
 import { Membership } from "../state/membership.ts";
 import { HistoryGuard } from "./history-guard.ts";

@@ -2,12 +2,13 @@
  * The interfaces through which add-ons attach to a member. The core imports no add-on, and runs
  * without any. `wiring/add-ons.ts` lists how they are passed in.
  */
+
+import type { ClusterReport, RecoveryState, Vitals } from "../../api/diagnostics.contract.ts";
 import type * as api from "../../api/index.ts";
 import type { MemberChange } from "../../api/member-change.ts";
-import type { BackendBatch } from "../../storage/backend/index.ts";
 import type { ClusterId, Revision } from "../../base/ids.ts";
-import type { ClusterReport, RecoveryState, Vitals } from "../../api/diagnostics.contract.ts";
 import type { JoinHandlers } from "../../net/peer/index.ts";
+import type { BackendBatch } from "../../storage/backend/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { ServerConfig, ServerDependencies } from "../config/config.ts";
 import type { Identity } from "../directory/identity-file.ts";

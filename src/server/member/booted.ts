@@ -1,8 +1,8 @@
 /** The result of a start, from which the member is assembled. */
 
-import type { DirectoryLock } from "../../storage/backend/index.ts";
 import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
 import type { PeerAddress } from "../../net/peer/index.ts";
+import type { DirectoryLock } from "../../storage/backend/index.ts";
 import type { WriteAheadLog } from "../../storage/wal/index.ts";
 import type { ServerDependencies } from "../config/config.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";

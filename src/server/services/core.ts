@@ -1,5 +1,6 @@
 /** The interface through which the services use their member. `wiring/service-core.ts` implements it. */
 
+import type { ClusterReport, Vitals } from "../../api/diagnostics.contract.ts";
 import type * as api from "../../api/index.ts";
 import type { MemberChange, MemberRecord } from "../../api/member-change.ts";
 import type { Ending } from "../../base/async/abort-listeners.ts";
@@ -8,7 +9,6 @@ import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { ClusterId, LogIndex, MemberId, Revision, Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { ClusterReport, Vitals } from "../../api/diagnostics.contract.ts";
 import type { PeerRequestKind, PeerRequestOptions } from "../../net/peer/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { WatchHub } from "../../watch/index.ts";

@@ -1,10 +1,11 @@
 /**
  * Reads back a store that was made of an etcd database, and compares it with what was read there.
  */
-import { type Backend, type BackendIterator, type BackendRow, isLinkKey, RowSpace } from "../../storage/backend/index.ts";
+
 import { assert } from "../../base/assert.ts";
 import { equalBytes } from "../../base/bytes/bytes.ts";
 import { EtcdRows } from "../../mvcc/index.ts";
+import { type Backend, type BackendIterator, type BackendRow, isLinkKey, RowSpace } from "../../storage/backend/index.ts";
 import { openState } from "../state/open-state.ts";
 import { encodeConfState } from "../state/state.ts";
 import type { DatabaseContents } from "./database-contents.ts";

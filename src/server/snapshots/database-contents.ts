@@ -8,9 +8,9 @@ import { equalBytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { BoltBuckets, BoltLeaf } from "../../storage/etcd-compat/bolt/reader.ts";
 import type { LeaseRow } from "../../lease/index.ts";
 import { EtcdRows, NO_BUMP, parseRevisionKey } from "../../mvcc/index.ts";
+import type { BoltBuckets, BoltLeaf } from "../../storage/etcd-compat/bolt/reader.ts";
 import type { StoredDeadline } from "../state/deadline-rows.ts";
 import { BUCKETS, type BucketName, decodeDeadline, decodeLease, META_KEYS, type Pair, readAuthBuckets } from "./etcd-records.ts";
 

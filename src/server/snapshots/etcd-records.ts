@@ -8,9 +8,9 @@ import { type AuthImage, FIRST_AUTH_REVISION } from "../../auth/index.ts";
 import { readUint64 } from "../../base/bytes/big-endian.ts";
 import { equalBytes, utf8Bytes, utf8Text, utf8TextStrict } from "../../base/bytes/bytes.ts";
 import { hexId, type LeaseId, type MemberId } from "../../base/ids.ts";
-import { BoltCorruptError } from "../../storage/etcd-compat/bolt/format.ts";
 import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "../../lease/index.ts";
 import type { ConfState } from "../../raft/index.ts";
+import { BoltCorruptError } from "../../storage/etcd-compat/bolt/format.ts";
 import type { StoredDeadline } from "../state/deadline-rows.ts";
 
 /** Buckets, in the order of their names. */

@@ -2,8 +2,9 @@
  * The snapshot for a lagging etcd member: a bbolt file, generated while it is sent from the same
  * state copy that holdfast members receive.
  */
-import { encodeOldStore } from "../../storage/etcd-compat/files/index.ts";
+
 import type { SnapshotInfo, SnapshotSource } from "../../net/peer/transport.ts";
+import { encodeOldStore } from "../../storage/etcd-compat/files/index.ts";
 import { MEMBER_ROWS, Membership } from "../state/membership.ts";
 import { blobsOf } from "./backup.ts";
 import { beginContents } from "./backup-contents.ts";

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { amount, STRIDE } from "../../../test/support/amounts.ts";
-import type { BackendRow } from "../../storage/backend/backend.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
+import type { BackendRow } from "../../storage/backend/backend.ts";
 import { SnapshotCorruptError } from "./errors.ts";
 import { isSnapshotId, SnapshotEncoder, type SnapshotHeader, SnapshotReader, snapshotId } from "./format.ts";
 

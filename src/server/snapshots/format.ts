@@ -10,11 +10,11 @@
  * The blocks' checksums find damage early and while the stream runs; the digest covers the whole.
  */
 import { createHash, type Hash } from "node:crypto";
-import type { BackendRow } from "../../storage/backend/backend.ts";
 import { assert } from "../../base/assert.ts";
 import { allocateBytes, concatBytes, crc32, equalBytes, hexText } from "../../base/bytes/bytes.ts";
 import type { ClusterId, LogIndex, MemberId, Term } from "../../base/ids.ts";
 import type { ConfState } from "../../raft/index.ts";
+import type { BackendRow } from "../../storage/backend/backend.ts";
 import { SnapshotCorruptError } from "./errors.ts";
 
 export interface SnapshotHeader {

@@ -2,9 +2,10 @@
  * The store that is built from a received snapshot, next to the live one. A failure here, such as a
  * full disk, does not stop the member.
  */
-import { type Backend, type BackendBatch, createBatch } from "../../storage/backend/index.ts";
+
 import type { Disk } from "../../base/disk.ts";
 import type { LogIndex } from "../../base/ids.ts";
+import { type Backend, type BackendBatch, createBatch } from "../../storage/backend/index.ts";
 import { shortageIn } from "../failures/storage-failure.ts";
 import { NoRoomError } from "./errors.ts";
 import { dropIncoming, prepareIncoming, prepareSwap } from "./swap.ts";

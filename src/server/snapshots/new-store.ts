@@ -2,14 +2,14 @@
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import { authImageRows } from "../../auth/index.ts";
-import { type Backend, type BackendBatch, type BackendRow, createBatch } from "../../storage/backend/index.ts";
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
-import type { BoltBuckets } from "../../storage/etcd-compat/bolt/reader.ts";
 import { encodeLeaseRow, leaseRowKey } from "../../lease/index.ts";
 import { bumpMark, compactionMarks, EtcdRows, NO_BUMP } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";
+import { type Backend, type BackendBatch, type BackendRow, createBatch } from "../../storage/backend/index.ts";
+import type { BoltBuckets } from "../../storage/etcd-compat/bolt/reader.ts";
 import { Alarms } from "../state/alarms.ts";
 import { putFirstLink } from "../state/backend-writer.ts";
 import { sealRow } from "../state/checked-row.ts";

@@ -1,6 +1,6 @@
-import type { BackendRow } from "../../storage/backend/backend.ts";
 import { readUint32, writeUint32 } from "../../base/bytes/big-endian.ts";
 import { allocateBytes, equalBytes } from "../../base/bytes/bytes.ts";
+import type { BackendRow } from "../../storage/backend/backend.ts";
 
 const PIECE_BYTES = 64 * 1024;
 const PREFIX_BYTES = 8;

@@ -2,6 +2,14 @@ import { describe, expect, test } from "vitest";
 import { amount } from "../../../test/support/amounts.ts";
 import { copiedRows, estimatedSourceOf, memoryReceiver, sourceOf } from "../../../test/support/copied-rows.ts";
 import { ModelDisk } from "../../../test/support/model-disk.ts";
+import { compareBytes } from "../../base/bytes/bytes.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { ClusterId, MemberId } from "../../base/ids.ts";
+import { silentLogger } from "../../base/logger.ts";
+import { seededRandom } from "../../base/random.ts";
+import { systemClock } from "../../base/system/clock.ts";
+import type { SnapshotSource } from "../../net/peer/transport.ts";
+import type { SnapshotMetadata } from "../../raft/index.ts";
 import {
   type Backend,
   type BackendRow,
@@ -12,14 +20,6 @@ import {
   MemoryStorage,
   RowSpace,
 } from "../../storage/backend/index.ts";
-import { compareBytes } from "../../base/bytes/bytes.ts";
-import type { Clock } from "../../base/clock.ts";
-import type { ClusterId, MemberId } from "../../base/ids.ts";
-import { silentLogger } from "../../base/logger.ts";
-import { seededRandom } from "../../base/random.ts";
-import { systemClock } from "../../base/system/clock.ts";
-import type { SnapshotSource } from "../../net/peer/transport.ts";
-import type { SnapshotMetadata } from "../../raft/index.ts";
 import type { SnapshotHeader } from "./format.ts";
 import { IncomingStore, type IncomingStoreOptions } from "./incoming-store.ts";
 import { StateReceiver } from "./receiver.ts";

@@ -6,12 +6,13 @@
  *
  *     receive ──► ReceivedState ──► release (it is the live store now) or discard
  */
-import type { BackendRow } from "../../storage/backend/backend.ts";
+
 import type { Clock, Timer } from "../../base/clock.ts";
 import { type ClusterId, hexId, type LogIndex } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { SnapshotInfo } from "../../net/peer/transport.ts";
 import type { ConfState, SnapshotMetadata } from "../../raft/index.ts";
+import type { BackendRow } from "../../storage/backend/backend.ts";
 import { SnapshotBusyError, SnapshotCorruptError } from "./errors.ts";
 import { isSnapshotId, type SnapshotHeader, SnapshotReader, snapshotId } from "./format.ts";
 import type { IncomingStore } from "./incoming-store.ts";

@@ -5,7 +5,6 @@
  */
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { type Backend, createBatch } from "../../storage/backend/index.ts";
 import { assert } from "../../base/assert.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { settlesWithin } from "../../base/async/waiting.ts";
@@ -15,6 +14,7 @@ import type { ClusterId, LogIndex } from "../../base/ids.ts";
 import { hexId } from "../../base/ids.ts";
 import type { PeerTransport, SnapshotInfo } from "../../net/peer/index.ts";
 import type { SnapshotMetadata, SnapshotRequest } from "../../raft/index.ts";
+import { type Backend, createBatch } from "../../storage/backend/index.ts";
 import type { WriteAheadLog } from "../../storage/wal/index.ts";
 import type { ServerConfig, ServerDependencies } from "../config/config.ts";
 import { backendDirectory, snapshotDirectory } from "../config/directories.ts";

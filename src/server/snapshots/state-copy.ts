@@ -4,13 +4,13 @@
  * (`HistoryView`). Everything else is small and is copied to memory.
  */
 
-import { type BackendRange, type BackendRow, RowSpace } from "../../storage/backend/index.ts";
 import type { BytePool, Hold } from "../../base/async/byte-pool.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes/bytes.ts";
 import type { Revision } from "../../base/ids.ts";
 import { decodeLeaseRow } from "../../lease/index.ts";
 import { compactionMarks, EtcdRows, type HistoryView, REVISION_ROWS, type RowTotals } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";
+import { type BackendRange, type BackendRow, RowSpace } from "../../storage/backend/index.ts";
 import type { BackendPosition } from "../state/backend-writer.ts";
 import { openRow } from "../state/checked-row.ts";
 import { CONF_STATE_KEY } from "../state/meta-rows.ts";

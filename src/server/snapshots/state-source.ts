@@ -9,10 +9,11 @@
  * Invariant: every row is verified before it is encoded. A damaged store never produces a trailer,
  * so no receiver installs it.
  */
-import type { BackendRow } from "../../storage/backend/backend.ts";
+
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { SnapshotInfo, SnapshotSource } from "../../net/peer/transport.ts";
+import type { BackendRow } from "../../storage/backend/backend.ts";
 import { type EncoderState, SnapshotEncoder, type SnapshotHeader, snapshotId } from "./format.ts";
 import { SlowCopyWatchdog, type WatchedCopy } from "./slow-copy-watchdog.ts";
 

@@ -2,8 +2,9 @@
  * Every start is three steps. `inspect` describes the data directory, `decide` maps that to a plan,
  * and `execute` carries the plan out. docs/internals/startup.md has the decision as a table.
  */
-import type { DirectoryLock } from "../../storage/backend/index.ts";
+
 import { makeDurableDirectories } from "../../base/durable-directory.ts";
+import type { DirectoryLock } from "../../storage/backend/index.ts";
 import { indexPlace, snapshotDirectory } from "../config/directories.ts";
 import { lockGuarded } from "../directory/lock-guarded-io.ts";
 import type { Booted, MemberData } from "../member/booted.ts";

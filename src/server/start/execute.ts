@@ -1,9 +1,9 @@
 /** Carries out the plan of a start. Each step can be repeated after a crash. */
 import { encodeMemberChange } from "../../api/member-change.ts";
-import { isReadFault } from "../../storage/backend/index.ts";
 import { assert } from "../../base/assert.ts";
 import { hexId, type LogIndex, NO_MEMBER } from "../../base/ids.ts";
 import { type Entry, encodeConfChange } from "../../raft/index.ts";
+import { isReadFault } from "../../storage/backend/index.ts";
 import { dataPathsOf, memberDirectory } from "../config/directories.ts";
 import { type HealMarker, removeHealMarker, writeHealMarker } from "../directory/heal-marker.ts";
 import { IDENTITY_FILE, type Identity, IdentityFile } from "../directory/identity-file.ts";

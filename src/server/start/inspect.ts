@@ -4,9 +4,9 @@
  * installation, and rebuilds a damaged store if the WAL is complete.
  */
 import type { MemberRecord } from "../../api/member-change.ts";
-import { isReadFault } from "../../storage/backend/index.ts";
 import { isOtherFile } from "../../base/disk.ts";
 import type { MemberId, Revision, Term } from "../../base/ids.ts";
+import { isReadFault } from "../../storage/backend/index.ts";
 import { Wal, type WalContents, type WalMetadata } from "../../storage/wal/index.ts";
 import { dataPathsOf, memberDirectory, snapshotDirectory } from "../config/directories.ts";
 import { type HealMarker, readHealMarker } from "../directory/heal-marker.ts";

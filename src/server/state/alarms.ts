@@ -1,7 +1,7 @@
 /** Active alarms: replicated, one row each, changed by applied entries only. */
 import { AlarmType } from "../../api/index.ts";
-import { type BackendBatch, RowSpace } from "../../storage/backend/index.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
+import { type BackendBatch, RowSpace } from "../../storage/backend/index.ts";
 import { openRow, sealRow } from "./checked-row.ts";
 
 export interface ActiveAlarm {

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { type BackendRow, createBatch, isLinkKey, MemoryBackend, sequenceOfLink } from "../../storage/backend/index.ts";
 import type { Clock } from "../../base/clock.ts";
+import { type BackendRow, createBatch, isLinkKey, MemoryBackend, sequenceOfLink } from "../../storage/backend/index.ts";
 import { BackendWriter, ChainReader, EMPTY_POSITION, putFirstLink, readLink } from "./backend-writer.ts";
 import { SmallRowHashes } from "./small-rows.ts";
 

@@ -15,6 +15,12 @@
  * Durability does not depend on these writes. The WAL is the source of truth, and is truncated only
  * up to a checkpoint.
  */
+
+import { assert } from "../../base/assert.ts";
+import { readUint32, readUint64, writeUint32, writeUint64 } from "../../base/bytes/big-endian.ts";
+import { crc32, crc32In } from "../../base/bytes/bytes.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
+import type { LogIndex, Revision, Term } from "../../base/ids.ts";
 import {
   type Backend,
   type BackendBatch,
@@ -24,11 +30,6 @@ import {
   linkKey,
   sequenceOfLink,
 } from "../../storage/backend/index.ts";
-import { assert } from "../../base/assert.ts";
-import { readUint32, readUint64, writeUint32, writeUint64 } from "../../base/bytes/big-endian.ts";
-import { crc32, crc32In } from "../../base/bytes/bytes.ts";
-import type { Clock, Timer } from "../../base/clock.ts";
-import type { LogIndex, Revision, Term } from "../../base/ids.ts";
 import { BackendBrokenError } from "./checked-row.ts";
 import { LINKS_PER_BATCH, type LinkList } from "./link-list.ts";
 import { CONF_STATE_KEY } from "./meta-rows.ts";

@@ -5,10 +5,11 @@
  * Invariant: a row counts only at the format level `STORED_DEADLINES`. Below it, a leader may have
  * acknowledged keep-alives without moving the deadline.
  */
-import { type BackendRange, type BackendRow, RowSpace } from "../../storage/backend/index.ts";
+
 import { readUint64, writeUint64 } from "../../base/bytes/big-endian.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import { leaseRowKey } from "../../lease/index.ts";
+import { type BackendRange, type BackendRow, RowSpace } from "../../storage/backend/index.ts";
 import { openRow, sealRow } from "./checked-row.ts";
 
 export interface StoredDeadline {

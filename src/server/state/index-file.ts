@@ -6,11 +6,12 @@
  * longer. It names a batch by its link and is valid only for a store with that exact link. Rows
  * written after that batch are read as usual.
  */
-import { type Backend, type BackendRow, linkKey } from "../../storage/backend/index.ts";
+
 import { concatBytes, crc32, crc32In, hexText, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import type { Revision } from "../../base/ids.ts";
 import { type SavedIndex, SavedIndexError } from "../../mvcc/index.ts";
+import { type Backend, type BackendRow, linkKey } from "../../storage/backend/index.ts";
 
 /**
  * Stored in the store's directory so that it moves with the store.

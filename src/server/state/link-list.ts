@@ -5,8 +5,9 @@
  * those of the saved index. Failed transactions and leases write batches but create no revision, so
  * neither the quota nor a compaction would limit their links.
  */
-import { type BackendBatch, linkKey } from "../../storage/backend/index.ts";
+
 import type { Revision } from "../../base/ids.ts";
+import { type BackendBatch, linkKey } from "../../storage/backend/index.ts";
 
 /** Each batch ends with two links: one with its digests, then an ordinary one. */
 export const LINKS_PER_BATCH = 2;

@@ -6,12 +6,12 @@
 
 import { decodeMember, encodeMember, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { type BackendBatch, RowSpace } from "../../storage/backend/index.ts";
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import type { ConfState } from "../../raft/index.ts";
+import { type BackendBatch, RowSpace } from "../../storage/backend/index.ts";
 import { openRow, sealRow } from "./checked-row.ts";
 import { FORMAT_LEVEL, formatLevelOf, withFormatLevel } from "./format-level.ts";
 

@@ -1,8 +1,9 @@
 /**
  * Keys of the server's own rows. The store's are in src/mvcc. Layout: docs/internals/formats.md.
  */
-import { RowSpace } from "../../storage/backend/row-spaces.ts";
+
 import { concatBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
+import { RowSpace } from "../../storage/backend/row-spaces.ts";
 
 function metaKey(name: string): Uint8Array {
   return concatBytes([new Uint8Array([RowSpace.meta]), utf8Bytes(`s/${name}`)]);

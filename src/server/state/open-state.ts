@@ -2,8 +2,9 @@
  * Opens a store for offline tools. Nothing is cached, and write failures are reported only to the
  * caller.
  */
-import type { Backend } from "../../storage/backend/index.ts";
+
 import type { Clock } from "../../base/clock.ts";
+import type { Backend } from "../../storage/backend/index.ts";
 import { State } from "./state.ts";
 
 export interface OpenStateOptions {

@@ -3,11 +3,12 @@
  * deleted, so a lost write leaves an older row with a good checksum, or no row. A digest over all
  * of them shows both (docs/internals/adr/0008-store-integrity.md).
  */
-import { type Backend, type BackendBatch, type BackendRange, type BackendRow, isWrittenOnce } from "../../storage/backend/index.ts";
+
 import { EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { scramble } from "../../base/bytes/scramble.ts";
 import { hashOfText, LargeMap } from "../../base/collections/large-map.ts";
 import { REVISION_ROWS } from "../../mvcc/index.ts";
+import { type Backend, type BackendBatch, type BackendRange, type BackendRow, isWrittenOnce } from "../../storage/backend/index.ts";
 import { BackendBrokenError } from "./checked-row.ts";
 
 const SLICE_ROWS = 1024;

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import * as api from "../../api/index.ts";
-import { BackendFailedError, MemoryBackend, MemoryStorage } from "../../storage/backend/index.ts";
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Entry } from "../../raft/index.ts";
+import { BackendFailedError, MemoryBackend, MemoryStorage } from "../../storage/backend/index.ts";
 import { encodeRaftRequest, raftRequest } from "../consensus/raft-request.ts";
 import { State } from "./state.ts";
 import { type ApplySinks, StateMachine } from "./state-machine.ts";

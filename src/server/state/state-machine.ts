@@ -7,7 +7,6 @@ import * as api from "../../api/index.ts";
 import { decodeMemberChange, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
 import { RpcError, rpcError } from "../../api/rpc-errors.ts";
 import { checkLeaseWrite, checkPut, checkTxn, requireDeleteRange } from "../../auth/index.ts";
-import type { BackendBatch } from "../../storage/backend/index.ts";
 import { assert, InvariantError } from "../../base/assert.ts";
 import { atOnce, inSlices, type Steps } from "../../base/async/steps.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -22,6 +21,7 @@ import {
   decodeConfChange,
   type Entry,
 } from "../../raft/index.ts";
+import type { BackendBatch } from "../../storage/backend/index.ts";
 import { Proposal } from "../consensus/proposals.ts";
 import { decodeRaftRequest, type RaftRequest } from "../consensus/raft-request.ts";
 import type { ActiveAlarm } from "./alarms.ts";

@@ -3,7 +3,6 @@
  * backend and closed with it. A snapshot from the leader replaces the whole object.
  */
 import { AUTH_ROWS, AuthStore, CorruptAuthRowError } from "../../auth/index.ts";
-import { type Backend, type BackendBatch, type BackendRange, type BackendRow, sequenceOfLink } from "../../storage/backend/index.ts";
 import { type CancelSignal, Slicer } from "../../base/async/slicer.ts";
 import { inSlices, STEP_ITEMS, type Steps } from "../../base/async/steps.ts";
 import { readUint64 } from "../../base/bytes/big-endian.ts";
@@ -13,6 +12,7 @@ import type { LeaseId, LogIndex, MemberId, Term } from "../../base/ids.ts";
 import { CorruptLeaseRowError, decodeLeaseRow, LEASE_ROWS, type LeaseRow, Lessor, leaseRowKey } from "../../lease/index.ts";
 import { type Attachment, type MvccOptions, MvccStore, type RowTotals } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";
+import { type Backend, type BackendBatch, type BackendRange, type BackendRow, sequenceOfLink } from "../../storage/backend/index.ts";
 import { ALARM_ROWS, Alarms } from "./alarms.ts";
 import { type BackendPosition, BackendWriter, ChainReader, type Digests } from "./backend-writer.ts";
 import { BackendBrokenError, openRow, sealRow } from "./checked-row.ts";

@@ -1,9 +1,9 @@
 /** Builds the tasks that run without a request: lease expiry, compaction and integrity checks. */
 
+import type { Vitals } from "../../api/diagnostics.contract.ts";
 import * as api from "../../api/index.ts";
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
-import type { Vitals } from "../../api/diagnostics.contract.ts";
 import { type CheckpointPolicy, clearedCheckpoints, idleCheckpoints, periodicCheckpoints } from "../../lease/index.ts";
 import { AutoCompactor } from "../background/auto-compactor.ts";
 import { CompactionRunner } from "../background/compactor.ts";

@@ -2,10 +2,10 @@
 
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { isReadFault } from "../../storage/backend/index.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import { isReadFault } from "../../storage/backend/index.ts";
 import { CallDeadline } from "../calls/call-deadline.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { RaftRequest } from "../consensus/raft-request.ts";

@@ -1,9 +1,9 @@
 /** Stops a member: gracefully on `close`, or immediately after a fatal error. */
 
 import { rpcError } from "../../api/rpc-errors.ts";
-import { isReadFault } from "../../storage/backend/index.ts";
 import { InvariantError } from "../../base/assert.ts";
 import type { EtcdError } from "../../base/errors.ts";
+import { isReadFault } from "../../storage/backend/index.ts";
 import { backendDirectory } from "../config/directories.ts";
 import { rememberDamage } from "../directory/damage-marker.ts";
 import { damageIn, RestartingError } from "../failures/damage.ts";

@@ -6,7 +6,15 @@ import { DiskDeadError, ModelDisk } from "../../../test/support/model-disk.ts";
 import { verifying } from "../../../test/support/verifying.ts";
 import { type Life, liveWal, recoveredAppends, runSteps, type Step } from "../../../test/support/wal-crash.ts";
 import { usedBytes } from "../../../test/support/wal-damage.ts";
-import { confState, describeLog, entries, type LogState, member, TEST_METADATA, WorkloadGenerator } from "../../../test/support/wal-model.ts";
+import {
+  confState,
+  describeLog,
+  entries,
+  type LogState,
+  member,
+  TEST_METADATA,
+  WorkloadGenerator,
+} from "../../../test/support/wal-model.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import { type Random, seededRandom } from "../../base/random.ts";

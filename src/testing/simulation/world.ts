@@ -3,7 +3,7 @@
  */
 
 import { autopilotAndJoining } from "../../add-ons/autopilot/index.ts";
-import { DataDirectoryLockedError, type DirectoryLock, MemoryBackend, MemoryStorage } from "../../storage/backend/index.ts";
+import { jobAdmission } from "../../add-ons/jobs/index.ts";
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
@@ -12,10 +12,10 @@ import { silentLogger } from "../../base/logger.ts";
 import { type Random, seededRandom } from "../../base/random.ts";
 import { createClient, type EtcdClient } from "../../client/index.ts";
 import { resolveConfig } from "../../config/index.ts";
-import { diagnostics } from "../../observability/diagnostics/index.ts";
-import { jobAdmission } from "../../add-ons/jobs/index.ts";
 import { MemoryNetwork } from "../../net/peer/index.ts";
+import { diagnostics } from "../../observability/diagnostics/index.ts";
 import { inThreadHasher, Server, type ServerConfig, type ServerOptions } from "../../server/index.ts";
+import { DataDirectoryLockedError, type DirectoryLock, MemoryBackend, MemoryStorage } from "../../storage/backend/index.ts";
 import { gatedClock } from "../gate.ts";
 import { ClientHost, type Target } from "./client-network.ts";
 import type { PlannedFault } from "./fault-plan.ts";

@@ -1,7 +1,8 @@
 /** A service with a cluster record, under constant requests, with the tools that disasters need. */
+
+import { type RecoveryWish, recover } from "../../../src/add-ons/recovery/tools/recover.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import type { EtcdClient } from "../../../src/client/index.ts";
-import { type RecoveryWish, recover } from "../../../src/add-ons/recovery/tools/recover.ts";
 import { FaultyBucket } from "../sim/faulty-bucket.ts";
 import { DATA } from "../sim/machine.ts";
 import { GenerationChecks } from "./checks/generations.ts";

@@ -4,11 +4,19 @@
  * one file that names that memory, so that renaming, removing and losing the directory does to the
  * store what it does to a real one.
  */
-import type { Backend, BackendBatch, BackendIterator, BackendRange, MergeThrottle, RowVisitor } from "../../../src/storage/backend/backend.ts";
-import { MemoryBackend, MemoryStorage } from "../../../src/storage/backend/memory.ts";
+
 import { utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import type { Random } from "../../../src/base/random.ts";
+import type {
+  Backend,
+  BackendBatch,
+  BackendIterator,
+  BackendRange,
+  MergeThrottle,
+  RowVisitor,
+} from "../../../src/storage/backend/backend.ts";
+import { MemoryBackend, MemoryStorage } from "../../../src/storage/backend/memory.ts";
 import { openModelStore } from "../../support/model-store.ts";
 
 const NAME = "STORE";

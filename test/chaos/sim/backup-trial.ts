@@ -4,9 +4,6 @@
  * cluster had (B3). An idle cluster must upload nothing (B4). Only a plan that asks has a backup.
  */
 
-import { type BackendRow, isLinkKey, RowSpace } from "../../../src/storage/backend/index.ts";
-import { inThreadCodec } from "../../../src/storage/backend/segments/codec.ts";
-import { bytesOfKey, equalBytes, hexText, keyStringOf } from "../../../src/base/bytes/bytes.ts";
 import { TimedBucket } from "../../../src/add-ons/continuous-backup/bucket/timed-bucket.ts";
 import { listTimelines } from "../../../src/add-ons/continuous-backup/format/listing.ts";
 import type { ArchiveObject } from "../../../src/add-ons/continuous-backup/format/names.ts";
@@ -17,12 +14,15 @@ import { revisionsIn } from "../../../src/add-ons/continuous-backup/restore/spoo
 import { readTimeline, type Timeline } from "../../../src/add-ons/continuous-backup/restore/timeline.ts";
 import { verifyTimeline } from "../../../src/add-ons/continuous-backup/restore/verify.ts";
 import { Uploader } from "../../../src/add-ons/continuous-backup/upload/uploader.ts";
+import { bytesOfKey, equalBytes, hexText, keyStringOf } from "../../../src/base/bytes/bytes.ts";
 import { decodeLeaseRow } from "../../../src/lease/index.ts";
 import { compactionMarks } from "../../../src/mvcc/index.ts";
 import { isTombstoneKey, mainOf } from "../../../src/mvcc/rows/revision.ts";
 import { keyIn } from "../../../src/mvcc/rows/row.ts";
 import type { AddOns } from "../../../src/server/index.ts";
 import type { State } from "../../../src/server/state/state.ts";
+import { type BackendRow, isLinkKey, RowSpace } from "../../../src/storage/backend/index.ts";
+import { inThreadCodec } from "../../../src/storage/backend/segments/codec.ts";
 import { Dice, seedFor } from "./dice.ts";
 import { FaultyBucket } from "./faulty-bucket.ts";
 import type { Life, Machine } from "./machine.ts";

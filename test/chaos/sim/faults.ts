@@ -1,6 +1,7 @@
 /** Carries out the faults of a plan. */
-import { TreeCursor } from "../../../src/storage/backend/memory-tree.ts";
+
 import { keyStringOf } from "../../../src/base/bytes/bytes.ts";
+import { TreeCursor } from "../../../src/storage/backend/memory-tree.ts";
 import type { CopyFault } from "./copy-room.ts";
 import { loseData } from "./data-loss-faults.ts";
 import { Dice, seedFor } from "./dice.ts";

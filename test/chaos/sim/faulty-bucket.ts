@@ -1,8 +1,8 @@
 /** An object store in memory that fails, hangs, loses responses and applies requests late. */
 
-import { concatBytes, utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { ConditionalBucket } from "../../../src/add-ons/continuous-backup/bucket/bucket.ts";
 import { DamagedObjectError } from "../../../src/add-ons/continuous-backup/errors.ts";
+import { concatBytes, utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { Dice } from "./dice.ts";
 import type { Machine } from "./machine.ts";
 import { Phase, type Process, type Scheduler } from "./scheduler.ts";

@@ -5,8 +5,15 @@
  * - H2: a cluster that is founded a second time does not pass for the first.
  * - H3: a founder that a running member has reached while it listened does not serve alone.
  */
+
+import {
+  type JoinNetwork,
+  type JoinRequest,
+  type JoinResponse,
+  parseResponse,
+  type ReplicaConfig,
+} from "../../../src/add-ons/joining/protocol.ts";
 import type { ClusterId } from "../../../src/base/ids.ts";
-import { type JoinNetwork, type JoinRequest, type JoinResponse, parseResponse, type ReplicaConfig } from "../../../src/add-ons/joining/protocol.ts";
 import type { JoinHandlers, PeerTransport } from "../../../src/net/peer/index.ts";
 import { LISTEN_MS } from "../../../src/server/member/peers.ts";
 import { CLUSTER_TOKEN, type Life, type Machine } from "./machine.ts";

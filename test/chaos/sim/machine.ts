@@ -1,20 +1,20 @@
 /** A simulated machine: disk, clocks, and at most one process, which is a whole member. */
 
 import { autopilotAndJoining } from "../../../src/add-ons/autopilot/index.ts";
-import type { MemoryStorage } from "../../../src/storage/backend/memory.ts";
+import { jobAdmission } from "../../../src/add-ons/jobs/index.ts";
+import type { JoinNetwork, ReplicaConfig } from "../../../src/add-ons/joining/protocol.ts";
+import { restoreBackup } from "../../../src/add-ons/offline/restore.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import type { ClusterId, MemberId } from "../../../src/base/ids.ts";
 import type { Logger } from "../../../src/base/logger.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
-import { jobAdmission } from "../../../src/add-ons/jobs/index.ts";
-import type { JoinNetwork, ReplicaConfig } from "../../../src/add-ons/joining/protocol.ts";
-import { restoreBackup } from "../../../src/add-ons/offline/restore.ts";
 import type { PeerTransport } from "../../../src/net/peer/index.ts";
 import type { ServerConfig, ServerDependencies } from "../../../src/server/config/config.ts";
 import { type AddOns, Server } from "../../../src/server/index.ts";
 import type { ServerObserver } from "../../../src/server/member/observer.ts";
 import type { RemoteMembers } from "../../../src/server/start/running-members.ts";
+import type { MemoryStorage } from "../../../src/storage/backend/memory.ts";
 import { SimLock } from "../../../src/testing/simulation/sim-lock.ts";
 import { DiskDeadError, type DiskEventKind, ModelDisk } from "../../support/model-disk.ts";
 import { type BackendDelay, StoreRack } from "./backend.ts";

@@ -4,7 +4,6 @@
  * lets the faults loose; then a majority is healed and must go on (liveness.ts).
  */
 
-import { DataDirectoryLockedError } from "../../../src/storage/backend/index.ts";
 import { InvariantError } from "../../../src/base/assert.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
@@ -12,11 +11,12 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import { hexId } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { seededRandom } from "../../../src/base/random.ts";
-import { EntryUntranslatableError, toEtcd } from "../../../src/storage/etcd-compat/raft/index.ts";
 import { MemoryNetwork, type Parcel } from "../../../src/net/peer/memory-transport.ts";
 import type { CallContext, Services } from "../../../src/server/calls/services.contract.ts";
 import type { Server } from "../../../src/server/server.ts";
 import type { RemoteMembers } from "../../../src/server/start/running-members.ts";
+import { DataDirectoryLockedError } from "../../../src/storage/backend/index.ts";
+import { EntryUntranslatableError, toEtcd } from "../../../src/storage/etcd-compat/raft/index.ts";
 import { AutopilotChecks } from "./autopilot-checks.ts";
 import { autopilotConfig } from "./autopilot-plan.ts";
 import { BackupTrial } from "./backup-trial.ts";

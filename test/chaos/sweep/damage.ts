@@ -5,12 +5,12 @@
  * state snapshot on its way to another member, and for a backup.
  */
 
+import { restoreBackup } from "../../../src/add-ons/offline/restore.ts";
 import * as api from "../../../src/api/index.ts";
 import { crc32 } from "../../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
-import { restoreBackup } from "../../../src/add-ons/offline/restore.ts";
 import { MemoryNetwork } from "../../../src/net/peer/index.ts";
 import type { SnapshotMetadata } from "../../../src/raft/index.ts";
 import { damageIn } from "../../../src/server/index.ts";

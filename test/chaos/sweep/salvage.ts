@@ -2,16 +2,17 @@
  * A backup out of a damaged image, in the words of the workload's model; proof that the image was
  * only read comes with it.
  */
+
+import type { SalvageReport } from "../../../src/add-ons/offline/index.ts";
+import { salvage } from "../../../src/add-ons/offline/index.ts";
 import * as api from "../../../src/api/index.ts";
-import { type Backend, MemoryBackend } from "../../../src/storage/backend/index.ts";
-import { recoverSegments } from "../../../src/storage/backend/segments/recover.ts";
 import { keyStringOf, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import { BoltFile } from "../../../src/storage/etcd-compat/bolt/index.ts";
 import { parseRevisionKey } from "../../../src/mvcc/index.ts";
-import type { SalvageReport } from "../../../src/add-ons/offline/index.ts";
-import { salvage } from "../../../src/add-ons/offline/index.ts";
+import { type Backend, MemoryBackend } from "../../../src/storage/backend/index.ts";
+import { recoverSegments } from "../../../src/storage/backend/segments/recover.ts";
+import { BoltFile } from "../../../src/storage/etcd-compat/bolt/index.ts";
 import { Loop } from "./loop.ts";
 import { DATA, Image, LOG } from "./machine.ts";
 import { pairsText, stateText } from "./workload.ts";

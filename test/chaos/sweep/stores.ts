@@ -3,12 +3,13 @@
  * directory holds one file that names its catalog, so that renaming, removing and losing the
  * directory does to the catalog what it does to a real one.
  */
-import type { Backend, BackendBatch, BackendIterator, BackendRange, RowVisitor } from "../../../src/storage/backend/backend.ts";
-import { MemoryBackend, MemoryStorage } from "../../../src/storage/backend/memory.ts";
-import { TreeCursor } from "../../../src/storage/backend/memory-tree.ts";
+
 import { bytesOfKey, keyStringOf, utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import type { Random } from "../../../src/base/random.ts";
+import type { Backend, BackendBatch, BackendIterator, BackendRange, RowVisitor } from "../../../src/storage/backend/backend.ts";
+import { MemoryBackend, MemoryStorage } from "../../../src/storage/backend/memory.ts";
+import { TreeCursor } from "../../../src/storage/backend/memory-tree.ts";
 import { openModelStore } from "../../support/model-store.ts";
 
 const NAME = "STORE";

@@ -50,7 +50,7 @@ describe("the client without Node", () => {
     // Over gRPC nothing of the server comes along either.
     expect(
       [...reachable("src/client/grpc/index.ts")].filter(
-        (file) => !/^(src\/(client|grpc|api|base|tls\/(?!acceptor|identity))\/?|node:)/.test(file),
+        (file) => !/^(src\/(client|api|base|net\/grpc-client|net\/tls\/(?!acceptor|identity))\/?|node:)/.test(file),
       ),
     ).toEqual([]);
   });

@@ -3,17 +3,17 @@ import { readdirSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import * as api from "../../../src/api/index.ts";
-import { threadedCodec } from "../../../src/storage/backend/segments/codec.ts";
-import { compare, op } from "../../../src/client/index.ts";
 import { type ArchiveObject, newestOf, objectAt, parsePath, timelineOf } from "../../../src/add-ons/continuous-backup/format/names.ts";
 import { encodeObject } from "../../../src/add-ons/continuous-backup/format/object.ts";
+import * as api from "../../../src/api/index.ts";
+import { compare, op } from "../../../src/client/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { raftRequest } from "../../../src/server/consensus/raft-request.ts";
+import { threadedCodec } from "../../../src/storage/backend/segments/codec.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
-import { archived, backup, Site } from "../continuous-backup/support.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
+import { archived, backup, Site } from "../continuous-backup/support.ts";
 
 const HOUR_MS = 3_600_000;
 

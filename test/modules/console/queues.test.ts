@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, op } from "../../../src/client/index.ts";
-import type { JobAction, JobRow, JobState, QueueName } from "../../../src/console/ui/contract.ts";
 import { consoleServiceOf } from "../../../src/console/server/index.ts";
+import type { JobAction, JobRow, JobState, QueueName } from "../../../src/console/ui/contract.ts";
 import type { EtcdServer } from "../../../src/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { addDeadJobs, addUser, memberWithConsole } from "./queue-support.ts";

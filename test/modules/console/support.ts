@@ -1,6 +1,7 @@
 /** The calls of the console's page, as the member answers them, in the words of the contract. */
-import type { ConsoleCall, ConsoleCalls } from "../../../src/console/ui/contract.ts";
+
 import { consoleServiceOf } from "../../../src/console/server/index.ts";
+import type { ConsoleCall, ConsoleCalls } from "../../../src/console/ui/contract.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import type { CallContext } from "../../../src/server/calls/services.contract.ts";
 

@@ -1,7 +1,16 @@
 /** What the page makes of bytes: nothing is lost on the way to people's eyes and back. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { fromBase64, fromText, isRangeOfPrefix, rangeEndOf, shown, toBase64, toText, typed } from "../../../src/console/ui/bytes/byte-text.ts";
+import {
+  fromBase64,
+  fromText,
+  isRangeOfPrefix,
+  rangeEndOf,
+  shown,
+  toBase64,
+  toText,
+  typed,
+} from "../../../src/console/ui/bytes/byte-text.ts";
 import { indented, onOneLine } from "../../../src/console/ui/bytes/json-layout.ts";
 import { hexLines, prettyJson, recognise } from "../../../src/console/ui/bytes/values.ts";
 import { addressOf, readAddress } from "../../../src/console/ui/member/address.ts";

@@ -5,8 +5,8 @@ import { fileURLToPath } from "node:url";
 import { afterEach, expect, it, vi } from "vitest";
 import { runTool } from "../../../src/cli/cobra/command.ts";
 import { utlTool } from "../../../src/cli/utl/tool.ts";
-import { recordingIo } from "../cli/ctl/support.ts";
 import { put } from "../../support/cluster.ts";
+import { recordingIo } from "../cli/ctl/support.ts";
 import { archived, backup, Site, stateOfFile, stateOfMember } from "./support.ts";
 
 const PROGRAM = fileURLToPath(new URL("age-plugin-program.mjs", import.meta.url));

@@ -1,10 +1,10 @@
 /** A wrong clock neither expires data nor misplaces a restore by time. */
 import { expect, it } from "vitest";
-import type { Clock } from "../../../src/base/clock.ts";
 import { objectAt } from "../../../src/add-ons/continuous-backup/format/names.ts";
 import { placeTime, planRestore } from "../../../src/add-ons/continuous-backup/restore/plan.ts";
 import { Timeline } from "../../../src/add-ons/continuous-backup/restore/timeline.ts";
 import { Expiry } from "../../../src/add-ons/continuous-backup/upload/expiry.ts";
+import type { Clock } from "../../../src/base/clock.ts";
 
 const SNAPSHOTS = [100, 110, 120, 130, 140, 150, 160, 170];
 

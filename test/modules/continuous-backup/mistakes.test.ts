@@ -2,20 +2,20 @@
 import { readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import * as api from "../../../src/api/index.ts";
-import { runTool } from "../../../src/cli/cobra/command.ts";
-import { ctlTool } from "../../../src/cli/ctl/tool.ts";
 import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
 import { type ArchiveObject, objectAt, parsePath, timelineOf } from "../../../src/add-ons/continuous-backup/format/names.ts";
 import { timeDoubt } from "../../../src/add-ons/continuous-backup/restore/time-doubt.ts";
 import { Timeline } from "../../../src/add-ons/continuous-backup/restore/timeline.ts";
 import { holdCopy } from "../../../src/add-ons/continuous-backup/upload/held-copy.ts";
+import * as api from "../../../src/api/index.ts";
+import { runTool } from "../../../src/cli/cobra/command.ts";
+import { ctlTool } from "../../../src/cli/ctl/tool.ts";
 import { usageOf } from "../../../src/server/space/pressure.ts";
 import type { Member } from "../../../src/server/wiring/member.ts";
-import { recordingIo } from "../cli/ctl/support.ts";
 import { get, put, startCluster, text } from "../../support/cluster.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { eventually } from "../../support/waiting.ts";
+import { recordingIo } from "../cli/ctl/support.ts";
 import { archived, backup, rangesOf, Site, stateOfMember } from "./support.ts";
 
 const HOUR_MS = 3_600_000;

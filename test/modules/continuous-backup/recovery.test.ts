@@ -1,17 +1,17 @@
 /** A cluster that has lost all its disks is started again beside its backup. */
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
+import { restoreGenerated } from "../../../src/add-ons/offline/tools/store-tools.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { runTool } from "../../../src/cli/cobra/command.ts";
 import { ctlTool } from "../../../src/cli/ctl/tool.ts";
 import { utlTool } from "../../../src/cli/utl/tool.ts";
 import type { EtcdConfig } from "../../../src/config/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
-import { restoreGenerated } from "../../../src/add-ons/offline/tools/store-tools.ts";
-import { recordingIo } from "../cli/ctl/support.ts";
 import { get, put } from "../../support/cluster.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
+import { recordingIo } from "../cli/ctl/support.ts";
 import { archived, backup, rangesOf, Site, stateOfFile } from "./support.ts";
 
 const AUTO = { backupRestore: "auto" } as const;

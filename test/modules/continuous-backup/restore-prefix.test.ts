@@ -4,9 +4,9 @@ import { runTool } from "../../../src/cli/cobra/command.ts";
 import { ctlTool } from "../../../src/cli/ctl/tool.ts";
 import { openSession, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
-import { recordingIo } from "../cli/ctl/support.ts";
 import { get, put, text } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
+import { recordingIo } from "../cli/ctl/support.ts";
 import { archived, Site } from "./support.ts";
 
 it("restore-prefix brings deleted keys back after a compaction, and touches others only on request", async () => {

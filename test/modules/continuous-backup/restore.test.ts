@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
-import { contentOf, fill } from "../cli/utl/support.ts";
 import { someOf } from "../../support/amounts.ts";
 import { put, startCluster, text } from "../../support/cluster.ts";
 import { freePorts } from "../../support/free-ports.ts";
@@ -13,6 +12,7 @@ import { ORACLE_ETCD, ORACLE_MISSING } from "../../support/oracle-etcd.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { etcdKind } from "../../support/server-process.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
+import { contentOf, fill } from "../cli/utl/support.ts";
 import { archived, backup, type KeyState, rangesOf, Site, stateOfMember, toRevision } from "./support.ts";
 
 async function compact(member: EtcdServer): Promise<void> {

@@ -4,17 +4,17 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { backupHashKv } from "../../../src/add-ons/offline/index.ts";
 import * as api from "../../../src/api/index.ts";
 import { runTool } from "../../../src/cli/cobra/command.ts";
 import { utlTool } from "../../../src/cli/utl/tool.ts";
 import type { EtcdConfig } from "../../../src/config/index.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
-import { BoltFile } from "../../../src/storage/etcd-compat/bolt/index.ts";
 import { parseRevisionKey } from "../../../src/mvcc/index.ts";
-import { backupHashKv } from "../../../src/add-ons/offline/index.ts";
+import { BoltFile } from "../../../src/storage/etcd-compat/bolt/index.ts";
+import { eventually } from "../../support/waiting.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
 import { sourceOf } from "../cli/utl/support.ts";
-import { eventually } from "../../support/waiting.ts";
 
 export interface Outcome {
   readonly status: number;

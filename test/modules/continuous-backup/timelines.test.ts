@@ -2,14 +2,14 @@
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { threadedCodec } from "../../../src/storage/backend/segments/codec.ts";
+import { encodeObject } from "../../../src/add-ons/continuous-backup/format/object.ts";
 import { runTool } from "../../../src/cli/cobra/command.ts";
 import { utlTool } from "../../../src/cli/utl/tool.ts";
 import type { EtcdConfig } from "../../../src/config/index.ts";
-import { encodeObject } from "../../../src/add-ons/continuous-backup/format/object.ts";
-import { recordingIo } from "../cli/ctl/support.ts";
+import { threadedCodec } from "../../../src/storage/backend/segments/codec.ts";
 import { put } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
+import { recordingIo } from "../cli/ctl/support.ts";
 import { archived, backup, Site, stateOfMember, timelinesOf } from "./support.ts";
 
 /** Writes two keys. Returns the timeline, and the flags that restore only the first key. */

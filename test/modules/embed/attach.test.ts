@@ -12,9 +12,9 @@ import { ctlTool } from "../../../src/cli/ctl/tool.ts";
 import { utlTool } from "../../../src/cli/utl/tool.ts";
 import { hostFileOf, readHostFile } from "../../../src/embed/transports/host-file.ts";
 import { type AttachOptions, attach, type EtcdClient, type JoinConfig, type Replica, startEtcd } from "../../../src/index.ts";
-import { recordingIo } from "../cli/ctl/support.ts";
 import { prepareBuild, ROOT } from "../../support/built.ts";
 import { eventually } from "../../support/waiting.ts";
+import { recordingIo } from "../cli/ctl/support.ts";
 import { Deployment, LONG, read } from "./deployment.ts";
 
 const PACKAGE = JSON.stringify(pathToFileURL(join(ROOT, "dist/index.js")).href);

@@ -10,10 +10,10 @@ import { utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { type Credentials, createClient, type EtcdClient } from "../../../src/client/index.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../../src/index.ts";
-import { failureOf } from "../client/support.ts";
 import { prepareBuild } from "../../support/built.ts";
 import { TestAuthority } from "../../support/certificates.ts";
 import { eventually } from "../../support/waiting.ts";
+import { failureOf } from "../client/support.ts";
 
 beforeAll(prepareBuild, 300_000);
 

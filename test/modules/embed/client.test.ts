@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { startEtcd } from "../../../src/embed/start-etcd.ts";
-import { failureOf } from "../client/support.ts";
 import { programOf } from "../../support/built.ts";
+import { failureOf } from "../client/support.ts";
 
 const run = promisify(execFile);
 let directory: string;

@@ -8,9 +8,9 @@ import { hexId } from "../../../src/base/ids.ts";
 import type { EtcdConfig } from "../../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
 import { memberIdOf } from "../../../src/server/index.ts";
-import { failureOf } from "../client/support.ts";
 import { startDnsServer } from "../../support/dns-server.ts";
 import { freePorts } from "../../support/free-ports.ts";
+import { failureOf } from "../client/support.ts";
 
 const running: { close(): unknown }[] = [];
 afterEach(async () => {

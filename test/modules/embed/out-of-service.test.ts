@@ -3,20 +3,20 @@ import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:tls";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { recover } from "../../../src/add-ons/recovery/tools/recover.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { systemRandom } from "../../../src/base/system/random.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient } from "../../../src/client/index.ts";
 import type { EtcdConfig, EtcdServer } from "../../../src/index.ts";
-import { recover } from "../../../src/add-ons/recovery/tools/recover.ts";
 import { FrameType } from "../../../src/transports/grpc/http2/frame.ts";
-import { autoIn } from "../recovery/support.ts";
-import { H2Client } from "../transports/grpc/h2-client.ts";
 import { prepareBuild } from "../../support/built.ts";
 import { TestAuthority } from "../../support/certificates.ts";
 import { put, startCluster } from "../../support/cluster.ts";
 import { FailingDisk } from "../../support/failing-disk.ts";
 import { eventually } from "../../support/waiting.ts";
+import { autoIn } from "../recovery/support.ts";
+import { H2Client } from "../transports/grpc/h2-client.ts";
 import { Deployment, LONG } from "./deployment.ts";
 
 // Client threads run the built package.

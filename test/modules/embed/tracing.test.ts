@@ -4,11 +4,11 @@ import { afterEach, describe, expect, it } from "vitest";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { compare, createClient, op } from "../../../src/client/index.ts";
 import type { EtcdConfig } from "../../../src/config/config.ts";
-import { testMember } from "../transports/grpc/member.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING, OracleEtcd } from "../../support/oracle-etcd.ts";
 import { type CollectedSpan, OtlpCollector } from "../../support/otlp-collector.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
+import { testMember } from "../transports/grpc/member.ts";
 
 const TRACE = "0af7651916cd43dd8448eb211c80319c";
 const CALLER = "b7ad6b7169203331";

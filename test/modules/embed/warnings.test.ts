@@ -7,9 +7,9 @@ import * as api from "../../../src/api/index.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient } from "../../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
+import { eventually, settle } from "../../support/waiting.ts";
 import { grpcFrame, H2Client } from "../transports/grpc/h2-client.ts";
 import { RawClient } from "../transports/http/support.ts";
-import { eventually, settle } from "../../support/waiting.ts";
 
 const MANY = 40;
 let server: EtcdServer;

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { TxnRequest } from "../../../src/api/index.ts";
-import { type Backend, type BackendBatch, createBatch, MemoryStorage } from "../../../src/storage/backend/index.ts";
 import type { KeyString } from "../../../src/base/bytes/bytes.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { type MvccEvent, MvccStore, type SavedIndex } from "../../../src/mvcc/index.ts";
 import { rowKeyFrom } from "../../../src/mvcc/rows/revision.ts";
+import { type Backend, type BackendBatch, createBatch, MemoryStorage } from "../../../src/storage/backend/index.ts";
 import { ModelDisk } from "../../support/model-disk.ts";
 import { openModelStore } from "../../support/model-store.ts";
 import { deleteOf, deleteOp, MvccHarness, putOf, putOp } from "../../support/mvcc-harness.ts";

@@ -10,9 +10,9 @@ import {
   TxnRequest,
   TxnResponse,
 } from "../../../src/api/index.ts";
-import { createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
 import { NO_LEASE } from "../../../src/base/ids.ts";
 import { MvccStore } from "../../../src/mvcc/index.ts";
+import { createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
 
 const NO_LEASES = { exists: () => false, leaseOf: () => NO_LEASE };
 const KEYS = 12;

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
 import * as api from "../../../src/api/index.ts";
-import { type BackendRange, createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
 import { utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import { NO_LEASE } from "../../../src/base/ids.ts";
 import { MvccStore } from "../../../src/mvcc/store.ts";
+import { type BackendRange, createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
 
 const yieldNow = (): Promise<void> => new Promise(setImmediate);
 

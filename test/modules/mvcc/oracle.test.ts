@@ -15,11 +15,11 @@ import {
   TxnRequest,
   TxnResponse,
 } from "../../../src/api/index.ts";
-import { type BackendBatch, createBatch } from "../../../src/storage/backend/index.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import type { LeaseId } from "../../../src/base/ids.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { type LeaseView, MvccStore, type WriteOutcome } from "../../../src/mvcc/index.ts";
+import { type BackendBatch, createBatch } from "../../../src/storage/backend/index.ts";
 import { FakeBackend } from "../../support/fake-backend.ts";
 import { AWKWARD_KEYS, isReadOnly, RequestMaker, txnWithoutTies } from "../../support/mvcc-requests.ts";
 import { comparable, plain } from "../../support/mvcc-twin.ts";

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
 import { DeleteRangeRequest, PutRequest, RangeRequest } from "../../../src/api/index.ts";
-import { createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
 import { utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import type { LeaseId } from "../../../src/base/ids.ts";
 import { MvccStore } from "../../../src/mvcc/index.ts";
+import { createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
 
 const KEYS = 600;
 const ALL = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1) };

@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { Slicer } from "../../../src/base/async/slicer.ts";
 import type { KeyString } from "../../../src/base/bytes/bytes.ts";
 import { NO_LEASE } from "../../../src/base/ids.ts";
+import { TreeIndex } from "../../../src/mvcc/key-index/tree-index.ts";
 import { RowList } from "../../../src/mvcc/rows/row-list.ts";
 import type { Rows } from "../../../src/mvcc/rows/rows.ts";
 import { restoreIndex, saveIndex } from "../../../src/mvcc/saved-index.ts";
-import { TreeIndex } from "../../../src/mvcc/key-index/tree-index.ts";
 
 const slicer = new Slicer({ nowMs: () => 0, yieldNow: () => Promise.resolve() });
 

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { CompareResult, CompareTarget, TxnRequest } from "../../../src/api/index.ts";
-import { createBatch } from "../../../src/storage/backend/index.ts";
 import { type KeyString, latin1Bytes } from "../../../src/base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { ExecutionFailedError, RowCorruptError } from "../../../src/mvcc/index.ts";
+import { createBatch } from "../../../src/storage/backend/index.ts";
 import { FakeBackend } from "../../support/fake-backend.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
 import {

@@ -2,11 +2,11 @@
 import { describe, expect, it } from "vitest";
 import { Writer } from "../../../src/api/wire/writer.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../src/base/bytes/bytes.ts";
-import type { EtcdEntry } from "../../../src/storage/etcd-compat/files/index.ts";
-import { encodeConfChange as encodeEtcdConfChange } from "../../../src/storage/etcd-compat/files/index.ts";
 import { type EtcdMessage, EtcdType, etcdMessage } from "../../../src/net/peer/etcd/raft-message.ts";
 import { Translator } from "../../../src/net/peer/etcd/translator.ts";
 import { type Entry, encodeConfChange, type Message } from "../../../src/raft/index.ts";
+import type { EtcdEntry } from "../../../src/storage/etcd-compat/files/index.ts";
+import { encodeConfChange as encodeEtcdConfChange } from "../../../src/storage/etcd-compat/files/index.ts";
 import { memberId } from "./support.ts";
 
 const ENDS = { from: memberId(1), to: memberId(2) };

@@ -3,13 +3,21 @@ import { cp, mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Backend, createBatch, isLinkKey, linkKey, MemoryBackend, openStoreDirectory, RowSpace } from "../../../src/storage/backend/index.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { systemDisk } from "../../../src/base/system/disk.ts";
 import type { SnapshotRequest } from "../../../src/raft/index.ts";
 import { finishSwap, IncomingStore, type ReceivedState, removeSpools, StateReceiver } from "../../../src/server/snapshots/index.ts";
+import {
+  type Backend,
+  createBatch,
+  isLinkKey,
+  linkKey,
+  MemoryBackend,
+  openStoreDirectory,
+  RowSpace,
+} from "../../../src/storage/backend/index.ts";
 import { amount, IS_FULL, someOf } from "../../support/amounts.ts";
 import { programOf } from "../../support/built.ts";
 import { estimatedSourceOf, sourceOf } from "../../support/copied-rows.ts";

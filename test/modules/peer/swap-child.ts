@@ -2,7 +2,7 @@
  * A process that installs a snapshot into `<directory>` and dies by SIGKILL before disk operation
  * number `<step>` of it (0: never). Prints nothing; exit code 0 when it came to the end.
  */
-import { openStoreDirectory } from "../../../src/storage/backend/index.ts";
+
 import type { Disk, DiskFile } from "../../../src/base/disk.ts";
 import type { ClusterId } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -10,6 +10,7 @@ import { systemClock } from "../../../src/base/system/clock.ts";
 import { systemDisk } from "../../../src/base/system/disk.ts";
 import type { SnapshotMetadata } from "../../../src/raft/index.ts";
 import { decideSwap, finishSwap, IncomingStore, StateReceiver } from "../../../src/server/snapshots/index.ts";
+import { openStoreDirectory } from "../../../src/storage/backend/index.ts";
 import { snapshotOf, swapHeader } from "./swap-fixture.ts";
 
 const [, , directory, stepText] = process.argv;

@@ -1,8 +1,8 @@
-import { type Backend, createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
 import { utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { ClusterId, MemberId } from "../../../src/base/ids.ts";
 import type { SnapshotSource } from "../../../src/net/peer/index.ts";
 import type { SnapshotHeader } from "../../../src/server/snapshots/index.ts";
+import { type Backend, createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
 import { sourceOf } from "../../support/copied-rows.ts";
 
 export const swapHeader: SnapshotHeader = {

@@ -8,10 +8,10 @@ import { describe, expect, it } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
 import { runProxy } from "../../../src/cli/proxy/tool.ts";
 import { Gateway, type GatewayTarget } from "../../../src/proxy/index.ts";
-import { perform } from "../cli/stage.ts";
 import { startDnsServer } from "../../support/dns-server.ts";
 import { ManualClock } from "../../support/manual-clock.ts";
 import { eventually } from "../../support/waiting.ts";
+import { perform } from "../cli/stage.ts";
 import { type LoggedLine, recordingLogger } from "../tls/support.ts";
 
 interface Member extends AsyncDisposable {

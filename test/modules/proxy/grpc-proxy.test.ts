@@ -7,8 +7,8 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import { startTestCluster, useTestEtcd } from "../../../src/testing/index.ts";
-import { failureOf } from "../client/support.ts";
 import { eventually } from "../../support/waiting.ts";
+import { failureOf } from "../client/support.ts";
 import { type LoggedLine, recordingLogger } from "../tls/support.ts";
 import { metricOf, proxyTo } from "./support.ts";
 

@@ -13,7 +13,6 @@ import { utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { type ClientTls, createClient, type EtcdClient } from "../../../src/client/index.ts";
 import { issueClientCertificate } from "../../../src/net/tls/secret/client.ts";
-import { failureOf } from "../client/support.ts";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { store, TestAuthority } from "../../support/certificates.ts";
 import { freePorts } from "../../support/free-ports.ts";
@@ -21,6 +20,7 @@ import { ORACLE_ETCD, ORACLE_MISSING } from "../../support/oracle-etcd.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { etcdKind, holdfastKind, type ServerKind, ServerProcess } from "../../support/server-process.ts";
 import { eventually } from "../../support/waiting.ts";
+import { failureOf } from "../client/support.ts";
 import { secureMember } from "../tls/support.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "holdfast-proxies-"));

@@ -3,7 +3,14 @@ import { InvariantError } from "../../../src/base/assert.ts";
 import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import { type MemberId, NO_MEMBER } from "../../../src/base/ids.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
-import { type ConfChange, EMPTY_CONF, encodeConfChange, type Message, READS_PENDING_MAX, type TraceEvent } from "../../../src/raft/index.ts";
+import {
+  type ConfChange,
+  EMPTY_CONF,
+  encodeConfChange,
+  type Message,
+  READS_PENDING_MAX,
+  type TraceEvent,
+} from "../../../src/raft/index.ts";
 import { amount } from "../../support/amounts.ts";
 import { verifying } from "../../support/verifying.ts";
 import { acknowledge, entry, type Hand, id, lead, makeHand, only, PROBES } from "./probes.ts";

@@ -6,12 +6,12 @@ import { mkdirSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
-import type { JoinConfig, Replica } from "../../../src/index.ts";
 import { Heartbeat } from "../../../src/add-ons/recovery/member/heartbeat.ts";
+import type { JoinConfig, Replica } from "../../../src/index.ts";
 import { RaftDriver } from "../../../src/server/consensus/raft-driver.ts";
+import { eventually } from "../../support/waiting.ts";
 import { archived } from "../continuous-backup/support.ts";
 import { Deployment, LONG } from "../embed/deployment.ts";
-import { eventually } from "../../support/waiting.ts";
 import { autoIn, crash, recordIn, setBucket } from "./support.ts";
 
 interface Cluster {

@@ -1,15 +1,15 @@
 /** `holdfastutl recover` beside replicas with real ports and disks. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { beforeAll, expect, it, onTestFinished, vi } from "vitest";
+import { Mailbox } from "../../../src/add-ons/recovery/command/mailbox.ts";
 import { systemDisk } from "../../../src/base/system/disk.ts";
 import { openSession } from "../../../src/client/concurrency/index.ts";
 import type { Replica } from "../../../src/index.ts";
-import { Mailbox } from "../../../src/add-ons/recovery/command/mailbox.ts";
+import { prepareBuild } from "../../support/built.ts";
+import { eventually } from "../../support/waiting.ts";
 import { S3_ENVIRONMENT, startS3Stub } from "../continuous-backup/s3-stub.ts";
 import { archived, backup } from "../continuous-backup/support.ts";
 import { Deployment, LONG, read } from "../embed/deployment.ts";
-import { prepareBuild } from "../../support/built.ts";
-import { eventually } from "../../support/waiting.ts";
 import { autoIn, crash, recover, untilRecovered, untilWaiting, wipe } from "./support.ts";
 
 // A member in a thread runs from the build.

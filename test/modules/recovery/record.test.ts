@@ -3,15 +3,15 @@ import { readdirSync, rmSync } from "node:fs";
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
-import { diagnose } from "../../../src/observability/doctor/diagnose.ts";
 import { startEtcd } from "../../../src/embed/start-etcd.ts";
 import type { JoinConfig, Replica } from "../../../src/index.ts";
+import { diagnose } from "../../../src/observability/doctor/diagnose.ts";
+import { eventually } from "../../support/waiting.ts";
 import { runCtl } from "../cli/ctl/support.ts";
 import { S3_ENVIRONMENT, startS3Stub } from "../continuous-backup/s3-stub.ts";
 import { archived } from "../continuous-backup/support.ts";
 import { Deployment, LONG, read } from "../embed/deployment.ts";
 import { H2Client } from "../transports/grpc/h2-client.ts";
-import { eventually } from "../../support/waiting.ts";
 import { autoIn, crash, recordIn, setBucket, untilRecovered, untilWaiting, wipe } from "./support.ts";
 
 const FAILOVER: JoinConfig = { failover: true, failoverLease: "5s", electionTimeout: 500, heartbeatInterval: 50 };

@@ -1,15 +1,15 @@
 /** Disasters for replicas that run in this process. */
 import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { pathToFileURL } from "node:url";
+import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
+import type { ClusterRecord } from "../../../src/add-ons/recovery/protocol/record.ts";
 import { runTool } from "../../../src/cli/cobra/command.ts";
 import { utlTool } from "../../../src/cli/utl/tool.ts";
-import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
 import type { JoinConfig, Replica } from "../../../src/index.ts";
-import type { ClusterRecord } from "../../../src/add-ons/recovery/protocol/record.ts";
+import { eventually } from "../../support/waiting.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
 import type { Outcome } from "../continuous-backup/support.ts";
 import type { Deployment } from "../embed/deployment.ts";
-import { eventually } from "../../support/waiting.ts";
 
 export function autoIn({ root }: Deployment): JoinConfig {
   return { backupUrl: pathToFileURL(`${root}/bucket`).href, backupRestore: "auto", backupFlushTimeout: 0 };

@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import * as api from "../../../src/api/index.ts";
-import { isLinkKey, MemoryBackend, slicesOf } from "../../../src/storage/backend/index.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
 import { State } from "../../../src/server/state/state.ts";
+import { isLinkKey, MemoryBackend, slicesOf } from "../../../src/storage/backend/index.ts";
 import { eventually } from "../../support/waiting.ts";
 
 let root: string;

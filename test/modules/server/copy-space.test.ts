@@ -4,16 +4,16 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test } from "vitest";
+import { backupHashKv } from "../../../src/add-ons/offline/backup-file.ts";
 import * as api from "../../../src/api/index.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import type { LogFields, Logger } from "../../../src/base/logger.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
-import { backupHashKv } from "../../../src/add-ons/offline/backup-file.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
-import { backupOf, sourceOf } from "../cli/utl/support.ts";
 import { get, hashOf, put, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { SmallFileSystem } from "../../support/small-file-system.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
+import { backupOf, sourceOf } from "../cli/utl/support.ts";
 
 /** Random, so that the store cannot compress it by more than a quarter. */
 const VALUE = randomBytes(750_000).toString("base64");

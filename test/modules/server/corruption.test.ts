@@ -6,10 +6,10 @@ import { afterEach, beforeAll, describe, expect, it } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import type { EtcdConfig } from "../../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
-import { failureOf } from "../client/support.ts";
 import { put, startCluster, type TestCluster, text } from "../../support/cluster.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
 import { eventually } from "../../support/waiting.ts";
+import { failureOf } from "../client/support.ts";
 
 let cluster: TestCluster | undefined;
 afterEach(async () => {

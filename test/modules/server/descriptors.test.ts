@@ -11,10 +11,10 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { KvService } from "../../../src/api/index.ts";
-import { H2Client } from "../transports/grpc/h2-client.ts";
 import { programOf } from "../../support/built.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { eventually } from "../../support/waiting.ts";
+import { H2Client } from "../transports/grpc/h2-client.ts";
 
 /**
  * A program with a member in it, which may have so many descriptors, and the first line that it

@@ -3,11 +3,15 @@ import * as api from "../../../src/api/index.ts";
 import { encodeMemberChange, type MemberChange } from "../../../src/api/member-change.ts";
 import { concatBytes, EMPTY_BYTES, hexText, utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import { decodeConfChange, type EtcdEntry, encodeConfChange as encodeEtcdConfChange } from "../../../src/storage/etcd-compat/files/index.ts";
-import { EntryUntranslatableError, fromEtcd, toEtcd } from "../../../src/storage/etcd-compat/raft/index.ts";
 import { whyFatalToEtcd } from "../../../src/net/peer/etcd/fatal-entries.ts";
 import { type ConfChange, type Entry, encodeConfChange } from "../../../src/raft/index.ts";
 import { decodeRaftRequest, encodeRaftRequest, raftRequest } from "../../../src/server/consensus/raft-request.ts";
+import {
+  decodeConfChange,
+  type EtcdEntry,
+  encodeConfChange as encodeEtcdConfChange,
+} from "../../../src/storage/etcd-compat/files/index.ts";
+import { EntryUntranslatableError, fromEtcd, toEtcd } from "../../../src/storage/etcd-compat/raft/index.ts";
 
 const AT = { term: 7, index: 12 } as const;
 const ID = 0xfedc_ba98_7654_3210n as MemberId;

@@ -6,7 +6,17 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
+import { ALL_ROWS } from "../../../src/add-ons/offline/salvage/rows.ts";
+import { salvageMember } from "../../../src/add-ons/offline/tools/salvage.ts";
 import * as api from "../../../src/api/index.ts";
+import { latin1Text } from "../../../src/base/bytes/bytes.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { systemClock } from "../../../src/base/system/clock.ts";
+import { isDamage } from "../../../src/server/failures/damage.ts";
+import { inThreadHasher } from "../../../src/server/index.ts";
+import { StateCopy } from "../../../src/server/snapshots/state-copy.ts";
+import { openState } from "../../../src/server/state/open-state.ts";
+import type { State } from "../../../src/server/state/state.ts";
 import {
   type Backend,
   type BackendRow,
@@ -16,16 +26,6 @@ import {
   openStoreDirectory,
   slicesOf,
 } from "../../../src/storage/backend/index.ts";
-import { latin1Text } from "../../../src/base/bytes/bytes.ts";
-import { silentLogger } from "../../../src/base/logger.ts";
-import { systemClock } from "../../../src/base/system/clock.ts";
-import { ALL_ROWS } from "../../../src/add-ons/offline/salvage/rows.ts";
-import { salvageMember } from "../../../src/add-ons/offline/tools/salvage.ts";
-import { isDamage } from "../../../src/server/failures/damage.ts";
-import { inThreadHasher } from "../../../src/server/index.ts";
-import { StateCopy } from "../../../src/server/snapshots/state-copy.ts";
-import { openState } from "../../../src/server/state/open-state.ts";
-import type { State } from "../../../src/server/state/state.ts";
 import { fill, type Span } from "../../chaos/sweep/files/responses.ts";
 import { STRIDE } from "../../support/amounts.ts";
 import { startCluster, text } from "../../support/cluster.ts";

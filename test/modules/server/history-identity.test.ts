@@ -4,13 +4,13 @@
 import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
+import { restoreSnapshot } from "../../../src/add-ons/offline/tools/store-tools.ts";
 import * as api from "../../../src/api/index.ts";
 import { type Logger, silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { systemDisk } from "../../../src/base/system/disk.ts";
 import type { EtcdConfig } from "../../../src/config/config.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
-import { restoreSnapshot } from "../../../src/add-ons/offline/tools/store-tools.ts";
 import { MemoryNetwork } from "../../../src/net/peer/index.ts";
 import { IdentityFile, readIdentity } from "../../../src/server/directory/identity-file.ts";
 import { get, put, startCluster, type TestCluster } from "../../support/cluster.ts";

@@ -10,8 +10,8 @@ import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient } from "../../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../../src/index.ts";
 import { framed } from "../../../src/transports/grpc/message-reader.ts";
-import { proxyTo } from "../proxy/support.ts";
 import { prepareBuild } from "../../support/built.ts";
+import { proxyTo } from "../proxy/support.ts";
 
 const KEYS = Array.from({ length: 10_000 }, (_, n) => `k/${String(n).padStart(5, "0")}`);
 const OPS = 125;

@@ -9,11 +9,11 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient } from "../../../src/client/index.ts";
 import { Proposals } from "../../../src/server/consensus/proposals.ts";
-import { recordingLogger } from "../peer/support.ts";
-import { testMember } from "../transports/grpc/member.ts";
 import { put, startCluster, text } from "../../support/cluster.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { eventually } from "../../support/waiting.ts";
+import { recordingLogger } from "../peer/support.ts";
+import { testMember } from "../transports/grpc/member.ts";
 
 async function scrape(url: string): Promise<ReadonlyMap<string, number>> {
   const text = await (await fetch(`${url}/metrics`)).text();

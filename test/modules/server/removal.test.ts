@@ -5,12 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import * as api from "../../../src/api/index.ts";
-import { type Backend, openStoreDirectory } from "../../../src/storage/backend/index.ts";
 import type { ClusterId, LeaseId } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { systemDisk } from "../../../src/base/system/disk.ts";
-import { BoltFile } from "../../../src/storage/etcd-compat/bolt/index.ts";
 import type { PeerTransport } from "../../../src/net/peer/index.ts";
 import { CompactionRunner } from "../../../src/server/background/compactor.ts";
 import type { ServerConfig, ServerDependencies } from "../../../src/server/config/config.ts";
@@ -19,6 +17,8 @@ import { ServerStorage } from "../../../src/server/consensus/raft-storage.ts";
 import { MemoryWal } from "../../../src/server/directory/memory-wal.ts";
 import { Snapshots } from "../../../src/server/snapshots/snapshots.ts";
 import { State } from "../../../src/server/state/state.ts";
+import { type Backend, openStoreDirectory } from "../../../src/storage/backend/index.ts";
+import { BoltFile } from "../../../src/storage/etcd-compat/bolt/index.ts";
 
 /** Several segments. */
 const KEYS = 5000;

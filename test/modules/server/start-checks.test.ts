@@ -6,10 +6,10 @@ import { afterEach, expect, test } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import type { EtcdConfig } from "../../../src/config/config.ts";
 import { hasMoved } from "../../../src/server/config/advertised-urls.ts";
-import { recordingLogger } from "../peer/support.ts";
 import { get, put, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { eventually } from "../../support/waiting.ts";
+import { recordingLogger } from "../peer/support.ts";
 
 let cluster: TestCluster;
 afterEach(() => cluster.close());

@@ -13,13 +13,13 @@ import { Etcd3 } from "etcd3";
 import { afterAll, describe, expect, it } from "vitest";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient } from "../../../src/client/index.ts";
-import { failureOf } from "../client/support.ts";
-import { Frame, H2Client } from "../transports/grpc/h2-client.ts";
 import { store, TestAuthority, type TestCertificate } from "../../support/certificates.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING } from "../../support/oracle-etcd.ts";
 import { etcdKind, ServerProcess } from "../../support/server-process.ts";
 import { eventually } from "../../support/waiting.ts";
+import { failureOf } from "../client/support.ts";
+import { Frame, H2Client } from "../transports/grpc/h2-client.ts";
 import { ask, say, secureMember } from "./support.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "holdfast-tls-"));

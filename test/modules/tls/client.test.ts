@@ -5,8 +5,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { CertificateError, type ClientTls, createClient, type EtcdClient, httpJson, type Transport } from "../../../src/client/index.ts";
-import { failureOf } from "../client/support.ts";
 import { TestAuthority } from "../../support/certificates.ts";
+import { failureOf } from "../client/support.ts";
 import { type SecureMember, secureMember } from "./support.ts";
 
 const authority = new TestAuthority();

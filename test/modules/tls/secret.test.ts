@@ -14,9 +14,9 @@ import { authoritiesIn, certificatesIn } from "../../../src/net/tls/authorities.
 import { issueClientCertificate } from "../../../src/net/tls/secret/client.ts";
 import { Issuer } from "../../../src/net/tls/secret/issuer.ts";
 import { verifyCertificates } from "../../../src/net/tls/verification.ts";
-import { Deployment, LONG, read } from "../embed/deployment.ts";
 import { prepareBuild, ROOT } from "../../support/built.ts";
 import { eventually } from "../../support/waiting.ts";
+import { Deployment, LONG, read } from "../embed/deployment.ts";
 
 const [OLD, NEW] = ["0123456789abcdef".repeat(4), "fedcba9876543210".repeat(4)];
 const ANY_PORT = "http://127.0.0.1:0";

@@ -10,9 +10,9 @@ import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient, httpJson } from "../../../src/client/index.ts";
 import { type EtcdConfig, startEtcd } from "../../../src/index.ts";
-import { failureOf } from "../client/support.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ExtendedUsage, makeAuthority, makeOdd, type OddCertificate, type OddParts, Usage } from "../../support/odd-certificates.ts";
+import { failureOf } from "../client/support.ts";
 import { ask, recordingLogger, secureMember } from "./support.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "holdfast-trust-"));

@@ -4,12 +4,12 @@
  */
 import { describe, expect, it } from "vitest";
 import { DeleteRangeRequest, KeyValue, PutRequest, RequestOp, TxnRequest } from "../../../src/api/index.ts";
-import { createBatch, MemoryBackend, MemoryStorage } from "../../../src/storage/backend/index.ts";
 import { type KeyString, keyStringOf, utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import { NO_LEASE } from "../../../src/base/ids.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
 import { type MvccEvent, MvccStore } from "../../../src/mvcc/index.ts";
+import { createBatch, MemoryBackend, MemoryStorage } from "../../../src/storage/backend/index.ts";
 import { WatchHub } from "../../../src/watch/index.ts";
 import { seeds } from "../../support/amounts.ts";
 import { checkWatchStream, WatchModel } from "../../support/watch-checker.ts";

@@ -1,10 +1,10 @@
 /** Revisions that are too large to hold, from the real store to the streams. */
 import { describe, expect, it } from "vitest";
 import { bytesAfter, DeleteRangeRequest, PutRequest, WatchResponse } from "../../../src/api/index.ts";
-import { createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
 import { utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import { NO_LEASE, type Revision } from "../../../src/base/ids.ts";
 import { MvccStore } from "../../../src/mvcc/index.ts";
+import { createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
 import type { WatchSource, WatchStreamOptions } from "../../../src/watch/hub.contract.ts";
 import { WatchHub } from "../../../src/watch/index.ts";
 import { eventually } from "../../support/waiting.ts";

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 
 /** Sources that tests use as tools: codecs, clocks, certificates, a network in memory. */
-const TOOLS = /^src\/(api\/|base\/|client\/|grpc\/|testing\/|(embed\/)?tls\/|peer\/index|.*\/hpack)/;
+const TOOLS = /^src\/(api\/|base\/|client\/|grpc(-client)?\/|testing\/|(embed\/)?tls\/|peer\/index|.*\/hpack)/;
 
 /** Tests of the repository, its test tools and its packaging, and of the inside of a member. */
 const OTHER_SUBJECTS = /^test\/(bench|chaos|console|diff|foreign|helm|mutants|package|peer|released?|server|tidy|(\w+\/)?takeover)\b/;
@@ -13,6 +13,9 @@ const FILE_TOOLS = /^src\/((backend|backup|offline|mvcc|(etcd-compat\/)?bolt)\/i
 
 /** Today's tests replay the same recordings of etcd, and the same input. */
 const REPLAYS = /\/(ctl\/compare|utl\/tool|conformance|etcd-answers|real-input)\.test/;
+
+/** The path as in the releases up to 0.5.0, which had no groups of folders. */
+const ungrouped = (file: string): string => file.replace(/^(src|test)\/(add-ons|net|storage|modules|suites)\//, "$1/");
 
 const RELATIVE_IMPORT = /^(?:import|export) (?!type )[^;]*? from "(\.[^"]+)"/gm;
 const USES_BUILD = /\bdist\/|"scripts\/|"examples\b/;
@@ -25,7 +28,7 @@ export function publicTests(checkout: string, entries: readonly string[]): strin
     for (const file of files) {
       if (entries.includes(file)) reachesBuild = true;
       else if (file.startsWith("src/")) {
-        if (!TOOLS.test(file) && !FILE_TOOLS.test(file)) return false;
+        if (!TOOLS.test(ungrouped(file)) && !FILE_TOOLS.test(ungrouped(file))) return false;
       } else if (existsSync(join(checkout, file))) {
         const text = readFileSync(join(checkout, file), "utf8");
         reachesBuild ||= USES_BUILD.test(text);
@@ -36,6 +39,6 @@ export function publicTests(checkout: string, entries: readonly string[]): strin
   };
   return readdirSync(join(checkout, "test"), { recursive: true, encoding: "utf8" })
     .map((file) => `test/${file}`)
-    .filter((file) => file.endsWith(".test.ts") && !OTHER_SUBJECTS.test(file) && !REPLAYS.test(file) && isPublic(file))
+    .filter((file) => file.endsWith(".test.ts") && !OTHER_SUBJECTS.test(ungrouped(file)) && !REPLAYS.test(file) && isPublic(file))
     .sort();
 }

@@ -5,8 +5,8 @@
  *     node --import tsx test/released/make/main.ts surface ../released
  *     HOLDFAST_ORACLE_ETCD=/path/to/etcd node --import tsx test/released/make/main.ts data ../released
  *
- * Only the newest release can be recorded, because these programs use its internal modules. For an
- * older one, use the programs of the commit that added its records. Add a sample for each stored
+ * These programs use internal modules, so record a release before those change. For an older one,
+ * use the programs of the commit that added its records. Add a sample for each stored
  * format that the release introduces.
  */
 import { execFileSync } from "node:child_process";

@@ -33,7 +33,7 @@ export class Released {
     return new Released(
       checkout,
       await module<typeof Embed>("src/embed/start-etcd.ts"),
-      await module<typeof Peer>("src/peer/index.ts"),
+      await module<typeof Peer>("src/net/peer/index.ts"),
       await module<typeof Disk>("src/base/system/disk.ts"),
       await module<typeof Joining>("src/embed/start-in-cluster.ts"),
     );

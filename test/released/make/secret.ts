@@ -13,7 +13,7 @@ export async function makeSecuredMember(released: Released, directory: string): 
   released.run("etcdutl", "secret", "issue", "root", "--cluster-secret-file", clusterSecretFile, "--output-dir", join(directory, "root"));
 
   // A member keeps its certificate in memory, but presents it to the next release in an upgrade.
-  const { Issuer } = await released.source<typeof Issuing>("tls/secret/issuer");
+  const { Issuer } = await released.source<typeof Issuing>("net/tls/secret/issuer");
   const peer = new Issuer([readFileSync(clusterSecretFile, "utf8").trim()], "peer").issue({ hosts: [], uses: ["client", "server"] });
   for (const [name, text] of Object.entries({ "ca.crt": peer.ca, "tls.crt": peer.cert, "tls.key": peer.key })) {
     writeFileSync(join(directory, "peer", name), text);

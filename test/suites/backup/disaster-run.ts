@@ -9,13 +9,13 @@ import { parseArgs } from "node:util";
 import * as api from "../../../src/api/index.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient, op } from "../../../src/client/index.ts";
+import { S3_ENVIRONMENT } from "../../modules/continuous-backup/s3-stub.ts";
+import { startSeaweedfs } from "../../modules/continuous-backup/seaweedfs.ts";
+import { backup, digestOf, type KeyState, rangesOf, Site, toRevision } from "../../modules/continuous-backup/support.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { type Member, ProcessCluster } from "../../support/process-cluster.ts";
 import { holdfastKind } from "../../support/server-process.ts";
 import { sleep } from "../../support/waiting.ts";
-import { S3_ENVIRONMENT } from "../../modules/continuous-backup/s3-stub.ts";
-import { startSeaweedfs } from "../../modules/continuous-backup/seaweedfs.ts";
-import { backup, digestOf, type KeyState, rangesOf, Site, toRevision } from "../../modules/continuous-backup/support.ts";
 
 const { values } = parseArgs({
   options: {

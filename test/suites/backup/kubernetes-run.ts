@@ -9,11 +9,11 @@ import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs, promisify } from "node:util";
+import { Site } from "../../modules/continuous-backup/support.ts";
 import { prepareBuild, ROOT, SERVER } from "../../support/built.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { holdfastKind, ServerProcess } from "../../support/server-process.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
-import { Site } from "../../modules/continuous-backup/support.ts";
 
 const { values } = parseArgs({ options: { kubernetes: { type: "string" } } });
 assert(values.kubernetes !== undefined, "--kubernetes must name a directory with kubectl, kube-apiserver and kube-controller-manager");

@@ -12,9 +12,9 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { type Answer, answersOf, ourTool, programTool, type ToolRun } from "../../modules/cli/ctl/answers.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { etcdKind, holdfastKind, type ServerKind } from "../../support/server-process.ts";
-import { type Answer, answersOf, ourTool, programTool, type ToolRun } from "../../modules/cli/ctl/answers.ts";
 
 const { values: options } = parseArgs({
   options: {

@@ -3,12 +3,12 @@
  * that it must find.
  */
 import { parseArgs } from "node:util";
-import { JOINING_SCENARIOS } from "./replicas/scenarios.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
 import type { Exploration } from "./raft/explore.ts";
 import { loadExplorer } from "./raft/load.ts";
 import type { Scenario } from "./raft/scenario.ts";
 import { SCENARIOS } from "./raft/scenarios.ts";
+import { JOINING_SCENARIOS } from "./replicas/scenarios.ts";
 
 type Named = Pick<Scenario, "name" | "finds">;
 type JoiningExplorer = typeof import("./replicas/explore.ts");

@@ -7,9 +7,9 @@ import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import type { Machines } from "../examples/machines.ts";
 import { ServerProcess } from "../../support/server-process.ts";
 import { sleep } from "../../support/waiting.ts";
+import type { Machines } from "../examples/machines.ts";
 import { type Enter, type Pod, type Probe, prepareContainer, type Runtime } from "./container.ts";
 import { PATIENCE_MS } from "./control-plane.ts";
 

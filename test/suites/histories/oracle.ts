@@ -6,10 +6,10 @@
 import { deepStrictEqual } from "node:assert";
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { silentLogger } from "../../../src/base/logger.ts";
-import type { Random } from "../../../src/base/random.ts";
 import { dryRunTakeover } from "../../../src/add-ons/offline/tools/dry-run.ts";
 import { migrateMember } from "../../../src/add-ons/offline/tools/migrate.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import type { Random } from "../../../src/base/random.ts";
 import { contentsOf } from "../../support/etcd-contents.ts";
 import type { ServerKind } from "../../support/server-process.ts";
 import type { AgedCluster, Member } from "./cluster.ts";

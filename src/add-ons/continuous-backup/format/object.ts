@@ -4,10 +4,10 @@
  */
 
 import { createHash } from "node:crypto";
-import type { BlockCodec } from "../../../storage/backend/segments/codec.ts";
 import { readUint32, writeUint32 } from "../../../base/bytes/big-endian.ts";
 import { concatBytes, crc32, EMPTY_BYTES, equalBytes, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
 import type { Fingerprint } from "../../../server/history-identity/history-identity.ts";
+import type { BlockCodec } from "../../../storage/backend/segments/codec.ts";
 import type { Bucket } from "../bucket/bucket.ts";
 import { ArchiveError, BucketError, DamagedObjectError, messageOf } from "../errors.ts";
 import { ChunkReader } from "./chunk-reader.ts";

@@ -2,12 +2,13 @@
  * The records in an object's blocks (docs/internals/formats.md, "Continuous backup"). Their keys
  * and values are rows of the store.
  */
-import { isLinkKey, RowSpace } from "../../../storage/backend/index.ts";
+
 import { readUint32, readUint64, writeUint32, writeUint64 } from "../../../base/bytes/big-endian.ts";
 import { allocateBytes, EMPTY_BYTES, equalBytes } from "../../../base/bytes/bytes.ts";
 import type { LogIndex, Revision } from "../../../base/ids.ts";
 import { bumpMark, compactionMarks } from "../../../mvcc/index.ts";
 import { CLUSTER_VERSION_KEY } from "../../../server/state/meta-rows.ts";
+import { isLinkKey, RowSpace } from "../../../storage/backend/index.ts";
 
 export const RecordKind = {
   /** The following records, up to the next mark, took effect atomically. */

@@ -8,8 +8,8 @@
 import { pause } from "../../../base/async/waiting.ts";
 import type { Clock } from "../../../base/clock.ts";
 import type { BackupConfig } from "../../../config/backup-settings.ts";
-import { writeFounder } from "../../offline/index.ts";
 import type { FoundingSite } from "../../../server/member/add-ons.contract.ts";
+import { writeFounder } from "../../offline/index.ts";
 import { ArchiveError } from "../errors.ts";
 import { currentTimelines, endsUnfinished, readSummaries, replaces, type Summary, timelinesText } from "../format/lineage.ts";
 import { clusterDigest, type Point } from "../format/names.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import type { BackendRow } from "../../../storage/backend/index.ts";
 import { rowKey, tombstoneKey } from "../../../mvcc/rows/revision.ts";
+import type { BackendRow } from "../../../storage/backend/index.ts";
 import { Garbage } from "./garbage.ts";
 
 /** Revisions from 2 on: a letter is a put of that key, and a capital its deletion. */

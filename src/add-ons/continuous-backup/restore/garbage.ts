@@ -5,12 +5,13 @@
  * Invariant: each key loses all of its compacted rows or none. Memory is bounded by leaving the
  * keys beyond a limit alone. The restored cluster removes their rows when it starts.
  */
-import type { BackendRow } from "../../../storage/backend/index.ts";
+
 import type { KeyString } from "../../../base/bytes/bytes.ts";
 import type { Revision } from "../../../base/ids.ts";
 import { staysAtCompaction } from "../../../mvcc/key-index/key-index.ts";
 import { isTombstoneKey, mainOf } from "../../../mvcc/rows/revision.ts";
 import { keyIn } from "../../../mvcc/rows/row.ts";
+import type { BackendRow } from "../../../storage/backend/index.ts";
 
 const MEMORY_BYTES_MAX = 192 * 2 ** 20;
 /** The memory for one key, without the key's own bytes. */

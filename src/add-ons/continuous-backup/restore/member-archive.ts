@@ -1,8 +1,8 @@
 /** Opens the archive for one attempt of a member to restore it. */
 import { dirname } from "node:path";
-import { threadedCodec } from "../../../storage/backend/segments/codec.ts";
 import type { BackupConfig } from "../../../config/backup-settings.ts";
 import type { FoundingSite } from "../../../server/member/add-ons.contract.ts";
+import { threadedCodec } from "../../../storage/backend/segments/codec.ts";
 import { openBucket } from "../bucket/open-bucket.ts";
 import { patientBucket } from "../bucket/patient-bucket.ts";
 import { TimedBucket } from "../bucket/timed-bucket.ts";

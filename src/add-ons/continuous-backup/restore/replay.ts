@@ -5,11 +5,12 @@
  * its checksum, each is the child of the one before, and the revisions have no hole. After a
  * damaged object, everything that was read is discarded.
  */
-import { RowSpace } from "../../../storage/backend/index.ts";
+
 import { copyBytes, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
 import { hashOfText, LargeMap } from "../../../base/collections/large-map.ts";
 import type { Revision } from "../../../base/ids.ts";
 import { mainOf } from "../../../mvcc/rows/revision.ts";
+import { RowSpace } from "../../../storage/backend/index.ts";
 import { ArchiveError, DamagedObjectError } from "../errors.ts";
 import type { Summary } from "../format/lineage.ts";
 import { type ArchiveObject, parsePath } from "../format/names.ts";

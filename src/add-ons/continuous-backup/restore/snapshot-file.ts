@@ -1,6 +1,5 @@
 /** Writes a restored state as a snapshot file in etcd's format. */
 import { createHash } from "node:crypto";
-import { type BackendRow, RowSpace } from "../../../storage/backend/index.ts";
 import { bytesOfKey, compareBytes, EMPTY_BYTES, keyStringOf } from "../../../base/bytes/bytes.ts";
 import type { DiskFile } from "../../../base/disk.ts";
 import type { Revision } from "../../../base/ids.ts";
@@ -8,6 +7,7 @@ import { bumpMark, compactionMarks } from "../../../mvcc/index.ts";
 import { blobsOf } from "../../../server/snapshots/backup.ts";
 import { beginContents, type CopiedState } from "../../../server/snapshots/backup-contents.ts";
 import { EMPTY_CONF_STATE } from "../../../server/state/state.ts";
+import { type BackendRow, RowSpace } from "../../../storage/backend/index.ts";
 import { Garbage } from "./garbage.ts";
 import type { Replayed } from "./replay.ts";
 import { FileAppender, type Spool } from "./spool.ts";

@@ -1,9 +1,9 @@
 /** Keeps the revisions of a restore in a temporary file, because they are read several times. */
 
-import type { BackendRow } from "../../../storage/backend/index.ts";
 import { assert } from "../../../base/assert.ts";
 import { plainBytes } from "../../../base/bytes/bytes.ts";
 import type { Disk, DiskFile } from "../../../base/disk.ts";
+import type { BackendRow } from "../../../storage/backend/index.ts";
 import type { BackupInput } from "../../offline/index.ts";
 import { RecordReader } from "../format/records.ts";
 import { isRevision, type RevisionSink } from "./replay.ts";

@@ -1,8 +1,8 @@
 /** Opens an archive for the commands. */
 
-import { threadedCodec } from "../../../storage/backend/segments/codec.ts";
 import { systemClock } from "../../../base/system/clock.ts";
 import { type BucketAddress, parseBucketUrl } from "../../../config/backup-settings.ts";
+import { threadedCodec } from "../../../storage/backend/segments/codec.ts";
 import { openBucket } from "../bucket/open-bucket.ts";
 import { patientBucket } from "../bucket/patient-bucket.ts";
 import { TimedBucket } from "../bucket/timed-bucket.ts";

@@ -1,11 +1,12 @@
 /** The blocks of the objects that are read from the store: snapshots and bridges. */
-import { RowSpace } from "../../../storage/backend/index.ts";
+
 import { assert } from "../../../base/assert.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../../../base/ids.ts";
 import { decodeLeaseRow, encodeLeaseRow, leaseRowKey } from "../../../lease/index.ts";
 import { EtcdRows, REVISION_ROWS } from "../../../mvcc/index.ts";
 import { rowKeyFrom } from "../../../mvcc/rows/revision.ts";
 import type { StateCopy } from "../../../server/snapshots/state-copy.ts";
+import { RowSpace } from "../../../storage/backend/index.ts";
 import { BlockWriter, isArchived, type Mark, RecordKind } from "../format/records.ts";
 
 type Defer = (fn: () => void) => void;

@@ -6,9 +6,10 @@
  * gets an entry only when the entry is applied, so it holds only committed changes. Beyond its
  * limit it drops its oldest entries, and never slows the member.
  */
-import { type BackendBatch, type BackendOperation, isWrittenOnce } from "../../../storage/backend/index.ts";
+
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import type { LogIndex } from "../../../base/ids.ts";
+import { type BackendBatch, type BackendOperation, isWrittenOnce } from "../../../storage/backend/index.ts";
 import { Block, BlockWriter, isArchived, MARK_BYTES, type Mark, RECORD_HEADER_BYTES, RecordKind, RecordReader } from "../format/records.ts";
 
 /**

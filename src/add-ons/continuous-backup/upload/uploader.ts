@@ -6,13 +6,13 @@
  * awaited by a write, and it is safe for several members to upload at the same time.
  */
 
-import type { BackendBatch } from "../../../storage/backend/index.ts";
 import { InvariantError } from "../../../base/assert.ts";
 import { pauseUnlessAborted, settlesWithin, unlessAborted } from "../../../base/async/waiting.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { type LogIndex, NO_MEMBER, type Revision, type Term } from "../../../base/ids.ts";
 import { damageIn } from "../../../server/failures/damage.ts";
 import type { BackupStatus, ContinuousBackup } from "../../../server/member/add-ons.contract.ts";
+import type { BackendBatch } from "../../../storage/backend/index.ts";
 import { type ArchiveObject, newestOf, timelineOf } from "../format/names.ts";
 import { Audit } from "./audit.ts";
 import type { UploadContext, UploaderParts } from "./context.ts";

@@ -151,7 +151,8 @@ async function runsAtOwnUrl(request: JoinRequest, options: FetchOptions): Promis
 }
 
 async function tlsOf({ tls: files, port }: MemberApiAccess): Promise<ClientTls> {
-  if (port?.secrets !== undefined) return (await import("../../../net/tls/secret/client.ts")).withCertificates({ secrets: port.secrets }, "root");
+  if (port?.secrets !== undefined)
+    return (await import("../../../net/tls/secret/client.ts")).withCertificates({ secrets: port.secrets }, "root");
   return { ca: readPem(files.ca), cert: readPem(files.cert), key: readPem(files.key), rejectUnauthorized: port?.selfSigned !== true };
 }
 

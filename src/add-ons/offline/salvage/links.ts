@@ -1,9 +1,10 @@
 /** Derives facts about the log from the links between a store's batches. */
-import { type Backend, isLinkKey, slicesOf } from "../../../storage/backend/index.ts";
+
 import { readUint64 } from "../../../base/bytes/big-endian.ts";
 import type { LogIndex, Revision, Term } from "../../../base/ids.ts";
 import { REVISION_ROWS } from "../../../mvcc/index.ts";
 import { type BackendPosition, type Digests, digestsIn, readLink } from "../../../server/state/backend-writer.ts";
+import { type Backend, isLinkKey, slicesOf } from "../../../storage/backend/index.ts";
 import type { LogPosition } from "./history.ts";
 import { ALL_ROWS } from "./rows.ts";
 

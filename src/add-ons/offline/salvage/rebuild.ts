@@ -2,7 +2,7 @@
  * Builds a new store from a damaged one. Rows with valid checksums are copied, and missing rows are
  * looked up in another state of the same member.
  */
-import { type Backend, createBatch, isLinkKey, RowSpace, slicesOf } from "../../../storage/backend/index.ts";
+
 import { readUint32, readUint64 } from "../../../base/bytes/big-endian.ts";
 import { equalBytes } from "../../../base/bytes/bytes.ts";
 import { hashOfId, hashOfText, LargeMap } from "../../../base/collections/large-map.ts";
@@ -13,6 +13,7 @@ import { compactionMarks, EtcdRows, REVISION_ROWS, RowList } from "../../../mvcc
 import { type Digests, putFirstLink } from "../../../server/state/backend-writer.ts";
 import { openRow } from "../../../server/state/checked-row.ts";
 import { readSmallRows } from "../../../server/state/small-rows.ts";
+import { type Backend, createBatch, isLinkKey, RowSpace, slicesOf } from "../../../storage/backend/index.ts";
 import type { StorePosition } from "./links.ts";
 import { ALL_ROWS, RowWriter } from "./rows.ts";
 

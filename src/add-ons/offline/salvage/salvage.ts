@@ -3,7 +3,7 @@
  * log entries that follow it without a gap. Entries after a gap were applied to a state that is now
  * unknown, so they are listed in a separate file. The member's directories are not changed.
  */
-import type { Backend } from "../../../storage/backend/index.ts";
+
 import type { Disk } from "../../../base/disk.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
@@ -11,6 +11,7 @@ import type { Logger } from "../../../base/logger.ts";
 import { logBeforeRestoreText } from "../../../server/directory/mixed-data.ts";
 import { openState } from "../../../server/state/open-state.ts";
 import type { State } from "../../../server/state/state.ts";
+import type { Backend } from "../../../storage/backend/index.ts";
 import { loadEntries, type PlacedEntry } from "../../../storage/wal/index.ts";
 import { rejectWith } from "../data-directory.ts";
 import { committedOf, entriesAfter } from "./history.ts";

@@ -4,7 +4,6 @@
  */
 
 import { ProtoDecodeError } from "../../../api/index.ts";
-import { type Backend, createBatch, isReadFault } from "../../../storage/backend/index.ts";
 import { InvariantError } from "../../../base/assert.ts";
 import type { Clock } from "../../../base/clock.ts";
 import type { Disk } from "../../../base/disk.ts";
@@ -15,6 +14,7 @@ import { type SnapshotHeader, SnapshotReader } from "../../../server/snapshots/f
 import { putFirstLink } from "../../../server/state/backend-writer.ts";
 import { openState } from "../../../server/state/open-state.ts";
 import type { State } from "../../../server/state/state.ts";
+import { type Backend, createBatch, isReadFault } from "../../../storage/backend/index.ts";
 
 /** Scratch stores. Changes to them never affect the member's directory. */
 export interface Scratch {

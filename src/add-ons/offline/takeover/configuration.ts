@@ -16,15 +16,15 @@
  */
 import { decodeMemberChange, type MemberChange, type MemberRecord } from "../../../api/member-change.ts";
 import { compareMinor } from "../../../api/versions.ts";
-import { createBatch } from "../../../storage/backend/index.ts";
 import { compareIds, hexId, type MemberId } from "../../../base/ids.ts";
-import type { EtcdLog, EtcdSnapshot } from "../../../storage/etcd-compat/files/index.ts";
-import { fromEtcd } from "../../../storage/etcd-compat/raft/index.ts";
 import { ConfChangeDecodeError, type ConfState, decodeConfChange, type Entry } from "../../../raft/index.ts";
 import { withMembers } from "../../../server/snapshots/etcd-metadata.ts";
 import type { ClusterMetadata } from "../../../server/snapshots/new-store.ts";
 import { Membership } from "../../../server/state/membership.ts";
 import { EMPTY_CONF_STATE } from "../../../server/state/state.ts";
+import { createBatch } from "../../../storage/backend/index.ts";
+import type { EtcdLog, EtcdSnapshot } from "../../../storage/etcd-compat/files/index.ts";
+import { fromEtcd } from "../../../storage/etcd-compat/raft/index.ts";
 import { TakeoverRefusedError } from "./rejection.ts";
 
 export interface ConfigurationSources {

@@ -4,10 +4,10 @@
  * member has never voted or stored anything, so holdfast starts as a new member, like etcd.
  */
 import type { Disk } from "../../../base/disk.ts";
+import { readClusterMetadata } from "../../../server/snapshots/etcd-metadata.ts";
 import { BoltCorruptError } from "../../../storage/etcd-compat/bolt/format.ts";
 import { BoltFile, sourceOf } from "../../../storage/etcd-compat/bolt/index.ts";
 import { segmentsIn } from "../../../storage/etcd-compat/files/index.ts";
-import { readClusterMetadata } from "../../../server/snapshots/etcd-metadata.ts";
 import type { TakeoverPaths } from "./paths.ts";
 
 /** True if the database has no records, and no WAL or snapshot exists. @throws the disk's error */

@@ -6,13 +6,20 @@ import { compareMinor, STORAGE_VERSION } from "../../../api/versions.ts";
 import type { Disk } from "../../../base/disk.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import type { MemberId } from "../../../base/ids.ts";
-import type { BoltBuckets } from "../../../storage/etcd-compat/bolt/reader.ts";
-import { type EtcdEntry, type EtcdLog, isV2Write, readEtcdLog, readSnapshotFile, segmentsIn } from "../../../storage/etcd-compat/files/index.ts";
-import { EntryUntranslatableError, fromEtcd } from "../../../storage/etcd-compat/raft/index.ts";
 import type { Entry, HardState } from "../../../raft/index.ts";
 import { decodeRaftRequest } from "../../../server/consensus/raft-request.ts";
 import { readClusterMetadata } from "../../../server/snapshots/etcd-metadata.ts";
 import type { ClusterMetadata } from "../../../server/snapshots/new-store.ts";
+import type { BoltBuckets } from "../../../storage/etcd-compat/bolt/reader.ts";
+import {
+  type EtcdEntry,
+  type EtcdLog,
+  isV2Write,
+  readEtcdLog,
+  readSnapshotFile,
+  segmentsIn,
+} from "../../../storage/etcd-compat/files/index.ts";
+import { EntryUntranslatableError, fromEtcd } from "../../../storage/etcd-compat/raft/index.ts";
 import { configured, memberChangeOf } from "./configuration.ts";
 import { configuredDespite, describeGap } from "./log-behind.ts";
 import type { TakeoverPaths } from "./paths.ts";

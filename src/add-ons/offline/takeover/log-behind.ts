@@ -9,8 +9,9 @@
  * a leader that lacks committed writes. Invariant: the takeover continues only if a crash of a
  * follower explains everything in the directory. etcd checks nothing here.
  */
-import type { EtcdLog, EtcdSnapshot } from "../../../storage/etcd-compat/files/index.ts";
+
 import type { ClusterMetadata } from "../../../server/snapshots/new-store.ts";
+import type { EtcdLog, EtcdSnapshot } from "../../../storage/etcd-compat/files/index.ts";
 import { type ConfigurationSources, configured } from "./configuration.ts";
 import { TakeoverRefusedError } from "./rejection.ts";
 

@@ -3,10 +3,10 @@
  */
 import type { Disk, DiskFile } from "../../../base/disk.ts";
 import { EtcdError } from "../../../base/errors.ts";
-import { type BoltBuckets, type BoltSource, sourceOf } from "../../../storage/etcd-compat/bolt/index.ts";
 import { shortageIn } from "../../../server/failures/storage-failure.ts";
 import { type DatabaseContents, type ReadingOptions, type RowTotals, readContents } from "../../../server/snapshots/database-contents.ts";
 import { readClusterMetadata } from "../../../server/snapshots/etcd-metadata.ts";
+import { type BoltBuckets, type BoltSource, sourceOf } from "../../../storage/etcd-compat/bolt/index.ts";
 import { type EtcdMember, readEtcdMember } from "./etcd-member.ts";
 import { hasOwnLogDirectory, type TakeoverPaths } from "./paths.ts";
 import type { OnProgress } from "./progress.ts";

@@ -3,17 +3,18 @@
  * leases, users, roles, alarms, the member and cluster IDs, the term and vote, and unapplied log
  * entries. etcd's files are only read until everything is written (exchange.ts).
  */
-import type { Backend } from "../../../storage/backend/index.ts";
+
 import { equalBytes, hexText } from "../../../base/bytes/bytes.ts";
 import type { Disk } from "../../../base/disk.ts";
 import { makeDurableDirectories } from "../../../base/durable-directory.ts";
 import { hexId } from "../../../base/ids.ts";
-import { BoltFile, type BoltSource } from "../../../storage/etcd-compat/bolt/index.ts";
-import { findEtcdFiles, lastSegmentIn } from "../../../storage/etcd-compat/files/index.ts";
 import type { ServerConfig, ServerDependencies } from "../../../server/config/config.ts";
 import { readBack } from "../../../server/snapshots/check-new-store.ts";
 import { readSmallBuckets, type SmallBuckets } from "../../../server/snapshots/database-contents.ts";
 import { writeStore } from "../../../server/snapshots/new-store.ts";
+import type { Backend } from "../../../storage/backend/index.ts";
+import { BoltFile, type BoltSource } from "../../../storage/etcd-compat/bolt/index.ts";
+import { findEtcdFiles, lastSegmentIn } from "../../../storage/etcd-compat/files/index.ts";
 import { Wal } from "../../../storage/wal/index.ts";
 import { hasEmptyDatabase } from "./empty-database.ts";
 import { type EtcdMember, rejectIncomplete } from "./etcd-member.ts";

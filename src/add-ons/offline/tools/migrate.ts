@@ -3,11 +3,11 @@
  */
 
 import { stat } from "node:fs/promises";
-import { lockForReading, openCopy, systemFileLocks } from "../../../storage/backend/index.ts";
 import type { Logger } from "../../../base/logger.ts";
 import { systemClock } from "../../../base/system/clock.ts";
 import { readOnlyDisk, systemDisk } from "../../../base/system/disk.ts";
 import { absolutePath } from "../../../base/system/paths.ts";
+import { lockForReading, openCopy, systemFileLocks } from "../../../storage/backend/index.ts";
 import { MIGRATION_TARGETS, type Migrated, type MigrationTarget, migrateToEtcd, StoreUnusableError } from "../index.ts";
 import { type Patience, storeOf, withLock } from "./store-tools.ts";
 

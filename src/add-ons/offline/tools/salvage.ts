@@ -6,12 +6,19 @@
 import type { Stats } from "node:fs";
 import { mkdtemp, readdir, realpath, rm, stat } from "node:fs/promises";
 import { dirname, join, sep } from "node:path";
-import { type DirectoryLock, lockForReading, openCopy, openScratchStore, recoverCopy, systemFileLocks } from "../../../storage/backend/index.ts";
 import type { Logger } from "../../../base/logger.ts";
 import { systemClock } from "../../../base/system/clock.ts";
 import { readOnlyDisk, systemDisk } from "../../../base/system/disk.ts";
 import { absolutePath } from "../../../base/system/paths.ts";
 import { shellWord } from "../../../base/text/shell-word.ts";
+import {
+  type DirectoryLock,
+  lockForReading,
+  openCopy,
+  openScratchStore,
+  recoverCopy,
+  systemFileLocks,
+} from "../../../storage/backend/index.ts";
 import { type SalvageReport, StoreUnusableError, salvage } from "../index.ts";
 import { type Patience, withLock } from "./store-tools.ts";
 

@@ -5,6 +5,15 @@
  */
 
 import { type FileHandle, open, realpath, stat } from "node:fs/promises";
+import { EtcdError, GrpcCode } from "../../../base/errors.ts";
+import { type Logger, silentLogger } from "../../../base/logger.ts";
+import { systemClock } from "../../../base/system/clock.ts";
+import { readNow, systemDisk } from "../../../base/system/disk.ts";
+import { absolutePath } from "../../../base/system/paths.ts";
+import { parseInitialCluster } from "../../../config/addresses.ts";
+import { parseUrls } from "../../../config/urls.ts";
+import { readIdentity } from "../../../server/directory/identity-file.ts";
+import { DataDirectoryLockedError } from "../../../server/index.ts";
 import {
   type DirectoryLock,
   downgradeStoreDirectory,
@@ -14,16 +23,7 @@ import {
   systemFileLocks,
 } from "../../../storage/backend/index.ts";
 import { whenUnlocked } from "../../../storage/backend/lock-wait.ts";
-import { EtcdError, GrpcCode } from "../../../base/errors.ts";
-import { type Logger, silentLogger } from "../../../base/logger.ts";
-import { systemClock } from "../../../base/system/clock.ts";
-import { readNow, systemDisk } from "../../../base/system/disk.ts";
-import { absolutePath } from "../../../base/system/paths.ts";
-import { parseInitialCluster } from "../../../config/addresses.ts";
-import { parseUrls } from "../../../config/urls.ts";
 import type { BoltSource } from "../../../storage/etcd-compat/bolt/index.ts";
-import { readIdentity } from "../../../server/directory/identity-file.ts";
-import { DataDirectoryLockedError } from "../../../server/index.ts";
 import { rejectForked } from "../data-directory.ts";
 import {
   type BackupStatus,

@@ -6,9 +6,9 @@
  * its start and since its last long pause.
  */
 import { pause, settlesWithin } from "../../../base/async/waiting.ts";
-import type { MemberView } from "../../joining/recovery.contract.ts";
 import { NEW_MEMBER } from "../../../server/directory/heal-marker.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
+import type { MemberView } from "../../joining/recovery.contract.ts";
 import { type RecoveryContext, readRecord } from "../replica/context.ts";
 import { RECORD_TIMEOUT_MS } from "../replica/record-store.ts";
 import { takeSurvey } from "../replica/survey.ts";

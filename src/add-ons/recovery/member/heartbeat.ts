@@ -5,15 +5,16 @@
  *
  * Invariant: a stop never replaces the record of a later term, and only a full stop ends the lease.
  */
+
+import type { RecoveryState } from "../../../api/diagnostics.contract.ts";
 import { EMPTY_BYTES, utf8Text } from "../../../base/bytes/bytes.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import type { MemberId } from "../../../base/ids.ts";
-import { listTimelines } from "../../continuous-backup/format/listing.ts";
-import { historyIdentityOfTimeline } from "../../continuous-backup/format/names.ts";
-import type { RecoveryState } from "../../../api/diagnostics.contract.ts";
-import { hasPeers } from "../../joining/protocol.ts";
 import { CallDeadline } from "../../../server/calls/call-deadline.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
+import { listTimelines } from "../../continuous-backup/format/listing.ts";
+import { historyIdentityOfTimeline } from "../../continuous-backup/format/names.ts";
+import { hasPeers } from "../../joining/protocol.ts";
 import { type Generation, isSameCluster, rankIn } from "../protocol/generation.ts";
 import { heartbeatStep } from "../protocol/heartbeat-step.ts";
 import { adoptionValue, type ClusterRecord } from "../protocol/record.ts";

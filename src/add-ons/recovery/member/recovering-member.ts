@@ -1,11 +1,12 @@
 /** Runs the fence and the recoverer beside a member. */
+
+import type { RecoveryState } from "../../../api/diagnostics.contract.ts";
 import { rpcError } from "../../../api/index.ts";
 import { pause, settlesWithin } from "../../../base/async/waiting.ts";
 import type { Term } from "../../../base/ids.ts";
-import type { RecoveryState } from "../../../api/diagnostics.contract.ts";
-import type { MemberRecovery, MemberView } from "../../joining/recovery.contract.ts";
 import { SupersededError } from "../../../server/failures/server-failed.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
+import type { MemberRecovery, MemberView } from "../../joining/recovery.contract.ts";
 import { replaces } from "../protocol/generation.ts";
 import { quorumLossAdvice } from "../protocol/recovery-step.ts";
 import type { ReplicaStatus } from "../protocol/status.ts";

@@ -2,12 +2,12 @@
 import * as api from "../../../api/index.ts";
 import { utf8Text } from "../../../base/bytes/bytes.ts";
 import { type ClusterId, hexId } from "../../../base/ids.ts";
-import { clusterDigest } from "../../continuous-backup/format/names.ts";
-import { historyIdentityDigest } from "../../continuous-backup/upload/evidence.ts";
-import type { MemberView, ReplicaSite } from "../../joining/recovery.contract.ts";
 import { openRow } from "../../../server/state/checked-row.ts";
 import { GENERATION_KEY } from "../../../server/state/meta-rows.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
+import { clusterDigest } from "../../continuous-backup/format/names.ts";
+import { historyIdentityDigest } from "../../continuous-backup/upload/evidence.ts";
+import type { MemberView, ReplicaSite } from "../../joining/recovery.contract.ts";
 import { type Generation, isSameCluster, latestOf, mergeGenerations, replaces } from "../protocol/generation.ts";
 import type { ReplicaData, ReplicaStatus } from "../protocol/status.ts";
 import { notesOf, writeNotes } from "./notes.ts";

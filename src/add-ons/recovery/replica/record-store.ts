@@ -1,8 +1,8 @@
 /** Reads and swaps the cluster record, and measures how long it has not changed. */
 import { Deadline, unlessAborted } from "../../../base/async/waiting.ts";
+import type { ServerDependencies } from "../../../server/config/config.ts";
 import type { ConditionalBucket, SwapResult } from "../../continuous-backup/bucket/bucket.ts";
 import { BucketError, messageOf } from "../../continuous-backup/errors.ts";
-import type { ServerDependencies } from "../../../server/config/config.ts";
 import { type ClusterRecord, parseRecord, recordText } from "../protocol/record.ts";
 
 export interface RecordView {

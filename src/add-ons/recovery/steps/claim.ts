@@ -6,6 +6,9 @@
  */
 import { pause } from "../../../base/async/waiting.ts";
 import { hexId, type Revision } from "../../../base/ids.ts";
+import { dataPathsOf } from "../../../server/config/directories.ts";
+import { clusterIdOf, memberIdOf } from "../../../server/config/ids.ts";
+import { asideNames, nextAttempt } from "../../../server/directory/set-aside.ts";
 import { ArchiveError, BucketError } from "../../continuous-backup/errors.ts";
 import { BUMP_MARGIN, TERM_MARGIN, termAfter } from "../../continuous-backup/format/lineage.ts";
 import { clusterDigest } from "../../continuous-backup/format/names.ts";
@@ -13,9 +16,6 @@ import { restoredFromText } from "../../continuous-backup/format/restored-from.t
 import { reserveRevision } from "../../continuous-backup/restore/write-point.ts";
 import { newClusterToken } from "../../joining/applicant/replica-flags.ts";
 import { hasPeers, MEMBERS_MAX } from "../../joining/protocol.ts";
-import { dataPathsOf } from "../../../server/config/directories.ts";
-import { clusterIdOf, memberIdOf } from "../../../server/config/ids.ts";
-import { asideNames, nextAttempt } from "../../../server/directory/set-aside.ts";
 import { type Generation, isSameCluster, nextGeneration } from "../protocol/generation.ts";
 import type { ClusterRecord } from "../protocol/record.ts";
 import { ABSENT_MS, type Survey, type Survivor } from "../protocol/recovery-step.ts";

@@ -1,6 +1,7 @@
 /** A member that ran out of space after its claim would have stopped its cluster for nothing. */
-import { ArchiveError } from "../../continuous-backup/errors.ts";
+
 import { beginBackup } from "../../../server/snapshots/backup.ts";
+import { ArchiveError } from "../../continuous-backup/errors.ts";
 import type { RecoveryContext } from "../replica/context.ts";
 
 /** For the new WAL and the catalog. */

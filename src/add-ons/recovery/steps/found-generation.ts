@@ -6,9 +6,6 @@
  */
 import type { DiskFile } from "../../../base/disk.ts";
 import { makeDurableDirectories } from "../../../base/durable-directory.ts";
-import { sourceOf } from "../../continuous-backup/restore/spool.ts";
-import type { ReplicaSite } from "../../joining/recovery.contract.ts";
-import { replay, saveBackup, writeFounder } from "../../offline/index.ts";
 import { dataPathsOf, memberDirectory } from "../../../server/config/directories.ts";
 import { removeHealMarker } from "../../../server/directory/heal-marker.ts";
 import { IDENTITY_FILE } from "../../../server/directory/identity-file.ts";
@@ -17,6 +14,9 @@ import { setAside } from "../../../server/directory/set-aside.ts";
 import { removeSpared } from "../../../server/directory/spared-files.ts";
 import { damageIn } from "../../../server/failures/damage.ts";
 import type { MemberData } from "../../../server/member/booted.ts";
+import { sourceOf } from "../../continuous-backup/restore/spool.ts";
+import type { ReplicaSite } from "../../joining/recovery.contract.ts";
+import { replay, saveBackup, writeFounder } from "../../offline/index.ts";
 import { type Claim, recoveryDirectory, snapshotPath, writeNotes } from "../replica/notes.ts";
 
 const REPLAY_BYTES = 1024 * 1024;

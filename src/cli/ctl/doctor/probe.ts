@@ -2,8 +2,8 @@
 import { get } from "node:http";
 import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import type { MethodDescriptor } from "../../../api/index.ts";
 import type { CertificateTimes } from "../../../api/diagnostics.contract.ts";
+import type { MethodDescriptor } from "../../../api/index.ts";
 import { type Address, authorityOf, type Connection, frameOf, secureSocket } from "../../../net/grpc-client/index.ts";
 import { clock } from "../clock.ts";
 import { type ConnectOptions, connectionTo, parseEndpoint } from "../endpoint.ts";

@@ -2,10 +2,11 @@
  * Examines the cluster through the given endpoints. A holdfast member reports on all its peers. The
  * members that no report covers, such as those that run etcd, are contacted at their client URLs.
  */
-import * as api from "../../../api/index.ts";
+
 import type { ClusterReport, Diagnosis, Finding, MemberReport } from "../../../api/diagnostics.contract.ts";
-import { adviceForOutage, diagnose, finding, hexOf, secondCluster, splitBrain } from "../../../observability/doctor/index.ts";
+import * as api from "../../../api/index.ts";
 import { authorityOf } from "../../../net/grpc-client/index.ts";
+import { adviceForOutage, diagnose, finding, hexOf, secondCluster, splitBrain } from "../../../observability/doctor/index.ts";
 import type { Ctl } from "../context.ts";
 import { type Credentials, isAuthOff } from "../credentials.ts";
 import { type ConnectOptions, parseEndpoint } from "../endpoint.ts";

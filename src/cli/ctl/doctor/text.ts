@@ -1,7 +1,7 @@
 /** The result for people. */
 import { isUtf8 } from "node:buffer";
-import { count, duration, latency, perSecond, size } from "../../../base/text/amounts.ts";
 import type { DiagnosedMember, Diagnosis, Finding } from "../../../api/diagnostics.contract.ts";
+import { count, duration, latency, perSecond, size } from "../../../base/text/amounts.ts";
 import { hexOf, nameOf } from "../../../observability/doctor/index.ts";
 import type { Result } from "./survey.ts";
 

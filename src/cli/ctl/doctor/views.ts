@@ -1,7 +1,8 @@
 /** Gets each endpoint's view of the cluster, and merges the views. */
+
+import type { ClusterReport, MemberReport } from "../../../api/diagnostics.contract.ts";
 import * as api from "../../../api/index.ts";
 import { GrpcCode } from "../../../base/errors.ts";
-import type { ClusterReport, MemberReport } from "../../../api/diagnostics.contract.ts";
 import { memberStatusOf } from "../../../observability/doctor/index.ts";
 import { GrpcError } from "../grpc-error.ts";
 import { fromMetrics } from "./from-metrics.ts";

@@ -6,8 +6,8 @@ import { AlarmType } from "../../../api/index.ts";
 import { SERVER_VERSION } from "../../../api/versions.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import { NO_MEMBER } from "../../../base/ids.ts";
-import type { AboutResponse } from "../../ui/contract.ts";
 import type { CallContext } from "../../../server/calls/services.contract.ts";
+import type { AboutResponse } from "../../ui/contract.ts";
 import type { ConsoleCore, ConsoleHandler } from "./console-core.ts";
 import { Fields } from "./request.ts";
 

@@ -1,8 +1,8 @@
 /** The `tree` and `keys` calls: browse the store by folder, or as a list with random access. */
 import type { KeyString } from "../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../base/bytes/range-end.ts";
-import type { Folder, KeysResponse, TreeResponse } from "../../ui/contract.ts";
 import type { StoreBrowser } from "../../../mvcc/index.ts";
+import type { Folder, KeysResponse, TreeResponse } from "../../ui/contract.ts";
 import { rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";
 import { foldersBelow } from "./folders.ts";

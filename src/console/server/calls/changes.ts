@@ -1,8 +1,8 @@
 /** The `changes` and `activity` calls: recent changes, newest first, and their histogram. */
 import type { KeyString } from "../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../base/bytes/range-end.ts";
-import type { ActivityResponse, ChangeGroup, ChangesResponse } from "../../ui/contract.ts";
 import type { ChangedTogether, KnownChange, StoreBrowser } from "../../../mvcc/index.ts";
+import type { ActivityResponse, ChangeGroup, ChangesResponse } from "../../ui/contract.ts";
 import { type CallBudget, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { timed, toKeyChanges } from "./history.ts";

@@ -1,10 +1,10 @@
 /** Shared by all console calls: access to the member, and the caller's identity and permissions. */
 
+import type { JobCensus } from "../../../add-ons/jobs/index.ts";
 import type { Identity, Permissions } from "../../../auth/index.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../../base/bytes/bytes.ts";
 import { endOfPrefix, OPEN_END } from "../../../base/bytes/range-end.ts";
 import { EtcdError } from "../../../base/errors.ts";
-import type { JobCensus } from "../../../add-ons/jobs/index.ts";
 import type { CallContext, Services } from "../../../server/calls/services.contract.ts";
 import type { ServiceCore } from "../../../server/services/core.ts";
 import type { ConsoleContext, ConsoleMemory } from "../console.contract.ts";

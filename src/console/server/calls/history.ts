@@ -3,8 +3,8 @@
  */
 import type { KeyString } from "../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../base/bytes/range-end.ts";
-import type { DeletedKey, DeletedResponse, HistoryResponse, KeyChange } from "../../ui/contract.ts";
 import type { KnownChange, StoreBrowser } from "../../../mvcc/index.ts";
+import type { DeletedKey, DeletedResponse, HistoryResponse, KeyChange } from "../../ui/contract.ts";
 import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { encoded, Fields, nextPage } from "./request.ts";

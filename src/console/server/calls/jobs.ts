@@ -3,10 +3,10 @@
  * `src/client/concurrency/jobs/layout.ts` describes their keys.
  */
 
-import type { KeyString } from "../../../base/bytes/bytes.ts";
-import type { JobsResponse, JobsRow } from "../../ui/contract.ts";
 import { countsOf } from "../../../add-ons/jobs/index.ts";
+import type { KeyString } from "../../../base/bytes/bytes.ts";
 import type { StoreBrowser } from "../../../mvcc/index.ts";
+import type { JobsResponse, JobsRow } from "../../ui/contract.ts";
 import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { foldersBelow } from "./folders.ts";

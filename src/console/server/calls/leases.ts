@@ -5,8 +5,8 @@
 import { endingOf } from "../../../base/async/abort-listeners.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../../base/bytes/bytes.ts";
 import type { LeaseId } from "../../../base/ids.ts";
-import type { LeaseRow, LeasesResponse } from "../../ui/contract.ts";
 import { requireAllLeases } from "../../../server/services/lease.ts";
+import type { LeaseRow, LeasesResponse } from "../../ui/contract.ts";
 import { CallBudget } from "./call-budget.ts";
 import type { ConsoleHandler } from "./console-core.ts";
 import { RemainingTtls } from "./remaining-ttls.ts";

@@ -8,9 +8,9 @@
  */
 import { base64Text, type KeyString } from "../../../base/bytes/bytes.ts";
 import { hexId, type LeaseId } from "../../../base/ids.ts";
-import type { Claim, Lock, LocksResponse } from "../../ui/contract.ts";
 import type { Lessor } from "../../../lease/index.ts";
 import type { KnownChange, StoreBrowser } from "../../../mvcc/index.ts";
+import type { Claim, Lock, LocksResponse } from "../../ui/contract.ts";
 import { type CallBudget, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { timed } from "./history.ts";

@@ -1,6 +1,7 @@
 /** The `members` call: the same diagnosis as `holdfastctl doctor` prints. */
-import type { MembersResponse } from "../../ui/contract.ts";
+
 import { diagnose } from "../../../observability/doctor/index.ts";
+import type { MembersResponse } from "../../ui/contract.ts";
 import type { ConsoleHandler } from "./console-core.ts";
 import { Fields } from "./request.ts";
 

@@ -1,8 +1,8 @@
 /** The `search` call: finds keys by a substring of the key or value. */
 import { type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../base/bytes/range-end.ts";
-import type { SearchResponse } from "../../ui/contract.ts";
 import type { StoreBrowser } from "../../../mvcc/index.ts";
+import type { SearchResponse } from "../../ui/contract.ts";
 import { notBefore } from "./browse.ts";
 import { type CallBudget, withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";

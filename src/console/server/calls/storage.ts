@@ -1,10 +1,10 @@
 /** The `storage` call: space usage by folder. */
 import type { KeyString } from "../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../base/bytes/range-end.ts";
-import type { StorageResponse, Usage } from "../../ui/contract.ts";
-import { autoCompactionOf } from "../../../observability/diagnostics/index.ts";
 import type { KnownChange, StoreBrowser } from "../../../mvcc/index.ts";
+import { autoCompactionOf } from "../../../observability/diagnostics/index.ts";
 import { quotaBytes } from "../../../server/space/pressure.ts";
+import type { StorageResponse, Usage } from "../../ui/contract.ts";
 
 import { withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";

@@ -1,9 +1,10 @@
 /**
  * The handlers for the files, API calls and sockets under `/console/`. Loaded on the first request.
  */
-import { LIVE_PATH } from "../../ui/contract.ts";
+
 import type { Disconnectable } from "../../../transports/http/connections.ts";
 import type { UpgradeRequest } from "../../../transports/http/plugin.ts";
+import { LIVE_PATH } from "../../ui/contract.ts";
 import { ConsoleWrites } from "./audit-log.ts";
 import { ConsoleCalls } from "./calls.ts";
 import { CallDispatcher } from "./dispatcher.ts";

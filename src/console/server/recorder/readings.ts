@@ -1,7 +1,8 @@
 /** The metrics that the console charts, and how each one is sampled. */
-import type { SeriesName } from "../../ui/contract.ts";
+
 import type { ProcessReader, ServerMetrics } from "../../../observability/metrics/index.ts";
 import type { Server } from "../../../server/index.ts";
+import type { SeriesName } from "../../ui/contract.ts";
 import type { Instruments, Reading } from "./series.ts";
 
 export interface Sources {

@@ -4,12 +4,12 @@
  * restarts of the server.
  */
 
+import type { Traffic } from "../../../api/diagnostics.contract.ts";
 import { utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
 import type { Disk } from "../../../base/disk.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/logger.ts";
-import type { Traffic } from "../../../api/diagnostics.contract.ts";
 import { ProcessReader, type ServerMetrics } from "../../../observability/metrics/index.ts";
 import type { Server } from "../../../server/index.ts";
 import { readSnapshotFile, writeSnapshotFile } from "../../../storage/wal/index.ts";

@@ -1,6 +1,7 @@
 /** Turns a member's request counts into rates over the last one or two minutes. */
-import { base64Text, latin1Bytes } from "../../../base/bytes/bytes.ts";
+
 import type { PrefixRate, Traffic } from "../../../api/diagnostics.contract.ts";
+import { base64Text, latin1Bytes } from "../../../base/bytes/bytes.ts";
 import type { Counts, TrafficCounts } from "../../../observability/metrics/index.ts";
 
 const PERIOD_MS = 60_000;

@@ -8,6 +8,7 @@ import { Reader } from "../../../api/wire/reader.ts";
 import { Writer } from "../../../api/wire/writer.ts";
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import { type LogIndex, type MemberId, NO_MEMBER, type Term } from "../../../base/ids.ts";
+import type { SnapshotMetadata } from "../../../raft/index.ts";
 import {
   decodeSnapshotMetadata,
   type EtcdEntry,
@@ -16,7 +17,6 @@ import {
   readEntry,
   writeEntry,
 } from "../../../storage/etcd-compat/files/raft-messages.ts";
-import type { SnapshotMetadata } from "../../../raft/index.ts";
 
 /** The message types sent between members. The other types are local. */
 export const EtcdType = {

@@ -6,9 +6,9 @@
 import { ProtoDecodeError } from "../../../api/wire/decode-error.ts";
 import { EMPTY_BYTES, equalBytes, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import type { LogIndex } from "../../../base/ids.ts";
+import type { Entry, Message, Propose } from "../../../raft/index.ts";
 import type { EtcdEntry } from "../../../storage/etcd-compat/files/raft-messages.ts";
 import { EntryUntranslatableError, fromEtcd, toEtcd } from "../../../storage/etcd-compat/raft/index.ts";
-import type { Entry, Message, Propose } from "../../../raft/index.ts";
 import { whyFatalToEtcd } from "./fatal-entries.ts";
 import { HeartbeatContexts } from "./heartbeat-contexts.ts";
 import { type EtcdMessage, EtcdType, etcdMessage } from "./raft-message.ts";

@@ -1,9 +1,9 @@
 /** Measures the free disk space. A hung disk gets one request at a time, and delays no report for long. */
 
+import type { Vitals } from "../../../api/diagnostics.contract.ts";
 import type { Clock } from "../../../base/clock.ts";
 import type { Disk } from "../../../base/disk.ts";
 import type { ResolvedConfig } from "../../../config/config.ts";
-import type { Vitals } from "../../../api/diagnostics.contract.ts";
 
 const WAIT_MS = 200;
 

@@ -1,11 +1,11 @@
 /** The measurements for the health checks that a server instance cannot make by itself. */
 
+import type { FsyncLatency, Vitals } from "../../../api/diagnostics.contract.ts";
 import { HOLDFAST_VERSION } from "../../../base/system/build-info.ts";
 import { descriptorLimit, openDescriptors } from "../../../base/system/descriptors.ts";
-import type { FsyncLatency, Vitals } from "../../../api/diagnostics.contract.ts";
+import type { TlsIdentity } from "../../../net/tls/index.ts";
 import { p99Of } from "../../doctor/index.ts";
 import type { ServerMetrics } from "../../metrics/index.ts";
-import type { TlsIdentity } from "../../../net/tls/index.ts";
 import { certificateTimes } from "./certificate-times.ts";
 import { meanOfLastMinute, recentFsync, recentLeaderChanges, steadyGrowth } from "./trends.ts";
 

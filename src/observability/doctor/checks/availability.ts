@@ -1,6 +1,7 @@
 /** Checks of the quorum, the leader, and each member's part in replication. */
-import { count, duration, plural } from "../../../base/text/amounts.ts";
+
 import type { DiagnosedMember } from "../../../api/diagnostics.contract.ts";
+import { count, duration, plural } from "../../../base/text/amounts.ts";
 import { adviceForOutage } from "../outages.ts";
 import { isInOtherCluster } from "../split.ts";
 import {

@@ -1,6 +1,7 @@
 /** Checks of each member's disk, memory, CPU and file descriptors. */
-import { count, latency, size } from "../../../base/text/amounts.ts";
+
 import type { Vitals } from "../../../api/diagnostics.contract.ts";
+import { count, latency, size } from "../../../base/text/amounts.ts";
 import { type Check, finding, nameOf } from "../subject.ts";
 import { HIGH_SHARE } from "./storage.ts";
 

@@ -1,6 +1,7 @@
 /** Checks of the configuration: certificates, versions, clocks, membership and exposure. */
-import { duration } from "../../../base/text/amounts.ts";
+
 import type { Exposure, Finding, MemberReport } from "../../../api/diagnostics.contract.ts";
+import { duration } from "../../../base/text/amounts.ts";
 import { type Check, finding, hexOf, nameOf, namesOf } from "../subject.ts";
 
 /**

@@ -1,6 +1,7 @@
 /** Checks of alarms, the space quota and the continuous backup. */
-import { duration, size } from "../../../base/text/amounts.ts";
+
 import type { BackupState, DiagnosedMember, Finding, MemberReport, QuotaUsage } from "../../../api/diagnostics.contract.ts";
+import { duration, size } from "../../../base/text/amounts.ts";
 import { type Check, finding, hasAutopilot, hexOf, nameOf, namesOf, type Subject } from "../subject.ts";
 
 /** The share at which a member warns in its log, too. */

@@ -3,8 +3,8 @@
  * Those that need a young cluster run in a second service on the same network.
  */
 
-import { startEtcd } from "../../../../src/embed/start-etcd.ts";
 import { restoreBackup } from "../../../../src/add-ons/offline/restore.ts";
+import { startEtcd } from "../../../../src/embed/start-etcd.ts";
 import { DATA, LOG } from "../../sim/machine.ts";
 import type { Pod } from "../pod.ts";
 import { Service, type Shape } from "../service.ts";

@@ -1,11 +1,11 @@
 /** What the product calls in place of the operating system. build.ts lists where each is used. */
 
 import { type BrotliOptions, brotliCompressSync, brotliDecompressSync } from "node:zlib";
+import type { Bucket } from "../../../../src/add-ons/continuous-backup/bucket/bucket.ts";
 import { addAbortListener, removeAbortListener } from "../../../../src/base/async/abort-listeners.ts";
 import type { Clock } from "../../../../src/base/clock.ts";
 import type { Disk } from "../../../../src/base/disk.ts";
 import type { Random } from "../../../../src/base/random.ts";
-import type { Bucket } from "../../../../src/add-ons/continuous-backup/bucket/bucket.ts";
 import type { Machine } from "../../../../src/embed/discovery/machine.ts";
 import type { EmbedContext } from "../../../../src/embed/instance/context.ts";
 import type { ServerDependencies } from "../../../../src/server/config/config.ts";

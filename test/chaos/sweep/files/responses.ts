@@ -3,8 +3,8 @@ import { createHash } from "node:crypto";
 import * as api from "../../../../src/api/index.ts";
 import { concatBytes } from "../../../../src/base/bytes/bytes.ts";
 import { seededRandom } from "../../../../src/base/random.ts";
-import { BoltFile } from "../../../../src/storage/etcd-compat/bolt/reader.ts";
 import type { CallContext, Services } from "../../../../src/server/index.ts";
+import { BoltFile } from "../../../../src/storage/etcd-compat/bolt/reader.ts";
 import { text } from "../../../support/cluster.ts";
 
 const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };

@@ -4,13 +4,13 @@
  */
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { salvageMember } from "../../../../src/add-ons/offline/tools/salvage.ts";
 import * as api from "../../../../src/api/index.ts";
 import { EtcdError, GrpcCode } from "../../../../src/base/errors.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../../src/base/random.ts";
 import type { EtcdConfig } from "../../../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../../../src/embed/start-etcd.ts";
-import { salvageMember } from "../../../../src/add-ons/offline/tools/salvage.ts";
 import { type CallContext, inThreadHasher } from "../../../../src/server/index.ts";
 import { startCluster, type TestCluster } from "../../../support/cluster.ts";
 import { eventually, settle } from "../../../support/waiting.ts";

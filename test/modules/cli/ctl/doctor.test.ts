@@ -5,12 +5,11 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import type { Finding } from "../../../../src/api/diagnostics.contract.ts";
-import { diagnose } from "../../../../src/observability/doctor/index.ts";
 import { type EtcdClient, type EtcdConfig, startEtcd } from "../../../../src/index.ts";
+import { diagnose } from "../../../../src/observability/doctor/index.ts";
 import { HealingError } from "../../../../src/server/healing/healer.ts";
 import { RejoiningError, RestartingError, shortageError, UnreadableDiskError } from "../../../../src/server/index.ts";
 import { startTestCluster } from "../../../../src/testing/index.ts";
-import { memberWithUsers } from "../../console/users.ts";
 import { prepareBuild, SERVER } from "../../../support/built.ts";
 import { TestAuthority } from "../../../support/certificates.ts";
 import { put, startCluster, type TestCluster } from "../../../support/cluster.ts";
@@ -20,6 +19,7 @@ import { ProcessCluster } from "../../../support/process-cluster.ts";
 import { replace } from "../../../support/replacing.ts";
 import { holdfastKind, memberFlags, ServerProcess, untilServing } from "../../../support/server-process.ts";
 import { eventually } from "../../../support/waiting.ts";
+import { memberWithUsers } from "../../console/users.ts";
 import { runCtl } from "./support.ts";
 
 interface Output {

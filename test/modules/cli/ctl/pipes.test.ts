@@ -9,11 +9,11 @@ import * as api from "../../../../src/api/index.ts";
 import { utf8Bytes } from "../../../../src/base/bytes/bytes.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { type EtcdServer, startEtcd } from "../../../../src/embed/start-etcd.ts";
-import { grpcFrame } from "../../transports/grpc/h2-client.ts";
 import { freePorts } from "../../../support/free-ports.ts";
 import { answer, GrpcStub } from "../../../support/grpc-stub.ts";
 import { PackedPackage } from "../../../support/packed.ts";
 import { eventually } from "../../../support/waiting.ts";
+import { grpcFrame } from "../../transports/grpc/h2-client.ts";
 import { runCtl } from "./support.ts";
 
 const VALUE = "v".repeat(1_000_000);

@@ -5,12 +5,12 @@ import { mkdir, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { backupHashKv, backupStatus } from "../../../../src/add-ons/offline/backup-file.ts";
 import * as api from "../../../../src/api/index.ts";
 import { authImageRows } from "../../../../src/auth/index.ts";
 import { EtcdError } from "../../../../src/base/errors.ts";
 import { seededRandom } from "../../../../src/base/random.ts";
 import type { EtcdServer } from "../../../../src/embed/start-etcd.ts";
-import { backupHashKv, backupStatus } from "../../../../src/add-ons/offline/backup-file.ts";
 import { Bench, backupOf, bytesOf, contentOf, fill, sourceOf } from "./support.ts";
 
 interface Golden {

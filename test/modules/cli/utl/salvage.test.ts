@@ -4,8 +4,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { ALL_ROWS } from "../../../../src/add-ons/offline/salvage/rows.ts";
 import * as api from "../../../../src/api/index.ts";
-import { type BackendRow, createBatch, isLinkKey, openStoreDirectory, slicesOf } from "../../../../src/storage/backend/index.ts";
 import { readUint64 } from "../../../../src/base/bytes/big-endian.ts";
 import { EtcdError } from "../../../../src/base/errors.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
@@ -13,7 +13,7 @@ import { runTool } from "../../../../src/cli/cobra/command.ts";
 import { utlTool } from "../../../../src/cli/utl/tool.ts";
 import type { EtcdConfig } from "../../../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../../../src/embed/start-etcd.ts";
-import { ALL_ROWS } from "../../../../src/add-ons/offline/salvage/rows.ts";
+import { type BackendRow, createBatch, isLinkKey, openStoreDirectory, slicesOf } from "../../../../src/storage/backend/index.ts";
 import { call } from "../../../released/json-api.ts";
 import { type PackedFiles, unpackFiles } from "../../../released/packed-files.ts";
 import { damageSegment } from "../../../support/wal-damage.ts";

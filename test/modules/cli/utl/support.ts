@@ -2,16 +2,16 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type Restored, type RestoreOptions, restoreBackup } from "../../../../src/add-ons/offline/restore.ts";
 import * as api from "../../../../src/api/index.ts";
-import { lockDirectories, openStoreDirectory, systemFileLocks } from "../../../../src/storage/backend/index.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { systemClock } from "../../../../src/base/system/clock.ts";
 import { systemDisk } from "../../../../src/base/system/disk.ts";
 import { type EtcdServer, startEtcd } from "../../../../src/embed/start-etcd.ts";
-import type { BoltSource } from "../../../../src/storage/etcd-compat/bolt/reader.ts";
-import { type Restored, type RestoreOptions, restoreBackup } from "../../../../src/add-ons/offline/restore.ts";
 import { MemoryNetwork } from "../../../../src/net/peer/index.ts";
 import type { CallContext } from "../../../../src/server/calls/services.contract.ts";
+import { lockDirectories, openStoreDirectory, systemFileLocks } from "../../../../src/storage/backend/index.ts";
+import type { BoltSource } from "../../../../src/storage/etcd-compat/bolt/reader.ts";
 
 export const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 

@@ -8,9 +8,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { openStoreDirectory } from "../../../../src/storage/backend/index.ts";
 import { runTool } from "../../../../src/cli/cobra/command.ts";
 import { utlTool } from "../../../../src/cli/utl/tool.ts";
+import { openStoreDirectory } from "../../../../src/storage/backend/index.ts";
 import { type RunResult, recordingIo, runProgram } from "../ctl/support.ts";
 
 const ORACLE_UTL = process.env.HOLDFAST_ORACLE_ETCDUTL;

@@ -7,10 +7,10 @@ import { readdirSync, renameSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { prepareBuild, ROOT } from "../../../support/built.ts";
-import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../../../support/etcd-versions.ts";
 import type { Member } from "../../../suites/histories/cluster.ts";
 import * as steps from "../../../suites/histories/steps.ts";
+import { prepareBuild, ROOT } from "../../../support/built.ts";
+import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../../../support/etcd-versions.ts";
 import { clusterIdOf, expectServing, found, HOLDFAST, programs, rejectionAt, TEST_MS } from "./real-etcd.ts";
 import { alterDatabase } from "./support.ts";
 

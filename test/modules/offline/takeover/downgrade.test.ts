@@ -5,10 +5,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import * as api from "../../../../src/api/index.ts";
-import { silentLogger } from "../../../../src/base/logger.ts";
 import { migrateMember } from "../../../../src/add-ons/offline/tools/migrate.ts";
 import { restoreSnapshot, snapshotStatus } from "../../../../src/add-ons/offline/tools/store-tools.ts";
+import * as api from "../../../../src/api/index.ts";
+import { silentLogger } from "../../../../src/base/logger.ts";
 import { startCluster } from "../../../support/cluster.ts";
 import { postJson } from "../../../support/server-process.ts";
 import { eventually } from "../../../support/waiting.ts";

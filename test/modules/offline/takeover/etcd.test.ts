@@ -6,10 +6,10 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
+import { migrateMember } from "../../../../src/add-ons/offline/tools/migrate.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { systemDisk } from "../../../../src/base/system/disk.ts";
 import { findEtcdFiles } from "../../../../src/storage/etcd-compat/files/index.ts";
-import { migrateMember } from "../../../../src/add-ons/offline/tools/migrate.ts";
 import { amount } from "../../../support/amounts.ts";
 import { prepareBuild, SERVER } from "../../../support/built.ts";
 import { connect, everythingOf, ROOT_USER, writeAgain } from "../../../support/etcd-contents.ts";

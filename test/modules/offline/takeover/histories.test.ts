@@ -3,13 +3,13 @@
  * histories` runs any number.
  */
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { PORTS } from "../../../suites/histories/cluster.ts";
+import { runHistory } from "../../../suites/histories/history.ts";
+import { Programs } from "../../../suites/histories/programs.ts";
 import { prepareBuild, SERVER } from "../../../support/built.ts";
 import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../../../support/etcd-versions.ts";
 import { freePorts } from "../../../support/free-ports.ts";
 import { holdfastKind } from "../../../support/server-process.ts";
-import { PORTS } from "../../../suites/histories/cluster.ts";
-import { runHistory } from "../../../suites/histories/history.ts";
-import { Programs } from "../../../suites/histories/programs.ts";
 
 const TEST_MS = 600_000;
 /**

@@ -5,8 +5,8 @@
  */
 import { renameSync, rmSync } from "node:fs";
 import { beforeAll, describe, expect, test } from "vitest";
-import { silentLogger } from "../../../../src/base/logger.ts";
 import { migrateMember } from "../../../../src/add-ons/offline/tools/migrate.ts";
+import { silentLogger } from "../../../../src/base/logger.ts";
 import { amount } from "../../../support/amounts.ts";
 import { prepareBuild, SERVER } from "../../../support/built.ts";
 import { connect, ROOT_USER } from "../../../support/etcd-contents.ts";

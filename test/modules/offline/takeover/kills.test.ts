@@ -4,12 +4,12 @@
  * files that were kept, holdfast wherever it is started again.
  */
 import { expect, test } from "vitest";
-import type { Backend } from "../../../../src/storage/backend/index.ts";
+import { takeOver } from "../../../../src/add-ons/offline/takeover/take-over.ts";
 import { equalBytes, utf8Bytes } from "../../../../src/base/bytes/bytes.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { seededRandom } from "../../../../src/base/random.ts";
 import { systemClock } from "../../../../src/base/system/clock.ts";
-import { takeOver } from "../../../../src/add-ons/offline/takeover/take-over.ts";
+import type { Backend } from "../../../../src/storage/backend/index.ts";
 import { Wal, type WalContents } from "../../../../src/storage/wal/index.ts";
 import { Image } from "../../../chaos/sweep/machine.ts";
 import { STRIDE } from "../../../support/amounts.ts";

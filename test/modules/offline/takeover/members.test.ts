@@ -3,20 +3,20 @@ import { readdirSync, renameSync, rmSync, statSync, truncateSync, writeFileSync 
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { describe, expect, test } from "vitest";
-import type { MemberRecord } from "../../../../src/api/member-change.ts";
-import { MemoryBackend } from "../../../../src/storage/backend/index.ts";
-import { silentLogger } from "../../../../src/base/logger.ts";
-import { systemClock } from "../../../../src/base/system/clock.ts";
-import { readOnlyDisk, systemDisk } from "../../../../src/base/system/disk.ts";
-import { BoltFile } from "../../../../src/storage/etcd-compat/bolt/index.ts";
-import { encodeSnapshotFile, FIRST_SEGMENT, snapshotFileName } from "../../../../src/storage/etcd-compat/files/index.ts";
 import type { EtcdMember } from "../../../../src/add-ons/offline/takeover/etcd-member.ts";
 import { takeoverPaths } from "../../../../src/add-ons/offline/takeover/paths.ts";
 import { withEtcdMember } from "../../../../src/add-ons/offline/takeover/survey.ts";
+import type { MemberRecord } from "../../../../src/api/member-change.ts";
+import { silentLogger } from "../../../../src/base/logger.ts";
+import { systemClock } from "../../../../src/base/system/clock.ts";
+import { readOnlyDisk, systemDisk } from "../../../../src/base/system/disk.ts";
 import { takeEtcdState } from "../../../../src/server/snapshots/etcd-state.ts";
 import type { IncomingStore } from "../../../../src/server/snapshots/incoming-store.ts";
 import { openState } from "../../../../src/server/state/open-state.ts";
 import { EMPTY_CONF_STATE } from "../../../../src/server/state/state.ts";
+import { MemoryBackend } from "../../../../src/storage/backend/index.ts";
+import { BoltFile } from "../../../../src/storage/etcd-compat/bolt/index.ts";
+import { encodeSnapshotFile, FIRST_SEGMENT, snapshotFileName } from "../../../../src/storage/etcd-compat/files/index.ts";
 import { scratch } from "./support.ts";
 import {
   databaseOf,

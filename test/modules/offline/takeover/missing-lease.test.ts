@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import * as api from "../../../../src/api/index.ts";
 import { utf8Bytes } from "../../../../src/base/bytes/bytes.ts";
-import { failureOf } from "../../client/support.ts";
 import { connect, LEASE, ROOT_USER } from "../../../support/etcd-contents.ts";
+import { failureOf } from "../../client/support.ts";
 import { alterDatabase, etcdData, start, VERSIONS } from "./support.ts";
 
 const KEY = "key-00003";

@@ -2,11 +2,11 @@
 import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { failureOf } from "../../client/support.ts";
-import { prepareBuild } from "../../../support/built.ts";
-import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../../../support/etcd-versions.ts";
 import type { AgedCluster, Member } from "../../../suites/histories/cluster.ts";
 import * as steps from "../../../suites/histories/steps.ts";
+import { prepareBuild } from "../../../support/built.ts";
+import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../../../support/etcd-versions.ts";
+import { failureOf } from "../../client/support.ts";
 import { expectServing, found, HOLDFAST, TEST_MS } from "./real-etcd.ts";
 import { alterDatabase, scratch } from "./support.ts";
 

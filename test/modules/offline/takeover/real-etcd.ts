@@ -1,12 +1,12 @@
 /** Small clusters of real etcd. See test/support/etcd-versions.ts for where etcd comes from. */
 import { expect, onTestFinished } from "vitest";
+import { AgedCluster, type Member, PORTS } from "../../../suites/histories/cluster.ts";
+import { Programs, type Version } from "../../../suites/histories/programs.ts";
+import * as steps from "../../../suites/histories/steps.ts";
 import { SERVER } from "../../../support/built.ts";
 import { ETCD_BINARIES } from "../../../support/etcd-versions.ts";
 import { freePorts } from "../../../support/free-ports.ts";
 import { holdfastKind } from "../../../support/server-process.ts";
-import { AgedCluster, type Member, PORTS } from "../../../suites/histories/cluster.ts";
-import { Programs, type Version } from "../../../suites/histories/programs.ts";
-import * as steps from "../../../suites/histories/steps.ts";
 import { scratch } from "./support.ts";
 
 export const TEST_MS = 300_000;

@@ -12,10 +12,10 @@ import { systemDisk } from "../../../../src/base/system/disk.ts";
 import { runTool } from "../../../../src/cli/cobra/command.ts";
 import { utlTool } from "../../../../src/cli/utl/tool.ts";
 import { startEtcd } from "../../../../src/embed/start-etcd.ts";
-import { recordingIo } from "../../cli/ctl/support.ts";
 import { someOf } from "../../../support/amounts.ts";
 import { connect as connectClient, everythingOf, writeAgain } from "../../../support/etcd-contents.ts";
 import { freePorts } from "../../../support/free-ports.ts";
+import { recordingIo } from "../../cli/ctl/support.ts";
 import { alterDatabase, etcdData, recorded, start, stateOf, VERSIONS } from "./support.ts";
 
 test.each(someOf(VERSIONS))("a directory of etcd %s is taken over whole, and is holdfast's from then on", async (version) => {

@@ -5,9 +5,9 @@
 import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
-import { systemFileLocks } from "../../../../src/storage/backend/index.ts";
 import { systemDisk } from "../../../../src/base/system/disk.ts";
 import { startEtcd } from "../../../../src/embed/start-etcd.ts";
+import { systemFileLocks } from "../../../../src/storage/backend/index.ts";
 import { failureOf } from "../../client/support.ts";
 import { alterDatabase, etcdData, stateOf, VERSIONS } from "./support.ts";
 import { member, OWN, syntheticDirectory } from "./synthetic.ts";

@@ -5,10 +5,10 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { silentLogger } from "../../../../src/base/logger.ts";
 import { migrateMember } from "../../../../src/add-ons/offline/tools/migrate.ts";
-import { failureOf } from "../../client/support.ts";
+import { silentLogger } from "../../../../src/base/logger.ts";
 import { everythingOf, writeAgain } from "../../../support/etcd-contents.ts";
+import { failureOf } from "../../client/support.ts";
 import { etcdData, start, stateOf, VERSIONS } from "./support.ts";
 
 const NOW = { lockTimeoutMs: 1 };

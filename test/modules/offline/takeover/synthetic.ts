@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { type MemberChange, type MemberRecord, memberJson } from "../../../../src/api/member-change.ts";
 import { utf8Bytes } from "../../../../src/base/bytes/bytes.ts";
 import { type ClusterId, hexId, type MemberId, NO_MEMBER } from "../../../../src/base/ids.ts";
+import { uint64Bytes } from "../../../../src/server/snapshots/etcd-records.ts";
+import { EMPTY_CONF_STATE } from "../../../../src/server/state/state.ts";
 import {
   type EtcdEntry,
   encodeConfChange,
@@ -12,8 +14,6 @@ import {
   FIRST_SEGMENT,
   snapshotFileName,
 } from "../../../../src/storage/etcd-compat/files/index.ts";
-import { uint64Bytes } from "../../../../src/server/snapshots/etcd-records.ts";
-import { EMPTY_CONF_STATE } from "../../../../src/server/state/state.ts";
 import { altered, recorded, scratch, VERSIONS } from "./support.ts";
 
 /** The directory belongs to this member. */

@@ -4,9 +4,9 @@ import { createServer } from "node:net";
 import { describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { rpcError } from "../../../../src/api/index.ts";
-import { LIVE_PATH, SOCKET_CALLS_MAX, type SocketResponse } from "../../../../src/console/ui/contract.ts";
 import type { ConsoleContext, ConsoleService } from "../../../../src/console/server/console.contract.ts";
 import { consolePlugin } from "../../../../src/console/server/index.ts";
+import { LIVE_PATH, SOCKET_CALLS_MAX, type SocketResponse } from "../../../../src/console/ui/contract.ts";
 import { listening } from "../../../support/free-ports.ts";
 import { ask, eventually, ManualClock, type TestApp, type TestAppOptions, testApp } from "./support.ts";
 

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { rpcError } from "../../../../src/api/index.ts";
-import { LIVE_PATH } from "../../../../src/console/ui/contract.ts";
 import type { ConsoleService } from "../../../../src/console/server/console.contract.ts";
 import { consolePlugin } from "../../../../src/console/server/index.ts";
+import { LIVE_PATH } from "../../../../src/console/ui/contract.ts";
 import { ask, eventually, RawClient, type TestApp, type TestAppOptions, testApp } from "./support.ts";
 
 const PAGE = { "X-Holdfast-Console": "1", "Content-Type": "application/json" };

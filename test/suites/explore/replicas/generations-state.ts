@@ -1,7 +1,8 @@
 /** The state of the model in generations.ts, and its invariants, which call no production code. */
-import type { LogIndex, Term } from "../../../../src/base/ids.ts";
+
 import type { Generation } from "../../../../src/add-ons/recovery/protocol/generation.ts";
 import type { ClusterRecord } from "../../../../src/add-ons/recovery/protocol/record.ts";
+import type { LogIndex, Term } from "../../../../src/base/ids.ts";
 
 /** In ticks, like all durations of the model. It outlasts two recoveries. */
 export const VOLUME_TIMEOUT = 5;

@@ -7,7 +7,13 @@
 import { type Generation, latestOf, nextGeneration } from "../../../../src/add-ons/recovery/protocol/generation.ts";
 import { heartbeatStep } from "../../../../src/add-ons/recovery/protocol/heartbeat-step.ts";
 import type { ClusterRecord } from "../../../../src/add-ons/recovery/protocol/record.ts";
-import { ABSENT_MS, currentGeneration, newestSurvivor, restorerIn, whyNotRecover } from "../../../../src/add-ons/recovery/protocol/recovery-step.ts";
+import {
+  ABSENT_MS,
+  currentGeneration,
+  newestSurvivor,
+  restorerIn,
+  whyNotRecover,
+} from "../../../../src/add-ons/recovery/protocol/recovery-step.ts";
 import type { ReplicaData, ReplicaStatus } from "../../../../src/add-ons/recovery/protocol/status.ts";
 import {
   breachOfClaim,

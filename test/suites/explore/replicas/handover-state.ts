@@ -1,6 +1,7 @@
 /** The states of handover.ts, and what the leader observes in them. It mirrors leader-view.ts. */
-import type { MemberId } from "../../../../src/base/ids.ts";
+
 import type { Observation, ObservedMember, Presence } from "../../../../src/add-ons/joining/leader/observation.ts";
+import type { MemberId } from "../../../../src/base/ids.ts";
 import type { Intent } from "../../../../src/server/member/add-ons.contract.ts";
 
 export interface Node {

@@ -1,7 +1,8 @@
 /** The `queue` call: a queue's counts, and one page of its jobs in one state. */
+
+import { countsOf } from "../../../../add-ons/jobs/index.ts";
 import type { KeyString } from "../../../../base/bytes/bytes.ts";
 import { JOB_STATES, type QueueResponse } from "../../../ui/contract.ts";
-import { countsOf } from "../../../../add-ons/jobs/index.ts";
 import type { ConsoleHandler } from "../console-core.ts";
 import { Fields } from "../request.ts";
 import { layoutIn, withQueue } from "./queue-view.ts";

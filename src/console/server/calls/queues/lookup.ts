@@ -1,8 +1,8 @@
 /** The `job` call: finds a job by its exact ID, in any state. */
 import type { KeyString } from "../../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../../base/bytes/range-end.ts";
-import type { JobResponse } from "../../../ui/contract.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
+import type { JobResponse } from "../../../ui/contract.ts";
 import { notBefore } from "../browse.ts";
 import type { ConsoleHandler } from "../console-core.ts";
 import { Fields, nextPage, wrongRequest } from "../request.ts";

@@ -2,8 +2,8 @@
 import { type KeyString, utf8Text } from "../../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../../base/bytes/range-end.ts";
 import { type DeadRecord, jobRecord, QueueLayout, sortableTime } from "../../../../client/concurrency/jobs/layout.ts";
-import type { JobRow, JobState } from "../../../ui/contract.ts";
 import type { KnownChange, StoreBrowser } from "../../../../mvcc/index.ts";
+import type { JobRow, JobState } from "../../../ui/contract.ts";
 import type { ConsoleContext } from "../../console.contract.ts";
 import { type CallBudget, rowsOf, withReadView } from "../call-budget.ts";
 import { type ConsoleCore, Reader } from "../console-core.ts";

@@ -1,7 +1,7 @@
 /** The `deadJobs` call: finds dead jobs by text in their ID or error. */
 import { bytesOfKey, type KeyString, utf8Text } from "../../../../base/bytes/bytes.ts";
-import type { DeadJobsResponse } from "../../../ui/contract.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
+import type { DeadJobsResponse } from "../../../ui/contract.ts";
 import { notBefore } from "../browse.ts";
 import type { ConsoleHandler } from "../console-core.ts";
 import { Fields, nextPage, wrongRequest } from "../request.ts";

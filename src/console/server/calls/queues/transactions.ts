@@ -6,8 +6,8 @@
 import { base64Text, type KeyString } from "../../../../base/bytes/bytes.ts";
 import { jobRecord, type ReadyRecord } from "../../../../client/concurrency/jobs/layout.ts";
 import type { DeleteOp, Op, PutOp } from "../../../../client/txn.ts";
-import { JOB_ACTIONS, type JobAction, type JobTxnResponse } from "../../../ui/contract.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
+import { JOB_ACTIONS, type JobAction, type JobTxnResponse } from "../../../ui/contract.ts";
 import { notBefore } from "../browse.ts";
 import type { ConsoleHandler } from "../console-core.ts";
 import { encoded, Fields, nextPage, wrongRequest } from "../request.ts";
