@@ -10,6 +10,7 @@
  * Effects happen in the call itself (unless `delay` holds a sync back), so a run is deterministic;
  * the promises only keep to the port.
  */
+import { crc32 } from "../../src/base/bytes/bytes.ts";
 import type { Disk, DiskFile } from "../../src/base/disk.ts";
 import type { Random } from "../../src/base/random.ts";
 import { seededRandom } from "../../src/base/random.ts";
@@ -359,16 +360,12 @@ export class ModelDisk implements Disk {
       directory.pending = node.pending.map((change) => {
         const seen = changes.get(change);
         if (seen !== undefined) return seen;
-        const made: DirectoryChange = {
-          sequence: change.sequence,
-          durable: change.durable,
-          entries: change.entries.map((entry) => ({
-            directory: copyNode(entry.directory) as Directory,
-            name: entry.name,
-            node: entry.node === undefined ? undefined : copyNode(entry.node),
-          })),
-        };
+        // Registered first, because the other directory of a rename has the same change.
+        const entries: DirectoryChange["entries"][number][] = [];
+        const made: DirectoryChange = { ...change, entries };
         changes.set(change, made);
+        for (const entry of change.entries)
+          entries.push({ directory: copyNode(entry.directory) as Directory, name: entry.name, node: entry.node && copyNode(entry.node) });
         return made;
       });
       return directory;
@@ -384,6 +381,7 @@ export class ModelDisk implements Disk {
    */
   revertTo(image: ModelDisk): void {
     this.#root = image.clone().#root;
+    this.#changes = Math.max(this.#changes, image.#changes);
   }
 
   /**
@@ -415,6 +413,12 @@ export class ModelDisk implements Disk {
   peek(path: string): Uint8Array {
     const file = this.#file(path);
     return file.read(0, file.sizeBytes);
+  }
+
+  /** Differs for different contents, without reading the space that a file has only reserved. */
+  checksum(path: string): string {
+    const { blocks, sizeBytes } = this.#file(path);
+    return `${sizeBytes}/${blocks.reduce((sum: number, block, at) => (block === undefined ? sum : crc32(block, (sum + at) >>> 0)), 0)}`;
   }
 
   /** Changes bytes on the medium itself: durable, without an event. Creates nothing. */
