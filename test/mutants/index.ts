@@ -12,6 +12,7 @@ import { MEMORY_MUTANTS } from "./memory.ts";
 import type { Mutant } from "./mutant.ts";
 import { MVCC_MUTANTS } from "./mvcc.ts";
 import { RAFT_MUTANTS } from "./raft.ts";
+import { START_MUTANTS } from "./start.ts";
 import { SURROUNDINGS_MUTANTS } from "./surroundings.ts";
 import { WAL_MUTANTS } from "./wal.ts";
 import { WATCH_MUTANTS } from "./watch.ts";
@@ -33,6 +34,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
   { mutants: WATCH_MUTANTS, file: "test/mutants/watch.ts", tests: "test/modules/watch" },
   { mutants: MEMORY_MUTANTS, file: "test/mutants/memory.ts", tests: "src/base/async src/server/space" },
+  { mutants: START_MUTANTS, file: "test/mutants/start.ts", tests: "test/chaos/sweep/starts src/add-ons/recovery" },
   { mutants: HISTORY_IDENTITY_MUTANTS, file: "test/mutants/history-identity.ts" },
   { mutants: CONTINUOUS_BACKUP_MUTANTS, file: "test/mutants/continuous-backup.ts" },
   { mutants: AUTOPILOT_MUTANTS, file: "test/mutants/autopilot.ts" },

@@ -12,7 +12,7 @@ import { groupOf, mutantNamed } from "../mutants/index.ts";
 import type { Edit, Mutant } from "../mutants/mutant.ts";
 
 /** Also when this file was compiled to somewhere else. */
-const ROOT = dirname(createRequire(import.meta.url).resolve("holdfast/package.json"));
+export const ROOT = dirname(createRequire(import.meta.url).resolve("holdfast/package.json"));
 /** Within the repository, so that packages are found from there. */
 const BUNDLES = join(ROOT, ".build/mutants");
 export interface Bundle extends AsyncDisposable {

@@ -57,6 +57,17 @@ export type Plan =
   /** `running` names the other voters if they are still a quorum. */
   | { readonly kind: "force"; readonly identity: Identity; readonly running: readonly string[] | undefined };
 
+export type PlanOf<Kind> = Extract<Plan, { kind: Kind }>;
+
+export type PlanName =
+  | Exclude<Plan["kind"], "clear" | "recover">
+  | `clear ${PlanOf<"clear">["leftovers"]}`
+  | `recover ${PlanOf<"recover">["step"]}`;
+
+export function nameOf(plan: Plan): PlanName {
+  return plan.kind === "clear" ? `clear ${plan.leftovers}` : plan.kind === "recover" ? `recover ${plan.step}` : plan.kind;
+}
+
 interface Facts extends Settings {
   readonly directory: Directory;
   readonly responses: Responses;

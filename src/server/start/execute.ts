@@ -16,7 +16,7 @@ import type { PendingRecovery } from "../member/add-ons.contract.ts";
 import type { MemberData } from "../member/booted.ts";
 import { peersOf } from "../member/peers.ts";
 import { appendDurably, type DataFiles, type OpenFiles } from "./data-files.ts";
-import type { Plan } from "./decide.ts";
+import { nameOf, type Plan, type PlanOf } from "./decide.ts";
 import { soleMemberLog } from "./force-new-cluster.ts";
 import type { FoundingRestore } from "./founding-restore.ts";
 import type { Directory } from "./inspect.ts";
@@ -29,9 +29,8 @@ interface Site extends BootstrapOptions {
   readonly recovery: PendingRecovery | undefined;
 }
 
-type PlanOf<Kind> = Extract<Plan, { kind: Kind }>;
-
 export async function execute(plan: Exclude<Plan, { kind: "wait" }>, site: Site): Promise<MemberData | "inspect-again" | "take-over"> {
+  site.deps.logger.debug({ plan: nameOf(plan) }, "executing the start plan");
   await (plan.kind === "restore" ? site.restore?.commit() : site.restore?.discard());
   switch (plan.kind) {
     case "reject":

@@ -147,7 +147,7 @@ export function urlOf(name: string): string {
 }
 
 /** Every threshold as small as it goes, so that a short workload crosses all of them often. */
-function configOf(name: string, names: readonly string[], snapshotCount: number): ServerConfig {
+export function configOf(name: string, names: readonly string[], snapshotCount: number): ServerConfig {
   return {
     name,
     dataDirectory: DATA,

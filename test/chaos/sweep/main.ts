@@ -5,17 +5,22 @@
  *
  * With `--files N [--members 3] [--silent]` instead: N random damages to the files of real members.
  * `--budget SECONDS` then continues with further batches of N.
+ *
+ * With `--starts [--only TEXT]` instead: crashes during every start plan and recovery step.
  */
 import { parseArgs } from "node:util";
 import { SEED_OPTIONS, Seeds } from "../../support/seeds.ts";
 import { type SweepReport, sweepCrashPoints } from "./crash-points.ts";
 import { type DamageReport, sweepDamage } from "./damage.ts";
 import { sweepFiles } from "./files/sweep-files.ts";
+import { loadStartSweep } from "./starts/load.ts";
 
 const { values } = parseArgs({
   options: {
     operations: { type: "string", default: "300" },
     ...SEED_OPTIONS,
+    starts: { type: "boolean", default: false },
+    only: { type: "string", default: "" },
     files: { type: "string" },
     members: { type: "string", default: "1" },
     silent: { type: "boolean", default: false },
@@ -71,6 +76,22 @@ function showDamage(what: string, report: DamageReport): void {
   }
   failed += report.violations.length;
   showViolations(report.violations);
+}
+
+if (values.starts) {
+  const { START_SCENARIOS, sweepStart } = await loadStartSweep([]);
+  const seeds = new Seeds(values, 1);
+  for (const seed of seeds) {
+    for (const name of Object.keys(START_SCENARIOS).filter((one) => one.includes(values.only))) {
+      const { changes, checked, violations } = await sweepStart(name, { seed, every: thin, powerLosses: 3 });
+      console.log(`${name}: ${changes.length} points, ${checked} images, ${violations.length} wrong`);
+      showViolations(violations);
+      passed += Math.max(0, checked - violations.length);
+      failed += violations.length;
+    }
+  }
+  console.log(`${seeds.describe()}\n${passed} passed, ${failed} failed`);
+  process.exit(failed === 0 && passed > 0 ? 0 : 1);
 }
 
 if (values.files !== undefined) {
