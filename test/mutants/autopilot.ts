@@ -55,9 +55,9 @@ export const AUTOPILOT_MUTANTS: readonly Mutant[] = [
     breaks: "a replaced member keeps its former data",
     edits: [
       {
-        file: "src/server/start/execute.ts",
-        from: 'if (aside === "replaced") logger.info(',
-        to: 'if (aside === "replaced") await removeEarlierReplaced(disk, paths, 0);\n  if (aside === "replaced") logger.info(',
+        file: "src/server/directory/transitions.ts",
+        from: 'if (kind === "replaced") logger.info(',
+        to: 'if (kind === "replaced") await removeEarlierReplaced(disk, paths, 0);\n  if (kind === "replaced") logger.info(',
       },
     ],
   },

@@ -5,7 +5,7 @@ export const START_MUTANTS: readonly Mutant[] = [
   {
     name: "recovery-snapshot-not-synced",
     breaks: "the old data stays in place until the snapshot of a recovery is durable",
-    edits: [{ file: "src/add-ons/recovery/steps/found-generation.ts", from: "await file.sync();", to: "" }],
+    edits: [{ file: "src/server/directory/transitions.ts", from: "await file.sync();", to: "" }],
   },
   {
     name: "heal-marker-inverted",

@@ -1,24 +1,26 @@
 /**
  * Restores a data directory from a holdfast or etcd backup: all revisions, leases, alarms, users
  * and roles, under a new cluster identity. The store is read back before the WAL is created, and
- * no member starts on the directory until both are complete (server/start/restore-marker.ts).
+ * no member starts on the directory until both are complete (server/directory/restore-marker.ts).
  */
 
 import { dirname } from "node:path";
-import { encodeMemberChange, type MemberRecord } from "../../api/member-change.ts";
+import type { MemberRecord } from "../../api/member-change.ts";
 import { CLUSTER_VERSION, compareMinor } from "../../api/versions.ts";
 import { equalBytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
-import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { type ClusterId, compareIds, type MemberId, NO_MEMBER, type Revision, type Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import { type ConfState, type Entry, encodeConfChange } from "../../raft/index.ts";
+import type { ConfState } from "../../raft/index.ts";
 import { advertisedUrlsMismatch } from "../../server/config/advertised-urls.ts";
 import type { ServerConfig, ServerDependencies } from "../../server/config/config.ts";
+import { snapshotDirectory } from "../../server/config/directories.ts";
 import { clusterIdOf, memberIdOf } from "../../server/config/ids.ts";
-import { RestoreMarker } from "../../server/directory/restore-marker.ts";
+import { appendAndSync, foundingEntries } from "../../server/directory/founding-log.ts";
+import { readRestoreMarker } from "../../server/directory/restore-marker.ts";
+import { beginRestore, createDirectories, endRestore } from "../../server/directory/transitions.ts";
 import { readBack } from "../../server/snapshots/check-new-store.ts";
 import {
   type DatabaseContents,
@@ -118,10 +120,10 @@ export function restoreBackup(options: RestoreOptions): Promise<Restored> {
 export async function restoreFrom(open: (scratch: string) => Promise<BackupInput>, options: Destination): Promise<Restored> {
   const { disk, dataDirectory, walDirectory } = options;
   const founders = await foundersOf(options);
-  const marker = new RestoreMarker(disk, options);
+  const site = { config: options, deps: options };
   const notEmpty = `data-dir "${dataDirectory}" not empty or could not be read`;
   // A directory that cannot be read is reported below.
-  const isRepeated = (await marker.read().catch(() => undefined)) !== undefined;
+  const isRepeated = (await readRestoreMarker(disk, options).catch(() => undefined)) !== undefined;
   if (!isRepeated) await refuseUsedDirectory(disk, dataDirectory, notEmpty);
   if (!isRepeated || (walDirectory !== `${dataDirectory}/member/wal` && (await Wal.exists(disk, walDirectory)))) {
     await refuseUsedDirectory(disk, walDirectory, `wal-dir "${walDirectory}" exists`);
@@ -133,11 +135,11 @@ export async function restoreFrom(open: (scratch: string) => Promise<BackupInput
   try {
     // Another process may have used the directories before the lock was taken.
     const isUsed = (await disk.exists(snapshotDirectory(options))) || (await Wal.exists(disk, walDirectory));
-    if (isUsed && (await marker.read()) === undefined) throw new RestoreRefusedError(notEmpty);
+    if (isUsed && (await readRestoreMarker(disk, options)) === undefined) throw new RestoreRefusedError(notEmpty);
     mayCleanUp = !isRepeated;
-    const input = await open(await marker.begin("tool"));
+    const input = await open(await beginRestore(site, "tool"));
     const restored = await write(input, founders, options).finally(() => input.close?.());
-    await marker.end();
+    await endRestore(site);
     return restored;
   } catch (error) {
     // The directories were empty except for the locks, so everything in them can be removed.
@@ -167,7 +169,7 @@ async function write(input: BackupInput, founders: Founders, options: Destinatio
   const file = await BoltFile.open(source);
   const contents = await contentsOf(file, revisionMin, options);
   const clusterVersion = await versionToKeep(file, options.logger);
-  await makeDurableDirectories(options.disk, [snapshotDirectory(options), options.walDirectory]);
+  await createDirectories({ config: options, deps: options });
   const metadata: ClusterMetadata = {
     members,
     confState,
@@ -284,10 +286,6 @@ async function removeContents(disk: Disk, directory: string): Promise<void> {
 
 // -- writing --
 
-function snapshotDirectory(options: Destination): string {
-  return `${options.dataDirectory}/member/snap`;
-}
-
 /**
  * Writes the WAL of a newly founded cluster, with a snapshot marker because the store's data cannot
  * be replayed from entries.
@@ -299,20 +297,9 @@ async function writeLog(founders: Founders, term: Term, options: Destination): P
   await disk.syncDirectory(snapshotDirectory(options));
   const wal = await Wal.create({ disk, clock, logger, directory: walDirectory, metadata: { memberId: own.id, clusterId } });
   try {
-    const entries: Entry[] = members.map((member, at) => ({
-      term: TERM,
-      index: at + 1,
-      type: "conf-change",
-      data: encodeConfChange({
-        steps: [{ kind: "add-voter", memberId: member.id }],
-        context: encodeMemberChange({ action: "add", member, requestId: 0n }),
-      }),
-    }));
-    const append = (part: Parameters<Wal["append"]>[0]): Promise<void> =>
-      new Promise((resolve, reject) => wal.append(part, (error) => (error === undefined ? resolve() : reject(error))));
-    await append({ hardState: { term, vote: NO_MEMBER, commit: index }, entries, mustSync: true });
+    await appendAndSync(wal, { hardState: { term, vote: NO_MEMBER, commit: index }, entries: foundingEntries(members) });
     // A member that joins later must receive a snapshot, not these entries.
-    await append({ snapshot: { index, term: TERM, confState }, entries: [], mustSync: true });
+    await appendAndSync(wal, { snapshot: { index, term: TERM, confState }, entries: [] });
   } finally {
     await wal.close();
   }

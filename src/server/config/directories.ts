@@ -3,6 +3,8 @@
 import type { Disk } from "../../base/disk.ts";
 import type { ServerConfig, ServerDependencies } from "./config.ts";
 
+export type Directories = Pick<ServerConfig, "dataDirectory" | "walDirectory">;
+
 /** The member's directories. */
 export interface DataPaths {
   /** `<data directory>/member`. */
@@ -13,7 +15,7 @@ export interface DataPaths {
   readonly wal: string;
 }
 
-export function backendDirectory(config: ServerConfig): string {
+export function backendDirectory(config: Directories): string {
   return `${snapshotDirectory(config)}/db`;
 }
 
@@ -25,14 +27,23 @@ export function indexPlace(
   return config.inMemory ? undefined : { disk, directory: backendDirectory(config) };
 }
 
-export function snapshotDirectory(config: ServerConfig): string {
+export function snapshotDirectory(config: Directories): string {
   return `${memberDirectory(config)}/snap`;
 }
 
-export function memberDirectory(config: ServerConfig): string {
+export function memberDirectory(config: Directories): string {
   return `${config.dataDirectory}/member`;
 }
 
-export function dataPathsOf(config: ServerConfig): DataPaths {
+export function dataPathsOf(config: Directories): DataPaths {
   return { member: memberDirectory(config), snap: snapshotDirectory(config), wal: config.walDirectory };
+}
+
+export function recoveryDirectory(dataDirectory: string): string {
+  return `${dataDirectory}/member/recovery`;
+}
+
+/** The state from which the next generation starts. */
+export function recoverySnapshotPath(dataDirectory: string): string {
+  return `${recoveryDirectory(dataDirectory)}/snapshot`;
 }

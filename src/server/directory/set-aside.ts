@@ -41,7 +41,7 @@ export async function removeEarlierReplaced(disk: Disk, paths: DataPaths, attemp
  * resolves; after a crash it can be called again with the same number. Returns where the things are
  * now.
  */
-export async function setAside(disk: Disk, paths: DataPaths, attempt: number, kind: AsideKind = "damaged"): Promise<readonly string[]> {
+export async function setAside(disk: Disk, paths: DataPaths, attempt: number, kind: AsideKind): Promise<readonly string[]> {
   const name = `${kind}-${attempt}`;
   const target = `${paths.member}/${name}`;
   await disk.makeDirectory(target);

@@ -4,10 +4,7 @@
  */
 
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
-import type { ServerConfig, ServerDependencies } from "../config/config.ts";
-import { memberDirectory } from "../config/directories.ts";
-import { removeHealMarker, writeHealMarker } from "../directory/heal-marker.ts";
-import type { Identity } from "../directory/identity-file.ts";
+import { endQuarantine, markQuarantine } from "../directory/transitions.ts";
 import { ServerFailedError } from "../failures/server-failed.ts";
 import type { Parts } from "../member/parts.ts";
 import type { Peers } from "../member/peers.ts";
@@ -67,7 +64,8 @@ export class Quarantine {
       spared: member.booted.spared,
       history: member.consensus.guard.historyIdentity,
     };
-    const marking = beginHealingInPlace(member.config, member.deps, identity, reason).then(
+    // Its data is intact but old, so it stays in place until the leader's snapshot replaces it.
+    const marking = markQuarantine(member, { identity, reason, attempt: 0, phase: "healing" }).then(
       () => healer.start(),
       (error: unknown) => member.shutdown.onError(error),
     );
@@ -84,7 +82,7 @@ export class Quarantine {
       driver: member.consensus.driver,
       peers: () => [...new Set([...member.booted.peers.map((peer) => peer.id), ...member.peers.ids()])],
       requestReset: (to, signal) => member.transport.request(to, "progress-reset", EMPTY_BYTES, { signal }),
-      finish: () => finishHealing(member.config, member.deps),
+      finish: () => endQuarantine(member),
       onHealed: () => {
         this.#healer = undefined;
         member.startup.join();
@@ -92,17 +90,4 @@ export class Quarantine {
       onFatal: (error) => member.shutdown.onError(error),
     });
   }
-}
-
-/**
- * A running member enters quarantine. Its data is intact but old, so it stays in place until the
- * leader's snapshot replaces it. Durable when it resolves.
- */
-async function beginHealingInPlace(config: ServerConfig, { disk }: ServerDependencies, identity: Identity, reason: string): Promise<void> {
-  if (!config.inMemory) await writeHealMarker(disk, memberDirectory(config), { identity, reason, attempt: 0, phase: "healing" });
-}
-
-/** The next start is an ordinary one. Durable when it resolves. */
-async function finishHealing(config: ServerConfig, { disk }: ServerDependencies): Promise<void> {
-  if (!config.inMemory) await removeHealMarker(disk, memberDirectory(config));
 }

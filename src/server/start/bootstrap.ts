@@ -1,18 +1,22 @@
 /**
- * Every start is three steps. `inspect` describes the data directory, `decide` maps that to a plan,
- * and `execute` carries the plan out. docs/internals/startup.md has the decision as a table.
+ * Every start has four steps. `inspect` reads the markers, `openAndRepair` opens the data, `decide`
+ * maps both to a plan, and `execute` carries the plan out. docs/internals/startup.md has the decision
+ * as a table.
  */
 
-import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import type { DirectoryLock } from "../../storage/backend/index.ts";
-import { indexPlace, snapshotDirectory } from "../config/directories.ts";
+import { indexPlace } from "../config/directories.ts";
 import { lockGuarded } from "../directory/lock-guarded-io.ts";
+import { createDirectories } from "../directory/transitions.ts";
 import type { Booted, MemberData } from "../member/booted.ts";
+import { DataFiles } from "./data-files.ts";
 import { decide, type Settings } from "./decide.ts";
 import { execute } from "./execute.ts";
-import { Inquiry } from "./inquiry.ts";
+import { inquire, type Responses } from "./inquiry.ts";
 import { inspect, isEmpty } from "./inspect.ts";
+import { openAndRepair } from "./open-data.ts";
 import type { BootstrapOptions } from "./options.ts";
+import { Preparation } from "./preparation.ts";
 
 const NO_LOCK: DirectoryLock = { confirm: () => undefined, close: () => Promise.resolve() };
 
@@ -23,7 +27,7 @@ export async function bootstrap(options: BootstrapOptions): Promise<Booted> {
   const held = config.inMemory ? deps : lockGuarded(deps, lock);
   try {
     // A log is made only in directories that are durable by then.
-    if (!config.inMemory) await makeDurableDirectories(held.disk, [snapshotDirectory(config), config.walDirectory]);
+    if (!config.inMemory) await createDirectories({ config, deps: held });
     const locked = { ...options, deps: held, stateOptions: { ...options.stateOptions, indexPlace: indexPlace(config, held) } };
     for (;;) {
       const outcome = await attempt(locked);
@@ -51,17 +55,19 @@ async function attempt(given: BootstrapOptions): Promise<MemberData | "inspect-a
     discovers: options.discoverCluster !== undefined,
     suspectsDisk: options.suspectsDisk === true,
   };
-  const { directory, files } = await inspect(options, applicant?.recovery);
+  const markers = await inspect(options, applicant?.recovery);
+  const files = new DataFiles(options);
   try {
+    const directory = await openAndRepair(options, files, markers);
     // The setting may be in a unit file from the first start, when there is nothing to force.
     if (config.forceNewCluster && !config.inMemory && isEmpty(directory))
       deps.logger.warn({}, "--force-new-cluster is set, but there is no data yet; ignoring it");
-    const inquiry = new Inquiry(options, applicant);
-    for (;;) {
-      const plan = decide(settings, directory, inquiry.responses);
-      if (plan.kind !== "wait")
-        return await execute(plan, { ...options, directory, files, restore: inquiry.restore, recovery: applicant?.recovery });
-      await inquiry.gather(plan.question);
+    const preparation = new Preparation(options, applicant);
+    for (let responses: Responses = {}; ; ) {
+      const plan = decide(settings, directory, responses);
+      if (plan.kind === "wait") responses = { ...responses, ...(await inquire(options, plan.question)) };
+      else if (plan.kind === "prepare") responses = { ...responses, ...(await preparation.take(plan.step)) };
+      else return await execute(plan, { ...options, directory, files, restore: preparation.restore, recovery: applicant?.recovery });
     }
   } catch (error) {
     await files.close();

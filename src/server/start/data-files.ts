@@ -1,11 +1,14 @@
 /** Opens or creates the WAL and the store for a start, and closes them if it fails. */
+
 import { assert } from "../../base/assert.ts";
 import type { Entry, HardState } from "../../raft/index.ts";
-import { Wal, type WalAppend, type WalContents, type WalMetadata, type WalOptions, type WriteAheadLog } from "../../storage/wal/index.ts";
+import { Wal, type WalContents, type WalMetadata, type WalOptions, type WriteAheadLog } from "../../storage/wal/index.ts";
 import { backendDirectory, snapshotDirectory } from "../config/directories.ts";
 import { ServerStorage } from "../consensus/raft-storage.ts";
+import { appendAndSync } from "../directory/founding-log.ts";
 import { MemoryWal } from "../directory/memory-wal.ts";
 import { openStore } from "../directory/open-store.ts";
+import { discardStore } from "../directory/transitions.ts";
 import { isDamage } from "../failures/damage.ts";
 import { isEmptyState } from "../history-identity/new-identity.ts";
 import type { MemberData } from "../member/booted.ts";
@@ -20,7 +23,7 @@ export class DataFiles {
   readonly #options: BootstrapOptions;
   #wal: WriteAheadLog | undefined;
   #state: State | undefined;
-  /** Defined while the files that `open` found are open. */
+  /** Defined while the files that `openAndRepair` found are open. */
   #contents: WalContents | undefined;
 
   constructor(options: BootstrapOptions) {
@@ -28,7 +31,7 @@ export class DataFiles {
   }
 
   /** Opens the existing WAL and its store. @throws an error that `isDamage` recognises, among others */
-  async open(): Promise<{ readonly contents: WalContents; readonly state: State }> {
+  async openAndRepair(): Promise<{ readonly contents: WalContents; readonly state: State }> {
     const { config, deps, stateOptions } = this.#options;
     const { wal, contents } = await Wal.open(this.#walOptions());
     this.#wal = wal;
@@ -41,7 +44,7 @@ export class DataFiles {
       if (!isDamage(error) || contents.snapshot.index > 0) throw error;
       // The WAL is complete from index 1, so the store can be rebuilt from it.
       deps.logger.warn({ reason: error.message }, "rebuilding the store from the write-ahead log");
-      await deps.disk.removeTree(backendDirectory(config));
+      await discardStore(this.#options);
       return openStore(deps, snapshotDirectory(config), stateOptions);
     });
     this.#state = state;
@@ -50,7 +53,7 @@ export class DataFiles {
   }
 
   /** For a store without a WAL. */
-  async peekAtStore<Result>(describe: (state: State) => Result): Promise<Result> {
+  async openOrCreateStore<Result>(describe: (state: State) => Result): Promise<Result> {
     try {
       return describe(await this.#openLoneStore());
     } finally {
@@ -59,11 +62,11 @@ export class DataFiles {
   }
 
   /** The open files with their Raft log, or else new ones for that member. */
-  async use({ memberId, clusterId }: WalMetadata): Promise<OpenFiles> {
+  async useOrCreate({ memberId, clusterId }: WalMetadata): Promise<OpenFiles> {
     const [wal, state, contents] = [this.#wal, this.#state, this.#contents];
     if (wal === undefined || state === undefined || contents === undefined) return this.#create({ memberId, clusterId });
     const { storage, marker } = restoreLog(contents, state);
-    if (marker !== undefined) await append(wal, { entries: [], snapshot: marker, mustSync: true });
+    if (marker !== undefined) await appendAndSync(wal, { entries: [], snapshot: marker });
     return { wal, storage, state };
   }
 
@@ -82,7 +85,6 @@ export class DataFiles {
     const { config, deps } = this.#options;
     const state = await this.#openLoneStore();
     assert(state.appliedIndex === 0 && isEmptyState(state), "a new write-ahead log would begin beside a store with data");
-    if (!config.inMemory) await deps.disk.makeDirectory(config.walDirectory);
     this.#wal = config.inMemory ? new MemoryWal(deps.defer) : await Wal.create({ ...this.#walOptions(), metadata });
     return { wal: this.#wal, storage: new ServerStorage(), state };
   }
@@ -116,13 +118,7 @@ export class DataFiles {
 
 /** Appends to the WAL and to the Raft log in memory. */
 export async function appendDurably({ wal, storage }: OpenFiles, entries: readonly Entry[], hardState: HardState): Promise<void> {
-  await append(wal, { hardState, entries, mustSync: true });
+  await appendAndSync(wal, { hardState, entries });
   storage.append(entries);
   storage.setHardState(hardState);
-}
-
-function append(wal: WriteAheadLog, what: WalAppend): Promise<void> {
-  return new Promise((resolve, reject) => {
-    wal.append(what, (error) => (error === undefined ? resolve() : reject(error)));
-  });
 }

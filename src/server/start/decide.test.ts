@@ -114,7 +114,11 @@ function directoriesOf(cluster: Cluster): Directory[] {
   ];
 }
 
-function responsesTo(question: Question, { config, identity, own, others }: Cluster, settings: Settings): Responses[] {
+function responsesTo(
+  question: Question | { for: (typeof RESULTS)[keyof typeof RESULTS] },
+  { config, identity, own, others }: Cluster,
+  settings: Settings,
+): Responses[] {
   const started = (member: MemberRecord): MemberRecord => ({ ...member, clientUrls: ["http://client"] });
   const running = { clusterId: identity.clusterId, appliedIndex: 50 };
   const clusters = [
@@ -152,20 +156,22 @@ function responsesTo(question: Question, { config, identity, own, others }: Clus
   }
 }
 
+const RESULTS = { register: "initialCluster", apply: "placement", "stage-backup": "backup" } as const;
+
 interface Start {
   readonly settings: Settings;
   readonly directory: Directory;
   readonly responses: Responses;
-  readonly plan: Exclude<Plan, { kind: "wait" }>;
+  readonly plan: Exclude<Plan, { kind: "wait" | "prepare" }>;
 }
 
 /** Follows every possible response to each question. */
 function* startsOf(cluster: Cluster, settings: Settings, directory: Directory, responses: Responses = {}): Generator<Start> {
   const plan = decide(settings, directory, responses);
-  if (plan.kind !== "wait") return yield { settings, directory, responses, plan };
-  if (responses[plan.question.for] !== undefined) throw new Error(`the start waits for ${plan.question.for} a second time`);
-  for (const more of responsesTo(plan.question, cluster, settings))
-    yield* startsOf(cluster, settings, directory, { ...responses, ...more });
+  if (plan.kind !== "wait" && plan.kind !== "prepare") return yield { settings, directory, responses, plan };
+  const question = plan.kind === "wait" ? plan.question : { for: RESULTS[plan.step.action] };
+  if (responses[question.for] !== undefined) throw new Error(`the start waits for ${question.for} a second time`);
+  for (const more of responsesTo(question, cluster, settings)) yield* startsOf(cluster, settings, directory, { ...responses, ...more });
 }
 
 function* everyStart(): Generator<Start> {

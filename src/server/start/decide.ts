@@ -11,6 +11,7 @@
  * - A member never reports their removal to members that it was forced beside. The report would stop
  *   their healthy quorum. It reports all other removals.
  */
+
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { ServerConfig } from "../config/config.ts";
@@ -24,6 +25,7 @@ import type { Placement } from "../member/add-ons.contract.ts";
 import { configuredMembers, ownEntry } from "./initial-cluster.ts";
 import type { Question, Responses } from "./inquiry.ts";
 import type { Directory, OpenData } from "./inspect.ts";
+import type { PreparationStep } from "./preparation.ts";
 import * as errors from "./rejections.ts";
 import { hasStarted, type RemoteMembers } from "./running-members.ts";
 
@@ -42,6 +44,8 @@ export interface Settings {
 export type Plan =
   /** Decide again when this question has its response. */
   | { readonly kind: "wait"; readonly question: Question }
+  /** Decide again after this step. */
+  | { readonly kind: "prepare"; readonly step: PreparationStep }
   | { readonly kind: "reject"; readonly error: Error }
   // These four change the directory, which is then inspected again.
   | { readonly kind: "take-over" }
@@ -74,6 +78,7 @@ interface Facts extends Settings {
 }
 
 const wait = (question: Question): Plan => ({ kind: "wait", question });
+const prepare = (step: PreparationStep): Plan => ({ kind: "prepare", step });
 const reject = (error: Error): Plan => ({ kind: "reject", error });
 
 export function decide(settings: Settings, directory: Directory, responses: Responses): Plan {
@@ -140,13 +145,13 @@ function withoutData(facts: Facts, store: string): Plan {
   if (store === "partial") return reject(errors.partialStore(config));
   if (store === "used") return reject(errors.storeWithoutLog(config));
   if (applies(config)) return applicant(facts);
-  if (discovers && responses.initialCluster === undefined) return wait({ for: "initialCluster" });
+  if (discovers && responses.initialCluster === undefined) return prepare({ action: "register" });
   const listed = { ...facts, config: { ...config, initialCluster: responses.initialCluster ?? config.initialCluster } };
   return config.initialClusterState === "existing" ? addedMember(listed) : founder(listed);
 }
 
 function applicant({ responses: { placement, backup } }: Facts): Plan {
-  if (placement === undefined) return wait({ for: "placement" });
+  if (placement === undefined) return prepare({ action: "apply" });
   if (placement.outcome === "join") return join(placement);
   if (placement.outcome === "recover") return { kind: "recover", step: "begin" };
   return backup === "restored" ? { kind: "restore" } : { kind: "found", identity: foundingIdentity(placement.config) };
@@ -178,7 +183,7 @@ function founder(facts: Facts): Plan {
   if (remote === undefined) return wait({ for: "runningCluster", urls });
   if (remote === null) {
     // Each founder restores the same state, unless the others form the cluster first.
-    if (facts.restores && responses.backup === undefined) return wait({ for: "backup", config, urls });
+    if (facts.restores && responses.backup === undefined) return prepare({ action: "stage-backup", config, urls });
     return responses.backup === "restored" ? { kind: "restore" } : { kind: "found", identity };
   }
   const own = remote.members.find(({ id }) => id === identity.memberId);
@@ -260,7 +265,7 @@ function withData(facts: Facts, data: OpenData): Plan {
     // Each replica may have been restored as the only member, and only one of them may found.
     if (config.isReplica === true && members.length === 1) {
       const { placement } = responses;
-      if (placement === undefined) return wait({ for: "placement", restored: founded.origin });
+      if (placement === undefined) return prepare({ action: "apply", restored: founded.origin });
       if (placement.outcome === "join")
         return { kind: "join", identity: placement.identity, marker: admissionMarker(placement.identity, "kept", directory.asides) };
     }

@@ -1,15 +1,13 @@
 /** Carries out the plan of a start. Each step can be repeated after a crash. */
-import { encodeMemberChange } from "../../api/member-change.ts";
+
 import { assert } from "../../base/assert.ts";
 import { hexId, type LogIndex, NO_MEMBER } from "../../base/ids.ts";
-import { type Entry, encodeConfChange } from "../../raft/index.ts";
 import { isReadFault } from "../../storage/backend/index.ts";
-import { dataPathsOf, memberDirectory } from "../config/directories.ts";
-import { type HealMarker, removeHealMarker, writeHealMarker } from "../directory/heal-marker.ts";
-import { IDENTITY_FILE, type Identity, IdentityFile } from "../directory/identity-file.ts";
-import { RestoreMarker } from "../directory/restore-marker.ts";
-import { removeEarlierReplaced, setAside } from "../directory/set-aside.ts";
-import { removeSpared, writeSpared } from "../directory/spared-files.ts";
+import { memberDirectory } from "../config/directories.ts";
+import { foundingEntries } from "../directory/founding-log.ts";
+import type { HealMarker } from "../directory/heal-marker.ts";
+import { type Identity, IdentityFile } from "../directory/identity-file.ts";
+import { discardRestore, endQuarantine, forgetMember, markQuarantine, markSpared, moveDataAside } from "../directory/transitions.ts";
 import { FOUNDING_TERM, settledHistoryIdentity } from "../history-identity/history-identity.ts";
 import { FOUNDED_EMPTY, randomHistoryIdentity } from "../history-identity/new-identity.ts";
 import type { PendingRecovery } from "../member/add-ons.contract.ts";
@@ -29,7 +27,10 @@ interface Site extends BootstrapOptions {
   readonly recovery: PendingRecovery | undefined;
 }
 
-export async function execute(plan: Exclude<Plan, { kind: "wait" }>, site: Site): Promise<MemberData | "inspect-again" | "take-over"> {
+export async function execute(
+  plan: Exclude<Plan, { kind: "wait" | "prepare" }>,
+  site: Site,
+): Promise<MemberData | "inspect-again" | "take-over"> {
   site.deps.logger.debug({ plan: nameOf(plan) }, "executing the start plan");
   await (plan.kind === "restore" ? site.restore?.commit() : site.restore?.discard());
   switch (plan.kind) {
@@ -38,7 +39,7 @@ export async function execute(plan: Exclude<Plan, { kind: "wait" }>, site: Site)
     case "take-over":
       return "take-over";
     case "clear":
-      await clear(site, plan);
+      await (plan.leftovers === "restore" ? discardRestore(site) : forgetMember(site));
       return "inspect-again";
     case "restore":
       return "inspect-again";
@@ -60,35 +61,17 @@ export async function execute(plan: Exclude<Plan, { kind: "wait" }>, site: Site)
   }
 }
 
-async function clear({ config, deps: { disk } }: Site, { leftovers }: PlanOf<"clear">): Promise<void> {
-  if (leftovers === "restore") return new RestoreMarker(disk, config).discard();
-  await removeSpared(disk, memberDirectory(config));
-  await disk.remove(`${memberDirectory(config)}/${IDENTITY_FILE}`);
-  await removeHealMarker(disk, memberDirectory(config));
-}
-
 async function recover({ recovery, files, directory: { owner } }: Site, { step }: PlanOf<"recover">): Promise<void> {
   if (step === "begin") return;
   assert(recovery !== undefined, "the plan continues a recovery that has not begun");
   if (step === "found") return recovery.found();
-  await recovery.save(step === "save" && owner !== undefined ? await files.use(owner) : undefined);
+  await recovery.save(step === "save" && owner !== undefined ? await files.useOrCreate(owner) : undefined);
   await files.close();
 }
 
-/** The log of a new cluster begins with its members, committed from the start and equal on all. */
 async function found(site: Site, { identity }: PlanOf<"found">): Promise<MemberData> {
-  const files = await site.files.use(identity);
-  const entries: Entry[] = identity.members
-    .toSorted((a, b) => (a.id < b.id ? -1 : 1))
-    .map((member, at) => ({
-      term: FOUNDING_TERM,
-      index: at + 1,
-      type: "conf-change",
-      data: encodeConfChange({
-        steps: [{ kind: "add-voter", memberId: member.id }],
-        context: encodeMemberChange({ action: "add", member: { ...member, name: "" }, requestId: 0n }),
-      }),
-    }));
+  const files = await site.files.useOrCreate(identity);
+  const entries = foundingEntries(identity.members.map((member) => ({ ...member, name: "" })));
   await appendDurably(files, entries, { term: FOUNDING_TERM, vote: NO_MEMBER, commit: entries.length });
   site.deps.logger.info(idsOf(identity), "starting local member");
   return memberData(site, files, { ...identity, history: FOUNDED_EMPTY }, { fresh: true });
@@ -96,7 +79,7 @@ async function found(site: Site, { identity }: PlanOf<"found">): Promise<MemberD
 
 async function join(site: Site, { identity, marker }: PlanOf<"join">): Promise<MemberData> {
   if (marker !== undefined) return quarantine(site, marker);
-  const files = await site.files.use(identity);
+  const files = await site.files.useOrCreate(identity);
   site.deps.logger.info(idsOf(identity), "starting local member");
   return memberData(site, files, identity, { fresh: true });
 }
@@ -120,31 +103,23 @@ async function heal(site: Site, { marker, damage }: PlanOf<"heal">): Promise<Mem
 
 /** The marker is durable before anything is moved or created, so a crash resumes with it. */
 async function quarantine(site: Site, marker: HealMarker): Promise<MemberData> {
-  const { config, deps } = site;
   const { memberId, clusterId, members, history, spared } = marker.identity;
-  if (marker !== site.directory.marker && !config.inMemory) await writeHealMarker(deps.disk, memberDirectory(config), marker);
-  if (marker.phase === "set-aside") await moveAside(site, marker);
-  const files = await site.files.use(marker.identity);
-  if (marker.phase === "set-aside") await writeHealMarker(deps.disk, memberDirectory(config), { ...marker, phase: "healing" });
+  if (marker !== site.directory.marker) await markQuarantine(site, marker);
+  if (marker.phase === "set-aside") {
+    await site.files.close();
+    await moveDataAside(site, marker.aside ?? "damaged", marker.attempt);
+  }
+  const files = await site.files.useOrCreate(marker.identity);
+  if (marker.phase === "set-aside") await markQuarantine(site, { ...marker, phase: "healing" });
   const { membership } = files.state;
   const listed = membership.get(memberId) === undefined ? members : membership.list();
   const identity = { memberId, clusterId, members: listed, history: settledHistoryIdentity(history), spared };
   return memberData(site, files, identity, { healing: marker.reason });
 }
 
-async function moveAside({ config, deps: { disk, logger }, files }: Site, { aside, attempt }: HealMarker): Promise<void> {
-  const paths = dataPathsOf(config);
-  await files.close();
-  if (aside === "replaced") await removeEarlierReplaced(disk, paths, attempt);
-  const places = await setAside(disk, paths, attempt, aside);
-  if (aside === "replaced") logger.info({ places }, "moved the data of the replaced member aside; it is kept until the next replacement");
-  else if (aside === "kept") logger.info({ places }, "moved the previous data aside; it is never deleted automatically");
-  else logger.warn({ places }, "moved the damaged data aside; it is never deleted automatically");
-}
-
 async function restart(site: Site, { identity, lostWrites }: PlanOf<"restart">): Promise<MemberData> {
   const { logger } = site.deps;
-  const files = await site.files.use(identity);
+  const files = await site.files.useOrCreate(identity);
   if (lostWrites !== undefined)
     logger.error(
       { reason: lostWrites, revision: files.state.store.revision },
@@ -157,27 +132,27 @@ async function restart(site: Site, { identity, lostWrites }: PlanOf<"restart">):
 }
 
 async function force(site: Site, { identity, running }: PlanOf<"force">): Promise<MemberData> {
-  const { config, deps } = site;
+  const { deps } = site;
   if (running !== undefined) {
     deps.logger.error(
       { running, advice: "Stop them if this member has the right data. Otherwise stop this member, and replace it in their cluster" },
       "--force-new-cluster splits a running cluster: the other members have a quorum and continue without this one",
     );
   }
-  const files = await site.files.use(identity);
+  const files = await site.files.useOrCreate(identity);
   // First, because the next start applies the removals even if this one crashes.
   await recordSpared(site, identity);
   const soleMemberFrom = await removeOthers(site, files, identity);
   deps.logger.info(positionOf(identity, files), soleMemberFrom > 0 ? "forcing restart member" : "restarting local member");
   const data = await memberData(site, files, { ...alone(identity), history: randomHistoryIdentity(deps.random) }, { soleMemberFrom });
   // A quarantine ends only when the removal of the other members is durable.
-  if (site.directory.marker !== undefined) await removeHealMarker(deps.disk, memberDirectory(config));
+  if (site.directory.marker !== undefined) await endQuarantine(site);
   return data;
 }
 
-async function recordSpared({ config, deps, directory }: Site, { spared = [] }: Identity): Promise<void> {
-  const missing = spared.filter((id) => !directory.spared.includes(id));
-  if (missing.length > 0) await writeSpared(deps.disk, memberDirectory(config), missing);
+function recordSpared(site: Site, { spared = [] }: Identity): Promise<void> {
+  const missing = spared.filter((id) => !site.directory.spared.includes(id));
+  return markSpared(site, missing);
 }
 
 /** Returns the index at which this member is the only one, or 0 if it already is. */

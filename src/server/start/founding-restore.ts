@@ -2,9 +2,11 @@
  * Restores the continuous backup for a member that may found a cluster. The result counts only
  * after `commit`, so the member can still join a cluster that appears meanwhile.
  */
+
 import { assert, InvariantError } from "../../base/assert.ts";
 import { pause } from "../../base/async/waiting.ts";
-import { RestoreMarker } from "../directory/restore-marker.ts";
+import { readRestoreMarker } from "../directory/restore-marker.ts";
+import { beginRestore, discardRestore, endRestore } from "../directory/transitions.ts";
 import type { BackupRestorer } from "../member/add-ons.contract.ts";
 import type { BootstrapOptions } from "./options.ts";
 import { hasFormed, PROBE_MS } from "./running-members.ts";
@@ -17,7 +19,6 @@ const VALID_MS = 30_000;
 export class FoundingRestore {
   readonly #options: BootstrapOptions;
   readonly #restorer: BackupRestorer;
-  readonly #marker: RestoreMarker;
   #prepared: { readonly atMs: number; readonly isRestored: boolean } | undefined;
   #failures = 0;
 
@@ -26,7 +27,6 @@ export class FoundingRestore {
     assert(options.restorer !== undefined, "a restore began without a backup");
     this.#options = options;
     this.#restorer = options.restorer;
-    this.#marker = new RestoreMarker(options.deps.disk, options.config);
   }
 
   /** After a successful `prepare`. False if the backup had nothing to restore. */
@@ -45,7 +45,7 @@ export class FoundingRestore {
     try {
       const isRestored = await this.#restorer.restore({
         ...{ config, deps },
-        begin: () => this.#marker.begin("member"),
+        begin: () => beginRestore(this.#options, "member"),
         onProgress: (status) => report(`restoring the backup at ${url}: ${status}`),
         async clusterAt(peerUrl) {
           const remote = await fetchMembers(peerUrl, { timeoutMs: PROBE_MS, signal });
@@ -68,11 +68,11 @@ export class FoundingRestore {
 
   commit(): Promise<void> {
     assert(this.isRestored, "a restore was committed before it was complete");
-    return this.#marker.end();
+    return endRestore(this.#options);
   }
 
   async discard(): Promise<void> {
     this.#prepared = undefined;
-    if ((await this.#marker.read()) !== undefined) await this.#marker.discard();
+    if ((await readRestoreMarker(this.#options.deps.disk, this.#options.config)) !== undefined) await discardRestore(this.#options);
   }
 }

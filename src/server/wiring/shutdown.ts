@@ -4,8 +4,7 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import { InvariantError } from "../../base/assert.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { isReadFault } from "../../storage/backend/index.ts";
-import { backendDirectory } from "../config/directories.ts";
-import { rememberDamage } from "../directory/damage-marker.ts";
+import { markStoreDamaged } from "../directory/transitions.ts";
 import { damageIn, RestartingError } from "../failures/damage.ts";
 import { type FailureReason, RejoiningError, ServerFailedError } from "../failures/server-failed.ts";
 import { shortageError, shortageIn, UnreadableDiskError } from "../failures/storage-failure.ts";
@@ -75,9 +74,9 @@ export class Shutdown {
 
   #stopForRepair(damage: EtcdError): void {
     const member = this.#member();
-    const { disk, logger } = member.deps;
+    const { logger } = member.deps;
     member.observer.onDamage?.();
-    const marking = rememberDamage(disk, backendDirectory(member.config), damage).catch((error: unknown) => {
+    const marking = markStoreDamaged(member, damage).catch((error: unknown) => {
       // The next start checks the store anyway.
       logger.warn({ error: String(error) }, "failed to mark the store as damaged");
     });

@@ -8,10 +8,9 @@ import { pause } from "../../../base/async/waiting.ts";
 import { utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
 import { hexId, type MemberId, NO_MEMBER, type Term } from "../../../base/ids.ts";
 import { CallDeadline } from "../../../server/calls/call-deadline.ts";
-import { dataPathsOf } from "../../../server/config/directories.ts";
-import { admissionMarker, NEW_MEMBER, writeHealMarker } from "../../../server/directory/heal-marker.ts";
+import { NEW_MEMBER } from "../../../server/directory/heal-marker.ts";
 import { type Identity, identityFromJson, idFromHex } from "../../../server/directory/identity-file.ts";
-import { asideNames } from "../../../server/directory/set-aside.ts";
+import { markAdmission } from "../../../server/directory/transitions.ts";
 import { ServerFailedError, SupersededError } from "../../../server/failures/server-failed.ts";
 import type { Intent } from "../../../server/member/add-ons.contract.ts";
 import { isLearner } from "../../../server/member/parts.ts";
@@ -394,14 +393,10 @@ export class JoinLoop {
   }
 
   #restartAs(identity: Identity): void {
-    const { shutdown, config, deps, memberId, consensus } = this.#member;
-    const paths = dataPathsOf(config);
+    const { shutdown, deps, memberId, consensus } = this.#member;
     const isSuperseded = this.recovery?.isSuperseded === true;
     const isCompared = consensus.driver.commit === 0 || (consensus.guard.historyIdentity !== undefined && identity.history !== undefined);
-    const marking = asideNames(deps.disk, paths)
-      .then((taken) =>
-        writeHealMarker(deps.disk, paths.member, admissionMarker(identity, isCompared && !isSuperseded ? "replaced" : "kept", taken)),
-      )
+    const marking = markAdmission(this.#member, identity, isCompared && !isSuperseded ? "replaced" : "kept")
       // The next instance requests its admission again.
       .catch((error: unknown) => deps.logger.warn({ error: String(error) }, "failed to record the new member id"));
     shutdown.waitForMarker(marking);

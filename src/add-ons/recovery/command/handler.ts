@@ -1,14 +1,14 @@
 /** A replica's side of `holdfastutl recover`. */
+
 import { pause } from "../../../base/async/waiting.ts";
+import { adoptRecoverySnapshot, writeRecoverySnapshot } from "../../../server/directory/transitions.ts";
 import { BucketError } from "../../continuous-backup/errors.ts";
 import { replaces } from "../protocol/generation.ts";
 import type { Survey } from "../protocol/recovery-step.ts";
 import { type RecoveryContext, reasonOf } from "../replica/context.ts";
-import { recoveryDirectory, snapshotPath } from "../replica/notes.ts";
 import { takeSurvey } from "../replica/survey.ts";
 import { download, type OnProgress } from "../steps/backup-source.ts";
 import { claimGeneration, ownDataSource } from "../steps/claim.ts";
-import { writeSnapshot } from "../steps/found-generation.ts";
 import { Mailbox, type Messages, RecoveryRejectedError, type RecoveryWish, type Request, type Response, uploadPath } from "./mailbox.ts";
 import { type Plan, planRecovery } from "./plan.ts";
 import { previewOf, sourceText } from "./preview.ts";
@@ -88,7 +88,7 @@ export class CommandHandler {
 
   async #recover({ wish, source }: Offer, onProgress: OnProgress): Promise<void> {
     const context = this.#context;
-    const { config, deps, client } = context;
+    const { config, client } = context;
     const planAgain = async (): Promise<Plan> => {
       const plan = await planRecovery(context, wish, onProgress);
       if (sourceText(plan) === source) return plan;
@@ -97,11 +97,10 @@ export class CommandHandler {
     const plan = await planAgain();
     const { from } = plan;
     if (from.kind === "backup") {
-      const restoredFrom = await writeSnapshot(context, (file) => download(context, from.download, file, onProgress));
+      const restoredFrom = await writeRecoverySnapshot(context, (file) => download(context, from.download, file, onProgress));
       await claimGeneration(context, await planAgain(), { kind: "snapshot", restoredFrom }, onProgress);
     } else if (from.kind === "file") {
-      await deps.disk.rename(uploadPath(config.dataDirectory), snapshotPath(config.dataDirectory));
-      await deps.disk.syncDirectory(recoveryDirectory(config.dataDirectory));
+      await adoptRecoverySnapshot(context, uploadPath(config.dataDirectory));
       await claimGeneration(context, plan, { kind: "snapshot", revision: from.revision }, onProgress);
     } else if (from.survivor.instance === client.instance)
       await claimGeneration(context, plan, ownDataSource(from.survivor, plan), onProgress);

@@ -5,9 +5,9 @@
 import { utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
 import type { Disk } from "../../../base/disk.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
+import { recoveryDirectory } from "../../../server/config/directories.ts";
 import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../../storage/wal/index.ts";
 import type { Target } from "../../continuous-backup/restore/plan.ts";
-import { recoveryDirectory } from "../replica/notes.ts";
 
 export interface RecoveryWish {
   readonly from:

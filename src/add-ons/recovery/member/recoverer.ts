@@ -2,8 +2,10 @@
  * Decides when a replica attempts a recovery. It serves the command, and without a leader it
  * watches the record. The code of an attempt is loaded on first use.
  */
+
 import { backoffMs } from "../../../base/async/backoff.ts";
 import { settlesWithin } from "../../../base/async/waiting.ts";
+import { discardRecoverySnapshot } from "../../../server/directory/transitions.ts";
 import type { Responses } from "../../joining/protocol.ts";
 import type { Verdict } from "../../joining/recovery.contract.ts";
 import { SOME_CLUSTER } from "../../joining/replica-record.ts";
@@ -14,7 +16,7 @@ import { whyForeign } from "../protocol/record.ts";
 import { currentGeneration, quorumLossAdvice, type Survey, whyNotRecover } from "../protocol/recovery-step.ts";
 import { type RecordAccess, type RecoveryContext, readRecord, reasonOf } from "../replica/context.ts";
 import { digestOf } from "../replica/local-replica.ts";
-import { notesOf, snapshotPath } from "../replica/notes.ts";
+import { notesOf } from "../replica/notes.ts";
 import { surveyOf } from "../replica/survey.ts";
 
 const READ_EVERY_MS = 900;
@@ -134,7 +136,6 @@ export class Recoverer {
   }
 
   async #removeUnusedSnapshot(): Promise<void> {
-    const { config, deps } = this.#context;
-    if (!this.#hasClaim) await deps.disk.remove(snapshotPath(config.dataDirectory));
+    if (!this.#hasClaim) await discardRecoverySnapshot(this.#context);
   }
 }

@@ -1,4 +1,4 @@
-/** The field `recovery` of the replica record, and the other files of a recovery. */
+/** The field `recovery` of the replica record. */
 import type { Revision, Term } from "../../../base/ids.ts";
 import type { ReplicaFile } from "../../joining/replica-record.ts";
 import type { Generation } from "../protocol/generation.ts";
@@ -31,13 +31,4 @@ export function notesOf(file: ReplicaFile): Notes {
 
 export function writeNotes(file: ReplicaFile, notes: Notes): Promise<void> {
   return file.update((record) => ({ ...record, recovery: { ...record.recovery, ...notes } }));
-}
-
-export function recoveryDirectory(dataDirectory: string): string {
-  return `${dataDirectory}/member/recovery`;
-}
-
-/** The state from which the next generation starts. */
-export function snapshotPath(dataDirectory: string): string {
-  return `${recoveryDirectory(dataDirectory)}/snapshot`;
 }

@@ -1,7 +1,9 @@
 /**
  * One attempt at an automatic restore or failover, once the record has been stale for its lease.
  */
+
 import { pause } from "../../../base/async/waiting.ts";
+import { writeRecoverySnapshot } from "../../../server/directory/transitions.ts";
 import { ArchiveError } from "../../continuous-backup/errors.ts";
 import { BUMP_MARGIN } from "../../continuous-backup/format/lineage.ts";
 import { quietMs } from "../../continuous-backup/restore/founding.ts";
@@ -11,7 +13,6 @@ import { type RecordAccess, type RecoveryContext, readRecord } from "../replica/
 import { takeSurvey } from "../replica/survey.ts";
 import { type BackupView, type Download, download, type OnProgress, viewBackup } from "./backup-source.ts";
 import { claimGeneration, ownDataSource, type Situation } from "./claim.ts";
-import { writeSnapshot } from "./found-generation.ts";
 
 /** This replica recovers, from its own data if it is the `survivor`. */
 interface Chosen extends Situation {
@@ -40,7 +41,9 @@ export async function recoverAutomatically(context: RecoveryContext, access: Rec
     timeline.newest.timeMs > record.timeMs + record.leaseMs
   )
     await pause(context.deps.clock, quietMs(timeline, context.backup, context.deps.clock), context.signal);
-  const restoredFrom = first.survivor ? undefined : await writeSnapshot(context, (file) => download(context, wanted, file, onProgress));
+  const restoredFrom = first.survivor
+    ? undefined
+    : await writeRecoverySnapshot(context, (file) => download(context, wanted, file, onProgress));
 
   const second = await choose(context, access, timeline?.header?.cluster?.peerUrls ?? []);
   if ("outcome" in second) return second;

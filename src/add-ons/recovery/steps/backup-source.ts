@@ -3,6 +3,7 @@ import type { KeyString } from "../../../base/bytes/bytes.ts";
 import { hashOfText, LargeMap } from "../../../base/collections/large-map.ts";
 import type { DiskFile } from "../../../base/disk.ts";
 import type { Revision } from "../../../base/ids.ts";
+import { recoveryDirectory } from "../../../server/config/directories.ts";
 import { ArchiveError } from "../../continuous-backup/errors.ts";
 import { currentTimelines, hadSnapshot, readSummaries, type Summary } from "../../continuous-backup/format/lineage.ts";
 import { creationTimeOf, historyIdentityOfTimeline, type Point } from "../../continuous-backup/format/names.ts";
@@ -19,7 +20,6 @@ import type { Generation } from "../protocol/generation.ts";
 import type { ClusterRecord } from "../protocol/record.ts";
 import type { BackupPoint } from "../protocol/recovery-step.ts";
 import type { RecoveryContext } from "../replica/context.ts";
-import { recoveryDirectory } from "../replica/notes.ts";
 
 export interface BackupView {
   readonly timelines: readonly Summary[];

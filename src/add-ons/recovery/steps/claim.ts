@@ -4,9 +4,10 @@
  * Invariant: the claim is written to disk only after the compare-and-swap has succeeded, and after
  * the lease of the replaced record has ended if its members rely on it.
  */
+
 import { pause } from "../../../base/async/waiting.ts";
 import { hexId, type Revision } from "../../../base/ids.ts";
-import { dataPathsOf } from "../../../server/config/directories.ts";
+import { dataPathsOf, recoverySnapshotPath } from "../../../server/config/directories.ts";
 import { clusterIdOf, memberIdOf } from "../../../server/config/ids.ts";
 import { asideNames, nextAttempt } from "../../../server/directory/set-aside.ts";
 import { ArchiveError, BucketError } from "../../continuous-backup/errors.ts";
@@ -20,7 +21,7 @@ import { type Generation, isSameCluster, nextGeneration } from "../protocol/gene
 import type { ClusterRecord } from "../protocol/record.ts";
 import { ABSENT_MS, type Survey, type Survivor } from "../protocol/recovery-step.ts";
 import { type RecordAccess, type RecoveryContext, reasonOf } from "../replica/context.ts";
-import { type Claim, snapshotPath } from "../replica/notes.ts";
+import type { Claim } from "../replica/notes.ts";
 import type { RecordView } from "../replica/record-store.ts";
 import { takeSurvey } from "../replica/survey.ts";
 import { type BackupView, type OnProgress, withArchive } from "./backup-source.ts";
@@ -78,7 +79,7 @@ export async function claimGeneration(
     aside: local.member && nextAttempt(await asideNames(deps.disk, dataPathsOf(config)), "kept"),
     nextStep: source.kind === "own-data" ? "save" : "set-aside",
   };
-  await requireSpace(context, source.kind === "snapshot" ? snapshotPath(config.dataDirectory) : undefined);
+  await requireSpace(context, source.kind === "snapshot" ? recoverySnapshotPath(config.dataDirectory) : undefined);
   if (situation.backup !== undefined) await reserve(context, claim.revision);
   const won = access && situation.view && (await swapIn(context, access, situation, claim));
   deps.logger.warn({ generation: generation.number, source: source.kind }, "this replica has won the next generation");

@@ -4,10 +4,10 @@ import type { Clock } from "../../../base/clock.ts";
 import type { Disk } from "../../../base/disk.ts";
 import { makeDurableDirectories } from "../../../base/durable-directory.ts";
 import type { Random } from "../../../base/random.ts";
+import { recoveryDirectory } from "../../../server/config/directories.ts";
 import { shortageIn } from "../../../server/failures/storage-failure.ts";
 import { Mailbox, RecoveryRejectedError, type RecoveryWish, type Request, type Response, uploadPath } from "../command/mailbox.ts";
 import { isSameCluster } from "../protocol/generation.ts";
-import { recoveryDirectory } from "../replica/notes.ts";
 
 export type { RecoveryWish };
 

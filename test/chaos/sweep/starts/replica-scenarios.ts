@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type RecoveryWish, recover } from "../../../../src/add-ons/recovery/tools/recover.ts";
 import * as api from "../../../../src/api/index.ts";
 import { DATA, Image } from "../machine.ts";
-import { type Cluster, type Flags, THREE } from "./cluster.ts";
+import type { Cluster, Flags } from "./cluster.ts";
 import { assertKept, damageLog, MEMBER, type StartScenario, saveBackup, usedCluster } from "./scenario.ts";
 
 const REPLICA: Flags = { isReplica: true, autopilot: true };
