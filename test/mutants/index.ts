@@ -9,7 +9,7 @@ import { HISTORY_IDENTITY_MUTANTS } from "./history-identity.ts";
 import { LEASE_MUTANTS } from "./lease.ts";
 import { LOCK_MUTANTS } from "./locks.ts";
 import { MEMORY_MUTANTS } from "./memory.ts";
-import type { Mutant } from "./mutant.ts";
+import { type Mutant, unasserted } from "./mutant.ts";
 import { MVCC_MUTANTS } from "./mvcc.ts";
 import { RAFT_MUTANTS } from "./raft.ts";
 import { START_MUTANTS } from "./start.ts";
@@ -37,8 +37,8 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: START_MUTANTS, file: "test/mutants/start.ts", tests: "test/chaos/sweep/starts src/add-ons/recovery" },
   { mutants: HISTORY_IDENTITY_MUTANTS, file: "test/mutants/history-identity.ts" },
   { mutants: CONTINUOUS_BACKUP_MUTANTS, file: "test/mutants/continuous-backup.ts" },
-  { mutants: AUTOPILOT_MUTANTS, file: "test/mutants/autopilot.ts" },
-  { mutants: DEPLOY_MUTANTS, file: "test/mutants/deploy.ts" },
+  { mutants: AUTOPILOT_MUTANTS.map(unasserted), file: "test/mutants/autopilot.ts" },
+  { mutants: DEPLOY_MUTANTS.map(unasserted), file: "test/mutants/deploy.ts" },
   { mutants: LOCK_MUTANTS, file: "test/mutants/locks.ts" },
   { mutants: SURROUNDINGS_MUTANTS, file: "test/mutants/surroundings.ts" },
 ];

@@ -17,3 +17,11 @@ export interface Edit {
   readonly from: string;
   readonly to: string;
 }
+
+const INVARIANTS = ["autopilot", "joining/applicant", "recovery/protocol"].map((folder) => `src/add-ons/${folder}/invariants.ts`);
+
+/** Turns off the add-ons' assertions, which would otherwise hide whether a test's own checks work. */
+export function unasserted(mutant: Mutant): Mutant {
+  const to = "const assert = (..._: unknown[]): void => undefined;\nimport {} from";
+  return { ...mutant, edits: [...mutant.edits, ...INVARIANTS.map((file) => ({ file, from: "import { assert } from", to }))] };
+}

@@ -16,6 +16,7 @@ import type { JoinLoop } from "../joining/member/join-loop.ts";
 import { type Decision, type JoinRequest, MAX_VOTERS_DEFAULT, MEMBERS_MAX, MOVE_TO_TLS } from "../joining/protocol.ts";
 import { Cooldowns } from "./cooldowns.ts";
 import { decide, hasReplicas } from "./decide.ts";
+import { assertSafeConsent, assertSafeStep } from "./invariants.ts";
 import { LeaderView } from "./leader-view.ts";
 import type { ProbeParts } from "./probe.ts";
 
@@ -113,6 +114,8 @@ export class Autopilot implements Steering {
     if (closing === undefined) return { outcome: "wait", reason: "this member has not responded to the leader" };
     const reason = closing.mayStop ? undefined : whyNeeded(member, observation, this.#policy);
     if (reason !== undefined) return { outcome: "wait", reason };
+    if (!closing.mayStop && !this.#holds(() => assertSafeConsent(member, observation)))
+      return { outcome: "wait", reason: "the leader has failed" };
     closing.mayStop = true;
     const isLast = observation.members.every((one) => one === member || one.intent !== undefined || !peers.isConnected(one.id));
     return { outcome: "stop", term: view.term, hasLeft: false, isLast: isLast && id === observation.leader };
@@ -140,7 +143,18 @@ export class Autopilot implements Steering {
     if (view === undefined) return;
     const observation = this.#observe(view);
     const step = cause === "round" || hasReplicas(observation) ? decide(observation, this.#policy) : undefined;
-    if (step !== undefined) void this.#take(step);
+    if (step !== undefined && this.#holds(() => assertSafeStep(step, observation, this.#policy))) void this.#take(step);
+  }
+
+  /** Stops the member at a breach, which a request handler or a probe would otherwise swallow. */
+  #holds(assertion: () => void): boolean {
+    try {
+      assertion();
+      return true;
+    } catch (error) {
+      this.#member.shutdown.onError(error);
+      return false;
+    }
   }
 
   #observe(view: LeaderView): Observation {

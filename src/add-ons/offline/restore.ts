@@ -155,11 +155,11 @@ export async function restoreFrom(open: (scratch: string) => Promise<BackupInput
 export async function writeFounder(
   input: BackupInput,
   site: Omit<Destination, "skipHashCheck" | "bumpRevision" | "markCompacted">,
-): Promise<void> {
+): Promise<Restored> {
   const options = { ...site, skipHashCheck: true, bumpRevision: 0, markCompacted: false };
   const founders = await foundersOf(options);
   // As in an empty cluster, a name shows that a member has started. So a late one can still join.
-  await write(input, { ...founders, members: founders.members.map((member) => ({ ...member, name: "" })) }, options);
+  return write(input, { ...founders, members: founders.members.map((member) => ({ ...member, name: "" })) }, options);
 }
 
 async function write(input: BackupInput, founders: Founders, options: Destination): Promise<Restored> {

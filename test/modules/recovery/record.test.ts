@@ -213,3 +213,23 @@ it("rejects failover without its requirements", async () => {
   const server = { ...config, dataDir: deployment.dataDir(0), listenClientUrls: [], listenPeerUrls: [] };
   await expect(startEtcd(server)).rejects.toThrow("use joinCluster");
 });
+
+it("waits with a reason, and does not fail, if the record has a revision that cannot be raised", LONG, async () => {
+  const deployment = await Deployment.create();
+  const first = await deployment.join(autoIn(deployment));
+  await first.client.put("k", "v");
+  await archived(first);
+  await first.close();
+  wipe(deployment, 0);
+  const [bucket, signal] = [new FileBucket(`${deployment.root}/bucket`, "tool"), new AbortController().signal];
+  const setRevision = async (revision: number): Promise<void> => {
+    const stored = await bucket.read("cluster-record", signal);
+    await bucket.swap("cluster-record", JSON.stringify({ ...JSON.parse(stored?.text ?? ""), revision }), stored?.version, signal);
+  };
+  await setRevision(1e300);
+  const reasons: string[] = [];
+  const joining = deployment.join(autoIn(deployment), { onStatus: (reason) => reasons.push(reason) });
+  await Promise.race([joining, eventually(() => reasons.join().includes("has an invalid number"))]);
+  await setRevision(2);
+  expect(await read(await joining, "k")).toBe("v");
+});

@@ -24,6 +24,7 @@ import type { Recovery, Verdict } from "../recovery.contract.ts";
 import type { ReplicaFile, ReplicaRecord } from "../replica-record.ts";
 import { hasAddress, serviceMismatch } from "../service.ts";
 import { type ApplicantStep, applicantStep, founderOf } from "./applicant-step.ts";
+import { assertSafeApplicantStep } from "./invariants.ts";
 import { RecentUrls } from "./recent-urls.ts";
 import { newClusterToken, replicaFlags } from "./replica-flags.ts";
 
@@ -175,6 +176,7 @@ class Application {
       bootstrap: replica?.bootstrap === true && verdict.outcome === "no-record",
       nonce: deps.random.bits64().toString(16),
     });
+    assertSafeApplicantStep(this.#record, { founders, responses }, step);
     [this.#leaderUrl] =
       [...responses].find(([, one]) => "cluster" in one && one.cluster.fromLeader && one.cluster.id === step.applyTo) ?? [];
     if (verdict.outcome !== "wait" || verdict.reason === undefined || step.action.outcome !== "wait") return step;

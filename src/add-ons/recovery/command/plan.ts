@@ -34,7 +34,7 @@ export async function planRecovery(context: RecoveryContext, wish: RecoveryWish,
   const isRunning = own.hasLeader;
   if (isRunning && wish.from.kind === "newest")
     throw new RecoveryRejectedError("the cluster has a quorum; to return to an earlier state, pass --to-time, --to-revision or --snapshot");
-  const view = context.record && (await usableRecord(context, context.record, wish, onProgress));
+  const view = context.record && (await usableRecord(context, context.record, wish, isRunning, onProgress));
   const survey = await takeSurvey(context);
   const veto = isRunning ? whyAlive({ ...survey, replicas: survey.replicas.filter(({ isFounding }) => isFounding) }) : whyAlive(survey);
   if (veto !== undefined) throw new RecoveryRejectedError(veto);
@@ -53,6 +53,7 @@ async function usableRecord(
   context: RecoveryContext,
   access: RecordAccess,
   wish: RecoveryWish,
+  isRunning: boolean,
   onProgress: OnProgress,
 ): Promise<RecordView | undefined> {
   const isOptional = wish.withoutBackup && !context.policy.failover;
@@ -62,8 +63,8 @@ async function usableRecord(
     if (first.foreign !== undefined || !(await access.store.isSupported())) return undefined;
     const { hasLeader, generation } = context.local.status();
     const { record } = first;
-    if (record === undefined || (hasLeader && generation !== undefined && isSameCluster(generation.cluster, record.generation.cluster)))
-      return first;
+    if (record === undefined) return first;
+    if (isRunning && hasLeader && generation !== undefined && isSameCluster(generation.cluster, record.generation.cluster)) return first;
     for (let view = first; view.version === first.version; view = await readRecord(context, access)) {
       if (view.staleMs >= record.leaseMs) return view;
       onProgress(`checking for up to ${Math.ceil(record.leaseMs / 1000)} s that the heartbeat has stopped`);

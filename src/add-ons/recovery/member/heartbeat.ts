@@ -17,6 +17,7 @@ import { historyIdentityOfTimeline } from "../../continuous-backup/format/names.
 import { hasPeers } from "../../joining/protocol.ts";
 import { type Generation, isSameCluster, rankIn } from "../protocol/generation.ts";
 import { heartbeatStep } from "../protocol/heartbeat-step.ts";
+import { assertSafeHeartbeat } from "../protocol/invariants.ts";
 import { adoptionValue, type ClusterRecord } from "../protocol/record.ts";
 import { type RecordAccess, type RecoveryContext, readRecord, reasonOf } from "../replica/context.ts";
 import { type Beat, Lease, Stopwatch } from "./lease.ts";
@@ -170,6 +171,7 @@ export class Heartbeat {
     const beat = { leaseMs: step.leaseMs, failover: this.#allEnforce(previous?.failover === true) };
     const [facts, since] = [this.#urgentFacts(), new Stopwatch(this.#member)];
     const next = { ...owner, ...beat, ...this.#members(), ...this.#position(previous), generation: step.generation };
+    assertSafeHeartbeat(view, next);
     if ((await store.swap(view, next)) === undefined) return CONFLICT;
     this.lease.extend({ ...beat, ageMs: 0 }, since);
     this.#written = facts;

@@ -18,6 +18,7 @@ import { reserveRevision } from "../../continuous-backup/restore/write-point.ts"
 import { newClusterToken } from "../../joining/applicant/replica-flags.ts";
 import { hasPeers, MEMBERS_MAX } from "../../joining/protocol.ts";
 import { type Generation, isSameCluster, nextGeneration } from "../protocol/generation.ts";
+import { assertClusterIsGone, assertNumbersRise } from "../protocol/invariants.ts";
 import type { ClusterRecord } from "../protocol/record.ts";
 import { ABSENT_MS, type Survey, type Survivor } from "../protocol/recovery-step.ts";
 import { type RecordAccess, type RecoveryContext, reasonOf } from "../replica/context.ts";
@@ -79,6 +80,8 @@ export async function claimGeneration(
     aside: local.member && nextAttempt(await asideNames(deps.disk, dataPathsOf(config)), "kept"),
     nextStep: source.kind === "own-data" ? "save" : "set-aside",
   };
+  if (situation.isRunning !== true) assertClusterIsGone(situation.view, situation.survey);
+  assertNumbersRise(claim, situation.view, situation.survey);
   await requireSpace(context, source.kind === "snapshot" ? recoverySnapshotPath(config.dataDirectory) : undefined);
   if (situation.backup !== undefined) await reserve(context, claim.revision);
   const won = access && situation.view && (await swapIn(context, access, situation, claim));
@@ -107,7 +110,10 @@ function raisedNumbers({ view, survey, backup }: Situation, source: Source): Pic
   const revisions = [source.revision, view?.record?.revision, backup?.greatestRevision, ...data.map((one) => one.revision)];
   const revision = Math.max(...revisions.map((one) => one ?? 1)) + BUMP_MARGIN;
   const term = Math.max(view?.record?.term ?? 0, ...data.map((one) => one.currentTerm)) + TERM_MARGIN;
-  return { revision, term: Math.max(term, termAfter(backup?.timelines ?? [], revision)) };
+  const raised = { revision, term: Math.max(term, termAfter(backup?.timelines ?? [], revision)) };
+  if (Object.values(raised).every(Number.isSafeInteger)) return raised;
+  const numbers = `revision ${revision} and term ${raised.term}`;
+  throw new ArchiveError(`the next generation would have ${numbers}, so the cluster record or the backup has an invalid number`);
 }
 
 /** For offline restores, which do not read the record. */

@@ -4,6 +4,7 @@
  * Invariant: the claim names the next step, and moves on only when a step's result is durable. The
  * old data stays in place until the snapshot file is complete, and is never deleted.
  */
+
 import { recoverySnapshotPath } from "../../../server/config/directories.ts";
 import {
   discardRecoverySnapshot,
@@ -14,9 +15,11 @@ import {
 } from "../../../server/directory/transitions.ts";
 import { damageIn } from "../../../server/failures/damage.ts";
 import type { MemberData } from "../../../server/member/booted.ts";
+import { clusterDigest } from "../../continuous-backup/format/names.ts";
 import { sourceOf } from "../../continuous-backup/restore/spool.ts";
 import type { ReplicaSite } from "../../joining/recovery.contract.ts";
 import { replay, saveBackup, writeFounder } from "../../offline/index.ts";
+import { assertFoundedAsClaimed, assertWholeLogApplied } from "../protocol/invariants.ts";
 import { type Claim, writeNotes } from "../replica/notes.ts";
 
 const REPLAY_BYTES = 1024 * 1024;
@@ -28,6 +31,7 @@ export async function saveOwnData(site: ReplicaSite, claim: Claim, files: OwnFil
   try {
     if (files !== undefined) {
       await applyWholeLog(site, files);
+      assertWholeLogApplied(files.state.appliedIndex, files.storage.lastIndex());
       await writeRecoverySnapshot(site, (file) => saveBackup(files.state, file, site.deps));
       return await writeNotes(site.file, { claim: { ...claim, nextStep: "set-aside" } });
     }
@@ -68,7 +72,8 @@ async function writeCluster({ config, deps }: ReplicaSite, claim: Claim): Promis
   const file = await deps.disk.open(recoverySnapshotPath(config.dataDirectory), { readOnly: true });
   try {
     const input = { source: await sourceOf(file), restoredFrom, generation: JSON.stringify(generation), revisionMin: revision, term };
-    await writeFounder(input, { ...config, ...deps, ...flags });
+    const founded = await writeFounder(input, { ...config, ...deps, ...flags });
+    assertFoundedAsClaimed({ cluster: clusterDigest(founded.clusterId), revision: founded.revision }, { ...generation, revision });
   } finally {
     await file.close();
   }
