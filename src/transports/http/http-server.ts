@@ -119,6 +119,9 @@ export class HttpServer implements HttpApp {
       // header and body timeouts.
       requestTimeout: 0,
       keepAliveTimeout: 0,
+      // Node 26 consumes the body of an upgrade request, so `#withoutUpgrade` could not put it back.
+      // Node 20 lacks this option, and passes every offer to `#upgrade`.
+      ...{ shouldUpgradeCallback: (req: IncomingMessage) => isWebSocket(req) && !hasBody(req) },
     });
     // A client that half-closes the connection still gets its response.
     (server as Server & { httpAllowHalfOpen: boolean }).httpAllowHalfOpen = true;
@@ -199,6 +202,10 @@ function putBack(req: IncomingMessage, headers: FlatHeaders, socket: Socket, hea
 
 function isWebSocket(req: IncomingMessage): boolean {
   return req.headers.upgrade?.toLowerCase() === "websocket";
+}
+
+function hasBody({ headers }: IncomingMessage): boolean {
+  return headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
 }
 
 /** The Connection header without the offer to change the protocol. */
