@@ -142,8 +142,13 @@ export class Autopilot implements Steering {
     const view = this.#acting || this.#hasFailed ? undefined : this.#leading();
     if (view === undefined) return;
     const observation = this.#observe(view);
-    const step = cause === "round" || hasReplicas(observation) ? decide(observation, this.#policy) : undefined;
-    if (step !== undefined && this.#holds(() => assertSafeStep(step, observation, this.#policy))) void this.#take(step);
+    const step = cause === "round" || hasReplicas(observation) ? this.#decide(observation) : undefined;
+    if (step !== undefined) void this.#take(step);
+  }
+
+  #decide(observation: Observation): Step | undefined {
+    const step = decide(observation, this.#policy);
+    return step !== undefined && this.#holds(() => assertSafeStep(step, observation, this.#policy)) ? step : undefined;
   }
 
   /** Stops the member at a breach, which a request handler or a probe would otherwise swallow. */
@@ -228,7 +233,7 @@ export class Autopilot implements Steering {
   #propose(step: Step, change: Omit<MemberChange, "requestId">, outdated: AbortController): Promise<unknown> {
     return this.#member.requests.writes.proposeMemberChange(change, { signal: outdated.signal }, () => {
       const view = this.#leading();
-      const now = view && decide(this.#observe(view), this.#policy);
+      const now = view && this.#decide(this.#observe(view));
       if (now?.kind !== step.kind || now.member.id !== step.member.id) outdated.abort();
       return !outdated.signal.aborted;
     });

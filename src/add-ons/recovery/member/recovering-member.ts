@@ -2,6 +2,7 @@
 
 import type { RecoveryState } from "../../../api/diagnostics.contract.ts";
 import { rpcError } from "../../../api/index.ts";
+import { InvariantError } from "../../../base/assert.ts";
 import { pause, settlesWithin } from "../../../base/async/waiting.ts";
 import type { Term } from "../../../base/ids.ts";
 import { SupersededError } from "../../../server/failures/server-failed.ts";
@@ -49,7 +50,7 @@ export class RecoveringMember implements MemberRecovery {
   start(): void {
     const { signal } = this.#context;
     const untilAborted = (work: Promise<void>, by: AbortSignal): Promise<void> =>
-      work.catch((error: unknown) => (by.aborted ? undefined : this.#member.shutdown.onError(error)));
+      work.catch((error: unknown) => (by.aborted && !(error instanceof InvariantError) ? undefined : this.#member.shutdown.onError(error)));
     const beats = AbortSignal.any([signal, this.#lastBeat.signal]);
     this.#beating = untilAborted(this.#fence.run(beats), beats);
     this.stopped = untilAborted(this.#watch(), signal);
