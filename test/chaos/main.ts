@@ -47,6 +47,7 @@ const USAGE = `npm run chaos -- [options]
   --all             every scenario
   --long            every scenario, with more rounds
   --only A,B        these scenarios (their names, or parts of them)
+  --part K/N        every Nth scenario of the selection, from the Kth on
   --seed N          of the first scenario's requests and faults, random otherwise; each further one gets the next
   --rounds N        how often a scenario does what it does, instead of its own choice
   --seconds N       begin no round of a scenario after so many seconds, where it can do fewer
@@ -65,6 +66,7 @@ interface Options {
   keep: boolean;
   list: boolean;
   only: readonly string[];
+  part: readonly number[];
   seed: number;
   repeat: number;
   budget: string | undefined;
@@ -83,6 +85,7 @@ function readOptions(words: readonly string[]): Options | string {
     keep: false,
     list: false,
     only: [],
+    part: [],
     seed: freshSeed(),
     repeat: 1,
     budget: undefined,
@@ -101,6 +104,7 @@ function readOptions(words: readonly string[]): Options | string {
     else if (word === "--keep") options.keep = true;
     else if (word === "--list") options.list = true;
     else if (word === "--only") options.only = (rest.shift() ?? "").split(",");
+    else if (word === "--part") options.part = (rest.shift() ?? "").split("/").map(Number);
     else if (word === "--seed") options.seed = Number(rest.shift());
     else if (word === "--repeat") options.repeat = Number(rest.shift());
     else if (word === "--rounds") options.rounds = Number(rest.shift());
@@ -197,10 +201,11 @@ async function main(): Promise<void> {
     for (const { name, about, quick } of SCENARIOS) console.log(`${name}${quick ? "" : " (long)"}: ${about}`);
     return;
   }
+  const [share = 1, shares = 1] = options.part;
   const chosen = SCENARIOS.filter(({ name, quick }) =>
     options.only.length > 0 ? options.only.some((part) => selects(part, name)) : quick || options.all || options.long,
-  );
-  if (chosen.length === 0) throw new Error(`no scenario matches "${options.only}"; --list prints them`);
+  ).filter((_, at) => at % shares === share - 1);
+  if (chosen.length === 0) throw new Error("--only and --part select no scenario; --list prints them");
   console.log(`Node ${process.version}, client threads: ${process.env.ETCD_THREADS ?? "default"}`);
   let [passed, failed, skipped] = [0, 0, 0];
   const seeds = new Seeds(options, options.repeat * chosen.length);

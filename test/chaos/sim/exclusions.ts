@@ -67,6 +67,26 @@ export const EXCLUSIONS = {
     excludes: "The stop of an intact member after a majority was wiped, and any progress of its cluster (fork-trial.ts).",
     limit: "Wiped members with the founding flags can form a second cluster. The member with the data stops and keeps it.",
   },
+  "removed-with-former-identity": {
+    excludes: "A removed member's stop with a history mismatch, after a member lost its identity file (`hasFormerIdentity`).",
+    limit: "Such a member may report another history instead of its removal. It exits either way.",
+  },
+  "lost-data-not-healed": {
+    excludes: "Requiring a wiped, restored or rolled-back member to catch up after it has stopped three times (`STOPS_TO_GIVE_UP`).",
+    limit: "A member that cannot be healed exits with advice at every start, and needs an operator.",
+  },
+  "send-only-without-pre-vote": {
+    excludes: "A member that can send but not receive, with `--pre-vote=false`.",
+    limit: "Without pre-vote, such a member disrupts every election.",
+  },
+  "forced-minority": {
+    excludes: "The warning about two clusters, and a replica's stop with its data unchanged, after a forced start (`isForked`).",
+    limit: "`--force-new-cluster` beside other replicas splits the service. An operator must empty one side.",
+  },
+  "overlap-without-failover": {
+    excludes: "An isolated cluster that serves after its successor has started, without failover (`allowsOverlap`).",
+    limit: "With only `backupRestore: auto`, a cluster that reaches neither its bucket nor its successor serves on. Those writes are lost.",
+  },
   "flipped-bit-not-healed": {
     excludes: "Requiring a member with a flipped bit to return: the simulator may kill it before it has marked its store for healing.",
     limit: "A damaged member counts as failed until it has healed.",

@@ -10,7 +10,7 @@ import { NEWEST_RELEASE, RELEASES, type Release } from "../releases.ts";
 import { checkOut, isInClone } from "./checkout.ts";
 import { EXCEPTIONS } from "./exceptions.ts";
 import { runTests } from "./runner.ts";
-import { publicTests } from "./selection.ts";
+import { publicTests, ungrouped } from "./selection.ts";
 import { fileOf, judge, type Result, staleExceptions } from "./verdict.ts";
 
 const SHORT = /^test\/(client\/|docs\/|embed\/(client|join-cluster)\.)/;
@@ -45,7 +45,7 @@ function count(release: Release, results: readonly Result[]): void {
 async function runRelease(release: Release, directory: string): Promise<void> {
   const all = publicTests(directory, checkOut(release, build, directory));
   if (all.length === 0) throw new Error(`the rule selects no test of ${release}`);
-  const files = all.filter((file) => new RegExp(options.only ?? "").test(file) && (!options.short || SHORT.test(file)));
+  const files = all.filter((file) => new RegExp(options.only ?? "").test(file) && (!options.short || SHORT.test(ungrouped(file))));
   if (files.length === 0) return;
   console.log(`== ${release}: ${files.length} of ${all.length} files`);
   const failures = EXCEPTIONS.flatMap((exception) => exception.failures?.[release] ?? []);

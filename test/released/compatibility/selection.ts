@@ -15,7 +15,7 @@ const FILE_TOOLS = /^src\/((backend|backup|offline|mvcc|(etcd-compat\/)?bolt)\/i
 const REPLAYS = /\/(ctl\/compare|utl\/tool|conformance|etcd-answers|real-input)\.test/;
 
 /** The path as in the releases up to 0.5.0, which had no groups of folders. */
-const ungrouped = (file: string): string => file.replace(/^(src|test)\/(add-ons|net|storage|modules|suites)\//, "$1/");
+export const ungrouped = (file: string): string => file.replace(/^(src|test)\/(add-ons|net|storage|modules|suites)\//, "$1/");
 
 const RELATIVE_IMPORT = /^(?:import|export) (?!type )[^;]*? from "(\.[^"]+)"/gm;
 const USES_BUILD = /\bdist\/|"scripts\/|"examples\b/;
