@@ -1,7 +1,7 @@
 /**
- * Builds the console from `src/console/ui`: one HTML page with inline styles, one script, and chunks
- * that load on demand. Each file also gets compressed copies. File names contain a content hash, so
- * browsers can cache everything except the page forever.
+ * Builds the console from `src/console/ui`: one HTML page with inline styles, one script, and
+ * chunks that load on demand. Each file also gets compressed copies. File names contain a content
+ * hash, so browsers can cache everything except the page forever.
  */
 import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";

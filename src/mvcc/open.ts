@@ -130,8 +130,9 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   if (attachments !== undefined) onAttachments?.(drained(attachments));
   // A compaction may have removed the newest rows; its revision was reached all the same (BV1).
   revision = Math.max(revision, compactRevision);
-  // In a store written by an earlier build, removed rows can reappear (src/storage/backend/level/level.ts).
-  // Mark the compaction as unfinished so that they are removed again.
+  // In a store written by an earlier build, removed rows can reappear
+  // (src/storage/backend/level/level.ts). Mark the compaction as unfinished so that they are
+  // removed again.
   return {
     index,
     wire,

@@ -1,4 +1,7 @@
-/** Faults in the recovery protocol that the exhaustive search must find (test/suites/explore/replicas). */
+/**
+ * Faults in the recovery protocol that the exhaustive search must find
+ * (test/suites/explore/replicas).
+ */
 import type { Mutant } from "./mutant.ts";
 
 const GENERATION = "src/add-ons/recovery/protocol/generation.ts";

@@ -13,8 +13,8 @@ export function selectSteps(names: readonly string[], argument: string): readonl
 const GOLDEN_RATIO = (1 + Math.sqrt(5)) / 2;
 
 /**
- * The steps, beginning at one that the number chooses. Consecutive numbers begin far apart, so a few
- * short runs cover all steps, and each step is eventually the first.
+ * The steps, beginning at one that the number chooses. Consecutive numbers begin far apart, so a
+ * few short runs cover all steps, and each step is eventually the first.
  */
 export function rotate(names: readonly string[], rotation: number): string[] {
   const first = Math.floor(((rotation * GOLDEN_RATIO) % 1) * names.length);

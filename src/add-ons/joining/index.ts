@@ -1,6 +1,7 @@
 /**
  * The join protocol (docs/internals/adr/0017-joining.md), with a folder for each side: `applicant`,
- * `member` and `leader`. `src/add-ons/autopilot` runs the leader's side in its rounds, and attaches all three.
+ * `member` and `leader`. `src/add-ons/autopilot` runs the leader's side in its rounds, and attaches
+ * all three.
  */
 export {
   type Decision,

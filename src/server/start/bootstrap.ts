@@ -1,7 +1,7 @@
 /**
  * Every start has four steps. `inspect` reads the markers, `openAndRepair` opens the data, `decide`
- * maps both to a plan, and `execute` carries the plan out. docs/internals/startup.md has the decision
- * as a table.
+ * maps both to a plan, and `execute` carries the plan out. docs/internals/startup.md has the
+ * decision as a table.
  */
 
 import type { DirectoryLock } from "../../storage/backend/index.ts";

@@ -24,8 +24,8 @@ export async function openAndRepair(options: BootstrapOptions, files: DataFiles,
     return withoutOwner({ kind: "unopened" });
   if (!(await Wal.exists(deps.disk, config.walDirectory))) {
     const hasFiles = ((await deps.disk.list(snapshotDirectory(config))) ?? []).length > 0;
-    // Even an empty directory gets its store now, so that a member that cannot open one fails before
-    // it promises anything to its peers.
+    // Even an empty directory gets its store now, so that a member that cannot open one fails
+    // before it promises anything to its peers.
     const store = (marker ?? identity) === undefined ? await files.openOrCreateStore(describeStore) : hasFiles ? "unopened" : "none";
     return withoutOwner({ kind: "no-log", store });
   }

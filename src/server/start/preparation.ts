@@ -1,6 +1,6 @@
 /**
- * The steps before a plan that have effects, unlike the questions of inquiry.ts. None of them changes
- * a member's data, and the decision is made again with the result.
+ * The steps before a plan that have effects, unlike the questions of inquiry.ts. None of them
+ * changes a member's data, and the decision is made again with the result.
  */
 import type { ServerConfig } from "../config/config.ts";
 import { BootstrapError } from "../failures/bootstrap-error.ts";
@@ -14,8 +14,8 @@ export type PreparationStep =
   /** Registers this member at the discovery service, or reads DNS. Gives `initialCluster`. */
   | { readonly action: "register" }
   /**
-   * Runs the join protocol, in which the member may be admitted, pledge, stage the backup or claim a
-   * generation. Gives `placement`. `restored` is the origin of the backup that an operator has
+   * Runs the join protocol, in which the member may be admitted, pledge, stage the backup or claim
+   * a generation. Gives `placement`. `restored` is the origin of the backup that an operator has
    * restored into the directory.
    */
   | { readonly action: "apply"; readonly restored?: string }

@@ -119,8 +119,8 @@ export class HttpServer implements HttpApp {
       // header and body timeouts.
       requestTimeout: 0,
       keepAliveTimeout: 0,
-      // Node 26 consumes the body of an upgrade request, so `#withoutUpgrade` could not put it back.
-      // Node 20 lacks this option, and passes every offer to `#upgrade`.
+      // Node 26 consumes the body of an upgrade request, so `#withoutUpgrade` could not put it
+      // back. Node 20 lacks this option, and passes every offer to `#upgrade`.
       ...{ shouldUpgradeCallback: (req: IncomingMessage) => isWebSocket(req) && !hasBody(req) },
     });
     // A client that half-closes the connection still gets its response.

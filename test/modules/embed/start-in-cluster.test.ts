@@ -1,6 +1,6 @@
 /**
- * Members that find their place by themselves, in one process. `test/modules/cli/join.test.ts` has the same
- * as real processes, and the rest of a StatefulSet's life.
+ * Members that find their place by themselves, in one process. `test/modules/cli/join.test.ts` has
+ * the same as real processes, and the rest of a StatefulSet's life.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -4,8 +4,9 @@
  *
  *   npm run suite -- compare-ctl --against /path/to/etcd [--etcdctl /path/to/etcdctl]... [--port P]
  *
- * The tools are holdfastctl and those named, or else the `etcdctl` on the PATH. A missing one counts
- * as skipped. Prints each difference and closes with `N passed, N failed`, counting commands.
+ * The tools are holdfastctl and those named, or else the `etcdctl` on the PATH. A missing one
+ * counts as skipped. Prints each difference and closes with `N passed, N failed`, counting
+ * commands.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";

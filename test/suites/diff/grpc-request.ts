@@ -68,7 +68,10 @@ export function grpcStep(step: Step & { kind: "call" }, random: Random): GrpcSte
 
 const RANGE_STREAM = METHODS.get("/etcdserverpb.KV/RangeStream") as MethodDescriptor<object, object>;
 
-/** Leaves out the deliberate differences of RangeStream. test/modules/server/range-stream.test.ts covers them. */
+/**
+ * Leaves out the deliberate differences of RangeStream. test/modules/server/range-stream.test.ts
+ * covers them.
+ */
 function canCompareAsStream(message: Uint8Array): boolean {
   if (jsonOf(RANGE_STREAM, message) === undefined) return false;
   const { rangeEnd, countOnly, limit, sortOrder, sortTarget } = RangeRequest.decode(message);

@@ -1,6 +1,7 @@
 /**
- * The invariants of ADR 19 that a replica can assert by itself, with their numbers. They compare its
- * own decision with what it had read, so they hold whatever the bucket and the peers have responded.
+ * The invariants of ADR 19 that a replica can assert by itself, with their numbers. They compare
+ * its own decision with what it had read, so they hold whatever the bucket and the peers have
+ * responded.
  */
 import { assert } from "../../../base/assert.ts";
 import type { LogIndex, Revision, Term } from "../../../base/ids.ts";
