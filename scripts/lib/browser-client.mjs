@@ -17,7 +17,7 @@ const NO_SECRET =
 export function buildBrowserClient(bundle, built) {
   const parts = `${built}-browser`;
   try {
-    for (const folder of ["api", "base", "client", "tls"]) cpSync(join(built, folder), join(parts, folder), { recursive: true });
+    for (const folder of ["api", "base", "client", "net/tls"]) cpSync(join(built, folder), join(parts, folder), { recursive: true });
     for (const name of readdirSync(join(parts, "api/gen")).filter((file) => file.endsWith(".js"))) {
       const file = join(parts, "api/gen", name);
       const text = readFileSync(file, "utf8");
@@ -36,7 +36,7 @@ export function buildBrowserClient(bundle, built) {
       JSON.stringify({
         type: "module",
         sideEffects: false,
-        browser: { "./tls/connect.js": false, "./tls/secret/client.js": false },
+        browser: { "./net/tls/connect.js": false, "./net/tls/secret/client.js": false },
       }),
     );
     bundle({
