@@ -134,6 +134,7 @@ export const EXCEPTIONS: readonly Exception[] = [
       ],
       "8cbfb4d1": ["client/portable.test.ts:32", "client/portable.test.ts:44", "embed/loading.test.ts:28"],
       e1b1365a: ["client/portable.test.ts:32", "client/portable.test.ts:44"],
+      fc63867c: ["client/portable.test.ts:32", "client/portable.test.ts:44"],
     },
   },
 
