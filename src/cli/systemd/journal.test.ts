@@ -20,7 +20,7 @@ it("gives each line its priority and its module, and continues when the journal 
     },
     fallback: (line) => void elsewhere.push(line),
   });
-  const line = '{"level":"warn","ts":"t","caller":"storage/wal/wal.ts:9","msg":"slow fdatasync"}';
+  const line = '{"level":"warn","ts":"t","caller":"wal/wal.ts:9","msg":"slow fdatasync"}';
   stream.write(`${line}\n`);
   stream.write("t\terror\twal/wal.ts:9\tslow\n");
   expect(journal).toEqual([
