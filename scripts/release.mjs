@@ -1,6 +1,6 @@
 /**
  * `npm run release` builds the release files in `release/` and tests them. The build is
- * reproducible on the same system.
+ * reproducible on the same system. Arguments select files of `test/release/` by name.
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -52,4 +52,5 @@ const sums = readdirSync(FOLDER)
 writeFileSync(place("SHA256SUMS"), sums.join(""));
 
 process.env.HOLDFAST_RELEASE = "1";
-endLike(await runNode([join(ROOT, "scripts/test.mjs"), "test/release/"]));
+const selected = process.argv.length > 2 ? process.argv.slice(2) : [""];
+endLike(await runNode([join(ROOT, "scripts/test.mjs"), ...selected.map((name) => `test/release/${name}`)]));

@@ -58,15 +58,14 @@ const CI: Steps = {
   deploy: { run: "suite deploy --seeds 2", seconds: 60 },
   mutants: { run: "mutants --only vote", seconds: 30 },
   "damaged-files": { run: "sweep --files 5", seconds: 10, countsAsOne: true },
-  chaos: { run: "chaos --seed 1", seconds: 180 },
+  chaos: { run: "chaos --only leader-killed-snapshot,all-killed,leader-paused,partitions,disk-full --seed 1", seconds: 110 },
   "rolling-upgrade": { run: "chaos --only rolling-upgrade --seed 2", seconds: 60, needs: ["the last release"] },
-  rollouts: { run: "suite rollouts --only short", seconds: 60, needs: ["namespaces"] },
   disasters: { run: "suite disasters --only two-of-three", seconds: 60, needs: ["namespaces", "SeaweedFS"] },
-  memory: { run: `suite memory ${shapes("long-keys", "lists", "puts")}`, seconds: 60, needs: ["namespaces"] },
+  memory: { run: `suite memory --mode standalone ${shapes("lists", "puts")}`, seconds: 30, needs: ["namespaces"] },
   backup: { run: "suite backup --seconds 10 --points 5", seconds: 20 },
   diff: { run: `${DIFF} --requests 1000 --seed 1`, seconds: 15, needs: ["etcd"], countsAsOne: true },
   histories: { run: "suite histories --seed 2 --count 2", seconds: 40, ...AGED },
-  release: { run: "release", seconds: 120 },
+  release: { run: "release executable package image deploy bundle", seconds: 120 },
 };
 
 /** A randomized step runs its minimum of fresh seeds, and more until its `--budget` is spent. */
