@@ -19,6 +19,10 @@ const { args, options } = chooseProgram("bench", {
     about: "large stores and large values",
     args: typescript("test/bench/large/main.ts", ...server),
   },
+  overload: {
+    about: "a quiet client beside one that overloads the leader",
+    args: typescript("test/bench/overload/main.ts", ...server),
+  },
   everyday: {
     about: "mean and peak memory of a small cluster under a light load",
     args: typescript("test/bench/everyday/main.ts", ...server),

@@ -42,6 +42,7 @@ function uint32(value: number): Buffer {
 export class Connection implements Disposable {
   readonly #socket: Socket;
   readonly #authority: string;
+  readonly #timeout: Readonly<Record<string, string>>;
   readonly #streams = new Map<number, Stream>();
   readonly #sending = new Set<Stream>();
   /** The HPACK dynamic table, newest first. It stays far below the size that evicts entries. */
@@ -57,11 +58,17 @@ export class Connection implements Disposable {
   #window = DEFAULT_WINDOW;
   #unacknowledged = 0;
 
-  constructor(url: string, credentials = credentialsFor(url)) {
+  /** `timeoutMs` is every call's deadline, which the server enforces. */
+  constructor(
+    url: string,
+    credentials = credentialsFor(url),
+    { localAddress, timeoutMs }: { localAddress?: string; timeoutMs?: number | undefined } = {},
+  ) {
+    this.#timeout = timeoutMs === undefined ? {} : { "grpc-timeout": `${timeoutMs}m` };
     const { host, hostname, port } = new URL(url);
     this.#authority = host;
     const onread = { buffer: () => this.#input.subarray(this.#inputLength), callback: (length: number) => this.#read(length) };
-    const options = { host: hostname, port: Number(port), onread };
+    const options = { host: hostname, port: Number(port), onread, ...(localAddress === undefined ? {} : { localAddress }) };
     this.#socket = credentials === undefined ? connect(options) : connectTls({ ...options, ...credentials, ALPNProtocols: ["h2"] });
     this.#socket.setNoDelay();
     // "close" follows every error, and fails the calls.
@@ -119,6 +126,7 @@ export class Connection implements Disposable {
       ":authority": this.#authority,
       "content-type": "application/grpc",
       te: "trailers",
+      ...this.#timeout,
     };
     const entries = this.#table.length;
     // ":method: POST" and ":scheme: http" are in the static table, which has 61 entries.
