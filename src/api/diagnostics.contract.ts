@@ -208,7 +208,7 @@ export interface CertificateTimes {
   readonly until: Time;
 }
 
-/** Request rates of the last one or two minutes, estimated from samples. Highest first. */
+/** Rates of the last one or two minutes, highest first. Those of prefixes come from samples. */
 export interface Traffic {
   /** Disjoint: a prefix does not include the requests of a longer prefix that is listed. */
   readonly prefixes: readonly PrefixRate[];
@@ -223,9 +223,13 @@ export interface PrefixRate {
 }
 
 export interface ClientRate {
-  /** The IP address, followed by the CN of the client certificate if there is one. */
+  /** The IP address, followed by the user or the CN of the client certificate if there is one. */
   readonly client: string;
   readonly requestsPerSecond: number;
+  /** The time that its calls took, where 1 is one busy thread. Members before 0.6 omit it. */
+  readonly timeShare?: number | undefined;
+  /** Received and sent. Members before 0.6 omit it. */
+  readonly bytesPerSecond?: number | undefined;
 }
 
 /** "critical": requests fail. "warning": an operator should act. "note": no action is required. */

@@ -13,3 +13,9 @@ test("the caches follow the memory there is, between their bounds", () => {
   expect(memoryBytes()).toBeGreaterThan(0);
   expect(memoryBytes()).toBeLessThanOrEqual(totalmem());
 });
+
+test.each([128, 512, 4096])("the pool takes at most a fifth of %i MiB, and at least a tenth", (mebibytes) => {
+  const share = memoryBudget(mebibytes * 2 ** 20).poolBytes / (mebibytes * 2 ** 20);
+  expect(share).toBeLessThanOrEqual(0.2);
+  expect(share).toBeGreaterThan(0.1);
+});

@@ -53,6 +53,7 @@ import { Needs, type Prefetched } from "./requests/prefetch.ts";
 import { RangeRead, rangeSingle } from "./requests/range.ts";
 import { lowestRevision, readOnlyTxn, readOnlyTxnNow } from "./requests/read-only-txn.ts";
 import { type AnyRead, responseMemory } from "./requests/response-memory.ts";
+import { scannedKeys } from "./requests/scanned-keys.ts";
 import { weightOf } from "./requests/weight.ts";
 import { isWireRange, WireRange } from "./requests/wire-range.ts";
 import { WriteTxn, type WriteTxnParts } from "./requests/write-txn.ts";
@@ -89,6 +90,7 @@ export class MvccStore {
   readonly #compactor: Compactor;
   readonly #nowMs: () => number;
   readonly #yieldNow: () => Promise<void>;
+  readonly #nextBackgroundSlice: () => Promise<void>;
   readonly #answerBytesMax: number | undefined;
   readonly #bump: Revision;
   #revision: Revision;
@@ -124,6 +126,7 @@ export class MvccStore {
     this.#appendedBytes = opened.read.bytes;
     this.#nowMs = options.nowMs;
     this.#yieldNow = options.yieldNow;
+    this.#nextBackgroundSlice = options.nextBackgroundSlice ?? options.yieldNow;
     this.#answerBytesMax = options.answerBytesMax;
     this.#recent = new RecentChanges(opened.revision, {
       bytesMax: options.cacheBytesMax / RECENT_SHARE,
@@ -149,7 +152,7 @@ export class MvccStore {
       hashes: this.#hashes,
       bump: opened.bump,
       nowMs: options.nowMs,
-      yieldNow: options.yieldNow,
+      yieldNow: this.#nextBackgroundSlice,
       removeLinks: options.removeLinks,
     });
     if (opened.compactRevision > opened.compactFinished) this.#compactor.add(opened.compactRevision, opened.compactFinished, false);
@@ -306,7 +309,7 @@ export class MvccStore {
   /** The same for many, in their order, in slices. @throws RowCorruptError */
   async rowsAt(positions: readonly RevisionPosition[]): Promise<(KeyValue | undefined)[]> {
     this.#rows.keepsPrevious = true;
-    const slicer = this.#slicer({});
+    const slicer = this.#backgroundSlicer();
     const result: (KeyValue | undefined)[] = [];
     for (let from = 0; from < positions.length; from += LOAD_CHUNK_ROWS) {
       const some = positions.slice(from, from + LOAD_CHUNK_ROWS);
@@ -342,7 +345,7 @@ export class MvccStore {
     // All changes at `from` are read, also those that a later compaction exactly there removes.
     const pinned = this.#pinChanges(Math.max(from - 1, this.#compactRevision));
     try {
-      return await readHistory(this.#history, begin, end, this.#compactRevision, limits, this.#slicer({}));
+      return await readHistory(this.#history, begin, end, this.#compactRevision, limits, this.#backgroundSlicer());
     } finally {
       this.#readers.leave(pinned);
     }
@@ -472,6 +475,11 @@ export class MvccStore {
     return responseMemory(this.#history, request, encoded);
   }
 
+  /** About how many keys a read examines. It takes a few microseconds for each range. */
+  scannedKeys(request: RangeRequest | TxnRequest): number {
+    return scannedKeys(this.#index, request);
+  }
+
   // -- long writes, in slices: the applier starts nothing else until the result is committed --
 
   /** As `deleteRange`. */
@@ -565,7 +573,7 @@ export class MvccStore {
 
   /** What compactions at revisions up to `upTo`, which must be written, would remove. In slices. */
   historySizes(upTo: Revision): Promise<HistorySize[]> {
-    return measureHistory(this.#history, upTo, this.#slicer({}));
+    return measureHistory(this.#history, upTo, this.#backgroundSlicer());
   }
 
   /** The deletions that a finished compaction at the current revision has kept. */
@@ -619,7 +627,7 @@ export class MvccStore {
    * @throws RowCorruptError, the signal's reason
    */
   saveIndex(revision: Revision, leases: Pick<LeaseView, "leaseOf">, options: ReadOptions = {}): AsyncIterable<Uint8Array> {
-    return saveIndex(this.#history, revision, (key) => leases.leaseOf(key), this.#slicer(options));
+    return saveIndex(this.#history, revision, (key) => leases.leaseOf(key), this.#backgroundSlicer(options));
   }
 
   /**
@@ -664,7 +672,7 @@ export class MvccStore {
     const pinned = this.#pinChanges(compactRevision);
     try {
       return {
-        hash: await hashHistory(this.#history, hashRevision, compactRevision, this.#bump, this.#slicer(options)),
+        hash: await hashHistory(this.#history, hashRevision, compactRevision, this.#bump, this.#backgroundSlicer(options)),
         compactRevision,
         hashRevision,
       };
@@ -716,7 +724,11 @@ export class MvccStore {
   }
 
   #slicer(options: ReadOptions): Slicer {
-    return new Slicer({ nowMs: this.#nowMs, yieldNow: this.#yieldNow, signal: options.signal });
+    return new Slicer({ nowMs: this.#nowMs, yieldNow: options.nextSlice ?? this.#yieldNow, signal: options.signal });
+  }
+
+  #backgroundSlicer(options?: ReadOptions): Slicer {
+    return this.#slicer({ signal: options?.signal, nextSlice: options?.nextSlice ?? this.#nextBackgroundSlice });
   }
 
   #writeTxn(leases: LeaseView | undefined, batch: BackendBatch): WriteTxn {

@@ -87,6 +87,8 @@ export interface ReadOptions {
   /** The response to a range may be an `EncodedRange`. */
   readonly encoded?: boolean | undefined;
   readonly meter?: MemoryMeter | undefined;
+  /** Resolves when the read may run its next slice. Default: the store's. */
+  readonly nextSlice?: (() => Promise<void>) | undefined;
 }
 
 export type Attachment = readonly [KeyString, LeaseId];
@@ -101,6 +103,8 @@ export interface MvccOptions {
   readonly rangeCacheBytesMax?: number | undefined;
   /** Resolves in a later event-loop iteration. Long scans use it to yield. */
   readonly yieldNow: () => Promise<void>;
+  /** Like `yieldNow`, for work that no write waits for. Default: `yieldNow`. */
+  readonly nextBackgroundSlice?: (() => Promise<void>) | undefined;
   /** Milliseconds, monotonic; to cut slices by time. */
   readonly nowMs: () => number;
   /** The index as it was saved, of this very store; without it every row is read. */

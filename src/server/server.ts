@@ -2,6 +2,7 @@
 
 import type { BytePool } from "../base/async/byte-pool.ts";
 import type { ClusterId, LogIndex, MemberId, Term } from "../base/ids.ts";
+import type { Scheduler } from "../base/scheduler/scheduler.ts";
 import type { MvccStore } from "../mvcc/index.ts";
 import type { PeerTransport } from "../net/peer/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
@@ -168,6 +169,11 @@ export class Server {
 
   get pool(): BytePool {
     return this.#member.pool;
+  }
+
+  /** @internal */
+  get scheduler(): Scheduler {
+    return this.#member.scheduler;
   }
 
   /** The heap that the stored data takes, by the member's own count. */

@@ -8,9 +8,12 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Clock, Timer } from "../base/clock.ts";
 import { remoteAddressOf } from "../base/net/remote-address.ts";
-import { NO_HANDSHAKE } from "../base/net/tls-reasons.ts";
+import { NO_HANDSHAKE, SLOW_HANDSHAKE } from "../base/net/tls-reasons.ts";
+import type { Scheduler } from "../base/scheduler/scheduler.ts";
+import { systemScheduler } from "../base/system/scheduler.ts";
 import { rejectPlaintext, TLS_HANDSHAKE, TlsAcceptor, type TlsIdentity, type TlsRefusal, type VerifiedPeer } from "../net/tls/index.ts";
 import type { ConnectionLimit } from "./connection-limit.ts";
+import { HandshakeQueue } from "./handshake-queue.ts";
 import { type ListenAddress, Listener } from "./listener.ts";
 
 /** Information about a client connection. */
@@ -30,6 +33,8 @@ export type SocketHandler = (socket: Socket, peer: PortPeer) => void;
 
 export interface ClientPortOptions {
   readonly clock: Clock;
+  /** The one of this event loop. Default: one of its own. */
+  readonly scheduler?: Scheduler | undefined;
   readonly address: ListenAddress;
   /** Limits the number of connections. Further clients wait. */
   readonly connections: ConnectionLimit;
@@ -71,6 +76,8 @@ export class ClientPort {
   readonly #listener: Listener;
   readonly #sockets = new Set<Socket>();
   readonly #tls: TlsAcceptor | undefined;
+  readonly #handshakes: HandshakeQueue;
+  readonly #scheduler: Scheduler;
   #open = false;
   #waiting: Socket[] = [];
 
@@ -83,9 +90,23 @@ export class ClientPort {
         clock: options.clock,
         // Prefer HTTP/2, which serves everything.
         protocols: [...(http2 === undefined ? [] : ["h2"]), ...(http === undefined ? [] : ["http/1.1"])],
+        nextSlice: () => this.#handshakes.nextSlice(),
         onSecure: (socket, peer) => this.#secure(socket, peer),
       });
     }
+    this.#scheduler = options.scheduler ?? systemScheduler(options.clock);
+    this.#handshakes = new HandshakeQueue({
+      clock: options.clock,
+      scheduler: this.#scheduler,
+      handshake: (socket, onOver) => {
+        this.#sockets.delete(socket);
+        this.#tls?.accept(socket, onOver);
+      },
+      onSilent: (socket) => {
+        tls?.onRefused({ remoteAddress: remoteAddressOf(socket), serverName: "", reason: SLOW_HANDSHAKE });
+        socket.destroy();
+      },
+    });
     this.#listener = new Listener((socket) => this.#accept(socket));
   }
 
@@ -126,6 +147,7 @@ export class ClientPort {
       socket.destroy();
       return;
     }
+    this.#scheduler.onAccepted();
     connections.enter(socket);
     this.#keep(socket);
     if (this.#open) this.#begin(socket);
@@ -142,10 +164,7 @@ export class ClientPort {
   #begin(socket: Socket): void {
     if (socket.destroyed) return;
     const tls = this.#tls;
-    const secure = (): void => {
-      this.#sockets.delete(socket);
-      tls?.accept(socket);
-    };
+    const secure = (): void => this.#handshakes.add(socket);
     const { optional, identity, onRefused } = this.#options.tls ?? {};
     const reject = (): void => {
       onRefused?.({ remoteAddress: remoteAddressOf(socket), serverName: "", reason: NO_HANDSHAKE });

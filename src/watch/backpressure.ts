@@ -9,6 +9,7 @@
  *    (`WatchStream.take`).
  * 4. Lagging watchers catch up from history. `portionOf` takes as many whole revisions as fit.
  * 5. A revision that is too large to hold is not queued but streamed (`large-revisions.ts`).
+ * 6. If the memory pool is short, the slowest streams lose their queues (`backlogs.ts`).
  *
  * If compaction removes a watcher's next revision first, the watcher is cancelled as compacted.
  */

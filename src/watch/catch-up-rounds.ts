@@ -63,6 +63,7 @@ export class CatchUpRounds {
   readonly #recent: RecentRevisions;
   readonly #large: LargeRevisions;
   readonly #flush: () => void;
+  #reads = 0;
 
   constructor(options: WatchHubOptions, parts: CatchUpParts) {
     this.#options = options;
@@ -110,20 +111,23 @@ export class CatchUpRounds {
   }
 
   /**
-   * Returns the first lagging watcher that can be served. Earlier ones are cancelled (compacted) or
-   * stalled (their stream is full).
+   * Returns the first lagging watcher of the stream that has waited longest for a read. Watchers
+   * that cannot be served are cancelled (compacted) or stalled (their stream is full).
    */
   #nextInTurn(): Watcher | undefined {
+    let head: Watcher | undefined;
     for (const watcher of this.#watchers.lagging) {
+      if (head !== undefined && watcher.stream.lastRead >= head.stream.lastRead) continue;
       if (watcher.next < this.#state.source.compactRevision) this.#watchers.cancelCompacted(watcher, this.#state.source.compactRevision);
       else if (watcher.stream.full) this.#watchers.stall(watcher);
-      else {
-        this.#flush();
-        return watcher;
-      }
+      else head = watcher;
+    }
+    if (head !== undefined) {
+      head.stream.lastRead = ++this.#reads;
+      head.stream.makeRoom(head.next, HISTORY_BYTES / HISTORY_BYTES_PER_ROOM);
     }
     this.#flush();
-    return undefined;
+    return head;
   }
 
   /** Reads the next batch of `head`, and serves all watchers that it covers. */

@@ -50,6 +50,8 @@ export interface WatchHubOptions {
   readonly batching?: Pick<BatchingThreshold, "shouldBatch"> | undefined;
   /** Resolves in a later event-loop iteration. */
   readonly yieldNow: () => Promise<void>;
+  /** Like `yieldNow`, for work that the applier does not wait for. Default: `yieldNow`. */
+  readonly nextCatchUpSlice?: (() => Promise<void>) | undefined;
   /** Resolves after a few milliseconds. Without it, catching up is never throttled. */
   readonly pause?: (() => Promise<void>) | undefined;
   /**

@@ -17,6 +17,7 @@ import { assert } from "../base/assert.ts";
 import { atOnce } from "../base/async/steps.ts";
 import type { Revision } from "../base/ids.ts";
 import type { ManyEvents, MvccEvent } from "../mvcc/index.ts";
+import { Backlogs } from "./backlogs.ts";
 import { RecentRevisions } from "./catch-up.ts";
 import { CatchUpRounds, SLICE_WORK } from "./catch-up-rounds.ts";
 import { DeliveryQueue } from "./delivery-queue.ts";
@@ -66,11 +67,12 @@ export class WatchHub implements WatchHubInterface {
     this.#options = options;
     this.#state = { source: options.source, generation: 0, notified: options.source.revision, eventsTotal: 0 };
     this.#watchers = new WatcherSet(options.onLagging);
-    this.#previous = new PreviousValues(this.#state, options);
+    const catchingUp = { ...options, yieldNow: options.nextCatchUpSlice ?? options.yieldNow };
+    this.#previous = new PreviousValues(this.#state, catchingUp);
     const { catchUpRevisionsMax, recentEventsBytesMax = RECENT_EVENTS_BYTES_MAX } = options;
     this.#recent = new RecentRevisions(catchUpRevisionsMax, recentEventsBytesMax, this.#state.notified + 1);
-    this.#large = new LargeRevisions(options, this.#state, this.#watchers, () => this.#flush());
-    this.#rounds = new CatchUpRounds(options, {
+    this.#large = new LargeRevisions(catchingUp, this.#state, this.#watchers, () => this.#flush());
+    this.#rounds = new CatchUpRounds(catchingUp, {
       state: this.#state,
       watchers: this.#watchers,
       previous: this.#previous,
@@ -355,6 +357,7 @@ export class WatchHub implements WatchHubInterface {
       streamBytesMax,
       fragmentBytes,
       watchersPerStreamMax,
+      backlogs: new Backlogs(this.#state, this.#watchers),
       isFull: () => this.#watchers.bytes >= (this.#options.watcherBytesMax ?? Number.POSITIVE_INFINITY),
       shouldBatch: (revision) => batching?.shouldBatch(revision) ?? true,
       notified: () => this.#state.notified,

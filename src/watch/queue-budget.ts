@@ -6,8 +6,10 @@
  */
 import { type Hold, type PoolAccount, SMALL_BYTES } from "../base/async/byte-pool.contract.ts";
 
-/** Clients that do not read keep their queues, so the queues leave the rest to other work. */
+/** Queues grow until this much of the pool is used, and leave the rest to other work. */
 const POOL_SHARE = 0.5;
+/** They get this much even while slow clients hold the pool with their lists. */
+const POOL_SHARE_MIN = 0.125;
 
 export class QueueBudget {
   readonly #bytesMax: number;
@@ -37,20 +39,27 @@ export class QueueBudget {
     return this.#bytes * 2 <= this.#limitBytes;
   }
 
+  /** True if the queue counts in the pool. */
+  get isPooled(): boolean {
+    return this.#hold !== undefined && this.#hold.bytes > 0;
+  }
+
+  /** True if only the pool prevents queueing so many more bytes. */
+  lacksPool(bytes: number): boolean {
+    return bytes > this.freeBytes && this.#bytes + bytes <= this.#bytesMax;
+  }
+
   add(bytes: number): void {
     this.#bytes += bytes;
     if (this.#bytes > SMALL_BYTES) this.#hold ??= this.#pool?.open("watch");
     this.#hold?.resize(this.#bytes > SMALL_BYTES ? this.#bytes : 0);
   }
 
-  remove(bytes: number): void {
-    this.add(-bytes);
-  }
-
   get #limitBytes(): number {
     const pool = this.#pool;
     if (pool === undefined) return this.#bytesMax;
-    const pooled = pool.capacityBytes * POOL_SHARE - pool.usedBytes + (this.#hold?.bytes ?? 0);
+    const free = Math.max(pool.capacityBytes * POOL_SHARE - pool.usedBytes, pool.capacityBytes * POOL_SHARE_MIN - pool.heldBytes("watch"));
+    const pooled = free + (this.#hold?.bytes ?? 0);
     return Math.min(this.#bytesMax, Math.max(SMALL_BYTES, pooled));
   }
 }

@@ -5,6 +5,7 @@ import { type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import { endOf } from "../base/bytes/range-end.ts";
 import type { Revision } from "../base/ids.ts";
 import { EventsAnswer } from "./answer.ts";
+import type { Backlogs } from "./backlogs.ts";
 import { EVENT_OBJECT_BYTES, fragmentsOf, isTooLarge, type Piece } from "./backpressure.ts";
 import { varintBytes } from "./encoded-size.ts";
 import type { WatchStreamInterface, WatchStreamOptions } from "./hub.contract.ts";
@@ -74,6 +75,8 @@ export interface StreamHost {
   flush(): void;
   countPending(events: number): void;
   closed(stream: WatchStream): void;
+  /** Undefined if dropped events could not be read again. */
+  readonly backlogs?: Backlogs;
 }
 
 /** One client's stream: its watchers and its queue of unread responses. */
@@ -88,6 +91,8 @@ export class WatchStream implements WatchStreamInterface {
   readonly stalled = new Set<Watcher>();
   /** The number of watchers that are not synced. */
   unsynced = 0;
+  /** The number of the last store read that was made for one of its watchers. */
+  lastRead = 0;
   /** The highest start revision that any watcher has requested. */
   #latestStart = 0;
 
@@ -232,7 +237,7 @@ export class WatchStream implements WatchStreamInterface {
     this.#queue.fill(TAKEN, this.#head, this.#head + count);
     this.#head += count;
     this.#openFrom = Math.max(this.#openFrom, this.#before + this.#head);
-    this.#budget.remove(bytes);
+    this.#count(-bytes);
     if (this.#head === this.#queue.length) this.#emptyQueue();
     else if (this.#head >= 1024 && this.#head * 2 >= this.#queue.length) {
       this.#queue = this.#queue.slice(this.#head);
@@ -279,7 +284,7 @@ export class WatchStream implements WatchStreamInterface {
     }
     if (events > 0) this.#host.countPending(-events);
     this.#emptyQueue();
-    this.#budget.remove(this.#budget.bytes);
+    this.#count(-this.#budget.bytes);
     this.#controlUnread = 0;
     this.#awaited = false;
     this.#host.closed(this);
@@ -311,9 +316,49 @@ export class WatchStream implements WatchStreamInterface {
     return this.#budget.freeBytes - RESPONSE_BYTES;
   }
 
-  /** Whether a response with these events may be queued. */
+  /** Whether a response with these events may be queued, if need be at a slower stream's cost. */
   hasRoomFor(selection: Selection, from: Selections): boolean {
-    return this.#hasRoom(selection.bytes + this.#newEventsOf(selection, from) * EVENT_OBJECT_BYTES);
+    const bytes = selection.bytes + this.#newEventsOf(selection, from) * EVENT_OBJECT_BYTES;
+    if (this.#hasRoom(bytes)) return true;
+    this.makeRoom(this.#host.notified(), bytes);
+    return this.#hasRoom(bytes);
+  }
+
+  /** See `Backlogs.makeRoom`. */
+  makeRoom(revision: Revision, bytes: number): void {
+    this.#host.backlogs?.makeRoom(this, revision, bytes + RESPONSE_BYTES);
+  }
+
+  lacksPool(bytes: number): boolean {
+    return this.#budget.lacksPool(bytes);
+  }
+
+  watcher(id: bigint): Watcher | undefined {
+    return this.#watchers.get(id);
+  }
+
+  /**
+   * Removes responses from the end of the queue while `canDrop` accepts them. It never splits the
+   * fragments of a response. It keeps the first response, whose reading resumes stalled watchers.
+   */
+  dropLast(canDrop: (response: WatchResponse) => boolean): WatchResponse[] {
+    let from = this.#queue.length;
+    for (let at = from - 1; at > this.#head; at -= 1) {
+      const one = this.#queue[at] as WatchResponse | LargeAnswer;
+      if (one instanceof LargeAnswer || !canDrop(one)) break;
+      const previous = this.#queue[at - 1] as WatchResponse | LargeAnswer;
+      if (previous instanceof LargeAnswer || !previous.fragment) from = at;
+    }
+    const dropped = this.#queue.splice(from) as WatchResponse[];
+    let bytes = this.#sizes.splice(from).reduce((sum, size) => sum + size, 0);
+    for (const one of dropped) {
+      if (one instanceof EventsAnswer) bytes += one.objectBytes;
+      if (one.events.length === 0) this.#controlUnread -= 1;
+      else this.#host.countPending(-one.events.length);
+    }
+    this.#openFrom = this.#before + from;
+    this.#count(-bytes);
+    return dropped;
   }
 
   #hasRoom(bytes: number): boolean {
@@ -352,7 +397,7 @@ export class WatchStream implements WatchStreamInterface {
     }
     if (objectBytes === 0) return;
     (this.#queue[watcher.answer - this.#before] as EventsAnswer).objectBytes += objectBytes;
-    this.#budget.add(objectBytes);
+    this.#count(objectBytes);
   }
 
   /** Appends events to a queued response. Returns false if the response would become too large. */
@@ -361,7 +406,7 @@ export class WatchStream implements WatchStreamInterface {
     if (bytes > JOINED_BYTES_MAX || bytes >= this.#host.fragmentBytes) return false;
     (this.#queue[at] as EventsAnswer).extend(header, selection, from);
     this.#sizes[at] = bytes;
-    this.#budget.add(selection.bytes);
+    this.#count(selection.bytes);
     return true;
   }
 
@@ -441,8 +486,14 @@ export class WatchStream implements WatchStreamInterface {
   #push(one: WatchResponse | LargeAnswer, bytes: number): void {
     this.#queue.push(one);
     this.#sizes.push(bytes);
-    this.#budget.add(bytes);
+    this.#count(bytes);
     this.#wake();
+  }
+
+  #count(bytes: number): void {
+    const wasPooled = this.#budget.isPooled;
+    this.#budget.add(bytes);
+    if (wasPooled || this.#budget.isPooled) this.#host.backlogs?.update(this, this.#budget.isPooled);
   }
 
   #wake(): void {

@@ -93,6 +93,15 @@ export class WatcherSet {
     this.#stalledCount += 1;
   }
 
+  /** Stalls a synced or stalled watcher, whose events from `next` on have left its queue. */
+  rewind(watcher: Watcher, next: Revision): void {
+    watcher.next = next;
+    watcher.answer = -1;
+    if (watcher.state === "stalled") return;
+    watcher.stream.unsynced += 1;
+    this.setAside(watcher);
+  }
+
   cancelCompacted(watcher: Watcher, compactRevision: Revision): void {
     this.lagging.delete(watcher);
     this.index.remove(watcher);

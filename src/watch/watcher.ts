@@ -29,9 +29,9 @@ export class Watcher implements IndexedItem<Watcher> {
   readonly options: number;
   state: WatcherState = "synced";
   /**
-   * Every matching event below this revision is queued or has been read. Never decreases (I18). For
-   * a synced watcher it is only a lower bound, because all later notified revisions were queued
-   * too.
+   * Every matching event below this revision is queued or has been read. It decreases only when
+   * `Backlogs` drops queued events (I18). For a synced watcher it is only a lower bound, because
+   * all later notified revisions were queued too.
    */
   next: Revision;
   /**

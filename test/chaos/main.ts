@@ -15,6 +15,7 @@ import { KILL_SCENARIOS } from "./scenarios/kill.ts";
 import { MEMBERSHIP_SCENARIOS } from "./scenarios/membership.ts";
 import { MISTAKE_SCENARIOS } from "./scenarios/mistakes.ts";
 import { MIXED_REQUESTS_SCENARIOS } from "./scenarios/mixed-requests.ts";
+import { OVERLOAD_SCENARIO } from "./scenarios/overload.ts";
 import { PARTITION_SCENARIOS } from "./scenarios/partition.ts";
 import { PAUSE_SCENARIOS } from "./scenarios/pause.ts";
 import { REPLACE_SCENARIOS } from "./scenarios/replace.ts";
@@ -41,6 +42,7 @@ const SCENARIOS: readonly Scenario[] = [
   ...AUTOPILOT_SCENARIOS,
   ...MIXED_REQUESTS_SCENARIOS,
   ...THROUGHPUT_SCENARIOS,
+  OVERLOAD_SCENARIO,
 ];
 
 const USAGE = `npm run chaos -- [options]

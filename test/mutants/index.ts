@@ -13,10 +13,11 @@ import { MEMORY_MUTANTS } from "./memory.ts";
 import { type Mutant, unasserted } from "./mutant.ts";
 import { MVCC_MUTANTS } from "./mvcc.ts";
 import { RAFT_MUTANTS } from "./raft.ts";
+import { SCHEDULER_MUTANTS } from "./scheduler.ts";
 import { START_MUTANTS } from "./start.ts";
 import { SURROUNDINGS_MUTANTS } from "./surroundings.ts";
 import { WAL_MUTANTS } from "./wal.ts";
-import { WATCH_MUTANTS } from "./watch.ts";
+import { BACKLOG_MUTANTS, WATCH_MUTANTS } from "./watch.ts";
 
 export interface MutantGroup {
   readonly mutants: readonly Mutant[];
@@ -34,8 +35,9 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: WAL_MUTANTS, file: "test/mutants/wal.ts", tests: "src/storage/wal test/chaos/sweep" },
   { mutants: MVCC_MUTANTS, file: "test/mutants/mvcc.ts", tests: "test/modules/mvcc test/chaos/sweep" },
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
-  { mutants: WATCH_MUTANTS, file: "test/mutants/watch.ts", tests: "test/modules/watch" },
+  { mutants: [...WATCH_MUTANTS, ...BACKLOG_MUTANTS], file: "test/mutants/watch.ts", tests: "test/modules/watch" },
   { mutants: MEMORY_MUTANTS, file: "test/mutants/memory.ts", tests: "src/base/async src/server/space" },
+  { mutants: SCHEDULER_MUTANTS, file: "test/mutants/scheduler.ts", tests: "src/base/scheduler" },
   { mutants: START_MUTANTS, file: "test/mutants/start.ts", tests: "test/chaos/sweep/starts src/add-ons/recovery" },
   { mutants: HISTORY_IDENTITY_MUTANTS, file: "test/mutants/history-identity.ts" },
   { mutants: CONTINUOUS_BACKUP_MUTANTS, file: "test/mutants/continuous-backup.ts" },

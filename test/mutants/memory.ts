@@ -8,7 +8,9 @@ function mutant(name: string, breaks: string, file: string, from: string, to: st
 }
 
 export const MEMORY_MUTANTS: readonly Mutant[] = [
-  mutant("pool-admits-all", "work waits while the pool is full", POOL, "<= this.capacityBytes ||", "<= Number.POSITIVE_INFINITY ||"),
+  mutant("pool-admits-all", "work waits while the pool is full", POOL, "fits(this.usedBytes, 1)", "true"),
+  mutant("pool-one-flow-takes-all", "a connection leaves space to others", POOL, "FLOW_SHARE = 0.5", "FLOW_SHARE = 1"),
+  mutant("pool-one-client-takes-all", "a client leaves space to others", POOL, "CLIENT_SHARE = 0.75", "CLIENT_SHARE = 1"),
   mutant("pool-skips-queue", "small work does not starve large work", POOL, "lane.queue.size > 0 || ", ""),
   mutant("pool-blocks-other-kinds", "each kind of work makes progress", POOL, "lane.heldBytes === ownBytes", "this.usedBytes === ownBytes"),
   mutant("pool-keeps-stalled", "a client that does not read loses its bytes", POOL, "dependent.sweeps += 1;", ""),

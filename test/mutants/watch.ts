@@ -54,3 +54,17 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
     edits: [{ file: HUB, from: GOES_ON, to: `${GOES_ON}\n        watcher.next = Math.min(watcher.next, this.#state.notified);` }],
   },
 ];
+
+/** These need a memory pool that is too small for the streams' queues. */
+export const BACKLOG_MUTANTS: readonly Mutant[] = [
+  {
+    name: "dropped-events-skipped",
+    breaks: "a watcher returns to the first revision that its queue has lost",
+    edits: [{ file: "src/watch/backlogs.ts", from: ".reverse()", to: "" }],
+  },
+  {
+    name: "dropped-fragments-split",
+    breaks: "a queue keeps all fragments of a response, or none",
+    edits: [{ file: "src/watch/stream.ts", from: "|| !previous.fragment", to: "|| true" }],
+  },
+];

@@ -118,8 +118,8 @@ export class HubHarness {
     });
   }
 
-  open(): RecordedStream {
-    const stream = new RecordedStream(this.hub);
+  open(options?: WatchStreamOptions): RecordedStream {
+    const stream = new RecordedStream(this.hub, options);
     this.streams.push(stream);
     return stream;
   }

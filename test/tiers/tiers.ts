@@ -87,6 +87,7 @@ const FROM_CI = [
   "test/modules/server/long-requests.test.ts",
   "test/modules/server/membership.test.ts",
   "test/modules/server/memory-pool.test.ts",
+  "test/modules/server/noisy-client.test.ts",
   "test/modules/server/reconfiguration.test.ts",
   "test/modules/server/recovery-process.test.ts",
   "test/modules/server/recovery.test.ts",

@@ -3,8 +3,8 @@
 /** Smaller requests and responses bypass the pool, and so never wait. */
 export const SMALL_BYTES = 64 * 1024;
 
-/** "value" is a read of one key or a short list, and "copy" a snapshot or an upload. */
-export const KINDS = ["request", "short-request", "value", "list", "watch", "copy"] as const;
+/** "value", "page" and "list" are responses of growing size. "copy" is a snapshot or an upload. */
+export const KINDS = ["request", "short-request", "value", "page", "list", "watch", "copy"] as const;
 export type WorkKind = (typeof KINDS)[number];
 
 /** The side of a hold that a transport uses while the bytes cross a connection. */
@@ -28,6 +28,7 @@ export interface Hold extends Carried {
 export interface PoolAccount {
   readonly capacityBytes: number;
   readonly usedBytes: number;
+  heldBytes(kind: WorkKind): number;
   /** A hold without bytes. */
   open(kind: WorkKind): Hold;
 }

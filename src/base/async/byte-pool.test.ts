@@ -1,15 +1,16 @@
 import { expect, test } from "vitest";
 import { importFaulty } from "../../../test/support/faulty-code.ts";
 import { ManualClock, settle } from "../../../test/support/manual-clock.ts";
+import { Flow } from "../scheduler/flow.ts";
 import { BytePool, type Hold, STALL_MS, tooManyBytes, WAIT_MS_MAX, WAITING_MAX, type WorkKind } from "./byte-pool.ts";
 import { LightAbort } from "./light-abort.ts";
 
 function poolOf(Pool: typeof BytePool) {
   const clock = new ManualClock();
   const pool = new Pool(clock, 100);
-  const take = (kind: WorkKind, bytes: number, ending?: LightAbort): { hold?: Hold; error?: Error } => {
+  const take = (kind: WorkKind, bytes: number, ending?: LightAbort, flow?: Flow): { hold?: Hold; error?: Error } => {
     const work = {};
-    pool.take(kind, bytes, ending, tooManyBytes).then(
+    pool.take(kind, bytes, ending, tooManyBytes, flow).then(
       (hold) => Object.assign(work, { hold }),
       (error: unknown) => Object.assign(work, { error }),
     );
@@ -81,6 +82,28 @@ const CASES: [title: string, mutant: string, run: (of: ReturnType<typeof poolOf>
         hold?.progressed();
       }
       expect(hold?.bytes).toBe(100);
+    },
+  ],
+  [
+    "a connection that holds half waits, and another of its client passes it",
+    "pool-one-flow-takes-all",
+    async ({ take }) => {
+      const slow = new Flow("proxy");
+      const works = [slow, slow, slow, new Flow("proxy")].map((flow) => take("list", 25, undefined, flow));
+      await settle();
+      expect(works.map(({ hold }) => hold?.bytes)).toEqual([25, 25, undefined, 25]);
+    },
+  ],
+  [
+    "a client with many connections leaves a quarter, and continues when it has released some",
+    "pool-one-client-takes-all",
+    async ({ take }) => {
+      const works = ["slow", "slow", "slow", "slow", "fast"].map((address) => take("request", 25, undefined, new Flow(address)));
+      await settle();
+      expect(works.map(({ hold }) => hold?.bytes)).toEqual([25, 25, 25, undefined, 25]);
+      works[0]?.hold?.release();
+      await settle();
+      expect(works[3]?.hold?.bytes).toBe(25);
     },
   ],
   [

@@ -5,21 +5,30 @@
  * has its own queue, so a large write does not wait for two hundred lists.
  *
  * Invariants:
- * 1. A queue is served in order, so large work does not starve.
+ * 1. The first work in a queue is the oldest of the client and flow that hold least of its kind.
+ *    Nothing passes it, so large work does not starve.
  * 2. The first work in a queue starts if it fits, or if no other work of its kind holds bytes. Work
  *    never waits while it holds bytes of the same kind, so there is no deadlock. Waiting work thus
  *    exceeds the capacity by at most the largest hold of each kind.
  * 3. While work waits, a client that stops reading or sending loses its call after `STALL_MS`.
+ * 4. Beyond its first hold of a kind, a flow or a client leaves a part of the pool to the others.
+ *    Bytes that cross a slow link cannot be taken back.
  */
 import type { Clock, Timer } from "../clock.ts";
 import { EtcdError, GrpcCode } from "../errors.ts";
+import type { Flow } from "../scheduler/flow.ts";
 import { addAbortListener, type Ending, removeAbortListener } from "./abort-listeners.ts";
 import { type Hold, KINDS, type PoolAccount, type WorkKind } from "./byte-pool.contract.ts";
+import { Holdings, type Owner } from "./holdings.ts";
 
 export { type Carried, type Hold, SMALL_BYTES, type WorkKind } from "./byte-pool.contract.ts";
 
-/** Work up to this size, such as a page of a list, does not queue behind larger work. */
+/** Work up to this size, such as a short list, does not queue behind larger work. */
 export const SHORT_BYTES = 1024 * 1024;
+/** Nor does a response of up to this share of the pool. */
+export const PAGE_SHARE = 0.25;
+const FLOW_SHARE = 0.5;
+const CLIENT_SHARE = 0.75;
 export const STALL_MS = 5000;
 /** For a caller without a shorter deadline. */
 export const WAIT_MS_MAX = 60_000;
@@ -27,6 +36,7 @@ export const WAITING_MAX = 10_000;
 const SWEEP_MS = 1000;
 
 interface Waiter {
+  readonly owner: Owner;
   readonly bytes: number;
   readonly untilMs: number;
   settle(outcome: Hold | EtcdError): void;
@@ -34,7 +44,10 @@ interface Waiter {
 
 interface Lane {
   heldBytes: number;
+  readonly holdings: Holdings;
   readonly queue: Set<Waiter>;
+  /** Caches the first of the queue until the queue or the holdings change. */
+  first?: Waiter | undefined;
 }
 
 interface Dependent {
@@ -55,8 +68,9 @@ export class BytePool implements PoolAccount {
   readonly capacityBytes: number;
   usedBytes = 0;
   readonly #clock: Clock;
-  readonly #lanes = new Map<WorkKind, Lane>(KINDS.map((kind) => [kind, { heldBytes: 0, queue: new Set() }]));
+  readonly #lanes = new Map<WorkKind, Lane>(KINDS.map((kind) => [kind, { heldBytes: 0, holdings: new Holdings(), queue: new Set() }]));
   readonly #dependents = new Map<Hold, Dependent>();
+  readonly #holdings = new Holdings();
   #waiting = 0;
   #sweep: Timer | undefined;
 
@@ -69,22 +83,27 @@ export class BytePool implements PoolAccount {
     return this.#waiting;
   }
 
-  open(kind: WorkKind): Hold {
-    return this.#hold(this.#lanes.get(kind) as Lane);
+  heldBytes(kind: WorkKind): number {
+    return (this.#lanes.get(kind) as Lane).heldBytes;
+  }
+
+  open(kind: WorkKind, flow?: Flow): Hold {
+    return this.#hold(this.#lanes.get(kind) as Lane, ownerOf(flow));
   }
 
   /** Undefined if the work would have to wait. */
-  tryTake(kind: WorkKind, bytes: number): Hold | undefined {
-    const hold = this.open(kind);
+  tryTake(kind: WorkKind, bytes: number, flow?: Flow): Hold | undefined {
+    const hold = this.open(kind, flow);
     return hold.tryGrow(bytes) ? hold : undefined;
   }
 
   /** Rejects with too-many-requests if the queue is full or the wait too long, or when `ending` ends. */
-  take(kind: WorkKind, bytes: number, ending: Ending | undefined, aborted: (ending: Ending) => EtcdError): Promise<Hold> {
+  take(kind: WorkKind, bytes: number, ending: Ending | undefined, aborted: (ending: Ending) => EtcdError, flow?: Flow): Promise<Hold> {
     if (ending?.aborted === true) return Promise.reject(aborted(ending));
-    const hold = this.tryTake(kind, bytes);
+    const hold = this.tryTake(kind, bytes, flow);
     if (hold !== undefined) return Promise.resolve(hold);
-    const { queue } = this.#lanes.get(kind) as Lane;
+    const lane = this.#lanes.get(kind) as Lane;
+    const { queue } = lane;
     if (queue.size >= WAITING_MAX) return Promise.reject(tooManyBytes());
     return new Promise((resolve, reject) => {
       const onAbort = (): void => {
@@ -92,10 +111,12 @@ export class BytePool implements PoolAccount {
         this.#serve();
       };
       const waiter: Waiter = {
+        owner: ownerOf(flow),
         bytes,
         untilMs: this.#clock.monotonicMs() + WAIT_MS_MAX,
         settle: (outcome) => {
           if (!queue.delete(waiter)) return;
+          if (lane.first === waiter) lane.first = undefined;
           this.#waiting -= 1;
           removeAbortListener(ending, onAbort);
           if (outcome instanceof EtcdError) reject(outcome);
@@ -103,26 +124,32 @@ export class BytePool implements PoolAccount {
         },
       };
       queue.add(waiter);
+      if (lane.first !== undefined && lane.holdings.compare(waiter.owner, lane.first.owner) < 0) lane.first = waiter;
       this.#waiting += 1;
       addAbortListener(ending, onAbort);
       this.#sweep ??= this.#clock.timer(SWEEP_MS, () => this.#sweepAll());
+      this.#serve();
     });
   }
 
-  #hold(lane: Lane): Hold {
+  #hold(lane: Lane, owner: Owner): Hold {
     let isReleased = false;
     const hold = {
       bytes: 0,
       tryGrow: (bytes: number): boolean => {
         if (bytes <= hold.bytes) return true;
-        if (lane.queue.size > 0 || !this.#admits(lane, bytes - hold.bytes, hold.bytes)) return false;
+        if (lane.queue.size > 0 || !this.#admits(lane, owner, bytes - hold.bytes, hold.bytes)) return false;
         hold.resize(bytes);
         return true;
       },
       resize: (bytes: number): void => {
         if (isReleased) return;
         const change = Math.ceil(bytes) - hold.bytes;
+        if (change === 0) return;
         hold.bytes += change;
+        lane.first = undefined;
+        lane.holdings.add(owner, change);
+        this.#holdings.add(owner, change);
         lane.heldBytes += change;
         this.usedBytes += change;
         if (change < 0) this.#serve();
@@ -144,8 +171,14 @@ export class BytePool implements PoolAccount {
     return hold;
   }
 
-  #admits(lane: Lane, moreBytes: number, ownBytes: number): boolean {
-    return this.usedBytes + moreBytes <= this.capacityBytes || lane.heldBytes === ownBytes;
+  #admits(lane: Lane, owner: Owner, moreBytes: number, ownBytes: number): boolean {
+    if (lane.heldBytes === ownBytes) return true;
+    const fits = (heldBytes: number, share: number): boolean => heldBytes + moreBytes <= share * this.capacityBytes;
+    return (
+      fits(this.usedBytes, 1) &&
+      (lane.holdings.ofClient(owner) <= ownBytes || fits(this.#holdings.ofClient(owner), CLIENT_SHARE)) &&
+      (lane.holdings.ofFlow(owner) <= ownBytes || fits(this.#holdings.ofFlow(owner), FLOW_SHARE))
+    );
   }
 
   /** The kind that holds least goes first. */
@@ -153,12 +186,12 @@ export class BytePool implements PoolAccount {
     while (this.#waiting > 0) {
       let next: { lane: Lane; waiter: Waiter } | undefined;
       for (const lane of this.#lanes.values()) {
-        const [waiter] = lane.queue;
-        if (waiter === undefined || !this.#admits(lane, waiter.bytes, 0)) continue;
+        const waiter = firstOf(lane);
+        if (waiter === undefined || !this.#admits(lane, waiter.owner, waiter.bytes, 0)) continue;
         if (next === undefined || lane.heldBytes < next.lane.heldBytes) next = { lane, waiter };
       }
       if (next === undefined) return;
-      const hold = this.#hold(next.lane);
+      const hold = this.#hold(next.lane, next.waiter.owner);
       hold.resize(next.waiter.bytes);
       next.waiter.settle(hold);
     }
@@ -179,4 +212,17 @@ export class BytePool implements PoolAccount {
     }
     if (this.#waiting > 0) this.#sweep ??= this.#clock.timer(SWEEP_MS, () => this.#sweepAll());
   }
+}
+
+function ownerOf(flow: Flow | undefined): Owner {
+  return flow === undefined ? undefined : { flow, client: flow.client };
+}
+
+function firstOf(lane: Lane): Waiter | undefined {
+  if (lane.first !== undefined) return lane.first;
+  for (const waiter of lane.queue) {
+    if (lane.first === undefined || lane.holdings.compare(waiter.owner, lane.first.owner) < 0) lane.first = waiter;
+    if (lane.holdings.ofClient(waiter.owner) === 0) break;
+  }
+  return lane.first;
 }

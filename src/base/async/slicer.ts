@@ -7,7 +7,7 @@ export interface CancelSignal {
 }
 
 /** The longest run without yielding, in ms. */
-const SLICE_MS = 4;
+export const SLICE_MS = 4;
 
 /** Tracks the time slice of one job. */
 export class Slicer {

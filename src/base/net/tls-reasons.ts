@@ -4,6 +4,7 @@
  */
 
 export const NO_HANDSHAKE = "tls: first record does not look like a TLS handshake";
+export const SLOW_HANDSHAKE = "tls: the handshake took too long";
 
 const TEXTS: Readonly<Record<string, string>> = {
   ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE: "tls: client didn't provide a certificate",

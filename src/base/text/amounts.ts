@@ -43,3 +43,13 @@ export function perSecond(value: number): string {
   if (value > 0 && value < 0.05) return "<0.1/s";
   return `${value > 0 && value < 10 ? value.toFixed(1) : count(Math.round(value))}/s`;
 }
+
+/** "<1%", "96%". */
+export function timeShare(share: number): string {
+  return share > 0 && share < 0.005 ? "<1%" : `${Math.round(100 * share)}%`;
+}
+
+/** "1.2 MB/s". */
+export function byteRate(bytesPerSecond: number): string {
+  return `${size(Math.round(bytesPerSecond))}/s`;
+}

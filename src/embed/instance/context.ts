@@ -5,6 +5,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Random } from "../../base/random.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { ResolvedConfig } from "../../config/config.ts";
 import type { TlsIdentity } from "../../net/tls/index.ts";
 import type { ServerMetrics } from "../../observability/metrics/index.ts";
@@ -24,6 +25,7 @@ export interface EmbedContext {
   /** The member has a process or a thread to itself. */
   readonly ownsHeap: boolean;
   readonly pool: BytePool;
+  readonly scheduler: Scheduler;
   readonly metrics: ServerMetrics;
   /** They forward to the current server instance. */
   readonly services: Services;

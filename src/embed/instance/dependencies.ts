@@ -37,7 +37,7 @@ export function serverDependencies(context: EmbedContext, lockTimeoutMs: number)
       await closeFilesToOthers(directory);
       return backend;
     },
-    defer: injected.defer ?? ((fn) => void realTimers.setImmediate(fn)),
+    defer: deferOf(context.config),
     // Shared by all instances, so it is closed only after the last one.
     ...(passwords === undefined
       ? {}
@@ -50,6 +50,7 @@ export function serverDependencies(context: EmbedContext, lockTimeoutMs: number)
         }),
     memory: new SystemMemoryGauge({ isShared: !context.ownsHeap, memoryBytes: context.config.memory.limitBytes }),
     pool: context.pool,
+    scheduler: context.scheduler,
     tokens: context.tokens,
   };
 }
@@ -57,6 +58,10 @@ export function serverDependencies(context: EmbedContext, lockTimeoutMs: number)
 /** The store's own sizes begin at 4 MiB. With those, a small quota would not bound the disk space. */
 function segmentBytesFor(quotaBytes: number): number | undefined {
   return quotaBytes > 0 && quotaBytes < 64 * 1024 ** 2 ? Math.max(256 * 1024, Math.floor(quotaBytes / 16)) : undefined;
+}
+
+export function deferOf({ injected }: ResolvedConfig): ServerDependencies["defer"] {
+  return injected.defer ?? ((fn) => void realTimers.setImmediate(fn));
 }
 
 export function diskOf({ server, injected }: ResolvedConfig): Disk {

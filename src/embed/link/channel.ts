@@ -5,6 +5,7 @@ import * as api from "../../api/index.ts";
 import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import type { Carried } from "../../base/async/byte-pool.ts";
 import { concatBytes } from "../../base/bytes/bytes.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import { nextTurn } from "../../base/system/next-turn.ts";
 import { type Channel, type CallContext as ClientContext, UnavailableError } from "../../client/index.ts";
 import { type CallContext as ServiceContext, type Services, servicesFrom, type WatchSession } from "../../server/index.ts";
@@ -12,6 +13,7 @@ import { type ErrorFacts, errorFrom } from "./errors.ts";
 import { CAN_BE_CANCELED, RequestKind, ResponseKind } from "./frames.ts";
 import type { Link } from "./link.ts";
 import type { ContextFacts } from "./linked-call.ts";
+import { METHOD_BITS, SentFlows } from "./linked-flows.ts";
 import { BorrowedHolds } from "./linked-holds.ts";
 
 type AnyType = api.MessageType<object>;
@@ -78,12 +80,16 @@ class UnaryResponse implements Waiting {
    * The encoded key-values are between the header and the trailer. A caller that forwards them gets
    * them undecoded.
    */
-  range(end: Uint8Array, length: number): void {
+  range(end: Uint8Array, length: number, scheduler: Scheduler | undefined): void {
     const [begin, ...keyValues] = this.#parts as Uint8Array[];
     const { header } = api.RangeResponse.decode(begin as Uint8Array);
     const { more, count } = api.RangeResponse.decode(end);
     if (this.context?.takesWire === true) this.#resolve(new api.EncodedRange(header as api.ResponseHeader, keyValues, length, more, count));
-    else decodedKeyValues(keyValues).then((kvs) => this.#resolve({ header, kvs, more, count }), this.reject);
+    else {
+      const call = this.context ?? {};
+      const decoding = scheduler?.scan(call, length, () => decodedKeyValues(keyValues, () => scheduler.pause(call)));
+      (decoding ?? decodedKeyValues(keyValues, nextTurn)).then((kvs) => this.#resolve({ header, kvs, more, count }), this.reject);
+    }
   }
 
   over(): void {
@@ -92,13 +98,13 @@ class UnaryResponse implements Waiting {
 }
 
 /** Decodes in slices, because a million key-values take a second. */
-async function decodedKeyValues(pieces: readonly Uint8Array[]): Promise<api.KeyValue[]> {
+async function decodedKeyValues(pieces: readonly Uint8Array[], pause: () => Promise<void>): Promise<api.KeyValue[]> {
   const kvs: api.KeyValue[] = [];
   let bytes = 0;
   for (const piece of pieces) {
     if (bytes >= SLICE_BYTES) {
       bytes = 0;
-      await nextTurn();
+      await pause();
     }
     bytes += piece.length;
     for (const kv of api.RangeResponse.decode(piece).kvs) kvs.push(kv);
@@ -140,6 +146,8 @@ export class ThreadChannel implements Channel {
   readonly fullDuplex = true;
   readonly #link: Link;
   readonly #borrowed: BorrowedHolds;
+  readonly #flows: SentFlows;
+  readonly #scheduler: Scheduler | undefined;
   /**
    * Indexed by call number, which is reused after the response. Not a Map, because a Map with high
    * churn retains its tables until the next full GC.
@@ -150,7 +158,10 @@ export class ThreadChannel implements Channel {
   readonly #streams: (OpenStream | undefined)[] = [];
   #end: Error | undefined;
 
-  constructor(endpoint: string, link: Link) {
+  /** A client thread has a `scheduler`, and the application's thread has none. */
+  constructor(endpoint: string, link: Link, scheduler?: Scheduler) {
+    this.#scheduler = scheduler;
+    this.#flows = new SentFlows(link);
     this.endpoint = endpoint;
     this.#link = link;
     this.#borrowed = new BorrowedHolds(link);
@@ -222,6 +233,10 @@ export class ThreadChannel implements Channel {
       this.#borrowed.onEvicted(ms);
       return;
     }
+    if (kind === ResponseKind.user) {
+      this.#flows.onUser(ms, extra as string);
+      return;
+    }
     const waiting = this.#waiting[call];
     if (waiting === undefined) return;
     if (kind === ResponseKind.lent) {
@@ -238,7 +253,7 @@ export class ThreadChannel implements Channel {
       if (waiting.borrowed !== undefined && waiting.context?.carry !== undefined) waiting.context.carry(waiting.borrowed);
       else waiting.borrowed?.release();
       if (kind === ResponseKind.last) waiting.last(body, ms);
-      else if (kind === ResponseKind.range) (waiting as UnaryResponse).range(body, ms);
+      else if (kind === ResponseKind.range) (waiting as UnaryResponse).range(body, ms, this.#scheduler);
       else if (kind === ResponseKind.over) waiting.over();
       else waiting.reject(errorFrom(JSON.parse(extra as string) as ErrorFacts));
     } catch (error) {
@@ -278,7 +293,7 @@ export class ThreadChannel implements Channel {
     this.#link.send(
       ending === undefined ? kind : kind | CAN_BE_CANCELED,
       call,
-      METHODS.get(method) as number,
+      (METHODS.get(method) as number) | (this.#flows.positionOf(context.flow) << METHOD_BITS),
       writer.view(),
       facts === undefined ? undefined : JSON.stringify(facts),
       // Clocks of threads begin at different times.

@@ -3,12 +3,13 @@
 import { performance } from "node:perf_hooks";
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/index.ts";
-import { nextTurn } from "../../base/system/next-turn.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { CallContext, Services, WatchSession } from "../../server/index.ts";
 import { factsOf } from "./errors.ts";
 import { CAN_BE_CANCELED, RequestKind, ResponseKind } from "./frames.ts";
 import type { Link } from "./link.ts";
 import { CancelableCall, type ContextFacts, CrossedCall } from "./linked-call.ts";
+import { METHOD_BITS, ReceivedFlows } from "./linked-flows.ts";
 import { LentHolds } from "./linked-holds.ts";
 
 type AnyMethod = api.MethodDescriptor<object, object>;
@@ -17,6 +18,7 @@ type Call = (request: object, context: CallContext) => unknown;
 /** What a stream gives next: messages, or undefined at its end. */
 interface OpenStream {
   readonly type: api.MessageType<object>;
+  readonly context: CrossedCall;
   /** `bytesMax` 0: as the stream has it. */
   next(bytesMax: number): Promise<readonly object[] | undefined>;
   /** True while no further message should be sent. */
@@ -32,11 +34,15 @@ export class LinkServer {
   readonly #calls: readonly Call[];
   readonly #services: Services;
   readonly #lent: LentHolds;
+  readonly #flows: ReceivedFlows;
+  readonly #scheduler: Scheduler;
   readonly #streams = new Map<number, OpenStream>();
   /** By the number of the call. */
   readonly #cancelable: (CancelableCall | undefined)[] = [];
 
-  constructor(services: Services, link: Link) {
+  constructor(services: Services, link: Link, scheduler: Scheduler) {
+    this.#scheduler = scheduler;
+    this.#flows = new ReceivedFlows(link);
     this.#services = services;
     this.#link = link;
     this.#lent = new LentHolds(link);
@@ -59,14 +65,14 @@ export class LinkServer {
   onFrame(kind: number, call: number, target: number, body: Uint8Array, extra: string | undefined, ms: number): void {
     switch (kind & ~CAN_BE_CANCELED) {
       case RequestKind.unary:
-        this.#unary(call, target, body, this.#context(kind, call, extra, ms));
+        this.#unary(call, methodOf(target), body, this.#context(kind, call, target, extra, ms));
         return;
       case RequestKind.cancel:
         this.#cancelable[target]?.ending.abort(rpcError("canceled"));
         return;
       case RequestKind.openStream:
       case RequestKind.openWatch:
-        this.#streams.set(call, this.#open(kind & ~CAN_BE_CANCELED, target, body, this.#context(kind, call, extra, ms)));
+        this.#streams.set(call, this.#open(kind & ~CAN_BE_CANCELED, methodOf(target), body, this.#context(kind, call, target, extra, ms)));
         return;
       case RequestKind.next:
         void this.#next(call, this.#streams.get(target), ms);
@@ -82,16 +88,20 @@ export class LinkServer {
       case RequestKind.hold:
         this.#lent.onFrame(target, ms);
         return;
+      case RequestKind.flow:
+        this.#flows.onFlow(target, extra as string);
+        return;
       default:
         throw new Error(`unknown frame kind ${kind}`);
     }
   }
 
-  #context(kind: number, call: number, extra: string | undefined, leftMs: number): CrossedCall {
+  #context(kind: number, call: number, target: number, extra: string | undefined, leftMs: number): CrossedCall {
+    const flow = this.#flows.at(target >>> METHOD_BITS);
     const facts = extra === undefined ? undefined : (JSON.parse(extra) as ContextFacts);
     const deadlineMs = leftMs === 0 ? 0 : performance.now() + leftMs;
-    if ((kind & CAN_BE_CANCELED) === 0) return new CrossedCall(facts, deadlineMs);
-    const context = new CancelableCall(facts, deadlineMs);
+    if ((kind & CAN_BE_CANCELED) === 0) return new CrossedCall(facts, deadlineMs, flow);
+    const context = new CancelableCall(facts, deadlineMs, flow);
     this.#cancelable[call] = context;
     return context;
   }
@@ -114,7 +124,9 @@ export class LinkServer {
     if (context.carried !== undefined) this.#lent.lend(call, context.carried);
     if (response instanceof api.EncodedRange) void this.#respondInPieces(call, response.pieces, ResponseKind.range, response.length);
     else if (api.isSlowToEncode(type, response)) {
-      api.encodePieces(type, response, nextTurn).then(
+      // A caller in this process must learn that its write was applied, even after a cancellation.
+      const pause = (): Promise<void> => (context.flow === undefined ? this.#scheduler.nextSlice(context) : this.#scheduler.pause(context));
+      api.encodePieces(type, response, pause).then(
         ({ pieces }) => this.#respondInPieces(call, pieces),
         (error: unknown) => this.#fail(call, error),
       );
@@ -142,6 +154,7 @@ export class LinkServer {
         this.#link.send(ResponseKind.over, call, 0);
         return;
       }
+      if (!this.#scheduler.hasTime()) await this.#scheduler.nextSlice(stream.context);
       for (const [i, message] of messages.entries()) {
         this.#send(i === messages.length - 1 ? ResponseKind.last : ResponseKind.part, call, stream.type, message, api.bytesAfter(message));
       }
@@ -165,18 +178,23 @@ export class LinkServer {
   #open(kind: number, number: number, body: Uint8Array, context: CrossedCall): OpenStream {
     const method = api.ALL_METHODS[number] as AnyMethod;
     try {
-      if (kind === RequestKind.openWatch) return watchStream(this.#services.watch.watch(context));
+      if (kind === RequestKind.openWatch) return watchStream(this.#services.watch.watch(context), context);
       const responses = (this.#calls[number] as Call)(method.request.decode(body), context) as AsyncIterable<object>;
       return serverStream(method.response, responses[Symbol.asyncIterator](), context);
     } catch (error) {
       // The first `next` reports the rejection.
-      return { type: method.response, next: () => Promise.reject(error), send: () => false, close: () => undefined };
+      return { type: method.response, context, next: () => Promise.reject(error), send: () => false, close: () => undefined };
     }
   }
 }
 
-function watchStream(session: WatchSession): OpenStream {
+function methodOf(target: number): number {
+  return target & ((1 << METHOD_BITS) - 1);
+}
+
+function watchStream(session: WatchSession, context: CrossedCall): OpenStream {
   return {
+    context,
     type: api.WatchResponse as unknown as api.MessageType<object>,
     next: (bytesMax) => (bytesMax === 0 ? session.next() : session.next(bytesMax)),
     send: (body) => {
@@ -190,6 +208,7 @@ function watchStream(session: WatchSession): OpenStream {
 function serverStream(type: api.MessageType<object>, responses: AsyncIterator<object>, context: CrossedCall): OpenStream {
   return {
     type,
+    context,
     next: async () => {
       const { done, value } = await responses.next().finally(() => context.carried?.release());
       return done === true ? undefined : [value as object];

@@ -1,6 +1,7 @@
 /** The context of a call from another thread. */
 import type { Carried } from "../../base/async/byte-pool.ts";
 import { LightAbort } from "../../base/async/light-abort.ts";
+import type { Flow } from "../../base/scheduler/flow.ts";
 import type { CallContext } from "../../server/index.ts";
 
 /** The parts of a context that cross as text. */
@@ -15,6 +16,7 @@ export class CrossedCall implements CallContext {
   readonly commonName: string | undefined;
   readonly takesParts: boolean | undefined;
   readonly deadlineMs: number;
+  readonly flow: Flow | undefined;
   readonly isEncoded = true;
   readonly takesWire = true;
   /** Time spent in deliberate queueing. */
@@ -22,7 +24,8 @@ export class CrossedCall implements CallContext {
   /** The pool's bytes for the response. */
   carried: Carried | undefined;
 
-  constructor({ token, requireLeader, commonName, takesParts }: ContextFacts = NO_FACTS, deadlineMs = 0) {
+  constructor({ token, requireLeader, commonName, takesParts }: ContextFacts = NO_FACTS, deadlineMs = 0, flow?: Flow) {
+    this.flow = flow;
     this.token = token;
     this.requireLeader = requireLeader;
     this.commonName = commonName;

@@ -88,6 +88,7 @@ export class ClientListeners {
     const { ClientThreads: Threads } = await import("./client-threads.ts");
     this.#threads = new Threads({
       count: config.listen.threads,
+      scheduler: this.#context.scheduler,
       config,
       services,
       metrics,
@@ -126,6 +127,7 @@ export class ClientListeners {
     const port = clientPort(urls, {
       clock,
       logger,
+      scheduler: this.#context.scheduler,
       connections,
       identity: this.#context.tls.client,
       listen: config.listen,
@@ -138,7 +140,7 @@ export class ClientListeners {
 
   /** Builds the HTTP and gRPC servers. */
   async createServers(plugin: HttpAppOptions["plugin"]): Promise<void> {
-    const { clock, logger, random, metrics, config, services, pool } = this.#context;
+    const { clock, logger, random, metrics, config, services, pool, scheduler } = this.#context;
     const onBug = (error: unknown): void => this.#context.server().fail(error);
     const { tracing } = config;
     if (tracing !== undefined) {
@@ -169,6 +171,7 @@ export class ClientListeners {
       maxTxnOps: config.server.maxTxnOps,
       raftStatus: () => this.#context.server().raftStatus(),
       pool,
+      scheduler,
       onBug,
       plugin,
     });
@@ -183,6 +186,7 @@ export class ClientListeners {
       limits: config.grpc,
       isOutOfService: this.#context.isOutOfService,
       pool,
+      scheduler,
       tracer: this.#tracer,
       onBug,
     });

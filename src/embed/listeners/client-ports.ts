@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import { hasIpv6Listener } from "../../base/net/wildcard.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { ListenUrl, ResolvedConfig } from "../../config/config.ts";
 import type { TlsIdentity, TlsRefusal } from "../../net/tls/index.ts";
 import {
@@ -17,6 +18,7 @@ import {
 export interface ClientPortParts {
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly scheduler: Scheduler;
   readonly connections: ConnectionLimit;
   readonly identity: TlsIdentity | undefined;
   readonly listen: ResolvedConfig["listen"];
@@ -32,6 +34,7 @@ export function clientPort([url, ...more]: readonly [ListenUrl, ...ListenUrl[]],
   const tls = secure ? portTls(identity, logger) : undefined;
   return new ClientPort({
     clock,
+    scheduler: parts.scheduler,
     address: addressOf(url, listen),
     connections,
     http: http === undefined ? undefined : (socket, peer) => handOver(socket, peer, http()),

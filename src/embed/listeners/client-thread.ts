@@ -3,6 +3,7 @@ import type { Worker } from "node:worker_threads";
 import { settlesWithin } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { ServedCounts } from "../../observability/metrics/index.ts";
 import type { Services } from "../../server/index.ts";
 import { type HttpApp, relayedConnection } from "../../transports/index.ts";
@@ -20,6 +21,7 @@ const COUNT_MS = 1000;
 
 export interface ClientThreadOptions extends Omit<ClientThreadStart, "memory" | "serves"> {
   readonly services: Services;
+  readonly scheduler: Scheduler;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Handles the HTTP requests that are not API calls. */
@@ -39,7 +41,7 @@ export class ClientThread {
   readonly #clock: Clock;
   #counted: (() => void)[] = [];
 
-  constructor({ services, clock, logger, http, onCall, onCounts, onBug, ...rest }: ClientThreadOptions) {
+  constructor({ services, scheduler, clock, logger, http, onCall, onCounts, onBug, ...rest }: ClientThreadOptions) {
     this.#clock = clock;
     const memory = linkMemory();
     const start: ClientThreadStart = { serves: "clients", memory, ...rest };
@@ -57,7 +59,7 @@ export class ClientThread {
         }
       },
     );
-    const calls = new LinkServer(services, link);
+    const calls = new LinkServer(services, link, scheduler);
     const pipes = new Pipes(link, (facts) => {
       const { client, server } = relayedConnection(facts, clock);
       const app = http();

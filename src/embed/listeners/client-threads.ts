@@ -6,6 +6,7 @@
 import { pause } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import { realTimers } from "../../base/system/timers.ts";
 import type { ListenUrl, ResolvedConfig } from "../../config/config.ts";
 import type { ServerMetrics } from "../../observability/metrics/index.ts";
@@ -24,6 +25,7 @@ export interface ClientThreadsOptions {
   readonly count: number;
   readonly config: ResolvedConfig;
   readonly services: Services;
+  readonly scheduler: Scheduler;
   readonly metrics: ServerMetrics;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -9,6 +9,7 @@ import { silentLogger } from "../../base/logger.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { descriptorLimit, openDescriptors } from "../../base/system/descriptors.ts";
 import { systemRandom } from "../../base/system/random.ts";
+import { systemScheduler } from "../../base/system/scheduler.ts";
 import { openTls } from "../../config/open-tls.ts";
 import { ServerMetrics } from "../../observability/metrics/index.ts";
 import type { CallHealth } from "../../server/index.ts";
@@ -31,6 +32,7 @@ export function serveClients(): void {
   const clock = systemClock();
   const logger = logs ? remoteLogger(post) : silentLogger;
   const metrics = new ServerMetrics({ extensive: config.extensiveMetrics });
+  const scheduler = systemScheduler(clock, metrics.scheduling);
   let state: MemberState = {
     leader: 0n,
     isLearner: false,
@@ -51,7 +53,7 @@ export function serveClients(): void {
     // call.
     setImmediate,
   );
-  const channel = new ThreadChannel("member", link);
+  const channel = new ThreadChannel("member", link, scheduler);
   const pipes = new Pipes(link, () => {
     throw new Error("the member tried to open a connection to a client thread");
   });
@@ -86,6 +88,7 @@ export function serveClients(): void {
       maxTxnOps: server.maxTxnOps,
       // For the requests that this thread receives.
       pool: new BytePool(clock, config.memory.poolBytes / config.listen.threads),
+      scheduler,
       tracer,
       onBug: (error: unknown) => post({ is: "bug", error: factsOf(error) }),
     };
@@ -97,6 +100,7 @@ export function serveClients(): void {
       clientPort(group, {
         clock,
         logger,
+        scheduler,
         connections: descriptors.connections,
         identity: tls.client,
         listen: { ...config.listen, reusePort: shared || config.listen.reusePort },

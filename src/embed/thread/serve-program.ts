@@ -61,7 +61,7 @@ export function serveProgram(): void {
       () => post(BELL),
       (kind, call, target, body, extra, ms) => calls.onFrame(kind, call, target, body, extra, ms),
     );
-    const calls = new LinkServer(running.services, link);
+    const calls = new LinkServer(running.services, link, running.server.scheduler);
     server = calls;
     const { name, id, clusterId, clientUrls, peerUrls, workerAccess } = running;
     post({ is: "started", facts: { name, id, clusterId, clientUrls, peerUrls, workerAccess } });

@@ -14,6 +14,7 @@ import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId } from "../../base/ids.ts";
 import { type Logger, silentLogger } from "../../base/logger.ts";
+import { Scheduler } from "../../base/scheduler/scheduler.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { type MemberSizes, reclaimMemory } from "../../base/system/memory-reclaimer.ts";
 import { systemRandom } from "../../base/system/random.ts";
@@ -40,7 +41,7 @@ import { limitExplainer } from "../handle/program-errors.ts";
 import { readyWithin } from "../handle/ready.ts";
 import { openTokens } from "../instance/auth-tokens.ts";
 import type { EmbedContext } from "../instance/context.ts";
-import { diskOf, serverDependencies } from "../instance/dependencies.ts";
+import { deferOf, diskOf, serverDependencies } from "../instance/dependencies.ts";
 import { directoryWarnings } from "../instance/directory-warnings.ts";
 import { exposureWarning } from "../instance/exposure.ts";
 import { InstanceStarter } from "../instance/instance-starter.ts";
@@ -101,6 +102,7 @@ export class InProcessTransport implements MemberTransport {
       tokens: undefined,
       ownsHeap: options.ownsHeap ?? false,
       pool: new BytePool(this.clock, config.memory.poolBytes),
+      scheduler: new Scheduler(this.clock, deferOf(config), this.metrics.scheduling),
       logger: this.logger,
       clock: this.clock,
       random: injected.random ?? systemRandom(),

@@ -7,7 +7,7 @@ import type { Socket } from "node:net";
 import type { SecureContext, TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import { remoteAddressOf } from "../../base/net/remote-address.ts";
-import { tlsReason } from "../../base/net/tls-reasons.ts";
+import { SLOW_HANDSHAKE, tlsReason } from "../../base/net/tls-reasons.ts";
 import { lateBuiltin } from "../../base/system/builtin.ts";
 import { authoritiesOf, refusalOf, type TlsIdentity, type TlsMaterial } from "./identity.ts";
 import { shownCertificates, type VerifiedPeer, verifyCertificates } from "./verification.ts";
@@ -30,6 +30,8 @@ export interface TlsAcceptorOptions {
    * Default: nothing.
    */
   readonly farewell?: string | undefined;
+  /** Resolves when there is time to verify a certificate. Default: immediately. */
+  readonly nextSlice?: (() => Promise<void>) | undefined;
   /** How long a handshake may take. Default 10,000 ms. */
   readonly handshakeMs?: number | undefined;
   /** Maximum concurrent handshakes. Beyond it the oldest is closed. Default 1024. */
@@ -71,7 +73,7 @@ export class TlsAcceptor {
   }
 
   /** Takes a connected socket of which nothing was read, or everything put back. */
-  accept(socket: Socket): void {
+  accept(socket: Socket, onOver?: () => void): void {
     const { identity, handshakesMax = HANDSHAKES_MAX } = this.#options;
     const material = identity.current();
     if (material !== this.#material) {
@@ -82,7 +84,10 @@ export class TlsAcceptor {
       if (this.#handshakes.size < handshakesMax) break;
       oldest.end();
     }
-    const handshake = new Handshake(this.#options, material, this.#context, socket, () => this.#handshakes.delete(handshake));
+    const handshake = new Handshake(this.#options, material, this.#context, socket, () => {
+      this.#handshakes.delete(handshake);
+      onOver?.();
+    });
     this.#handshakes.add(handshake);
   }
 
@@ -132,7 +137,7 @@ class Handshake {
       ...{ requestCert: demands, rejectUnauthorized: demands },
       ...(identity.contextFor === undefined && onServerName === undefined ? {} : { SNICallback }),
     });
-    this.#late = clock.timer(handshakeMs, () => this.#refuse("tls: the handshake took too long"));
+    this.#late = clock.timer(handshakeMs, () => this.#refuse(SLOW_HANDSHAKE));
     this.#socket.on("error", this.#onError);
     this.#socket.on("close", this.#onClose);
     this.#socket.once("secure", () => void this.#check());
@@ -162,6 +167,8 @@ class Handshake {
       this.#late.cancel();
       // The check may need DNS lookups, which can hang.
       this.#late = clock.timer(handshakeMs, () => this.#refuse("tls: the check of the certificate took too long"));
+      if (this.#options.nextSlice !== undefined) await this.#options.nextSlice();
+      if (this.#over) return;
       try {
         const rules = { authorities: authoritiesOf(this.#material), usage: "client", nowMs: clock.wallMs() } as const;
         peer = verifyCertificates(shownCertificates(socket), rules);

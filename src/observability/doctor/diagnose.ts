@@ -16,6 +16,7 @@ import { RECOVERY_CHECKS } from "./checks/recovery.ts";
 import { RESOURCE_CHECKS } from "./checks/resources.ts";
 import { SETUP_CHECKS } from "./checks/setup.ts";
 import { backupOf, quotaOf, STORAGE_CHECKS } from "./checks/storage.ts";
+import { costliestClients } from "./costliest-clients.ts";
 import { notChecked } from "./not-checked.ts";
 import { secondCluster } from "./split.ts";
 import { isInCrashLoop, nameOf, ownErrors, type Subject } from "./subject.ts";
@@ -104,7 +105,6 @@ function autopilotOf(members: readonly MemberReport[]): Diagnosis["autopilot"] {
 
 function totalTraffic(members: readonly MemberReport[]): Traffic {
   const prefixes = new Map<string, { prefix: string; readsPerSecond: number; writesPerSecond: number }>();
-  const clients = new Map<string, number>();
   for (const traffic of members.flatMap(({ vitals }) => vitals?.traffic ?? [])) {
     for (const { prefix, readsPerSecond, writesPerSecond } of traffic.prefixes) {
       const sum = prefixes.get(prefix) ?? { prefix, readsPerSecond: 0, writesPerSecond: 0 };
@@ -112,15 +112,11 @@ function totalTraffic(members: readonly MemberReport[]): Traffic {
       sum.writesPerSecond += writesPerSecond;
       prefixes.set(prefix, sum);
     }
-    for (const { client, requestsPerSecond } of traffic.clients) clients.set(client, (clients.get(client) ?? 0) + requestsPerSecond);
   }
   return {
     prefixes: [...prefixes.values()]
       .sort((a, b) => b.readsPerSecond + b.writesPerSecond - a.readsPerSecond - a.writesPerSecond)
       .slice(0, BUSIEST),
-    clients: [...clients]
-      .sort((a, b) => b[1] - a[1])
-      .slice(0, BUSIEST)
-      .map(([client, requestsPerSecond]) => ({ client, requestsPerSecond })),
+    clients: costliestClients(members.flatMap(({ vitals }) => vitals?.traffic?.clients ?? [])).slice(0, BUSIEST),
   };
 }

@@ -1,4 +1,6 @@
 /** The health checks that `holdfastctl doctor` and the console share. They do no I/O. */
+
+export { costliestClients } from "./costliest-clients.ts";
 export { diagnose } from "./diagnose.ts";
 export { p99Of, SLOW_FSYNC_SECONDS } from "./fsync.ts";
 export { adviceForOutage } from "./outages.ts";

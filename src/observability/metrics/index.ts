@@ -1,5 +1,6 @@
 /** Prometheus metrics. */
 
+export type { Loads } from "./client-loads.ts";
 export { countedKv } from "./counted-kv.ts";
 export { ServerMetrics } from "./metrics.ts";
 export { bindMetrics, metricsObserver } from "./observe.ts";

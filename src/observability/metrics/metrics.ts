@@ -11,6 +11,7 @@ import type * as PromClient from "prom-client";
 import { ALL_METHODS, type WatchResponse } from "../../api/index.ts";
 import type { BytePool } from "../../base/async/byte-pool.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
+import type { SchedulerObserver } from "../../base/scheduler/scheduler.ts";
 import { buildCommit, HOLDFAST_VERSION } from "../../base/system/build-info.ts";
 import { requirePackage } from "../../base/system/require.ts";
 import type { PeerObserver, SnapshotEvent } from "../../net/peer/observer.ts";
@@ -20,6 +21,7 @@ import { JobMetrics } from "./jobs.ts";
 import { type ProcessFacts, ProcessReader, processFamilies } from "./process.ts";
 import { LastRecoveryFamily } from "./recovery.ts";
 import { RpcCounterFamily, RpcHandledFamily, RpcSecondsFamily, type RpcSeries, type RpcShape, rpcSeriesOf } from "./rpc.ts";
+import { countScheduling } from "./scheduling.ts";
 import { addServed, type ServedCounts, type ServedParts, takeServed } from "./served.ts";
 import { Counter, doubling, Family, ForeignFamily, familyText, Gauge, Histogram, InfoFamily, isFamily, type MetricFamily } from "./text.ts";
 import { TrafficCounts } from "./traffic.ts";
@@ -165,6 +167,11 @@ export class ServerMetrics {
   readonly #poolUsed = this.#gauge("holdfast_memory_pool_used_bytes", "Memory of the large requests and responses in flight.");
   readonly #poolCapacity = this.#gauge("holdfast_memory_pool_capacity_bytes", "Size of the memory pool, beyond which large calls wait.");
   readonly #poolWaiting = this.#gauge("holdfast_memory_pool_waiting_calls", "Calls that wait for space in the memory pool.");
+  readonly #queueFamilies = {
+    waits: this.#counters("holdfast_scheduler_waits_total", "Client work that started after it had waited.", ["queue"]),
+    seconds: this.#counters("holdfast_scheduler_wait_seconds_total", "Time for which that work waited.", ["queue"]),
+    dropped: this.#counters("holdfast_scheduler_dropped_total", "Work that ended while it waited, or found its queue full.", ["queue"]),
+  };
   readonly leaseExpired = this.#counter("etcd_debugging_server_lease_expired_total", "Leases that expired on this leader.");
   readonly leasesPausedSeconds = this.#counter(
     "holdfast_lease_paused_seconds_total",
@@ -388,6 +395,8 @@ export class ServerMetrics {
   readonly #unknownVersion = new VersionCalls((type) => this.#clientRequests.series("unknown", type));
   #families: readonly MetricFamily[] | undefined;
   readonly traffic = new TrafficCounts();
+  /** @internal */
+  readonly scheduling: SchedulerObserver = countScheduling(this.#queueFamilies, this.traffic.clients);
   readonly #served: ServedParts;
   readonly #gathering = new Set<() => Promise<void>>();
 
@@ -418,7 +427,7 @@ export class ServerMetrics {
         this.clientReceivedBytes,
         this.clientSentBytes,
       ],
-      labelled: [this.#clientRequests, this.streamFailures],
+      labelled: [this.#clientRequests, this.streamFailures, ...Object.values(this.#queueFamilies)],
       clients: this.traffic.clients,
       extensive: this.#extensive,
     };

@@ -1,7 +1,8 @@
 /** Transfers the transports' counts from a worker thread to the member's metrics. */
+
+import type { ClientLoads, Loads } from "./client-loads.ts";
 import { RpcSeries } from "./rpc.ts";
 import type { Counter, Family, Histogram } from "./text.ts";
-import type { Counts, SampledCounts } from "./traffic.ts";
 
 /** The counts since the last transfer. */
 export interface ServedCounts {
@@ -11,7 +12,7 @@ export interface ServedCounts {
   readonly series: readonly (readonly number[] | undefined)[];
   /** Of the families with labels, in their order. */
   readonly labelled: readonly (readonly (readonly [labels: readonly string[], numbers: readonly number[]])[])[];
-  readonly clients: Counts;
+  readonly clients: Loads;
 }
 
 /** The metrics that the transports update. */
@@ -19,7 +20,7 @@ export interface ServedParts {
   readonly rpcs: Map<string, RpcSeries>;
   readonly series: readonly (Counter | Histogram)[];
   readonly labelled: readonly Family<Counter>[];
-  readonly clients: SampledCounts;
+  readonly clients: ClientLoads;
   readonly extensive: boolean;
 }
 
@@ -47,5 +48,5 @@ export function addServed(parts: ServedParts, counts: ServedCounts): void {
   }
   for (const [i, numbers] of counts.series.entries()) if (numbers !== undefined) parts.series[i]?.add(numbers);
   for (const [i, all] of counts.labelled.entries()) for (const [labels, numbers] of all) parts.labelled[i]?.series(...labels).add(numbers);
-  for (const [client, requests] of counts.clients) parts.clients.add(client, requests);
+  parts.clients.add(counts.clients);
 }

@@ -1,9 +1,10 @@
 /**
- * Estimates which key prefixes and clients cause the most requests. Memory is bounded, and most
+ * Estimates which key prefixes get the most requests. Memory is bounded, and most
  * requests cost one counter update. The counts are not Prometheus series, because their labels
  * would be unbounded and would expose key names.
  */
 import { latin1Text } from "../../base/bytes/bytes.ts";
+import { ClientLoads } from "./client-loads.ts";
 
 /** Above this many names, the less frequent half is dropped. */
 const NAMES_MAX = 512;
@@ -57,8 +58,7 @@ export class TrafficCounts {
   /** By key prefix, with one character per byte: see {@link countKey}. */
   readonly reads = new SampledCounts();
   readonly writes = new SampledCounts();
-  /** By IP address and certificate CN. */
-  readonly clients = new SampledCounts();
+  readonly clients = new ClientLoads();
 }
 
 /**

@@ -6,6 +6,7 @@
 import type * as api from "../../api/index.ts";
 import type { LightEnding } from "../../base/async/abort-listeners.ts";
 import type { Carried } from "../../base/async/byte-pool.ts";
+import type { Flow } from "../../base/scheduler/flow.ts";
 
 export interface CallContext {
   /**
@@ -19,6 +20,8 @@ export interface CallContext {
   readonly deadlineMs?: number | undefined;
   /** Reports time spent in deliberate queueing, which does not make the request count as slow. */
   onWaited?(milliseconds: number): void;
+  /** @internal The connection, for the scheduler. Undefined for a caller in this process. */
+  readonly flow?: Flow | undefined;
   /** Auth token as sent (metadata `token` or `authorization`, "Bearer " removed). */
   readonly token?: string | undefined;
   /** CommonName of a verified client certificate; never set for calls through the JSON gateway. */

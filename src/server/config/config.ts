@@ -6,6 +6,7 @@ import type { Disk } from "../../base/disk.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { MemoryGauge } from "../../base/memory-gauge.ts";
 import type { Random } from "../../base/random.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { Backend } from "../../storage/backend/backend.ts";
 import type { DirectoryLock, MemberDirectories } from "../../storage/backend/index.ts";
 
@@ -175,6 +176,8 @@ export interface ServerDependencies {
   readonly memory?: MemoryGauge | undefined;
   /** The listeners use it too. Default: bytes in flight are not limited. */
   readonly pool?: BytePool | undefined;
+  /** The listeners of this thread use it too. Default: one of its own. */
+  readonly scheduler?: Scheduler | undefined;
   /** Default: simple tokens. */
   readonly tokens?: TokenProvider<Ending> | undefined;
 }

@@ -1,12 +1,17 @@
 import { expect, test } from "vitest";
 import { ManualClock } from "../../../test/support/manual-clock.ts";
 import { CompactionRequest } from "../../api/index.ts";
+import { LightAbort } from "../../base/async/light-abort.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { seededRandom } from "../../base/random.ts";
+import { Flow } from "../../base/scheduler/flow.ts";
+import { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome } from "../../raft/index.ts";
+import type { CallContext } from "../calls/services.contract.ts";
 import { type Proposal, Proposals } from "./proposals.ts";
 import { raftRequest } from "./raft-request.ts";
 import { RequestIdGenerator } from "./request-id.ts";
+import { WINDOW_WRITES, WriteWindow } from "./write-window.ts";
 
 const TIMEOUT_MS = 1000;
 
@@ -20,6 +25,7 @@ function stage() {
     requestTimeoutMs: TIMEOUT_MS,
     requestBytesMax: 1000,
     pendingMax: 100_000,
+    window: new WriteWindow(new Scheduler(clock, setImmediate)),
     propose: (_data, proposal) => {
       taken.push(proposal);
       return raft.outcome;
@@ -33,8 +39,8 @@ function stage() {
   });
   const ends: string[] = [];
   /** Notes how it ends. */
-  const submit = (name: string): Proposal => {
-    proposals.submit(raftRequest("compaction", CompactionRequest.create({ revision: 1 })), {}).then(
+  const submit = (name: string, context: CallContext = {}): Proposal => {
+    proposals.submit(raftRequest("compaction", CompactionRequest.create({ revision: 1 })), context).then(
       () => ends.push(`${name} done`),
       (error: EtcdError) => ends.push(`${name} ${error.reason}`),
     );
@@ -177,4 +183,44 @@ test("a proposal that raft did not take is offered again soon, whatever else wai
   await pass(TIMEOUT_MS);
   expect(ends).toEqual(["taken timeout", "late timeout"]);
   expect(timers()).toBe(0);
+});
+
+test("writes beyond the window wait in order, and a quiet connection's write passes them", async () => {
+  const { proposals, proposed, ends, submit, pass } = stage();
+  const flow = new Flow("proxy");
+  const ending = new LightAbort();
+  for (let n = 0; n < WINDOW_WRITES; n++) submit("early", { flow });
+  submit("first", { flow });
+  submit("canceled", { flow, ending });
+  submit("second", { flow });
+  submit("quiet", { flow: new Flow("proxy") });
+  submit("own");
+  ending.abort(undefined);
+  for (const { id } of proposed.splice(0, WINDOW_WRITES)) proposals.take(id);
+  await pass(0);
+  for (const { id } of proposed) proposals.take(id)?.resolve(undefined);
+  await pass(0);
+  expect([proposed.length, ...ends]).toEqual([4, "canceled canceled", "own done", "quiet done", "first done", "second done"]);
+});
+
+test("writes that time out free the window, and those that waited are never proposed", async () => {
+  const { proposed, submit, pass } = stage();
+  const flow = new Flow("a");
+  for (let n = 0; n < 2 * WINDOW_WRITES; n++) submit("lost", { flow });
+  await pass(TIMEOUT_MS);
+  expect(proposed).toHaveLength(WINDOW_WRITES);
+  for (let n = 0; n < WINDOW_WRITES; n++) submit("next", { flow });
+  expect(proposed).toHaveLength(2 * WINDOW_WRITES);
+});
+
+test("the window grows with the commit time of a slow disk", async () => {
+  const { proposals, proposed, submit, pass } = stage();
+  const flow = new Flow("a");
+  for (let n = 0; n < 10; n++) {
+    const { id } = submit("alone", { flow });
+    await pass(40);
+    proposals.take(id);
+  }
+  for (let n = 0; n < 5 * WINDOW_WRITES; n++) submit("burst", { flow });
+  expect(proposed).toHaveLength(10 + 4 * WINDOW_WRITES);
 });

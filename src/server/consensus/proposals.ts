@@ -11,10 +11,12 @@ import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { RequestId, Term } from "../../base/ids.ts";
+import type { Flow } from "../../base/scheduler/flow.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome } from "../../raft/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import { encodeRaftRequest, type RaftRequest } from "./raft-request.ts";
 import type { RequestIdGenerator } from "./request-id.ts";
+import { type WindowPlace, type WriteWindow, weightOf } from "./write-window.ts";
 
 /**
  * A request, decoded, with the waiter of the member that proposed it. Travels beside the entry in
@@ -38,6 +40,7 @@ export class Proposal {
   /** True if an installed snapshot may include it, which makes its outcome unknown. */
   unclear = false;
   detach: (() => void) | undefined = undefined;
+  place: WindowPlace | undefined = undefined;
   /** Its neighbours in {@link Pending}. */
   inBucket: Proposal | undefined = undefined;
   earlier: Proposal | undefined = undefined;
@@ -153,6 +156,8 @@ export interface ProposalsOptions {
   readonly requestBytesMax: number;
   /** Maximum number of pending requests. More are rejected with "too many requests". */
   readonly pendingMax: number;
+  /** For requests from connections. Default: they are proposed immediately. */
+  readonly window?: WriteWindow | undefined;
   /** "unreachable": there is a leader, but no connection to it. */
   propose(data: Uint8Array, proposal: Proposal): ProposeOutcome | "unreachable";
   /** The term in which Raft accepted the last proposal. */
@@ -258,9 +263,22 @@ export class Proposals {
     this.#pending.add(proposal);
     // A separate method, because its closures would make V8 allocate a context for every call.
     if (signal !== undefined) this.#endWith(signal, proposal);
-    this.#propose(proposal);
+    const { window } = this.#options;
+    const { flow } = context;
+    if (window !== undefined && flow !== undefined && request !== undefined) {
+      const weight = weightOf(request, data.length);
+      proposal.place = window.tryEnter(flow, weight) ?? this.#waitFor(window, flow, weight, proposal);
+    }
+    if (proposal.place?.ticket === undefined) this.#propose(proposal);
     if (this.#sweeper === undefined || (this.#waiting.length > 0 && !this.#retrying)) this.#arm();
     return proposal.outcome as Promise<Result>;
+  }
+
+  #waitFor(window: WriteWindow, flow: Flow, weight: number, proposal: Proposal): WindowPlace {
+    return window.wait(flow, weight, () => {
+      this.#propose(proposal);
+      if (this.#waiting.length > 0 && !this.#retrying) this.#arm();
+    });
   }
 
   #endWith(signal: Ending, proposal: Proposal): void {
@@ -282,7 +300,7 @@ export class Proposals {
     const proposal = this.#pending.get(id);
     if (proposal === undefined) return undefined;
     this.#pending.delete(proposal);
-    proposal.detach?.();
+    this.#release(proposal);
     return proposal;
   }
 
@@ -390,9 +408,14 @@ export class Proposals {
 
   #finish(proposal: Proposal, error: EtcdError): void {
     if (!this.#pending.delete(proposal)) return;
-    proposal.detach?.();
+    this.#release(proposal);
     if (this.#stopped === undefined) this.#options.onFailed?.();
     proposal.reject(error);
+  }
+
+  #release(proposal: Proposal): void {
+    proposal.detach?.();
+    if (proposal.place !== undefined) this.#options.window?.leave(proposal.place);
   }
 
   #sweep(): void {

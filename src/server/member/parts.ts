@@ -4,6 +4,7 @@ import type { BytePool } from "../../base/async/byte-pool.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { PeerTransport } from "../../net/peer/index.ts";
 import type { LogView } from "../../raft/index.ts";
 import type { WatchHub } from "../../watch/index.ts";
@@ -42,6 +43,7 @@ export interface MemberBase {
   readonly timers: Timers;
   readonly ids: RequestIdGenerator;
   readonly pool: BytePool;
+  readonly scheduler: Scheduler;
   /** Replaced when a snapshot is installed, so read it again after every `await`. */
   state: State;
   readonly autopilotActions: AutopilotActions;

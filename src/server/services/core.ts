@@ -9,6 +9,8 @@ import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { ClusterId, LogIndex, MemberId, Revision, Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { Flow } from "../../base/scheduler/flow.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { PeerRequestKind, PeerRequestOptions } from "../../net/peer/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { WatchHub } from "../../watch/index.ts";
@@ -47,6 +49,7 @@ export interface ServiceCore {
   readonly compaction: CompactionRunner;
   readonly space: Pick<SpaceGuard, "admit" | "admitRecord">;
   readonly pool: BytePool;
+  readonly scheduler: Scheduler;
   readonly admission: TxnAdmission | undefined;
   readonly pressure: Pressure;
   readonly requestTimeoutMs: number;
@@ -88,7 +91,7 @@ export interface ServiceCore {
   propose<Result>(request: RaftRequest, context: CallContext): Promise<Result>;
   proposeMemberChange(change: Omit<MemberChange, "requestId">, context: CallContext): Promise<readonly MemberRecord[]>;
   /** Sends a request to another member. Rejects with that member's EtcdError. */
-  requestPeer(to: MemberId, kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions): Promise<Uint8Array>;
+  requestPeer(to: MemberId, kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions, flow?: Flow): Promise<Uint8Array>;
   /**
    * Monotonic ms since when that peer has been connected; undefined when it is not. This member
    * itself is always connected.

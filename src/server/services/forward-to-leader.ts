@@ -5,6 +5,7 @@ import { endingOf } from "../../base/async/abort-listeners.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import type { Flow } from "../../base/scheduler/flow.ts";
 import type { PeerRequestKind, PeerRequestOptions } from "../../net/peer/index.ts";
 import { LeaderBound } from "../calls/leader-bound.ts";
 import type { CallContext } from "../calls/services.contract.ts";
@@ -42,7 +43,7 @@ export async function onLeader<Request extends object, Response extends object, 
       const { leader } = core;
       try {
         if (leader === core.memberId) return await call.handle(core, request, { ...context, signal });
-        if (leader !== NO_MEMBER) return await forwardToLeader(core, leader, call, request, deadline);
+        if (leader !== NO_MEMBER) return await forwardToLeader(core, leader, call, request, deadline, context.flow);
       } catch (error) {
         const done = mayBeDone && EtcdError.is(error) ? doneBefore?.(error) : undefined;
         if (done !== undefined) return await done;
@@ -67,10 +68,11 @@ export async function forwardToLeader<Request extends object, Response extends o
   call: LeaderCall<Request, Response, Core>,
   request: Request,
   deadline: PeerRequestOptions,
+  flow: Flow | undefined,
 ): Promise<Response> {
   const bound = new LeaderBound(endingOf(deadline), core.tenure, deadline.token);
   try {
-    return call.response.decode(await core.requestPeer(leader, call.kind, call.request.encode(request), bound));
+    return call.response.decode(await core.requestPeer(leader, call.kind, call.request.encode(request), bound, flow));
   } finally {
     bound.done();
   }

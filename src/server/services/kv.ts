@@ -12,9 +12,9 @@ import { requireSameEverywhere } from "./among-etcd.ts";
 import { CompareAndSwap, swappedKey } from "./compare-and-swap.ts";
 import type { ServiceCore } from "./core.ts";
 import { requireCurrentRoot } from "./current-state.ts";
+import { LargeResponses, type ResponsesCore } from "./large-responses.ts";
 import { type OverdueCore, OverdueKeys } from "./overdue-keys.ts";
 import { plainDeletion, plainRange, plainTxn } from "./plain-key-values.ts";
-import { type PooledCore, PooledResponses } from "./pooled-responses.ts";
 
 /** The parts of the member that this service uses. */
 export type KvCore = Pick<
@@ -37,7 +37,7 @@ export type KvCore = Pick<
   | "onRead"
 > &
   OverdueCore &
-  PooledCore;
+  ResponsesCore;
 
 /** Space a put is expected to take besides its key and value. */
 const PUT_COST_BYTES = 256;
@@ -47,7 +47,7 @@ const STREAM_FIRST_KEYS = 10;
 export function createKvService(core: KvCore): KvService {
   const { config, admission } = core;
   const overdue = new OverdueKeys(core);
-  const responses = new PooledResponses(core);
+  const responses = new LargeResponses(core);
 
   async function range(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
     const started = core.clock.monotonicMs();
@@ -63,8 +63,9 @@ export function createKvService(core: KvCore): KvService {
       if (expiring !== undefined) await expiring;
       const checking = readerOf(request, context);
       const caller = checking === undefined ? undefined : await checking;
+      context.flow?.setUser(caller?.username);
       response =
-        responses.cached(request, core.state.store.rangeNow(request, context.takesWire), context) ??
+        responses.readNow(request, context, context.takesWire === true) ??
         (await rangeLater(core, responses, request, context, context.takesWire));
       core.access.confirm(caller);
     } catch (error) {
@@ -246,11 +247,10 @@ export function createKvService(core: KvCore): KvService {
     if (core.access.enabled) {
       caller = await core.access.identify(context);
       // Puts look at the keys of their leases, of which there may be many.
-      await inSlices(checkTxn(core.access.userPermissions(caller), original, core.state.lessor), core.state.slicer());
+      await inSlices(checkTxn(core.access.userPermissions(caller), original, core.state.lessor), core.scheduler.slicer(context));
+      context.flow?.setUser(caller?.username);
     }
-    const response =
-      responses.cached(request, core.state.store.readOnlyTxnNow(request), context) ??
-      (await responses.read(request, context, false, (store, meter) => store.readOnlyTxn(request, { signal: context.signal, meter })));
+    const response = responses.readNow(request, context, false) ?? (await responses.read(request, context, false));
     core.access.confirm(caller);
     if (context.isEncoded !== true) await inSlices(plainTxn(response), core.state.slicer());
     response.header = core.header(response.header?.revision ?? core.state.store.revision);
@@ -316,15 +316,13 @@ function isSerializable(request: api.TxnRequest): boolean {
 /** The slow path for ranges that `rangeNow` cannot serve. */
 async function rangeLater(
   core: KvCore,
-  responses: PooledResponses,
+  responses: LargeResponses,
   request: api.RangeRequest,
   context: CallContext,
   encoded = false,
 ): Promise<api.RangeResponse> {
-  const response = await responses.read(request, context, encoded, (store, meter) =>
-    store.range(request, { signal: context.signal, encoded, meter }),
-  );
-  return context.isEncoded === true ? response : await inSlices(plainRange(response), core.state.slicer());
+  const response = await responses.read(request, context, encoded);
+  return context.isEncoded === true ? response : await inSlices(plainRange(response), core.scheduler.slicer(context));
 }
 
 /**
@@ -335,7 +333,7 @@ async function rangeLater(
  */
 async function* streamRange(
   core: KvCore,
-  responses: PooledResponses,
+  responses: LargeResponses,
   request: api.RangeRequest,
   context: CallContext,
   caller: Identity | undefined,
@@ -388,7 +386,7 @@ interface ReadChunk {
   readonly lastKey: Uint8Array | undefined;
 }
 
-async function readChunk(core: KvCore, responses: PooledResponses, request: api.RangeRequest, context: CallContext): Promise<ReadChunk> {
+async function readChunk(core: KvCore, responses: LargeResponses, request: api.RangeRequest, context: CallContext): Promise<ReadChunk> {
   const chunk = await rangeLater(core, responses, request, context);
   return { chunk, lastKey: chunk.kvs.at(-1)?.key };
 }
@@ -399,13 +397,17 @@ async function readChunk(core: KvCore, responses: PooledResponses, request: api.
  */
 async function readSortedChunk(
   core: KvCore,
-  responses: PooledResponses,
+  responses: LargeResponses,
   request: api.RangeRequest,
   context: CallContext,
 ): Promise<ReadChunk> {
   // Without `carry`, the keys leave the memory pool before the second read may wait for it.
   const inKeyOrder = { ...request, sortTarget: api.SortTarget.KEY, keysOnly: true };
-  const { chunk, lastKey } = await readChunk(core, responses, inKeyOrder, { signal: context.signal, isEncoded: context.isEncoded });
+  const { chunk, lastKey } = await readChunk(core, responses, inKeyOrder, {
+    flow: context.flow,
+    signal: context.signal,
+    isEncoded: context.isEncoded,
+  });
   if (lastKey === undefined) return { chunk, lastKey };
   chunk.kvs = [];
   const revision = request.revision > 0 ? request.revision : (chunk.header as api.ResponseHeader).revision;

@@ -34,6 +34,7 @@ export type LeaseCore = Pick<
   | "caughtUp"
   | "header"
   | "space"
+  | "scheduler"
 >;
 
 const GRANT_COST_BYTES = 64;
@@ -74,10 +75,7 @@ export function createLeaseService(core: LeaseCore): LeaseService {
       // The lease's keys can be checked only after its grant has been applied here.
       if (!core.state.lessor.exists(request.id as LeaseId)) await core.caughtUp(context.signal);
       const { lessor } = core.state;
-      await inSlices(
-        checkLeaseWrite(core.access.leasePermissions(caller), request.id as LeaseId, lessor),
-        core.state.slicer(context.signal),
-      );
+      await inSlices(checkLeaseWrite(core.access.leasePermissions(caller), request.id as LeaseId, lessor), core.scheduler.slicer(context));
     }
     // Taken before the keep-alive: a client may resume watches from it.
     const revision = core.state.store.revision;
@@ -96,7 +94,7 @@ export function createLeaseService(core: LeaseCore): LeaseService {
     const deadline = leader === core.memberId ? undefined : core.deadline(context);
     try {
       if (deadline === undefined) return await core.leases.renew(request.id as LeaseId, endingOf(context));
-      return (await forwardToLeader(core, leader, LEASE_RENEW, request, deadline)).ttl;
+      return (await forwardToLeader(core, leader, LEASE_RENEW, request, deadline, context.flow)).ttl;
     } catch (error) {
       if (mayRetryOnNextLeader(error) && deadline?.signal.aborted !== true) return undefined;
       throw error;
@@ -111,12 +109,12 @@ export function createLeaseService(core: LeaseCore): LeaseService {
     const { revision } = core.access;
     const permissions = core.access.leasePermissions(caller);
     const id = request.id as LeaseId;
-    if (request.keys) await inSlices(checkLeaseRead(permissions, id, core.state.lessor), core.state.slicer(context.signal));
+    if (request.keys) await inSlices(checkLeaseRead(permissions, id, core.state.lessor), core.scheduler.slicer(context));
     const response = await onLeader(core, LEASE_TIME_TO_LIVE, request, context);
     if (core.access.enabled && core.access.revision !== revision) throw rpcError("auth-old-revision");
     // The leader may know of more keys than this member did (docs/internals/failure-catalogue.md:
     // BA7).
-    if (request.keys && !permissions.unlimited) await inSlices(checkKeys(permissions, response.keys), core.state.slicer(context.signal));
+    if (request.keys && !permissions.unlimited) await inSlices(checkKeys(permissions, response.keys), core.scheduler.slicer(context));
     response.header = core.header(core.state.store.revision);
     return response;
   }
@@ -124,13 +122,15 @@ export function createLeaseService(core: LeaseCore): LeaseService {
   async function leaseLeases(_request: api.LeaseLeasesRequest, context: CallContext): Promise<api.LeaseLeasesResponse> {
     core.admit(context);
     const caller = await core.access.requireUser(context);
-    const slicer = core.state.slicer(context.signal);
-    const ids = await inSlices(core.state.lessor.idsInSteps(), slicer);
-    await requireAllLeases(core, caller, ids, slicer);
-    const leases = await inSlices(
-      mapInSteps(ids, (id) => api.LeaseStatus.create({ id })),
-      slicer,
-    );
+    const leases = await core.scheduler.scan(context, core.state.lessor.size, async () => {
+      const slicer = core.scheduler.slicer(context);
+      const ids = await inSlices(core.state.lessor.idsInSteps(), slicer);
+      await requireAllLeases(core, caller, ids, slicer);
+      return inSlices(
+        mapInSteps(ids, (id) => api.LeaseStatus.create({ id })),
+        slicer,
+      );
+    });
     return api.LeaseLeasesResponse.create({ header: core.header(core.state.store.revision), leases });
   }
 
@@ -191,7 +191,8 @@ export const LEASE_TIME_TO_LIVE: LeaderCall<api.LeaseTimeToLiveRequest, api.Leas
   kind: "lease-time-to-live",
   request: api.LeaseTimeToLiveRequest,
   response: api.LeaseTimeToLiveResponse,
-  async handle(core, request, { signal }) {
+  async handle(core, request, context) {
+    const { signal } = context;
     const id = request.id as LeaseId;
     await core.leases.awaitCurrent(id, signal);
     await core.leases.revokeIfOverdue(id, signal);
@@ -206,8 +207,10 @@ export const LEASE_TIME_TO_LIVE: LeaderCall<api.LeaseTimeToLiveRequest, api.Leas
     // (docs/internals/failure-catalogue.md: BL4).
     if (ttl === undefined) throw rpcError("leader-changed");
     if (!request.keys) return api.LeaseTimeToLiveResponse.create({ id, ttl, grantedTtl });
-    const slicer = core.state.slicer(signal);
-    const keys = await inSlices(mapInSteps(await inSlices(lessor.keysInSteps(id), slicer), bytesOfKey), slicer);
+    const keys = await core.scheduler.scan(context, lessor.keyCountOf(id), async () => {
+      const slicer = core.scheduler.slicer(context);
+      return inSlices(mapInSteps(await inSlices(lessor.keysInSteps(id), slicer), bytesOfKey), slicer);
+    });
     return api.LeaseTimeToLiveResponse.create({ id, ttl, grantedTtl, keys });
   },
 };

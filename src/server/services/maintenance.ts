@@ -41,6 +41,7 @@ export type MaintenanceCore = Pick<
   | "reading"
   | "header"
   | "onTimed"
+  | "scheduler"
   | "logger"
 >;
 
@@ -117,7 +118,9 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
   async function hashKv(request: api.HashKVRequest, context: CallContext): Promise<api.HashKVResponse> {
     core.admit(context);
     await core.access.requireRoot(context);
-    const { result, revision } = await hashKvHere(core, request, context.signal);
+    const { result, revision } = await core.scheduler.scan(context, Number.POSITIVE_INFINITY, () =>
+      hashKvHere(core, request, context.signal, () => core.scheduler.nextSlice(context)),
+    );
     return api.HashKVResponse.create({
       header: core.header(revision),
       hash: result.hash,
@@ -205,10 +208,11 @@ export async function hashKvHere(
   core: MaintenanceCore,
   request: api.HashKVRequest,
   signal: AbortSignal | undefined,
+  nextSlice?: () => Promise<void>,
 ): Promise<{ result: Awaited<ReturnType<MvccStore["hashByRevision"]>>; revision: Revision }> {
   const startMs = core.clock.monotonicMs();
   const hashed = await core.reading(signal, async ({ store }) => ({
-    result: await store.hashByRevision(request.revision, { signal }),
+    result: await store.hashByRevision(request.revision, { signal, nextSlice }),
     revision: store.revision,
   }));
   core.onTimed("hash-of-revision", core.clock.monotonicMs() - startMs);

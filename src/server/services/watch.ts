@@ -109,6 +109,7 @@ class Session implements WatchSession {
   }
 
   #createAs(request: api.WatchCreateRequest, caller: Identity | undefined): void {
+    this.#context.flow?.setUser(caller?.username);
     const key = request.key.length === 0 ? FIRST_KEY : request.key;
     try {
       requireRange(this.#core.access.userPermissions(caller), { key, rangeEnd: request.rangeEnd });

@@ -69,6 +69,7 @@ export class Writes {
   async #proposeAs<Result>(request: RaftRequest, context: CallContext): Promise<Result> {
     const caller = await this.#options.access.identify(context);
     if (caller !== undefined) {
+      context.flow?.setUser(caller.username);
       request.username = caller.username;
       // Treat an invalid revision as outdated.
       request.authRevision = caller.revision < 0 ? 1 : caller.revision;

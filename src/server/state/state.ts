@@ -56,6 +56,8 @@ export interface StateOptions {
   readonly learnersMax: number;
   readonly pendingBytesMax?: number | undefined;
   readonly yieldNow: () => Promise<void>;
+  /** See `MvccOptions`. */
+  readonly nextBackgroundSlice?: (() => Promise<void>) | undefined;
   readonly nowMs: () => number;
   /** Enables batching of backend writes. Without it, every write starts immediately. */
   readonly timer?: Clock["timer"] | undefined;
@@ -347,6 +349,7 @@ async function readStore(
     cacheBytesMax: options.valueCacheBytes,
     rangeCacheBytesMax: options.rangeCacheBytes,
     yieldNow: options.yieldNow,
+    nextBackgroundSlice: options.nextBackgroundSlice,
     nowMs: options.nowMs,
     ...(options.onProgress === undefined ? {} : { onProgress: options.onProgress }),
     onLink: (key, value) => chain.add(key, value),

@@ -1,6 +1,7 @@
 /** Builds the components of a booted member, in an order that the compiler checks. */
 import { BytePool } from "../../base/async/byte-pool.ts";
 import { Timers } from "../../base/async/timers.ts";
+import { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { PeerTransport } from "../../net/peer/index.ts";
 import { ClusterVersionDecider } from "../background/cluster-version.ts";
 import type { ServerConfig } from "../config/config.ts";
@@ -63,6 +64,7 @@ export function assemble(
     timers: new Timers(deps.clock),
     ids: new RequestIdGenerator(memberId, deps.random),
     pool: deps.pool ?? new BytePool(deps.clock),
+    scheduler: deps.scheduler ?? new Scheduler(deps.clock, deps.defer),
     state: booted.state,
     autopilotActions: new AutopilotActions({ ...deps, onAction: (kind) => observer.onAutopilotAction?.(kind) }),
     whyFenced: () => whole.manager?.whyFenced?.(),

@@ -10,6 +10,7 @@ import { OwnRemoval } from "../consensus/own-removal.ts";
 import { Proposals } from "../consensus/proposals.ts";
 import { RaftDriver } from "../consensus/raft-driver.ts";
 import { ReadBarrier } from "../consensus/read-barrier.ts";
+import { WriteWindow } from "../consensus/write-window.ts";
 import { ServerFailedError } from "../failures/server-failed.ts";
 import { HistoryGuard } from "../history-identity/history-guard.ts";
 import { SecondClusterDetector } from "../history-identity/second-cluster.ts";
@@ -94,6 +95,7 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     requestTimeoutMs,
     requestBytesMax: config.maxRequestBytes,
     pendingMax: PENDING_PROPOSALS_MAX,
+    window: new WriteWindow(member.scheduler),
     propose: (data, proposal) => driver.propose(data, proposal),
     term: () => driver.proposalTerm,
     isLeader: () => driver.isLeader,

@@ -17,6 +17,7 @@ import { FORMAT_LEVEL } from "../state/format-level.ts";
 import type { State } from "../state/state.ts";
 import type { Assembled, Built } from "./member.ts";
 import { type Member, rejectsAsLearner } from "./member.ts";
+import { peerRequests } from "./peer-requests.ts";
 import { replicaWrites } from "./replica-writes.ts";
 
 type Earlier = Built<"consensus" | "watches" | "peers" | "quarantine" | "background" | "backup" | "admission">;
@@ -85,6 +86,7 @@ export function createCore(
     compaction: member.background.compaction,
     space: member.background.space,
     pool: member.pool,
+    scheduler: member.scheduler,
     admission: member.admission,
     backup: member.backup,
     access,
@@ -94,8 +96,7 @@ export function createCore(
     linearizable: (signal) => reads.linearizable(signal),
     propose: member.config.isReplica === true ? replicaWrites(assembled, writes) : (request, context) => writes.propose(request, context),
     proposeMemberChange: (change, context) => writes.proposeMemberChange(change, context),
-    requestPeer: (to, kind, body, options) =>
-      transport.request(to, kind, body, transport.takesEnding === true ? options : { signal: options.signal, token: options.token }),
+    requestPeer: peerRequests(member),
     activeSince: (id) => (id === member.memberId ? 0 : transport.activeSince(id)),
     transferLeader: (to, { signal }) => leadership.transfer(to, { signal }),
     deadline: (context) => new CallDeadline(member.deps.clock, member.requestTimeoutMs, endingOf(context), context.token),

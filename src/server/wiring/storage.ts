@@ -30,6 +30,7 @@ export function stateOptionsOf(
     responseBytesMax: config.limits?.responseBytesMax,
     pendingBytesMax: config.limits?.pendingBytesMax,
     yieldNow: () => new Promise<void>((resolve) => deps.defer(resolve)),
+    nextBackgroundSlice: deps.scheduler?.nextBackgroundSlice,
     nowMs: () => deps.clock.monotonicMs(),
     timer: (ms, fn) => deps.clock.timer(ms, fn),
     onProgress: (rows) => {

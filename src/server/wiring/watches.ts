@@ -27,6 +27,7 @@ export function createWatches(member: Parts<"shutdown" | "installer">): Watches 
     revisionBytesMax: REVISION_BYTES_MAX,
     batching: new BatchingThreshold(deps.clock, limits.unbatchedResponsesPerSecond),
     yieldNow: () => new Promise<void>((resolve) => deps.defer(resolve)),
+    nextCatchUpSlice: member.scheduler.nextBackgroundSlice,
     pause: () => new Promise<void>((resolve) => member.timers.after(CATCH_UP_PAUSE_MS, resolve)),
     second: () => new Promise<void>((resolve) => member.timers.after(1000, resolve)),
     onFailure: (error) => catchUp.fail(error),

@@ -3,6 +3,8 @@ import { BytePool } from "../../base/async/byte-pool.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
+import { systemScheduler } from "../../base/system/scheduler.ts";
 import type { ServerMetrics } from "../../observability/metrics/metrics.ts";
 import type { CallServices } from "../../server/calls/services.contract.ts";
 import type { Tracer } from "../tracing/tracer.ts";
@@ -21,6 +23,8 @@ export interface CallPartsOptions {
   readonly requestLog?: RequestLog | undefined;
   /** Large requests wait for space in it. Default: they never wait. */
   readonly pool?: BytePool | undefined;
+  /** The one of this event loop. Default: one of its own. */
+  readonly scheduler?: Scheduler | undefined;
   /** Called on an unexpected error. The instance can no longer be trusted. */
   readonly onBug: (error: unknown) => void;
 }
@@ -33,9 +37,10 @@ export class CallParts {
   readonly requestLog: RequestLog | undefined;
   readonly deadlines: DeadlineWheel;
   readonly pool: BytePool;
+  readonly scheduler: Scheduler;
   /**
    * Keep-alives that clear a checkpoint wait for a commit, which a client with many leases must
-   * share among them. This is half of the requests that a follower can forward.
+   * share among them. This is most of what a follower forwards at a time.
    */
   readonly spareKeepAlives: SpareSlots = { free: 512 };
   readonly #logger: Logger;
@@ -49,6 +54,7 @@ export class CallParts {
     this.requestLog = options.requestLog;
     this.deadlines = new DeadlineWheel(options.clock);
     this.pool = options.pool ?? new BytePool(options.clock);
+    this.scheduler = options.scheduler ?? systemScheduler(options.clock);
     this.#logger = options.logger;
     this.#onBug = options.onBug;
   }

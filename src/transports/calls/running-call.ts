@@ -8,6 +8,7 @@ import type { LightEnding } from "../../base/async/abort-listeners.ts";
 import type { Carried } from "../../base/async/byte-pool.ts";
 import { latin1Bytes, utf8TextStrict } from "../../base/bytes/bytes.ts";
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
+import { type Flow, flowFrom } from "../../base/scheduler/flow.ts";
 import type { CallContext } from "../../server/calls/services.contract.ts";
 import type { CallSpan } from "../tracing/tracer.ts";
 import type { CallParts } from "./call-parts.ts";
@@ -28,6 +29,8 @@ export interface Caller {
   readonly commonName: string | undefined;
   /** `address:port` of the client, if it is already known. */
   readonly remote?: string | undefined;
+  /** Default: the call has its connection to itself. */
+  readonly flow?: Flow | undefined;
 }
 
 /**
@@ -38,6 +41,7 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
   readonly token: string | undefined;
   readonly commonName: string | undefined;
   readonly requireLeader: boolean;
+  readonly flow: Flow;
   readonly clientApiVersion: string | undefined;
 
   protected readonly parts: Parts;
@@ -84,6 +88,7 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
     this.token = token?.startsWith(BEARER) === true ? token.slice(BEARER.length) : token;
     this.commonName = caller.commonName;
     this.knownRemote = caller.remote;
+    this.flow = caller.flow ?? flowFrom(caller.remote, caller.commonName);
     this.requireLeader = caller.hasLeader === "true";
     this.clientApiVersion = caller.clientApiVersion;
     this.span = span;
@@ -199,18 +204,9 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
     this.method.rpc.received++;
     this.requestBytes = bytes;
     this.parts.metrics.clientReceivedBytes.value += bytes;
-    const { clients } = this.parts.metrics.traffic;
-    const weight = clients.sample();
-    if (weight > 0) clients.add(this.clientName(), weight);
-  }
-
-  /** Without the port, so that a client's connections count together. */
-  private clientName(): string {
-    const host =
-      this.remote()
-        .replace(/^\[::ffff:(.*)\]/, "$1")
-        .replace(/:\d+$/, "") || "Unix socket";
-    return this.commonName === undefined || this.commonName === "" ? host : `${host} (${this.commonName})`;
+    const load = this.parts.metrics.traffic.clients.of(this.flow.client);
+    load.requests += 1;
+    load.bytes += bytes;
   }
 
   /** Counts sent responses in the metrics. `bytes` is their total size. */
@@ -218,6 +214,7 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
     this.method.rpc.sent += messages;
     this.responseBytes = bytes;
     this.parts.metrics.clientSentBytes.value += bytes;
+    this.parts.metrics.traffic.clients.of(this.flow.client).bytes += bytes;
   }
 
   /** Ends the call with an error. Does nothing if it is already over. */

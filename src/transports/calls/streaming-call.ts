@@ -17,8 +17,6 @@ import { type Caller, RunningCall } from "./running-call.ts";
 const WATCH_BATCH_BYTES = 256 * 1024;
 /** The number of pending keep-alives at which a stream stops reading. */
 const KEEPALIVES_MAX = 64;
-/** How long one stream's requests are processed before yielding. One chunk may hold thousands. */
-export const REQUESTS_SLICE_MS = 5;
 
 /**
  * The transport of a streaming call. It reads requests and passes them to the call, and pauses
@@ -137,13 +135,18 @@ class WatchCall extends StreamingCall {
   }
 
   private async pump(session: WatchSession): Promise<void> {
-    const { clock, metrics } = this.parts;
+    const { clock, metrics, scheduler } = this.parts;
     try {
       for (;;) {
         const responses = await session.next(WATCH_BATCH_BYTES);
         if (responses === undefined) break;
+        // One write can wake thousands of streams. Their next events are batched during the wait.
+        if (!scheduler.hasTime()) await scheduler.nextSlice(this);
         const startMs = clock.monotonicMs();
-        if (!(await this.send(responses))) return;
+        const mark = scheduler.mark(startMs);
+        const sending = this.send(responses);
+        scheduler.chargeSince(this.flow, mark);
+        if (!(await sending)) return;
         metrics.watchSent(responses, clock.monotonicMs() - startMs);
       }
       this.succeeded();

@@ -7,6 +7,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { MESSAGE_OVERHEAD_BYTES } from "../../base/net/message-limits.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { ServerMetrics } from "../../observability/metrics/metrics.ts";
 import type { CallServices } from "../../server/calls/services.contract.ts";
 import { bufferedBytesMax } from "../calls/buffered-bytes.ts";
@@ -48,6 +49,8 @@ export interface GrpcServerOptions {
   /** The limit on buffered bytes of incomplete requests, across all connections. */
   readonly receiveBytesMax?: number | undefined;
   readonly pool?: BytePool | undefined;
+  /** The one of this event loop. Default: one of its own. */
+  readonly scheduler?: Scheduler | undefined;
   readonly isOutOfService?: TransportOptions["isOutOfService"];
   /** Traces calls. */
   readonly tracer?: Tracer | undefined;
@@ -83,6 +86,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     messageFieldsMax: requestFieldsMax(options.maxTxnOps),
     budget,
     pool: options.pool,
+    scheduler: options.scheduler,
     tracer,
     requestLog: options.requestLog,
     onBug,
@@ -94,6 +98,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     logger,
     limits: { ...DEFAULT_TRANSPORT_LIMITS, ...options.limits },
     budget,
+    scheduler: parts.scheduler,
     isOutOfService: options.isOutOfService,
     onBug,
   });

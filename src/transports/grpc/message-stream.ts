@@ -5,9 +5,8 @@
 
 import { bytesAfter, rpcError, undecodableStreamMessage, WatchResponse } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { realTimers } from "../../base/system/timers.ts";
 import type { Method } from "../calls/methods.ts";
-import { REQUESTS_SLICE_MS, type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
+import { type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
 import { compress, decompress } from "./compression.ts";
 import { framed, MessageReader, PREFIX_BYTES } from "./message-reader.ts";
 import type { GrpcParts } from "./parts.ts";
@@ -101,13 +100,7 @@ export class MessageStream implements CallHandler, StreamCarrier {
       }
     } else if (responses.some(hasManyEvents)) {
       for (const response of responses) {
-        const bytes = await this.#parts.sendPieces(
-          this.#transport,
-          type,
-          response,
-          () => this.#untilWritable(),
-          () => this.#call.over,
-        );
+        const bytes = await this.#parts.sendPieces(this.#transport, type, response, () => this.#untilWritable(), this.#call);
         if (this.#call.over) return false;
         this.#call.sent(1, bytes);
       }
@@ -187,7 +180,7 @@ export class MessageStream implements CallHandler, StreamCarrier {
     const reader = this.#reader;
     let at = from;
     let requests = 0;
-    const { clock } = this.#parts;
+    const { clock, scheduler } = this.#parts;
     let untilMs = Number.POSITIVE_INFINITY;
     try {
       while (at < to) {
@@ -210,11 +203,11 @@ export class MessageStream implements CallHandler, StreamCarrier {
         }
         requests += 1;
         // Nearly always there is one.
-        if (requests === 2) untilMs = clock.monotonicMs() + REQUESTS_SLICE_MS;
+        if (requests === 2) untilMs = scheduler.untilMs(clock.monotonicMs());
         const late = requests % REQUESTS_PER_CLOCK_CHECK === 0 && clock.monotonicMs() >= untilMs;
         if (this.#call.full || late) {
           this.#hold(bytes, at, to);
-          if (late) realTimers.setImmediate(() => this.#call.full || this.readOn());
+          if (late) scheduler.later(this.#call.flow, () => this.#call.full || this.readOn());
           return;
         }
       }

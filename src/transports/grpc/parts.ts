@@ -2,8 +2,8 @@
 import { answerTooLarge, type EncodedRange, encodePieces, type MessageType, Writer } from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
 import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
-import { nextTurn } from "../../base/system/next-turn.ts";
 import { CallParts, type CallPartsOptions } from "../calls/call-parts.ts";
+import type { RunningCall } from "../calls/running-call.ts";
 import { PREFIX_BYTES } from "./message-reader.ts";
 import type { GrpcCall, ReceiveBudget } from "./transport.ts";
 
@@ -64,7 +64,7 @@ export class GrpcParts extends CallParts {
   /**
    * Sends a large message in pieces, so that other work runs in between and the data is not held
    * twice. Returns its length. `writable` resolves when the client has read the data or is gone.
-   * `isOver` stops it early.
+   * The end of `running` stops it early.
    * @throws TransportError when the message is too large.
    */
   async sendPieces(
@@ -72,22 +72,22 @@ export class GrpcParts extends CallParts {
     type: MessageType<object>,
     message: object,
     writable: () => Promise<void>,
-    isOver: () => boolean,
+    running: RunningCall,
   ): Promise<number> {
-    const { pieces } = await encodePieces(type, message, nextTurn);
-    return this.#sendAll(call, pieces, writable, isOver);
+    const { pieces } = await encodePieces(type, message, () => this.scheduler.pause(running));
+    return this.#sendAll(call, pieces, writable, running);
   }
 
   /**
    * Like `sendPieces`, for a pre-encoded message. It must not be released until it has been sent.
    */
-  sendEncoded(call: GrpcCall, { lentPieces }: EncodedRange, writable: () => Promise<void>, isOver: () => boolean): Promise<number> {
-    return this.#sendAll(call, lentPieces, writable, isOver);
+  sendEncoded(call: GrpcCall, { lentPieces }: EncodedRange, writable: () => Promise<void>, running: RunningCall): Promise<number> {
+    return this.#sendAll(call, lentPieces, writable, running);
   }
 
-  async #sendAll(call: GrpcCall, pieces: Uint8Array[], writable: () => Promise<void>, isOver: () => boolean): Promise<number> {
+  async #sendAll(call: GrpcCall, pieces: Uint8Array[], writable: () => Promise<void>, running: RunningCall): Promise<number> {
     const bytes = prefixed(pieces);
-    for (let at = 0; at < pieces.length && !isOver(); ) {
+    for (let at = 0; at < pieces.length && !running.over; ) {
       const from = at;
       for (let some = 0; at < pieces.length && some < BATCH_BYTES; at += 1) some += (pieces[at] as Uint8Array).length;
       if (!call.sendPieces(pieces.slice(from, at))) await writable();

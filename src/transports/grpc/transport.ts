@@ -7,6 +7,7 @@
 import type { Duplex } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { Caller } from "../calls/running-call.ts";
 import type { CallOrigin, ServerAddress } from "../tracing/span.ts";
 
@@ -167,6 +168,8 @@ export interface TransportOptions {
   readonly logger: Logger;
   readonly limits: TransportLimits;
   readonly budget: ReceiveBudget;
+  /** The one of this event loop. Default: one of its own. */
+  readonly scheduler?: Scheduler | undefined;
   /** While it returns true, clients are sent to other members. It is called for every read. */
   readonly isOutOfService?: (() => boolean) | undefined;
   /** Called on an unexpected error. */

@@ -1,7 +1,7 @@
 /** A unary gRPC call. This is the hot path, so it avoids all unnecessary work. */
-import { abortError, EncodedRange, isSlowToEncode, rpcError, undecodableRequest } from "../../api/index.ts";
+import { abortError, EncodedRange, encodePieces, isSlowToEncode, rpcError, undecodableRequest } from "../../api/index.ts";
 import { type Carried, requestKind, SMALL_BYTES, tooManyBytes } from "../../base/async/byte-pool.ts";
-import { copyBytes } from "../../base/bytes/bytes.ts";
+import { concatBytes, copyBytes } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Method } from "../calls/methods.ts";
 import { RunningCall } from "../calls/running-call.ts";
@@ -133,7 +133,7 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
       hold.awaitClient(() => this.fail(tooManyBytes()));
     };
     const bytes = REQUEST_COPIES * length;
-    const hold = pool.tryTake(requestKind(bytes), bytes);
+    const hold = pool.tryTake(requestKind(bytes), bytes, this.flow);
     if (hold !== undefined) {
       receive(hold);
       return true;
@@ -141,7 +141,7 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
     // Flow control stops the client after one window.
     this.call.pause();
     const start = copyBytes(received);
-    pool.take(requestKind(bytes), bytes, this, abortError).then((granted) => {
+    pool.take(requestKind(bytes), bytes, this, abortError, this.flow).then((granted) => {
       if (this.over) return granted.release();
       receive(granted);
       this.readOn(start, 0, start.length);
@@ -241,12 +241,11 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
         new Promise((resolve) => {
           this.whenWritable = resolve;
         });
-      const isOver = (): boolean => this.over;
       const { response: type } = this.method.descriptor;
       const bytes =
         response instanceof EncodedRange
-          ? await this.parts.sendEncoded(this.call, response, writable, isOver)
-          : await this.parts.sendPieces(this.call, type, response, writable, isOver);
+          ? await this.parts.sendEncoded(this.call, response, writable, this)
+          : await this.parts.sendPieces(this.call, type, response, writable, this);
       if (this.over) return;
       this.sent(1, bytes);
       this.end(GrpcCode.OK, undefined);
@@ -258,7 +257,10 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
 
   private async respondCompressed(response: object): Promise<void> {
     try {
-      const message = this.method.descriptor.response.encode(response);
+      const { response: type } = this.method.descriptor;
+      const message = isSlowToEncode(type, response)
+        ? concatBytes((await encodePieces(type, response, () => this.parts.scheduler.pause(this))).pieces)
+        : type.encode(response);
       const frame = message.length === 0 ? framed(message, 0) : framed(await compress(message), 1);
       if (this.over) return;
       this.sent(1, message.length);

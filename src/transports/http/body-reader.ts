@@ -61,7 +61,7 @@ export class BodyReader {
     if (pool === undefined) return;
     this.#pool = undefined;
     const bytes = BODY_COPIES * bodyBytes;
-    this.#held = pool.tryTake(requestKind(bytes), bytes);
+    this.#held = pool.tryTake(requestKind(bytes), bytes, this.#connection.flow);
     if (this.#held !== undefined) {
       this.#connection.carry(this.#held);
       return;
@@ -69,7 +69,7 @@ export class BodyReader {
     const closed = new LightAbort();
     this.#req.pause().once("close", () => closed.abort(tooManyBytes()));
     this.#connection.readingBody(false);
-    pool.take(requestKind(bytes), bytes, closed, abortError).then(
+    pool.take(requestKind(bytes), bytes, closed, abortError, this.#connection.flow).then(
       (hold) => {
         if (this.#over) return hold.release();
         this.#held = hold;

@@ -8,6 +8,8 @@ import type { Socket } from "node:net";
 import type { Carried } from "../../base/async/byte-pool.ts";
 import { settlesWithin } from "../../base/async/waiting.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
+import { remoteAddressOf } from "../../base/net/remote-address.ts";
+import { type Flow, flowFrom } from "../../base/scheduler/flow.ts";
 
 /** The work running for a connection's current request. */
 export interface Disconnectable {
@@ -60,6 +62,7 @@ export type Serve = (connection: Connection, req: IncomingMessage, res: ServerRe
 
 export class Connection {
   readonly socket: Socket;
+  readonly flow: Flow;
   readonly #table: ConnectionTable;
   readonly #waiting: (readonly [IncomingMessage, ServerResponse])[] = [];
   #response: ServerResponse | undefined;
@@ -84,6 +87,7 @@ export class Connection {
   constructor(table: ConnectionTable, socket: Socket) {
     this.#table = table;
     this.socket = socket;
+    this.flow = flowFrom(remoteAddressOf(socket));
     this.#headersSince = table.clock.monotonicMs();
   }
 

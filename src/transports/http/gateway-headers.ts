@@ -1,6 +1,7 @@
 /** Reads the caller's metadata and the timeout from the headers of a JSON gateway call. */
 import type { IncomingHttpHeaders } from "node:http";
 import { invalidGrpcTimeout } from "../../api/index.ts";
+import type { Flow } from "../../base/scheduler/flow.ts";
 import type { Caller } from "../calls/running-call.ts";
 
 /** gRPC metadata is printable ASCII. Other headers are ignored, as in etcd's gateway. */
@@ -19,7 +20,7 @@ function first(value: string | string[] | undefined): string | undefined {
 }
 
 /** A plain `Token` header is ignored, because etcd's gateway drops it. */
-export function callerOf(headers: IncomingHttpHeaders, commonName?: string): Caller {
+export function callerOf(headers: IncomingHttpHeaders, commonName?: string, flow?: Flow): Caller {
   return {
     token: first(headers["grpc-metadata-token"]),
     authorization: first(headers.authorization) ?? first(headers["grpc-metadata-authorization"]),
@@ -27,6 +28,7 @@ export function callerOf(headers: IncomingHttpHeaders, commonName?: string): Cal
     clientApiVersion: first(headers["grpc-metadata-client-api-version"]),
     // Below `/v3/` a client certificate never names a user (catalogue BA9).
     commonName,
+    flow,
   };
 }
 

@@ -4,7 +4,6 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import { messageTooLarge, parseJson } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { realTimers } from "../../base/system/timers.ts";
 import { CallParts, type CallPartsOptions } from "../calls/call-parts.ts";
 import type { Method } from "../calls/methods.ts";
 import type { RunningCall } from "../calls/running-call.ts";
@@ -14,7 +13,6 @@ import type { GatewayLimits } from "./gateway-limits.ts";
 
 export class GatewayParts extends CallParts {
   readonly limits: GatewayLimits;
-  readonly heavyWork = new SlowJobQueue();
 
   constructor(options: CallPartsOptions & { limits: GatewayLimits }) {
     super(options);
@@ -61,28 +59,4 @@ function first(value: string | string[] | undefined): string | undefined {
 /** True if a JSON response exceeds V8's maximum string length (about 512 MB). */
 function isStringTooLong(error: unknown): boolean {
   return error instanceof RangeError && error.message === "Invalid string length";
-}
-
-/**
- * Runs one slow job (milliseconds) per event-loop iteration, so that timers and sockets run in
- * between.
- */
-class SlowJobQueue {
-  readonly #jobs: (() => void)[] = [];
-
-  /** Bounded by its users: one job per connection. */
-  add(job: () => void): void {
-    this.#jobs.push(job);
-    if (this.#jobs.length === 1) realTimers.setImmediate(this.#next);
-  }
-
-  readonly #next = (): void => {
-    const job = this.#jobs[0];
-    try {
-      job?.();
-    } finally {
-      this.#jobs.shift();
-      if (this.#jobs.length > 0) realTimers.setImmediate(this.#next);
-    }
-  };
 }

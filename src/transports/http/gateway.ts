@@ -7,6 +7,7 @@ import type { BytePool } from "../../base/async/byte-pool.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { ServerMetrics } from "../../observability/metrics/metrics.ts";
 import type { CallServices } from "../../server/calls/services.contract.ts";
 import { type Method, methodsOf } from "../calls/methods.ts";
@@ -35,6 +36,8 @@ export interface GatewayOptions {
    */
   readonly onBug?: (error: unknown) => void;
   readonly pool?: BytePool | undefined;
+  /** The one of this event loop. Default: one of its own. */
+  readonly scheduler?: Scheduler | undefined;
   /** Traces calls through the gateway. */
   readonly tracer?: Tracer | undefined;
   /** Undefined: calls are not logged. */
@@ -42,9 +45,9 @@ export interface GatewayOptions {
 }
 
 export function createGateway(options: GatewayOptions): Gateway {
-  const { services, metrics, clock, logger, tracer, requestLog, pool, onBug = () => undefined } = options;
+  const { services, metrics, clock, logger, tracer, requestLog, pool, scheduler, onBug = () => undefined } = options;
   const limits = gatewayLimits(options.maxRequestBytes, options.maxTxnOps);
-  return new Gateway(new GatewayParts({ services, metrics, clock, logger, limits, tracer, requestLog, pool, onBug }));
+  return new Gateway(new GatewayParts({ services, metrics, clock, logger, limits, tracer, requestLog, pool, scheduler, onBug }));
 }
 
 export class Gateway {

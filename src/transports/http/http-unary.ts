@@ -15,8 +15,6 @@ import { JsonUnaryCall } from "./json-unary.ts";
 import { type PrintedPieces, writePieces } from "./large-responses.ts";
 import { type FlatHeaders, JSON_FROM_RPC, JSON_TYPE } from "./responses.ts";
 
-/** Longer bodies are slow to parse, so each gets its own event-loop iteration. */
-const HEAVY_BODY_BYTES = 256 * 1024;
 const NOTHING = new Uint8Array(0);
 
 /** Header values may not hold line breaks or wide characters. */
@@ -82,7 +80,7 @@ export class HttpUnaryCall extends JsonUnaryCall {
     cors: FlatHeaders,
     special?: SpecialCall,
   ) {
-    super(parts, method, callerOf(req.headers, special?.commonName), undefined);
+    super(parts, method, callerOf(req.headers, special?.commonName, connection.flow), undefined);
     this.#special = special;
     this.#connection = connection;
     this.#req = req;
@@ -93,18 +91,21 @@ export class HttpUnaryCall extends JsonUnaryCall {
   /** With `ignoreBody`, the body is discarded and the request message is empty. */
   start(ignoreBody: boolean): void {
     const done = (body: Uint8Array | undefined, rejection: EtcdError | undefined): void => {
+      const json = ignoreBody || body === undefined ? NOTHING : body;
       if (rejection !== undefined) this.fail(rejection);
-      else if (body !== undefined && body.byteLength > HEAVY_BODY_BYTES)
-        this.parts.heavyWork.add(() => this.#run(ignoreBody ? NOTHING : body));
-      else this.#run(ignoreBody || body === undefined ? NOTHING : body);
+      else if (this.parts.scheduler.hasTime()) this.#run(json);
+      else this.parts.scheduler.later(this.flow, () => this.#run(json));
     };
     new BodyReader(this.#connection, this.#req, this.parts.limits, done, this.parts.pool);
   }
 
   #run(body: Uint8Array): void {
     if (this.#connection.gone) return;
+    const { scheduler } = this.parts;
     try {
+      const mark = scheduler.mark();
       this.serve(body, timeoutMsOf(this.#req.headers));
+      scheduler.chargeSince(this.flow, mark);
     } catch (error) {
       this.fail(error);
     }

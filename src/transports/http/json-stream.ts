@@ -6,10 +6,9 @@
 
 import { bytesAfter, isRpcError, JsonSplitter, messageTooLarge, printStreamResult, rpcError, WatchResponse } from "../../api/index.ts";
 import { EtcdError } from "../../base/errors.ts";
-import { realTimers } from "../../base/system/timers.ts";
 import type { Method } from "../calls/methods.ts";
 import type { Caller } from "../calls/running-call.ts";
-import { REQUESTS_SLICE_MS, type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
+import { type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
 import type { CallSpan } from "../tracing/tracer.ts";
 import type { Disconnectable } from "./connections.ts";
 import type { GatewayParts } from "./gateway-parts.ts";
@@ -201,8 +200,8 @@ export class JsonStream implements StreamCarrier, Disconnectable {
 
   /** Parses requests, yielding periodically because one chunk may hold thousands. */
   #read(): void {
-    const { clock } = this.#parts;
-    const untilMs = clock.monotonicMs() + REQUESTS_SLICE_MS;
+    const { clock, scheduler } = this.#parts;
+    const untilMs = scheduler.untilMs(clock.monotonicMs());
     for (let piece = this.#unread[0]; piece !== undefined; piece = this.#unread[0]) {
       if (this.#backpressured) {
         this.#pause();
@@ -217,7 +216,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
       else if (this.#unread.length > 0 && clock.monotonicMs() >= untilMs) {
         this.#pause();
         this.#scheduled = true;
-        realTimers.setImmediate(this.#readLater);
+        scheduler.later(this.#call.flow, this.#readLater);
         return;
       }
     }

@@ -77,8 +77,8 @@ export abstract class JsonUnaryCall extends RunningCall<GatewayParts> implements
   /** Serializes a large response in slices, so that it does not block the event loop. */
   async #succeedInSlices(response: object): Promise<void> {
     try {
-      const printed = await printLarge(this.method.descriptor.response, response, () => this.over);
-      if (printed === undefined || this.over) return;
+      const printed = await printLarge(this.method.descriptor.response, response, () => this.parts.scheduler.pause(this));
+      if (this.over) return;
       this.sent(1, Math.floor(printed.bytes * 0.75));
       this.responding();
       this.end(GrpcCode.OK, undefined);

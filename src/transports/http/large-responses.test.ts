@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { KeyValue, MemberListResponse, printJson, RangeResponse } from "../../api/index.ts";
+import { nextTurn } from "../../base/system/next-turn.ts";
 import { printLarge } from "./large-responses.ts";
 
 const kv = KeyValue.create({ key: Buffer.from("k"), value: Buffer.alloc(100_000) });
@@ -12,15 +13,15 @@ test("a large response yields between chunks, and can be aborted there", async (
     immediate = setImmediate(tick);
   };
   let immediate = setImmediate(tick);
-  const printed = await printLarge(RangeResponse, response, () => false);
+  const printed = await printLarge(RangeResponse, response, nextTurn);
   clearImmediate(immediate);
-  expect(Buffer.concat(printed?.pieces ?? []).toString()).toBe(printJson(RangeResponse, response));
+  expect(Buffer.concat(printed.pieces).toString()).toBe(printJson(RangeResponse, response));
   expect(turns).toBeGreaterThan(30);
-  expect(await printLarge(RangeResponse, response, () => true)).toBeUndefined();
+  await expect(printLarge(RangeResponse, response, () => Promise.reject(new Error("gone")))).rejects.toThrow("gone");
 });
 
 test("the content length counts bytes, whatever characters the strings contain", async () => {
   const members = MemberListResponse.create({ members: [{ id: 1n, name: "Zürich ☃", peerUrls: [], clientUrls: [], isLearner: false }] });
-  const printed = await printLarge(MemberListResponse, members, () => false);
-  expect(printed?.bytes).toBe(Buffer.byteLength(printJson(MemberListResponse, members)));
+  const printed = await printLarge(MemberListResponse, members, nextTurn);
+  expect(printed.bytes).toBe(Buffer.byteLength(printJson(MemberListResponse, members)));
 });

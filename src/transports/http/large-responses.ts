@@ -3,10 +3,6 @@ import type { ServerResponse } from "node:http";
 import { type MessageType, printPieces } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
-import { nextTurn } from "../../base/system/next-turn.ts";
-
-/** Aborts serialization when the response is no longer needed. */
-class Stopped extends Error {}
 
 /** A text and its length. It is outside the heap, which is smaller than the memory. */
 export interface PrintedPieces {
@@ -15,30 +11,20 @@ export interface PrintedPieces {
 }
 
 /**
- * Returns the same text as `printJson`, in pieces. Calls `stop` between pieces, and returns
- * undefined if it returns true.
- * @throws EtcdError (ResourceExhausted) if the text is longer than 2 GiB.
+ * Returns the same text as `printJson`, in pieces. Calls `pause` between them.
+ * @throws EtcdError (ResourceExhausted) if the text is longer than 2 GiB, or the error of `pause`.
  */
-export async function printLarge(type: MessageType<object>, response: object, stop: () => boolean): Promise<PrintedPieces | undefined> {
-  const pause = async (): Promise<void> => {
-    await nextTurn();
-    if (stop()) throw new Stopped();
-  };
-  try {
-    const pieces: Uint8Array[] = [];
-    await printPieces(type, response, (text) => pieces.push(Buffer.from(text)), pause);
-    let bytes = 0;
-    for (const piece of pieces) bytes += piece.length;
-    if (bytes <= MESSAGE_BYTES_MAX) return { pieces, bytes };
-    throw new EtcdError(
-      "message-too-large",
-      GrpcCode.ResourceExhausted,
-      `grpc: trying to send message larger than max (${bytes} vs. ${MESSAGE_BYTES_MAX})`,
-    );
-  } catch (error) {
-    if (error instanceof Stopped) return undefined;
-    throw error;
-  }
+export async function printLarge(type: MessageType<object>, response: object, pause: () => Promise<void>): Promise<PrintedPieces> {
+  const pieces: Uint8Array[] = [];
+  await printPieces(type, response, (text) => pieces.push(Buffer.from(text)), pause);
+  let bytes = 0;
+  for (const piece of pieces) bytes += piece.length;
+  if (bytes <= MESSAGE_BYTES_MAX) return { pieces, bytes };
+  throw new EtcdError(
+    "message-too-large",
+    GrpcCode.ResourceExhausted,
+    `grpc: trying to send message larger than max (${bytes} vs. ${MESSAGE_BYTES_MAX})`,
+  );
 }
 
 /**

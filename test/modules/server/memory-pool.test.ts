@@ -137,13 +137,22 @@ describe.each([
     await client.delete("listed");
   });
 
-  test("a page of a list does not wait for large lists", async () => {
+  test.each([50, transport === "gRPC" ? 400 : 150])("a page of %i keys does not wait for large lists", async (limit) => {
     const client = clientOver(transport);
     const others = fillPool("list");
     const list = client.range("item/", { prefix: true, ...PATIENT });
     await eventually("the list waits", () => pool.waiting === 1);
-    const page = await client.range("item/", { prefix: true, limit: 50, timeoutMs: 15_000 }).finally(() => others.release());
-    expect([page.kvs.length, (await list).kvs.length]).toEqual([50, ITEMS]);
+    const page = await client.range("item/", { prefix: true, limit, timeoutMs: 15_000 }).finally(() => others.release());
+    expect([page.kvs.length, (await list).kvs.length]).toEqual([limit, ITEMS]);
+  });
+
+  test("a write that fails returns the bytes of its response", async () => {
+    const write = op.put("leased", new Uint8Array(1), { lease: 12_345n });
+    const txn = clientOver(transport)
+      .txn()
+      .do(write, op.range("item/", { prefix: true }));
+    await expect(txn.commit(PATIENT)).rejects.toThrow("lease not found");
+    expect(pool.usedBytes).toBe(0);
   });
 
   test("a list that gives up leaves the queue", async () => {

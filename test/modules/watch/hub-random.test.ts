@@ -1,9 +1,11 @@
 /** The hub under random loads, against the checker of all watch promises. */
 import { describe, expect, it } from "vitest";
+import { BytePool } from "../../../src/base/async/byte-pool.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
-import { WATCH_MUTANTS } from "../../mutants/watch.ts";
+import { BACKLOG_MUTANTS, WATCH_MUTANTS } from "../../mutants/watch.ts";
 import { amount, seeds, someOf } from "../../support/amounts.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
+import { ManualClock } from "../../support/manual-clock.ts";
 import { verifying } from "../../support/verifying.ts";
 import { checkWatchStream, type WatchViolation } from "../../support/watch-checker.ts";
 import { HubHarness, type RecordedStream, type WatchAsk } from "../../support/watch-harness.ts";
@@ -19,12 +21,15 @@ class Run {
   readonly pending: number[] = [];
   events = 0;
   #reading = false;
+  readonly #pool: BytePool | undefined;
 
-  constructor(seed: number, Harness = HubHarness) {
+  /** With a `pool`, the streams are rarely read, and compete for it. */
+  constructor(seed: number, Harness = HubHarness, pool?: BytePool) {
+    this.#pool = pool;
     this.random = seededRandom(seed);
     this.harness = new Harness({
       // Drawn per seed, so that each run is extreme in other ways.
-      streamBytesMax: this.pick([300, 1000, 4000, 20_000, 1 << 20]),
+      streamBytesMax: pool?.capacityBytes ?? this.pick([300, 1000, 4000, 20_000, 1 << 20]),
       fragmentBytes: this.pick([200, 1000, 1 << 20]),
       catchUpRevisionsMax: this.pick([1, 3, 20, 1000]),
       watchersPerStreamMax: this.pick([4, 50]),
@@ -109,7 +114,7 @@ class Run {
     const stream = this.live.size === 0 || (this.live.size < 8 && random.below(20) === 0) ? this.open() : this.pick([...this.live]);
     if (dice < 520) stream.create(this.ask());
     else if (dice < 550) stream.cancel(BigInt(random.below(12) - 4));
-    else if (dice < 880) stream.take(this.pick([1, 100, 1000, 1 << 20]));
+    else if (dice < 880) stream.take(this.pick([1, 100, 1000, this.#pool === undefined || random.below(20) === 0 ? 1 << 20 : 1]));
     else if (dice < 920) stream.stream.requestProgress();
     else if (dice < 950) stream.stream.notifyProgress();
     else if (dice < 962) {
@@ -132,7 +137,7 @@ class Run {
   }
 
   open(): RecordedStream {
-    const stream = this.harness.open();
+    const stream = this.harness.open({ pool: this.#pool });
     this.live.add(stream);
     return stream;
   }
@@ -199,5 +204,38 @@ describe("random watching", () => {
     let found = 0;
     for (let seed = 1; seed <= 30 && found === 0; seed += 1) found += (await new Run(seed, mutated.HubHarness).go(3000)).length;
     expect(found).toBeGreaterThan(0);
+  });
+});
+
+describe("streams that compete for the memory pool", () => {
+  const smallPool = (): BytePool => new BytePool(new ManualClock(), 400_000);
+
+  it("keep all promises, and leave the pool empty", async () => {
+    for (const seed of seeds(60)) {
+      const pool = smallPool();
+      expect({ seed, violations: await new Run(seed, HubHarness, pool).go(2000) }).toEqual({ seed, violations: [] });
+      expect(pool.usedBytes).toBe(0);
+    }
+  });
+
+  /** The paused stream stops in the middle of a fragmented response. */
+  async function pausedBesideHealthy(Harness: typeof HubHarness): Promise<void> {
+    const [harness, pool] = [new Harness({ fragmentBytes: 6000 }), smallPool()];
+    const [paused, healthy] = [harness.open({ pool }), harness.open({ pool })];
+    paused.create({ key: "a", end: "b", fragment: true });
+    healthy.create({ key: "b", end: "c" });
+    paused.drain();
+    const value = "v".repeat(5000);
+    for (const key of ["a", "b"]) for (let n = 0; n < 15; n++) harness.apply({ put: `${key}1`, value }, { put: `${key}2`, value });
+    expect(healthy.drain().flatMap(({ events }) => events)).toHaveLength(30);
+    while (paused.drain().length > 0) await harness.settle();
+    expect(paused.taken.flatMap(({ events }) => events)).toHaveLength(30);
+    expect(harness.check(harness.history.revision)).toEqual([]);
+  }
+
+  it.each(BACKLOG_MUTANTS.map(({ name }) => name))("take the queue of a paused one, which loses no event, unlike with %s", async (name) => {
+    await pausedBesideHealthy(HubHarness);
+    const mutated = await importFaulty<{ HubHarness: typeof HubHarness }>([name], "test/support/watch-harness.ts");
+    await expect(pausedBesideHealthy(mutated.HubHarness)).rejects.toMatchObject({ name: "AssertionError" });
   });
 });

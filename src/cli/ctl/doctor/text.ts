@@ -1,7 +1,7 @@
 /** The result for people. */
 import { isUtf8 } from "node:buffer";
 import type { DiagnosedMember, Diagnosis, Finding } from "../../../api/diagnostics.contract.ts";
-import { count, duration, latency, perSecond, size } from "../../../base/text/amounts.ts";
+import { byteRate, count, duration, latency, perSecond, size, timeShare } from "../../../base/text/amounts.ts";
 import { hexOf, nameOf } from "../../../observability/doctor/index.ts";
 import type { Result } from "./survey.ts";
 
@@ -26,8 +26,10 @@ export function linesOf(result: Result): string[] {
       prefixes.slice(0, LISTED).map((row) => [prefixText(row.prefix), perSecond(row.readsPerSecond), perSecond(row.writesPerSecond)]),
     ),
     columns(
-      ["BUSIEST CLIENTS", "REQUESTS"],
-      clients.slice(0, LISTED).map(({ client, requestsPerSecond }) => [client, perSecond(requestsPerSecond)]),
+      ["BUSIEST CLIENTS", "REQUESTS", "TIME", "BYTES"],
+      clients
+        .slice(0, LISTED)
+        .map((row) => [row.client, perSecond(row.requestsPerSecond), timeShare(row.timeShare ?? 0), byteRate(row.bytesPerSecond ?? 0)]),
     ),
     titled(
       "Recent autopilot actions:",

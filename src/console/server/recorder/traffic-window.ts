@@ -2,18 +2,19 @@
 
 import type { PrefixRate, Traffic } from "../../../api/diagnostics.contract.ts";
 import { base64Text, latin1Bytes } from "../../../base/bytes/bytes.ts";
-import type { Counts, TrafficCounts } from "../../../observability/metrics/index.ts";
+import { costliestClients } from "../../../observability/doctor/index.ts";
+import type { Counts, Loads, TrafficCounts } from "../../../observability/metrics/index.ts";
 
 const PERIOD_MS = 60_000;
 const LISTED = 20;
 /** A second-level folder is listed by itself if it has this share of its parent's requests. */
 const OWN_ROW_SHARE = 0.1;
 
-type Kind = "reads" | "writes" | "clients";
+type Kind = "reads" | "writes";
 
 export class TrafficWindow {
   readonly #counts: TrafficCounts;
-  #previous: Readonly<Record<Kind, Counts>> | undefined;
+  #previous: Readonly<Record<Kind, Counts> & { clients: Loads }> | undefined;
   #previousFromMs: number;
   #currentFromMs: number;
 
@@ -35,9 +36,14 @@ export class TrafficWindow {
 
   rates(nowMs: number): Traffic {
     const seconds = Math.max(1, (nowMs - this.#previousFromMs) / 1000);
-    const clients = [...this.#sum("clients")]
-      .sort((a, b) => b[1] - a[1])
-      .map(([client, requests]) => ({ client, requestsPerSecond: requests / seconds }));
+    const clients = costliestClients(
+      [...(this.#previous?.clients ?? []), ...this.#counts.clients.loads].map(([client, { requests, ms, bytes }]) => ({
+        client,
+        requestsPerSecond: requests / seconds,
+        timeShare: ms / 1000 / seconds,
+        bytesPerSecond: bytes / seconds,
+      })),
+    );
     return { prefixes: prefixRates(this.#sum("reads"), this.#sum("writes"), seconds).slice(0, LISTED), clients: clients.slice(0, LISTED) };
   }
 

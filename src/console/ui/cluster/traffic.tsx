@@ -1,5 +1,6 @@
-/** The key prefixes and the clients with the most requests, summed over all members. */
+/** The busiest key prefixes and the costliest clients, summed over all members. */
 import type { Traffic } from "../../../api/diagnostics.contract.ts";
+import { byteRate, timeShare } from "../../../base/text/amounts.ts";
 import { perSecond } from "../bytes/amounts.ts";
 import { fromBase64 } from "../bytes/byte-text.ts";
 import { addressOf } from "../member/address.ts";
@@ -8,6 +9,7 @@ import { Table } from "../parts/table.tsx";
 import { texts } from "../texts.ts";
 
 const RATES = [texts.series["reads-per-second"], texts.series["writes-per-second"]];
+const COSTS = [texts.requests, texts.time, texts.clientBytes];
 
 export function Busiest({ traffic: { prefixes, clients } }: { readonly traffic: Traffic }) {
   if (prefixes.length === 0 && clients.length === 0) return null;
@@ -29,11 +31,13 @@ export function Busiest({ traffic: { prefixes, clients } }: { readonly traffic: 
           ))}
         </Table>
         {clients.length > 0 && (
-          <Table label={texts.client} columns={[texts.client, texts.requests]} numbers={[texts.requests]}>
-            {clients.map(({ client, requestsPerSecond }) => (
+          <Table label={texts.client} columns={[texts.client, ...COSTS]} numbers={COSTS}>
+            {clients.map(({ client, requestsPerSecond, timeShare: share = 0, bytesPerSecond = 0 }) => (
               <tr key={client}>
                 <td class="name">{client}</td>
                 <td class="number">{perSecond(requestsPerSecond)}</td>
+                <td class="number">{timeShare(share)}</td>
+                <td class="number">{byteRate(bytesPerSecond)}</td>
               </tr>
             ))}
           </Table>

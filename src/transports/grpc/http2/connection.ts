@@ -9,6 +9,7 @@ import { readUint32 } from "../../../base/bytes/big-endian.ts";
 import { concatBytes, EMPTY_BYTES, plainBytes } from "../../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { PassingMap } from "../../../base/collections/passing-map.ts";
+import type { Scheduler } from "../../../base/scheduler/scheduler.ts";
 import { readChunks } from "../../../base/system/socket.ts";
 import type { OpenCall, PeerIdentity, ReceiveBudget, TransportLimits } from "../transport.ts";
 import { STREAMS_MAX, UNLIMITED_STREAMS } from "../transport.ts";
@@ -20,7 +21,6 @@ import { FrameReader, type FrameSink, uint31 } from "./frame-reader.ts";
 import { HeaderPieces } from "./header-pieces.ts";
 import { HpackDecoder } from "./hpack.ts";
 import { PingRule } from "./ping-rule.ts";
-import type { ReadScheduler, ScheduledReader } from "./read-scheduler.ts";
 import { RequestFields } from "./request-fields.ts";
 import { Sender, type SenderOwner } from "./sender.ts";
 import type { SlabPool } from "./slab-pool.ts";
@@ -48,7 +48,7 @@ export interface ConnectionOptions {
   readonly clock: Clock;
   readonly limits: TransportLimits;
   readonly budget: ReceiveBudget;
-  readonly scheduler: ReadScheduler;
+  readonly scheduler: Scheduler;
   readonly slabs: SlabPool;
   /** Called before received bytes are parsed. It may drain the connection. */
   readonly beforeRead: () => void;
@@ -57,7 +57,7 @@ export interface ConnectionOptions {
   readonly onClosed: (connection: Connection) => void;
 }
 
-export class Connection implements StreamHost, SenderOwner, FrameSink, ScheduledReader {
+export class Connection implements StreamHost, SenderOwner, FrameSink {
   /** See {@link PeerIdentity.isPinned}. */
   readonly isPinned: boolean;
   readonly #options: ConnectionOptions;
@@ -120,8 +120,13 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
     this.#frames = new FrameReader(this);
     this.#rateLimiter = new FrameRateLimiter(this.nowMs);
     this.#pings = peer.pingsFreely === true ? undefined : new PingRule(limits.keepaliveMinTimeMs);
-    this.#deferred = new DeferredRequests({ clock, scheduler: options.scheduler, mayBegin: () => !this.#sender.congested && !this.#dead });
     this.#fields = new RequestFields(limits.headerListBytesMax, peer);
+    this.#deferred = new DeferredRequests({
+      clock,
+      scheduler: options.scheduler,
+      flow: this.#fields.flow,
+      mayBegin: () => !this.#sender.congested && !this.#dead,
+    });
     this.#decoder = new HpackDecoder(this.#fields);
     this.#pieces = new HeaderPieces(this.#decoder, limits.headerListBytesMax);
     this.#streamsMax = limits.maxConcurrentStreams < UNLIMITED_STREAMS ? limits.maxConcurrentStreams : STREAMS_MAX;
@@ -257,27 +262,34 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
     this.#options.beforeRead();
     if (this.#dead) return;
     this.#lastReadMs = this.#options.clock.monotonicMs();
-    if (this.#unread === undefined) this.#readFrames(chunk, this.#lastReadMs, this.#options.scheduler.untilMs(this.#lastReadMs));
+    if (this.#unread === undefined) this.#readFrames(chunk, this.#lastReadMs);
     else this.#unread = plainBytes(concatBytes([this.#unread, chunk]));
   }
 
-  runSlice(untilMs: number): void {
+  #readLater(): void {
+    this.#options.scheduler.later(this.#fields.flow, () => this.#readSlice());
+  }
+
+  #readSlice(): void {
     const chunk = this.#unread;
     if (this.#dead || chunk === undefined) return;
     this.#unread = undefined;
-    this.#readFrames(chunk, this.#options.clock.monotonicMs(), untilMs);
+    this.#readFrames(chunk, this.#options.clock.monotonicMs());
     if (this.#unread === undefined && !this.#dead) this.#socket.resume();
   }
 
-  #readFrames(chunk: Uint8Array, nowMs: number, untilMs: number): void {
+  #readFrames(chunk: Uint8Array, nowMs: number): void {
+    const { scheduler } = this.#options;
     this.nowMs = nowMs;
-    this.#untilMs = untilMs;
+    this.#untilMs = scheduler.untilMs(nowMs);
     this.#rateLimiter.elapsed(nowMs, this.#sender.dataFrames);
     this.#sender.dataFrames = 0;
     let at = 0;
-    if (nowMs < untilMs) {
+    if (nowMs < this.#untilMs) {
+      const mark = scheduler.mark(nowMs);
       try {
         at = this.#frames.read(chunk);
+        scheduler.chargeSince(this.#fields.flow, mark);
       } catch (error) {
         if (error instanceof ConnectionError) {
           this.#goAway(error.code, error.message);
@@ -291,13 +303,13 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
     if (this.#dead) return;
     if (this.#rateLimiter.tooFast) {
       this.#stop(chunk, at);
-      this.#rest = this.#options.clock.timer(REST_MS, () => this.#options.scheduler.wait(this));
+      this.#rest = this.#options.clock.timer(REST_MS, () => this.#readLater());
     } else if (this.#sender.unread) {
       this.#stalled = true;
       this.#stop(chunk, at);
     } else if (at < chunk.length) {
       this.#stop(chunk, at);
-      this.#options.scheduler.wait(this);
+      this.#readLater();
     }
   }
 
@@ -309,7 +321,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
   relieved(): void {
     if (this.#stalled && !this.#sender.unread) {
       this.#stalled = false;
-      this.#options.scheduler.wait(this);
+      this.#readLater();
     }
     this.#deferred.wake();
   }

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { ManualClock } from "../../../../test/support/manual-clock.ts";
+import { Flow } from "../../../base/scheduler/flow.ts";
+import { systemScheduler } from "../../../base/system/scheduler.ts";
 import { DeferredRequests } from "./deferred-requests.ts";
-import { ReadScheduler } from "./read-scheduler.ts";
 import type { Stream } from "./stream.ts";
 
 const MIB = 1024 * 1024;
@@ -13,7 +14,7 @@ test.each<[string, (deferred: DeferredRequests, clock: ManualClock) => void, num
   ["four calls after 100 ms", (_, clock) => clock.advance(100), 4],
 ])("starts four deferred calls, and then %s", async (_, happen, more) => {
   const clock = new ManualClock();
-  const deferred = new DeferredRequests({ clock, scheduler: new ReadScheduler(clock), mayBegin: () => true });
+  const deferred = new DeferredRequests({ clock, scheduler: systemScheduler(clock), flow: new Flow("client"), mayBegin: () => true });
   let started = 0;
   for (let i = 0; i < 20; i++) deferred.add({ handler: { respondsImmediately: true }, deliverInbox: () => started++ } as unknown as Stream);
   deferred.wake();

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "../../../base/clock.ts";
-import type { ReadScheduler, ScheduledReader } from "./read-scheduler.ts";
+import type { Flow } from "../../../base/scheduler/flow.ts";
+import type { Scheduler } from "../../../base/scheduler/scheduler.ts";
 import type { Stream } from "./stream.ts";
 
 /** The initial number of deferred calls that may run concurrently. */
@@ -14,7 +15,8 @@ const LITTLE_BYTES = 1024 * 1024;
 
 export interface DeferredRequestsOptions {
   readonly clock: Clock;
-  readonly scheduler: ReadScheduler;
+  readonly scheduler: Scheduler;
+  readonly flow: Flow;
   /** True while the client is reading its responses. */
   readonly mayBegin: () => boolean;
 }
@@ -24,7 +26,7 @@ export interface DeferredRequestsOptions {
  * client reads again, they are started in order and a few at a time, because each response may be
  * as large as the unread ones.
  */
-export class DeferredRequests implements ScheduledReader {
+export class DeferredRequests {
   readonly #options: DeferredRequestsOptions;
   #calls: Stream[] = [];
   /** The index in `#calls` of the first call that has not started. */
@@ -58,16 +60,16 @@ export class DeferredRequests implements ScheduledReader {
     if (this.#scheduled || (this.#others.length === 0 && (this.calls === 0 || this.#atWork >= this.#atWorkMax))) return;
     if (!this.#options.mayBegin()) return;
     this.#scheduled = true;
-    this.#options.scheduler.wait(this);
+    this.#options.scheduler.later(this.#options.flow, () => this.#runSlice());
   }
 
-  runSlice(untilMs: number): void {
-    const { clock, mayBegin } = this.#options;
+  #runSlice(): void {
+    const { clock, scheduler, mayBegin } = this.#options;
     this.#scheduled = false;
     const others = this.#others;
     this.#others = [];
     for (const stream of others) stream.deliverInbox();
-    while (this.calls > 0 && this.#atWork < this.#atWorkMax && mayBegin() && clock.monotonicMs() < untilMs) {
+    while (this.calls > 0 && this.#atWork < this.#atWorkMax && mayBegin() && scheduler.hasTime()) {
       const stream = this.#calls[this.#next++] as Stream;
       if (stream.localClosed) continue;
       this.#atWork += 1;

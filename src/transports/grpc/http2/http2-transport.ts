@@ -6,10 +6,10 @@
 import type { Duplex } from "node:stream";
 import { settlesWithin } from "../../../base/async/waiting.ts";
 import type { Timer } from "../../../base/clock.ts";
+import { systemScheduler } from "../../../base/system/scheduler.ts";
 import type { GrpcTransport, PeerIdentity, TransportOptions } from "../transport.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
 import { HeldConnection } from "./held-connection.ts";
-import { ReadScheduler } from "./read-scheduler.ts";
 import { SlabPool } from "./slab-pool.ts";
 
 /** The maximum interval between timeout checks. */
@@ -58,7 +58,7 @@ export function createHttp2Transport(options: TransportOptions): GrpcTransport {
     clock,
     limits,
     budget: options.budget,
-    scheduler: new ReadScheduler(clock),
+    scheduler: options.scheduler ?? systemScheduler(clock),
     slabs: new SlabPool(),
     beforeRead: followService,
     onBug: options.onBug,

@@ -2,6 +2,8 @@
  * Collects the fields of one header block and checks that they form a valid request (RFC 9113
  * section 8).
  */
+
+import { type Flow, flowFrom } from "../../../base/scheduler/flow.ts";
 import type { ServerAddress } from "../../tracing/span.ts";
 import type { OpenCall, PeerIdentity, RequestHead } from "../transport.ts";
 import type { HeaderField, HeaderSink } from "./hpack.ts";
@@ -60,6 +62,7 @@ const DIGITS = /^\d{1,15}$/;
 export class RequestFields implements HeaderSink, RequestHead {
   readonly commonName: string | undefined;
   readonly remote: string | undefined;
+  readonly flow: Flow;
   readonly server: ServerAddress | undefined;
   readonly others: OpenCall | undefined;
   readonly #bytesMax: number;
@@ -91,6 +94,7 @@ export class RequestFields implements HeaderSink, RequestHead {
     this.#bytesMax = bytesMax;
     this.commonName = peer.commonName;
     this.remote = peer.remote;
+    this.flow = flowFrom(peer.remote, peer.commonName);
     this.server = peer.server;
     this.others = peer.others;
   }

@@ -1,0 +1,231 @@
+/**
+ * Shares one event loop between clients (docs/internals/adr/0021-fair-scheduler.md).
+ *
+ * Client work runs immediately while the iteration is younger than `BUDGET_MS`. Later work, and
+ * every further slice of long work, waits in a fair queue. Raft, apply and timers never come here.
+ *
+ * Invariants:
+ * 1. In one iteration, queued work starts only until it has used `BUDGET_MS`.
+ * 2. Background work gets the first slice of an iteration, and clients get at least the second.
+ * 3. A scan keeps its place while it reads and encodes, and never while it waits for its client.
+ *
+ * A slice usually continues in promise callbacks. Node runs those between two deferred functions,
+ * so each slice has a pair of them: one starts it, and the next measures it.
+ */
+import { endingOf, type LightEnding } from "../async/abort-listeners.ts";
+import { SLICE_MS, Slicer } from "../async/slicer.ts";
+import type { Clock } from "../clock.ts";
+import { FairQueue, type Ticket } from "./fair-queue.ts";
+import { Flow } from "./flow.ts";
+import { Gate, type GateParts, type QueueObserver } from "./gate.ts";
+import { UsageLedger } from "./usage-ledger.ts";
+
+export const BUDGET_MS = 10;
+/** Tracking every iteration would add a tenth to the cost of a sequential client's request. */
+const UNTRACKED_MS = 2;
+const SLICES_MAX = 256;
+/** A read of fewer keys costs about as much as its request. Each further factor is a size class. */
+export const SCAN_KEYS_MIN = 16;
+/** The concurrent scans of each size class. A page therefore never waits for a long list. */
+const SCANS_MAX = [16, 4, 2, 2, 2];
+
+/** The part of a call's context that the scheduler uses. */
+export interface ScheduledCall {
+  /** Undefined for a caller in this process. */
+  readonly flow?: Flow | undefined;
+  readonly signal?: AbortSignal | undefined;
+  readonly ending?: LightEnding | undefined;
+  onWaited?(milliseconds: number): void;
+}
+
+export interface SchedulerObserver extends QueueObserver {
+  onUsed(client: string, ms: number): void;
+}
+
+interface Slice extends Ticket {
+  readonly sinceMs: number;
+  readonly run: () => void;
+}
+
+export class Scheduler implements GateParts {
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly ledger = new UsageLedger();
+  readonly observer: SchedulerObserver | undefined;
+  /** Stands for the callers that have no connection. */
+  readonly ownFlow = new Flow("this process");
+  readonly #defer: (fn: () => void) => void;
+  readonly #slices = new FairQueue<Slice>(this.ledger);
+  readonly #background: (() => void)[] = [];
+  readonly #scanGates = SCANS_MAX.map((capacity) => new Gate(this, "scan", { capacity }));
+  /** Scans that have read their keys. Each leaves its gate when its call waits for no slice. */
+  #encoding: { readonly call: ScheduledCall; readonly gate: Gate }[] = [];
+  readonly #pausedCalls = new Set<ScheduledCall>();
+  /** The slices deferred to the next iteration. Undefined while iterations are not tracked. */
+  #deferred: number | undefined;
+  #iterationMs = Number.NEGATIVE_INFINITY;
+  #spentMs = 0;
+  #hasRunBackground = false;
+  #hasAccepted = false;
+  #sliceEndedMs = 0;
+  #running: { readonly slice: Slice | undefined; readonly startMs: number; readonly mark: number } | undefined;
+  #chargedMs = 0;
+
+  /** `defer` is like `setImmediate`. */
+  constructor(clock: Pick<Clock, "monotonicMs">, defer: (fn: () => void) => void, observer?: SchedulerObserver) {
+    this.clock = clock;
+    this.#defer = defer;
+    this.observer = observer;
+  }
+
+  /** Until when client work may run. If that is not after `nowMs`, it must wait for a slice. */
+  untilMs(nowMs: number): number {
+    if (this.#running !== undefined) return this.#running.startMs + SLICE_MS;
+    if (this.#deferred === undefined && nowMs - this.#iterationMs >= UNTRACKED_MS) {
+      this.#iterationMs = nowMs;
+      this.#arm();
+    }
+    return Math.min(this.#iterationMs + BUDGET_MS, nowMs + SLICE_MS);
+  }
+
+  hasTime(): boolean {
+    const nowMs = this.clock.monotonicMs();
+    return nowMs < this.untilMs(nowMs);
+  }
+
+  /** Queues one slice. Each connection, stream or call queues one at a time. */
+  later(flow: Flow, run: () => void): void {
+    this.#slices.add({ flow, client: flow.client, sinceMs: this.clock.monotonicMs(), run });
+    this.#arm();
+  }
+
+  /** Resolves at the start of the call's next slice. */
+  nextSlice(call: ScheduledCall): Promise<void> {
+    this.#pausedCalls.add(call);
+    return new Promise((resolve) =>
+      this.later(call.flow ?? this.ownFlow, () => {
+        this.#pausedCalls.delete(call);
+        resolve();
+      }),
+    );
+  }
+
+  /** Like `nextSlice`. @throws the reason why the call has ended */
+  async pause(call: ScheduledCall): Promise<void> {
+    await this.nextSlice(call);
+    const ending = endingOf(call);
+    if (ending?.aborted === true) throw ending.reason;
+  }
+
+  slicer(call: ScheduledCall): Slicer {
+    return new Slicer({ nowMs: () => this.clock.monotonicMs(), yieldNow: () => this.nextSlice(call), signal: endingOf(call) });
+  }
+
+  /** Resolves at the start of the next slice of the member's own work. */
+  readonly nextBackgroundSlice = (): Promise<void> =>
+    new Promise((resolve) => {
+      this.#background.push(resolve);
+      this.#arm();
+    });
+
+  /** Runs `read` when few other scans of about `keys` keys run. It may wait only for the disk. */
+  async scan<Result>(call: ScheduledCall, keys: number, read: () => Promise<Result>): Promise<Result> {
+    if (keys < SCAN_KEYS_MIN) return read();
+    const sizeClass = Math.floor(Math.log2(keys) / Math.log2(SCAN_KEYS_MIN));
+    const gate = this.#scanGates[Math.min(sizeClass, SCANS_MAX.length) - 1] as Gate;
+    const sinceMs = this.clock.monotonicMs();
+    await gate.enter(call.flow ?? this.ownFlow, endingOf(call));
+    try {
+      await this.nextSlice(call);
+      call.onWaited?.(this.clock.monotonicMs() - sinceMs);
+      return await read();
+    } finally {
+      this.#encoding.push({ call, gate });
+      this.#arm();
+    }
+  }
+
+  /** Node accepts one connection per iteration, so iterations stay short while more may wait. */
+  onAccepted(): void {
+    this.#hasAccepted = this.#deferred !== undefined;
+  }
+
+  /** Starts a measurement for `chargeSince`. Nested measurements are not counted twice. */
+  mark(nowMs: number = this.clock.monotonicMs()): number {
+    return nowMs - this.#chargedMs;
+  }
+
+  chargeSince(flow: Flow, mark: number, client: string = flow.client): void {
+    const nowMs = this.clock.monotonicMs();
+    const ms = Math.max(0, this.mark(nowMs) - mark);
+    this.#chargedMs += ms;
+    this.ledger.decay(nowMs);
+    this.charge(flow, ms, client);
+  }
+
+  /** For work whose time can only be estimated. */
+  charge(flow: Flow, ms: number, client: string = flow.client): void {
+    this.ledger.charge(client, flow, ms);
+    this.observer?.onUsed(client, ms);
+  }
+
+  get #waiting(): number {
+    return this.#slices.size + this.#background.length;
+  }
+
+  #arm(): void {
+    if (this.#deferred === undefined) {
+      this.#deferred = 0;
+      this.#defer(this.#beginIteration);
+    }
+    for (; this.#deferred < Math.min(this.#waiting, SLICES_MAX); this.#deferred += 1) {
+      this.#defer(this.#beginSlice);
+      this.#defer(this.#endSlice);
+    }
+  }
+
+  readonly #beginIteration = (): void => {
+    const nowMs = this.clock.monotonicMs();
+    const isAccepting = this.#hasAccepted && nowMs - this.#sliceEndedMs < BUDGET_MS;
+    this.#hasAccepted = false;
+    this.#deferred = undefined;
+    this.#spentMs = isAccepting ? BUDGET_MS : 0;
+    this.#hasRunBackground = false;
+    this.#leaveGates();
+    if (this.#waiting === 0) return;
+    this.#iterationMs = nowMs;
+    this.#arm();
+  };
+
+  readonly #beginSlice = (): void => {
+    if (this.#spentMs >= BUDGET_MS || this.#waiting === 0) return;
+    const isBackground = this.#background.length > 0 && (!this.#hasRunBackground || this.#slices.size === 0);
+    const slice = isBackground ? undefined : this.#slices.take();
+    const startMs = this.clock.monotonicMs();
+    this.#running = { slice, startMs, mark: this.mark(startMs) };
+    if (slice === undefined) {
+      this.#hasRunBackground = true;
+      this.#background.shift()?.();
+    } else {
+      this.observer?.onWaited("slice", startMs - slice.sinceMs);
+      slice.run();
+    }
+  };
+
+  readonly #endSlice = (): void => {
+    if (this.#running === undefined) return;
+    const { slice, startMs, mark } = this.#running;
+    this.#running = undefined;
+    this.#sliceEndedMs = this.clock.monotonicMs();
+    const ms = this.#sliceEndedMs - startMs;
+    // A long step of background work must leave time for clients.
+    this.#spentMs += slice === undefined ? Math.min(ms, SLICE_MS) : ms;
+    if (slice !== undefined) this.chargeSince(slice.flow, mark, slice.client);
+    this.#leaveGates();
+  };
+
+  #leaveGates(): void {
+    if (this.#encoding.length === 0) return;
+    for (const { call, gate } of this.#encoding) if (!this.#pausedCalls.has(call)) gate.leave();
+    this.#encoding = this.#encoding.filter(({ call }) => this.#pausedCalls.has(call));
+  }
+}

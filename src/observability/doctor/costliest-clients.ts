@@ -1,0 +1,19 @@
+import type { ClientRate } from "../../api/diagnostics.contract.ts";
+
+/** Sums the rates of each client. Its share of all time or of all bytes, if larger, ranks it. */
+export function costliestClients(rates: readonly ClientRate[]): ClientRate[] {
+  const sums = new Map<string, { client: string; requestsPerSecond: number; timeShare: number; bytesPerSecond: number }>();
+  let allTime = Number.MIN_VALUE;
+  let allBytes = Number.MIN_VALUE;
+  for (const { client, requestsPerSecond, timeShare = 0, bytesPerSecond = 0 } of rates) {
+    const sum = sums.get(client) ?? { client, requestsPerSecond: 0, timeShare: 0, bytesPerSecond: 0 };
+    sums.set(client, sum);
+    sum.requestsPerSecond += requestsPerSecond;
+    sum.timeShare += timeShare;
+    sum.bytesPerSecond += bytesPerSecond;
+    allTime += timeShare;
+    allBytes += bytesPerSecond;
+  }
+  const cost = ({ timeShare = 0, bytesPerSecond = 0 }: ClientRate): number => Math.max(timeShare / allTime, bytesPerSecond / allBytes);
+  return [...sums.values()].sort((a, b) => cost(b) - cost(a) || b.requestsPerSecond - a.requestsPerSecond);
+}

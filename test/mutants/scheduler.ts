@@ -1,0 +1,26 @@
+import type { Mutant } from "./mutant.ts";
+
+function mutant(name: string, breaks: string, file: string, from: string, to: string): Mutant {
+  return { name, breaks, edits: [{ file: `src/base/scheduler/${file}.ts`, from, to }] };
+}
+
+export const SCHEDULER_MUTANTS: readonly Mutant[] = [
+  mutant("no-budget", "an iteration ends after its budget", "scheduler", "this.#spentMs >= BUDGET_MS || ", ""),
+  mutant("direct-work-unlimited", "work waits in a long iteration", "scheduler", "this.#iterationMs + BUDGET_MS, ", ""),
+  mutant("clients-not-charged", "clients get equal time", "usage-ledger", "this.of(client).usedMs += ms;", ""),
+  mutant("flows-not-charged", "a client's connections get equal time", "usage-ledger", "flow.usedMs += ms;", ""),
+  mutant("usage-never-decays", "only recent use counts", "scheduler", "this.ledger.decay(nowMs);", ""),
+  mutant("users-share-a-client", "users behind one address are separate clients", "flow", "this.#user = user;", "return;"),
+  mutant("no-rotation", "nothing starves", "fair-queue", "line.choices += 1;", "line.choices = 1;"),
+  mutant("background-starves", "background work keeps a share", "scheduler", "!this.#hasRunBackground || ", ""),
+  mutant("background-takes-all", "clients keep a share", "scheduler", "Math.min(ms, SLICE_MS)", "ms"),
+  mutant("accepts-wait-for-slices", "a busy member accepts connections", "scheduler", "isAccepting ? BUDGET_MS : 0", "0"),
+  mutant("accepts-starve-slices", "a flood of connections stops no work", "scheduler", " && nowMs - this.#sliceEndedMs < BUDGET_MS", ""),
+  mutant("encodings-unlimited", "a scan keeps its place while it encodes", "scheduler", "this.#pausedCalls.add(call);", ""),
+  mutant("slow-client-keeps-place", "a scan that is being sent has no place", "scheduler", "this.#pausedCalls.delete(call);", ""),
+  mutant("one-size-class", "a page does not wait for long lists", "scheduler", "Math.min(sizeClass, SCANS_MAX.length) - 1", "2"),
+  mutant("expired-work-starts", "a call that has ended is dropped", "gate", "addAbortListener(ending, onAbort);", ""),
+  mutant("oldest-always-first", "work finishes under overload", "gate", "take(isNewestFirst)", "take()"),
+  mutant("writes-reordered", "writes keep their order", "gate", "!this.#keepsOrder && ", ""),
+  mutant("no-reserve", "a quiet client passes a noisy one's queue", "gate", "RESERVE * this.capacity", "this.capacity"),
+];
