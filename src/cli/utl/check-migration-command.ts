@@ -8,7 +8,7 @@ import * as api from "../../api/index.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import { GLOBAL_FLAGS as CLIENT_FLAGS, type Ctl, withCtl } from "../ctl/context.ts";
-import { whyFlagsRejected } from "./check-flags.ts";
+import { problemWithFlags } from "./check-flags.ts";
 import { type Call, orFail, Status } from "./context.ts";
 import { dryRunLines } from "./dry-run-lines.ts";
 import { findingLines, judge, type SeenMember } from "./migration-findings.ts";
@@ -39,9 +39,9 @@ export const checkMigration: Command<ToolIo> = {
 async function checkDirectory({ flags, context, args, dash }: Call): Promise<void> {
   const dataDir = flags.string("data-dir");
   const hasFlags = dash === 0;
-  const problem = hasFlags ? whyFlagsRejected(args, context.environment) : undefined;
+  const problem = hasFlags ? problemWithFlags(args, context.environment) : undefined;
   if (problem !== undefined) {
-    context.stdout(`holdfast would not start with these flags: ${problem}\n`);
+    context.stdout(`${problem}\n`);
     throw new ExitError(Status.error);
   }
   const result = await orFail("open", () => dryRunTakeover(dataDir, flags.string("wal-dir") || undefined));
@@ -72,7 +72,7 @@ function checkCluster(call: Call): Promise<void> {
 }
 
 async function seen(ctl: Ctl, { id, name, clientUrls, isLearner }: api.Member): Promise<SeenMember> {
-  const member = { id: id.toString(16), name, isLearner };
+  const member = { id: id.toString(16), name, isLearner, clientUrls };
   if (clientUrls.length === 0) return { ...member, status: undefined };
   try {
     const client = await ctl.connect(clientUrls);

@@ -5,7 +5,14 @@ import { findingLines, judge, type SeenCluster, type SeenMember } from "./migrat
 const STATUS = { version: "3.5.21", isLeader: false, databaseBytesInUse: 100_000_000, downgradeEnabled: false };
 
 function member(name: string, status: Partial<typeof STATUS> | "silent" = {}, more: Partial<SeenMember> = {}): SeenMember {
-  return { name, id: "a1", isLearner: false, status: status === "silent" ? undefined : { ...STATUS, ...status }, ...more };
+  return {
+    name,
+    id: "a1",
+    isLearner: false,
+    clientUrls: [`http://${name}`],
+    status: status === "silent" ? undefined : { ...STATUS, ...status },
+    ...more,
+  };
 }
 
 function inTheWay(cluster: Partial<SeenCluster>): readonly string[] {
@@ -18,6 +25,11 @@ test("names the steps, the leader last", () => {
     /^note: alarms are raised, and stay so: NOSPACE\nnote: this check cannot see .*--data-dir.*\nthe endpoints show no problem/,
   );
   expect(text).toMatch(/1\. n2: stop etcd, .*278 MB.*\n2\. n3: .*\n3\. n1: .*\n4\. after each: compare the hashes/);
+});
+
+test("leaves a learner out of the comparison of hashes", () => {
+  const members = [member("n1"), member("n2", {}, { isLearner: true }), member("n3")];
+  expect(findingLines(judge({ members, alarms: [] }))).toContain("hashkv --endpoints http://n1,http://n3 --rev");
 });
 
 test("reports the obstacles to a migration instead of its steps", () => {

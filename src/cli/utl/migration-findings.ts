@@ -8,6 +8,7 @@ export interface SeenMember {
   /** Hexadecimal. */
   readonly id: string;
   readonly isLearner: boolean;
+  readonly clientUrls: readonly string[];
   /** Undefined if it does not respond. */
   readonly status:
     | {
@@ -80,11 +81,16 @@ export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
       `${name}: stop etcd, start holdfast with the same flags on the same data directory (${neededMb} MB must be free there), and wait until it serves`,
     );
   }
-  if (members.length > 1)
+  // A learner rejects the request for a hash.
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  if (voters.length > 1) {
+    const endpoints =
+      voters.length === members.length ? "--cluster" : `--endpoints ${voters.flatMap(({ clientUrls }) => clientUrls).join()}`;
     add(
       "do",
-      "after each: compare the hashes of all members at one recent revision (holdfastctl endpoint hashkv --cluster --rev REVISION)",
+      `after each: compare the hashes of all voters at one recent revision (holdfastctl endpoint hashkv ${endpoints} --rev REVISION)`,
     );
+  }
   return findings;
 }
 

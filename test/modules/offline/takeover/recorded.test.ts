@@ -112,6 +112,14 @@ test("a dry run checks etcd's flags as a start does, or says that it has not", a
   expect(await check("--data-dir", dataDir, "--", `--config-file=${dataDir}/none`)).toMatch(/^1 .*none/);
 });
 
+test("a dry run reports that clients of --auto-tls would need a certificate", async () => {
+  const url = "https://127.0.0.1:2379";
+  const { dataDir } = etcdData(VERSIONS[0] as string);
+  const words = ["--data-dir", dataDir, "--", "--auto-tls", "--listen-client-urls", url, "--advertise-client-urls", url];
+  expect(await check(...words)).toMatch(/^0 /);
+  expect(await check(...words, "--client-cert-auth")).toMatch(/^1 holdfast would reject clients/);
+});
+
 test.each(["without records", "of length 0"])("a database %s and without a log starts a new member", async (kind) => {
   const { dataDir } = etcdData(VERSIONS[0] as string);
   const database = join(dataDir, "member/snap/db");
