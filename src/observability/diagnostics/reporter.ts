@@ -55,7 +55,7 @@ export class Reporter {
       deadline.done(),
     );
     const alarms = member.state.alarms.list().map(({ memberId, alarm }) => ({ member: String(memberId), alarm: alarmName(alarm) }));
-    return { clusterId: String(member.clusterId), now: clock.wallMs(), members, alarms };
+    return { clusterId: String(member.clusterId), now: clock.wallMs(), members, alarms, etcdRules: member.state.etcdRules };
   }
 
   async #describe({ id, name, peerUrls, clientUrls, isLearner }: MemberRecord, deadline: CallDeadline): Promise<MemberReport> {

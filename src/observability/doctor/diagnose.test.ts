@@ -41,6 +41,14 @@ const AUTOPILOT = { vitals: { autopilot: { actions: [] } } };
 const ETCD = { runs: "etcd", version: "3.6.5", vitals: { isComplete: undefined, release: undefined } } as const;
 const BACKUP: BackupState = { url: "s3://secret/place", uploading: true, lagMs: 0, archivedRevision: 9, failing: false };
 
+it("names the remaining steps of a migration from etcd", () => {
+  const upgraded = { vitals: { formatLevel: 2 } };
+  const advice = (...changes: Change[]): string | undefined =>
+    diagnose(cluster(changes, { etcdRules: true })).findings.find(({ check }) => check === "migration-unfinished")?.advice;
+  expect(advice(upgraded, { vitals: { formatLevel: 1 } }, ETCD)).toMatch(/^Replace etcd on n3\. Upgrade holdfast on n2\. When/);
+  expect(advice(upgraded, upgraded, DOWN)).toMatch(/^When .*: holdfastctl downgrade enable 3\.7$/);
+});
+
 describe("failure tolerance", () => {
   it.each<[string, Change[], number, string]>([
     ["one member", [{}], 0, "healthy"],

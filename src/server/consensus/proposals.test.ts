@@ -26,7 +26,7 @@ function stage() {
     },
     term: () => raft.term,
     isLeader: () => true,
-    byEtcdRules: () => false,
+    etcdMark: () => 0,
     applyLag: () => 0,
     isRemoved: () => false,
     timeoutError: () => new EtcdError("timeout", GrpcCode.Unavailable, "timed out"),

@@ -10,7 +10,7 @@ import { addAbortListener, type Ending, endingOf, removeAbortListener } from "..
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import type { RequestId, Term } from "../../base/ids.ts";
+import type { LogIndex, RequestId, Term } from "../../base/ids.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome } from "../../raft/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import { encodeRaftRequest, type RaftRequest } from "./raft-request.ts";
@@ -159,8 +159,8 @@ export interface ProposalsOptions {
   term(): Term;
   /** This member leads, in the term of {@link term}. */
   isLeader(): boolean;
-  /** True if new proposals may reach etcd members and must be applied as etcd applies them. */
-  byEtcdRules(): boolean;
+  /** The mark for new proposals, or 0 if they cannot reach etcd members. */
+  etcdMark(): LogIndex;
   /** Commit index minus applied index. */
   applyLag(): number;
   /**
@@ -222,7 +222,7 @@ export class Proposals {
       return Promise.reject(rpcError("too-many-requests"));
     const id = options.ids.next();
     request.id = id;
-    request.etcdRules = options.byEtcdRules();
+    request.etcdMark = options.etcdMark();
     const data = encodeRaftRequest(request);
     if (data.length > options.requestBytesMax) return Promise.reject(rpcError("request-too-large"));
     return this.#track<Result>(id, request, data, undefined, context);
@@ -349,13 +349,13 @@ export class Proposals {
   #propose(proposal: Proposal): void {
     const options = this.#options;
     const { request } = proposal;
-    if (request !== undefined && !request.etcdRules && options.byEtcdRules()) {
+    if (request?.etcdMark === 0 && options.etcdMark() !== 0) {
       // etcd members joined while the proposal was queued.
-      request.etcdRules = true;
+      request.etcdMark = options.etcdMark();
       proposal.data = encodeRaftRequest(request);
     }
     // Etcd members would apply it whatever its term.
-    if (request?.etcdRules && request.leaderTerm !== 0 && (!options.isLeader() || options.term() !== request.leaderTerm)) {
+    if (request?.etcdMark && request.leaderTerm !== 0 && (!options.isLeader() || options.term() !== request.leaderTerm)) {
       this.#finish(proposal, rpcError("not-leader"));
       return;
     }

@@ -6,9 +6,10 @@
 import * as api from "../../api/index.ts";
 import { Reader } from "../../api/wire/reader.ts";
 import { Writer } from "../../api/wire/writer.ts";
-import type { LeaseId, Term } from "../../base/ids.ts";
+import type { LeaseId, LogIndex, Term } from "../../base/ids.ts";
 import {
   DEADLINE_FIELD,
+  ENDS_ETCD_RULES_FIELD,
   ETCD_RULES_FIELD,
   FORMAT_LEVEL_FIELD,
   IN_SYNC_FIELD,
@@ -69,8 +70,13 @@ export interface RaftRequestOf<Kind extends RaftRequestKind> {
    * proposes such a request.
    */
   readonly leaderTerm: Term;
-  /** True if etcd members also apply this request. Where behaviour differs, etcd's is used. */
-  etcdRules: boolean;
+  /**
+   * Not 0 if etcd members may apply this request too. Where behaviour differs, etcd's is then used.
+   * See `state/etcd-rules.ts`.
+   */
+  etcdMark: LogIndex;
+  /** True in the cluster version that finishes a migration. */
+  readonly endsEtcdRules: boolean;
   /**
    * In a member's attributes, the highest format level that it understands. In a checkpoint, the
    * cluster's new level. Otherwise 0. See `state/format-level.ts`.
@@ -82,14 +88,14 @@ export interface RaftRequestOf<Kind extends RaftRequestKind> {
   readonly inSync: string;
 }
 
-type OwnFields = Partial<Pick<RaftRequest, "leaderTerm" | "formatLevel" | "deadlineMs" | "inSync">>;
+type OwnFields = Partial<Pick<RaftRequest, "leaderTerm" | "endsEtcdRules" | "formatLevel" | "deadlineMs" | "inSync">>;
 
 export function raftRequest<Kind extends RaftRequestKind>(
   kind: Kind,
   body: Bodies[Kind],
-  { leaderTerm = 0, formatLevel = 0, deadlineMs = 0, inSync = "" }: OwnFields = {},
+  { leaderTerm = 0, endsEtcdRules = false, formatLevel = 0, deadlineMs = 0, inSync = "" }: OwnFields = {},
 ): RaftRequestOf<Kind> {
-  return { kind, body, id: 0n, username: "", authRevision: 0, leaderTerm, etcdRules: false, formatLevel, deadlineMs, inSync };
+  return { kind, body, id: 0n, username: "", authRevision: 0, leaderTerm, etcdMark: 0, endsEtcdRules, formatLevel, deadlineMs, inSync };
 }
 
 interface KindCodec {
@@ -146,8 +152,9 @@ const scratch = new Writer(65_536);
 export function encodeRaftRequest(request: RaftRequest): Uint8Array {
   const one = BY_KIND.get(request.kind) as KindCodec;
   scratch.reset();
-  if (request.etcdRules) scratch.number(ETCD_RULES_FIELD * 8, 1);
+  if (request.etcdMark !== 0) scratch.number(ETCD_RULES_FIELD * 8, request.etcdMark);
   else if (request.leaderTerm !== 0) scratch.number(LEADER_TERM_FIELD * 8, request.leaderTerm);
+  if (request.endsEtcdRules) scratch.number(ENDS_ETCD_RULES_FIELD * 8, 1);
   if (request.formatLevel !== 0) scratch.number(FORMAT_LEVEL_FIELD * 8, request.formatLevel);
   if (request.deadlineMs !== 0) scratch.number(DEADLINE_FIELD * 8, request.deadlineMs);
   if (request.inSync !== "") scratch.string(IN_SYNC_FIELD * 8 + LENGTH_DELIMITED, request.inSync);
@@ -170,7 +177,8 @@ export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
   let username = "";
   let authRevision = 0;
   let leaderTerm = 0;
-  let etcdRules = false;
+  let etcdMark = 0;
+  let endsEtcdRules = false;
   let formatLevel = 0;
   let deadlineMs = 0;
   let inSync = "";
@@ -191,7 +199,9 @@ export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
     } else if (tag === LEADER_TERM_FIELD * 8) {
       leaderTerm = reader.counterUnsigned(end);
     } else if (tag === ETCD_RULES_FIELD * 8) {
-      etcdRules = reader.bool(end);
+      etcdMark = reader.counterUnsigned(end);
+    } else if (tag === ENDS_ETCD_RULES_FIELD * 8) {
+      endsEtcdRules = reader.bool(end);
     } else if (tag === FORMAT_LEVEL_FIELD * 8) {
       formatLevel = reader.counterUnsigned(end);
     } else if (tag === DEADLINE_FIELD * 8) {
@@ -203,7 +213,7 @@ export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
     }
   }
   if (kind === undefined || body === undefined) throw new api.ProtoDecodeError("invalid-wire-format");
-  return { kind, body, id, username, authRevision, leaderTerm, etcdRules, formatLevel, deadlineMs, inSync } as RaftRequest;
+  return { kind, body, id, username, authRevision, leaderTerm, etcdMark, endsEtcdRules, formatLevel, deadlineMs, inSync } as RaftRequest;
 }
 
 /** The lease that an encoded request grants or revokes. Skips the body of every other request. */

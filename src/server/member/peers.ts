@@ -1,7 +1,7 @@
 /** Tracks the other members, and keeps the transport in step with the membership. */
 
 import type { MemberChange, MemberRecord } from "../../api/member-change.ts";
-import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import { hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { PeerAddress } from "../../net/peer/index.ts";
 import { CallDeadline } from "../calls/call-deadline.ts";
 import type { Parts } from "./parts.ts";
@@ -26,7 +26,13 @@ export class Peers {
 
   /** True if new proposals may be replicated to etcd members. */
   get amongEtcd(): boolean {
-    return this.#member.state.etcdRules || this.#anyEtcd;
+    // The last etcd member may have left since the tick, and a mark would bring ended rules back.
+    return this.#member.state.etcdRules || (this.#anyEtcd && this.hasEtcdPeer());
+  }
+
+  /** See `state/etcd-rules.ts`. */
+  get etcdMark(): LogIndex {
+    return this.amongEtcd ? this.#member.state.appliedIndex + 1 : 0;
   }
 
   tick(): void {

@@ -69,11 +69,14 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
       const checked = core.state.auth.revision;
       await checkLogin(name, password, signal);
       const { secret, replicated } = tokens.prepare();
-      const body = api.InternalAuthenticateRequest.create({ name, simpleToken: core.byEtcdRules ? secret : replicated });
+      const isPlain = core.byEtcdRules;
+      const body = api.InternalAuthenticateRequest.create({ name, simpleToken: isPlain ? secret : replicated });
       // A login needs no identity, so any token sent with it is ignored.
       const { response, revision } = await propose(raftRequest("authenticate", body), { signal });
       // The password may have changed between the check and the apply. If so, check again.
       if (response.revision !== checked) continue;
+      // If etcd's rules began or ended meanwhile, no member would accept the token.
+      if (response.isPlain !== isPlain || (isPlain && !core.state.etcdRules)) continue;
       return api.AuthenticateResponse.create({ header: core.header(revision), token: await tokens.issue(response, secret) });
     }
   }

@@ -5,18 +5,25 @@
  * replace members. As in etcd, the job lasts until it is cancelled or the members have been
  * replaced: an etcd leader ends it once every member reports the target version.
  *
+ * ENABLE with the newest version finishes a migration: it ends etcd's rules (`state/etcd-rules.ts`).
+ *
  * Invariant: the version rises only while no member runs etcd, because an etcd that is older than
  * its cluster exits.
  */
+import type { Vitals } from "../../api/diagnostics.contract.ts";
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { CLUSTER_VERSION, compareMinor } from "../../api/versions.ts";
+import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
+import { END_OF_ETCD_RULES } from "../state/format-level.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, type CurrentStateCore } from "./current-state.ts";
 
-type DowngradeCore = CurrentStateCore & Pick<ServiceCore, "state" | "propose" | "header">;
+type DowngradeCore = CurrentStateCore &
+  Pick<ServiceCore, "state" | "propose" | "header" | "logger" | "memberId" | "deadline" | "requestPeer">;
 
 export interface DowngradeDependencies {
   /** Every other member ran holdfast when it was last seen. */
@@ -32,8 +39,8 @@ export async function changeVersion(
   request: api.DowngradeRequest,
   context: CallContext,
 ): Promise<api.DowngradeResponse> {
-  const setVersion = (ver: string): Promise<unknown> =>
-    core.propose(raftRequest("cluster-version-set", api.ClusterVersionSetRequest.create({ ver })), context);
+  const setVersion = (ver: string, endsEtcdRules = false): Promise<unknown> =>
+    core.propose(raftRequest("cluster-version-set", api.ClusterVersionSetRequest.create({ ver }), { endsEtcdRules }), context);
   const setJob = (enabled: boolean, ver: string): Promise<unknown> =>
     core.propose(raftRequest("downgrade-info-set", api.DowngradeInfoSetRequest.create({ enabled, ver })), context);
   const response = (version = core.state.clusterVersion ?? ""): api.DowngradeResponse =>
@@ -61,10 +68,17 @@ export async function changeVersion(
   const { downgrade: job, clusterVersion: current } = core.state;
 
   // A cluster that was taken over keeps its version until the operator raises it here.
-  if (action === ENABLE && compareMinor(target, current) > 0 && compareMinor(target, CLUSTER_VERSION) <= 0 && deps.allRunHoldfast()) {
+  const raises = compareMinor(target, current) > 0 && compareMinor(target, CLUSTER_VERSION) <= 0;
+  const finishes = target === CLUSTER_VERSION && core.state.etcdRules;
+  if (action === ENABLE && (raises || finishes) && deps.allRunHoldfast()) {
     if (!(await deps.reachesAll()) || !deps.allRunHoldfast()) throw rpcError("unhealthy-cluster");
+    const obstacle = finishes ? await whyRulesStay(core, context) : undefined;
+    // Earlier releases can raise the version, so that part must succeed among them.
+    if (obstacle !== undefined && !raises) throw new EtcdError("upgrade-needed", GrpcCode.FailedPrecondition, `etcdserver: ${obstacle}`);
     if (job.enabled) await setJob(false, "");
-    await setVersion(target);
+    await setVersion(target, finishes && obstacle === undefined);
+    if (obstacle !== undefined) core.logger.warn({}, obstacle);
+    else if (finishes) core.logger.info({}, "finished the migration from etcd");
     return response();
   }
   if (job.enabled && job.targetVersion === target) {
@@ -80,6 +94,24 @@ export async function changeVersion(
     await setVersion(target);
   }
   return response(current);
+}
+
+/** Undefined if every member confirms that it can end etcd's rules. */
+async function whyRulesStay(core: DowngradeCore, context: CallContext): Promise<string | undefined> {
+  const others = core.state.membership.list().filter(({ id }) => id !== core.memberId);
+  const deadline = core.deadline(context);
+  const levels = await Promise.all(
+    others.map(({ id }) =>
+      core.requestPeer(id, "vitals", EMPTY_BYTES, deadline).then(
+        (body) => (JSON.parse(utf8Text(body)) as Vitals).formatLevel,
+        // The first releases do not know this request.
+        () => undefined,
+      ),
+    ),
+  ).finally(() => deadline.done());
+  const names = others.filter((_, at) => (levels[at] ?? 0) < END_OF_ETCD_RULES).map(({ name }) => name);
+  if (names.length === 0) return undefined;
+  return `the migration from etcd is not finished: ${names.join(", ")} must be healthy and run a release after 0.5.0. Then repeat the command`;
 }
 
 /** `X.Y` or `X.Y.Z` as `X.Y.0`. */

@@ -35,6 +35,7 @@ export type MaintenanceCore = Pick<
   | "clusterProblem"
   | "linearizable"
   | "propose"
+  | "requestPeer"
   | "deadline"
   | "leader"
   | "transferLeader"

@@ -15,10 +15,11 @@ import { Alarms } from "../state/alarms.ts";
 import { putFirstLink } from "../state/backend-writer.ts";
 import { sealRow } from "../state/checked-row.ts";
 import { deadlineRow } from "../state/deadline-rows.ts";
+import { ETCD_RULES_ROW } from "../state/etcd-rules.ts";
 import { STORED_DEADLINES } from "../state/format-level.ts";
 import { Membership } from "../state/membership.ts";
 import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY, GENERATION_KEY, RECOVERY_KEY, RESTORED_FROM_KEY } from "../state/meta-rows.ts";
-import { type DowngradeInfo, ETCD_RULES_ROW, encodeConfState } from "../state/state.ts";
+import { type DowngradeInfo, encodeConfState } from "../state/state.ts";
 import { BackupRefusedError, RowCounter, type RowTotals, type SmallBuckets, slicesOf } from "./database-contents.ts";
 
 /** A store's cluster metadata, as opposed to client data. */

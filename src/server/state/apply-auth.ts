@@ -60,16 +60,17 @@ function perform(state: State, request: AuthRequest, index: LogIndex, sinks: Aut
       // The password was checked by the member that took the request.
       const { name, simpleToken } = request.body;
       auth.requireLogin(name);
+      const isPlain = request.etcdMark !== 0;
       // etcd names a token by the entry before the login.
-      const named = request.etcdRules ? index - 1 : index;
+      const named = isPlain ? index - 1 : index;
       const grant: TokenGrant = {
         username: name,
         replicated: simpleToken,
-        isPlain: request.etcdRules,
+        isPlain,
         index: named,
         revision: auth.revision,
       };
-      sinks.onLogin(grant);
+      if (!isPlain || state.etcdRules) sinks.onLogin(grant);
       return grant;
     }
     case "auth-user-get": {

@@ -19,6 +19,8 @@ import { FORMAT_LEVEL_FIELD } from "../../storage/etcd-compat/raft/index.ts";
 export const STORED_DEADLINES = 1;
 /** From this level on, the log can list the in-sync replicas. */
 export const IN_SYNC_LIST = 2;
+/** A member that understands this level can end etcd's rules. */
+export const END_OF_ETCD_RULES = 2;
 /** The highest level that this release understands. */
 export const FORMAT_LEVEL: number = IN_SYNC_LIST;
 

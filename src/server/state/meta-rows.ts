@@ -12,8 +12,10 @@ function metaKey(name: string): Uint8Array {
 export const CONF_STATE_KEY = metaKey("conf-state");
 export const CLUSTER_VERSION_KEY = metaKey("cluster-version");
 export const DOWNGRADE_KEY = metaKey("downgrade");
-/** Present if this cluster has had etcd members. */
+/** Present while the cluster follows etcd's rules. */
 export const ETCD_RULES_KEY = metaKey("etcd-rules");
+/** The index of the entry that ended them. */
+export const ETCD_RULES_END_KEY = metaKey("etcd-rules-end");
 /** The timeline of the continuous backup from which this cluster was restored. */
 export const RESTORED_FROM_KEY = metaKey("restored-from");
 /** The clusters that a recovery has replaced with this one. */

@@ -257,8 +257,7 @@ export class StateMachine {
 
   #request(state: State, entry: Entry, request: RaftRequest): void {
     const started = this.#options.onApplied === undefined ? 0 : this.#options.nowMs();
-    // A single-node cluster migrated from etcd also has such entries.
-    if (request.etcdRules && !state.etcdRules && state.membership.size > 1) state.keepEtcdRules();
+    if (request.etcdMark !== 0) state.onEtcdMark(request.etcdMark);
     const waiter = this.#options.sinks.takeWaiter(request.id);
     let result: unknown;
     try {
@@ -322,8 +321,9 @@ export class StateMachine {
       }
       case "lease-grant": {
         const id = request.body.id as LeaseId;
-        const requested = request.etcdRules ? Math.max(request.body.ttl, this.#options.leaseTtlMin ?? 1) : request.body.ttl;
-        const ttl = state.lessor.grant(id, requested, (this.#options.leaseNowMs ?? this.#options.nowMs)(), request.etcdRules);
+        const etcdRules = request.etcdMark !== 0;
+        const requested = etcdRules ? Math.max(request.body.ttl, this.#options.leaseTtlMin ?? 1) : request.body.ttl;
+        const ttl = state.lessor.grant(id, requested, (this.#options.leaseNowMs ?? this.#options.nowMs)(), etcdRules);
         batch.put(leaseRowKey(id), encodeLeaseRow({ id, ttlSeconds: ttl, remainingTtlSeconds: 0 }));
         if (request.deadlineMs !== 0) state.storeDeadline(id, request.deadlineMs);
         this.#options.onLeaseGranted?.(ttl);
@@ -359,6 +359,10 @@ export class StateMachine {
       case "cluster-version-set":
         state.setClusterVersion(request.body.ver);
         this.#options.sinks.onClusterVersion(request.body.ver);
+        if (request.endsEtcdRules) {
+          if (state.etcdRules) this.#options.sinks.onTokensVoid(undefined);
+          state.endEtcdRules(index);
+        }
         return undefined;
       case "member-attributes-set": {
         const { memberId, memberAttributes } = request.body;
@@ -579,7 +583,7 @@ function* checkPermissions(state: State, request: RaftRequest): Steps<void> {
     case "lease-revoke":
       // The leader needs no permission to expire leases (docs/internals/failure-catalogue.md:
       // BA10).
-      if (request.leaderTerm !== 0 && !request.etcdRules) return;
+      if (request.leaderTerm !== 0 && request.etcdMark === 0) return;
       if (isAnonymous(request)) throw rpcError("user-empty");
       yield* checkLeaseWrite(auth.leasePermissions(username, authRevision), request.body.id as LeaseId, lessor);
       return;

@@ -8,7 +8,7 @@ import { AUTH_ROWS, AuthStore, CorruptAuthRowError } from "../../auth/index.ts";
 import { type CancelSignal, Slicer } from "../../base/async/slicer.ts";
 import { inSlices, STEP_ITEMS, type Steps } from "../../base/async/steps.ts";
 import { readUint64 } from "../../base/bytes/big-endian.ts";
-import { compareBytes, copyBytes, EMPTY_BYTES, equalBytes, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { compareBytes, copyBytes, equalBytes, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LeaseId, LogIndex, MemberId, Term } from "../../base/ids.ts";
 import { CorruptLeaseRowError, decodeLeaseRow, LEASE_ROWS, type LeaseRow, Lessor, leaseRowKey } from "../../lease/index.ts";
@@ -19,12 +19,21 @@ import { ALARM_ROWS, Alarms } from "./alarms.ts";
 import { type BackendPosition, BackendWriter, ChainReader, type Digests } from "./backend-writer.ts";
 import { BackendBrokenError, openRow, sealRow } from "./checked-row.ts";
 import { DEADLINE_ROWS, deadlineRow, deadlineRowKey, decodeDeadlineRow } from "./deadline-rows.ts";
+import { decodeRulesEnd, ETCD_RULES_ROW, isOutdated, rulesEndRow } from "./etcd-rules.ts";
 import { IN_SYNC_LIST, STORED_DEADLINES } from "./format-level.ts";
 import { decodeInSyncRow, type InSyncList, inSyncRow } from "./in-sync-list.ts";
 import { type FoundIndex, findIndex, type IndexPlace, removeIndex } from "./index-file.ts";
 import { LinkList } from "./link-list.ts";
 import { MEMBER_ROWS, Membership } from "./membership.ts";
-import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY, ETCD_RULES_KEY, IN_SYNC_KEY, RECOVERY_KEY } from "./meta-rows.ts";
+import {
+  CLUSTER_VERSION_KEY,
+  CONF_STATE_KEY,
+  DOWNGRADE_KEY,
+  ETCD_RULES_END_KEY,
+  ETCD_RULES_KEY,
+  IN_SYNC_KEY,
+  RECOVERY_KEY,
+} from "./meta-rows.ts";
 import { checkSmallRows, readSmallRows, SmallRowHashes } from "./small-rows.ts";
 
 export interface DowngradeInfo {
@@ -69,9 +78,6 @@ const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 /** The size of an empty store, so that a new member reports a size like etcd's. */
 const BASE_SIZE_BYTES = 16_384;
 
-/** {@link State.etcdRules} is set. */
-export const ETCD_RULES_ROW = [ETCD_RULES_KEY, sealRow(ETCD_RULES_KEY, EMPTY_BYTES)] as const;
-
 export const EMPTY_CONF_STATE: ConfState = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
 export class State {
@@ -88,11 +94,9 @@ export class State {
   /** `3.7.0`; undefined until the leader has decided it. */
   clusterVersion: string | undefined;
   downgrade: DowngradeInfo;
-  /**
-   * True if the cluster has or had etcd members, which may return. Proposals must then be ones that
-   * etcd applies identically.
-   */
+  /** True from the first etcd member until the migration is finished. See `etcd-rules.ts`. */
   etcdRules: boolean;
+  #etcdRulesEnd: LogIndex = 0;
   /** Undefined if there is no usable saved key index. */
   savedIndex: SavedIndexMark | undefined;
   /** The link of the index that is being saved. */
@@ -191,6 +195,7 @@ export class State {
     const recovery = rowAt(rows, RECOVERY_KEY);
     state.lastRecovery = recovery && JSON.parse(utf8Text(openRow(RECOVERY_KEY, recovery, "the report of the last recovery")));
     state.#inSync = decodeInSyncRow(rowAt(rows, IN_SYNC_KEY));
+    state.#etcdRulesEnd = decodeRulesEnd(rowAt(rows, ETCD_RULES_END_KEY));
     links.isKept = (sequence) => state.#keepsLink(sequence);
     await inSlices(state.#loadDeadlines(rowsIn(rows, DEADLINE_ROWS)), state.slicer());
     return state;
@@ -276,10 +281,20 @@ export class State {
     if (this.lessor.storedDeadlineMs(id) !== undefined) batch.delete(deadlineRowKey(id));
   }
 
-  /** Sets {@link etcdRules} permanently. */
-  keepEtcdRules(): void {
+  onEtcdMark(mark: LogIndex): void {
+    // A single-node cluster migrated from etcd also has marked entries.
+    if (this.etcdRules || this.membership.size <= 1 || isOutdated(mark, this.#etcdRulesEnd)) return;
     this.etcdRules = true;
     this.writer.batch.put(...ETCD_RULES_ROW);
+    // A member that is taken over from etcd lacks this row, and all must have the same rows.
+    if (this.#etcdRulesEnd !== 0) this.writer.batch.delete(ETCD_RULES_END_KEY);
+  }
+
+  endEtcdRules(index: LogIndex): void {
+    this.etcdRules = false;
+    this.#etcdRulesEnd = index;
+    this.writer.batch.delete(ETCD_RULES_KEY);
+    this.writer.batch.put(...rulesEndRow(index));
   }
 
   /**

@@ -97,7 +97,7 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     propose: (data, proposal) => driver.propose(data, proposal),
     term: () => driver.proposalTerm,
     isLeader: () => driver.isLeader,
-    byEtcdRules: () => assembled().peers.amongEtcd,
+    etcdMark: () => assembled().peers.etcdMark,
     applyLag: () => driver.commit - member.state.appliedIndex,
     isRemoved: () => member.state.membership.isRemoved(member.memberId),
     timeoutError: (startedMs) => leadership.timeoutError(startedMs),

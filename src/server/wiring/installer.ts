@@ -31,7 +31,7 @@ export class SnapshotInstaller {
     // Void the tokens that the skipped entries voided, but no others: etcd's Go client cannot
     // replace the token of an open watch stream.
     const { tokens } = member.requests;
-    if (!state.auth.enabled) tokens.forgetAll();
+    if (!state.auth.enabled || (member.state.etcdRules && !state.etcdRules)) tokens.forgetAll();
     for (const username of member.state.auth.usersChangedIn(state.auth)) tokens.forgetUser(username);
     member.state = state;
     this.#running = false;

@@ -5,7 +5,7 @@ import { memberJson } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
-import { type ClusterId, hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import { type ClusterId, hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { PeerHandlers, PeerRequestKind, PeerRequestOptions } from "../../net/peer/index.ts";
 import type { Message } from "../../raft/index.ts";
 import { withEtcdRules } from "../../storage/etcd-compat/raft/index.ts";
@@ -39,8 +39,8 @@ export interface PeerHandlerOptions {
   onDuplicate(finding: string): void;
   /** False while the member neither votes nor follows, as during the checks at the start. */
   takesPart(): boolean;
-  /** True if new log entries may be replicated to etcd members. */
-  byEtcdRules(): boolean;
+  /** The mark for new log entries, or 0 if they cannot reach etcd members. */
+  etcdMark(): LogIndex;
   /** Present while this member itself is being healed. */
   healer(): Healer | undefined;
   /** Undefined without the add-on that serves it. */
@@ -105,7 +105,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     const core = options.core();
     const request = raftRequest("lease-checkpoint", api.LeaseCheckpointRequest.create({ checkpoints: [] }));
     request.id = core.ids.next();
-    request.etcdRules = options.byEtcdRules();
+    request.etcdMark = options.etcdMark();
     const outcome = driver.resetProgress(from, encodeRaftRequest(request));
     if (outcome === "not-leader") throw rpcError("not-leader");
     if (typeof outcome === "string") throw new HealRejectedError(outcome);
@@ -130,7 +130,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
       const message = options.takesPart() ? guard.admit(received, stamp) : undefined;
       if (message === undefined) return;
       options.healer()?.onMessage(message);
-      driver.step(message.type === "propose" && options.byEtcdRules() ? forAll(message) : message);
+      driver.step(message.type === "propose" ? forAll(message, options.etcdMark()) : message);
       guard.onStepped(message);
     },
     onSnapshot: async (message, chunks, info, stamp) => {
@@ -169,6 +169,8 @@ async function* checkedAtEnd(chunks: AsyncIterable<Uint8Array>, check: () => voi
 /**
  * Marks a forwarded proposal with etcd's rules. Its sender may not know of the etcd members yet.
  */
-function forAll(message: Message & { readonly type: "propose" }): Message {
-  return { ...message, entries: message.entries.map((one) => (one.type === "normal" ? { ...one, data: withEtcdRules(one.data) } : one)) };
+function forAll(message: Message & { readonly type: "propose" }, mark: LogIndex): Message {
+  if (mark === 0) return message;
+  const entries = message.entries.map((one) => (one.type === "normal" ? { ...one, data: withEtcdRules(one.data, mark) } : one));
+  return { ...message, entries };
 }

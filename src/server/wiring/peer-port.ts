@@ -26,7 +26,7 @@ export function peerHandlersOf(member: Member): PeerHandlers {
       member.consensus.ownRemoval.onRemoved(!membership.isRemoved(member.memberId) || confState.voters.includes(by));
     },
     takesPart: () => member.startup.takesPart && manager?.isSuperseded?.() !== true,
-    byEtcdRules: () => member.peers.amongEtcd,
+    etcdMark: () => member.peers.etcdMark,
     healer: () => member.quarantine.healer,
     onJoinRequest: (body) => utf8Bytes(manager?.onJoinRequest?.(utf8Text(body)) ?? ""),
     onProbe: (from, body) => manager?.onProbe(from, body),

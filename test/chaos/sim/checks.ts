@@ -244,7 +244,7 @@ export function attribute(judge: Verdicts, ops: readonly Op[], replay: Replay): 
       if (request.kind === "lease-grant" && anonymousGrants.some(isAnonymous)) continue;
       if (isCoordination(request)) continue;
       // Among etcd's members those by which leases end are not marked.
-      if (request.kind === "lease-revoke" && request.etcdRules) continue;
+      if (request.kind === "lease-revoke" && request.etcdMark !== 0) continue;
       // Marked requests are made once, so a second entry is a second execution.
       const twice = candidates.length > 0 ? " once more" : "";
       judge.fail("K12", `entry ${entry.index} executes ${request.kind} ${JSON.stringify(identity)}${twice}, which nobody asked for then`);

@@ -43,13 +43,13 @@ describe("requests", () => {
 
   it("etcd's requests are marked for our members, and go back byte for byte", () => {
     const ours = fromEtcd(normal(plain));
-    expect(decodeRaftRequest(ours.data)).toEqual({ ...put, etcdRules: true });
+    expect(decodeRaftRequest(ours.data)).toEqual({ ...put, etcdMark: 1 });
     expect(plainOf(fromEtcd(ours))).toEqual(plainOf(ours));
     expect(plainOf(toEtcd(ours))).toEqual(plainOf(normal(plain)));
   });
 
   it("are sent to etcd without holdfast's own fields, at any position", () => {
-    const marked = encodeRaftRequest({ ...put, etcdRules: true });
+    const marked = encodeRaftRequest({ ...put, etcdMark: 70_000, endsEtcdRules: true });
     const mark = marked.subarray(plain.length);
     expect(hexText(toEtcd(normal(concatBytes([mark, plain]))).data)).toBe(hexText(plain));
     expect(hexText(toEtcd(normal(marked)).data)).toBe(hexText(plain));
@@ -61,18 +61,18 @@ describe("requests", () => {
   });
 
   it("requests that expire a lease reach etcd only in the term of the leader that proposed them", () => {
-    const revoke = (leaderTerm: number, etcdRules: boolean): Uint8Array =>
-      encodeRaftRequest({ ...raftRequest("lease-revoke", api.LeaseRevokeRequest.create({ id: 3n }), { leaderTerm }), etcdRules });
-    expect(hexText(toEtcd(normal(revoke(7, true))).data)).toBe(hexText(revoke(0, false)));
-    expect(hexText(toEtcd(normal(revoke(6, false))).data)).toBe(hexText(EMPTY_BYTES));
-    expect(hexText(toEtcd({ term: 0, index: 0, type: "normal", data: revoke(7, false) }).data)).toBe(hexText(EMPTY_BYTES));
-    expect(() => toEtcd(normal(revoke(7, false)))).toThrow(EntryUntranslatableError);
+    const revoke = (leaderTerm: number, etcdMark: number): Uint8Array =>
+      encodeRaftRequest({ ...raftRequest("lease-revoke", api.LeaseRevokeRequest.create({ id: 3n }), { leaderTerm }), etcdMark });
+    expect(hexText(toEtcd(normal(revoke(7, 1))).data)).toBe(hexText(revoke(0, 0)));
+    expect(hexText(toEtcd(normal(revoke(6, 0))).data)).toBe(hexText(EMPTY_BYTES));
+    expect(hexText(toEtcd({ term: 0, index: 0, type: "normal", data: revoke(7, 0) }).data)).toBe(hexText(EMPTY_BYTES));
+    expect(() => toEtcd(normal(revoke(7, 0)))).toThrow(EntryUntranslatableError);
   });
 
   it("requests that etcd would apply differently from holdfast are rejected", () => {
     const compaction = raftRequest("compaction", api.CompactionRequest.create({ revision: 4 }));
     expect(() => toEtcd(normal(encodeRaftRequest(compaction)))).toThrow("entry 12 was made when there was no etcd member");
-    expect(decodeRaftRequest(toEtcd(normal(encodeRaftRequest({ ...compaction, etcdRules: true }))).data)).toEqual(compaction);
+    expect(decodeRaftRequest(toEtcd(normal(encodeRaftRequest({ ...compaction, etcdMark: 1 }))).data)).toEqual(compaction);
   });
 
   it("requests without an envelope, as etcd 3.5 writes them, are understood here and go back as they were", () => {

@@ -45,7 +45,7 @@ test("BL8: lease revocations are proposed under overload, up to a limit", () => 
     },
     term: () => 1,
     isLeader: () => true,
-    byEtcdRules: () => false,
+    etcdMark: () => 0,
     applyLag: () => lag,
     isRemoved: () => false,
     timeoutError: () => rpcError("timeout"),

@@ -1,7 +1,9 @@
 /** Checks of the configuration: certificates, versions, clocks, membership and exposure. */
 
 import type { Exposure, Finding, MemberReport } from "../../../api/diagnostics.contract.ts";
+import { CLUSTER_VERSION } from "../../../api/versions.ts";
 import { duration } from "../../../base/text/amounts.ts";
+import { END_OF_ETCD_RULES } from "../../../server/state/format-level.ts";
 import { type Check, finding, hexOf, nameOf, namesOf } from "../subject.ts";
 
 /**
@@ -36,6 +38,18 @@ const versionSkew: Check = ({ members }) => {
   if (groups.size < 2) return [];
   const summary = `The members run different versions: ${[...groups].map(([product, some]) => `${product} on ${namesOf(some)}`).join("; ")}.`;
   return [finding("version-skew", "note", members, summary, "This is expected during an upgrade or migration. Finish it on all members.")];
+};
+
+const unfinishedMigration: Check = ({ etcdRules, members }) => {
+  if (etcdRules !== true) return [];
+  const etcd = members.filter(({ runs }) => runs === "etcd");
+  const earlier = members.filter(({ runs, isUp, vitals }) => runs !== "etcd" && isUp && (vitals?.formatLevel ?? 0) < END_OF_ETCD_RULES);
+  const summary = "The migration from etcd is not finished, so a leader crash fails pending writes and simple tokens are stored on disk.";
+  const advice =
+    (etcd.length > 0 ? `Replace etcd on ${namesOf(etcd)}. ` : "") +
+    (earlier.length > 0 ? `Upgrade holdfast on ${namesOf(earlier)}. ` : "") +
+    `When you no longer plan a rollback, run: holdfastctl downgrade enable ${CLUSTER_VERSION.replace(/\.0$/, "")}`;
+  return [finding("migration-unfinished", "note", [...etcd, ...earlier], summary, advice)];
 };
 
 const clocks: Check = ({ members }) => {
@@ -112,6 +126,7 @@ const openPorts: Check = ({ members }) => {
 export const SETUP_CHECKS: readonly Check[] = [
   certificates,
   versionSkew,
+  unfinishedMigration,
   clocks,
   evenVoters,
   learners,

@@ -18,7 +18,7 @@ import {
   type V2Request,
 } from "../files/index.ts";
 import { EntryUntranslatableError } from "./errors.ts";
-import { OLD_FORM_FIELD, readOwnFields, withEtcdRules } from "./own-fields.ts";
+import { OLD_FORM_FIELD, readOwnFields, UNDATED_MARK, withEtcdRules } from "./own-fields.ts";
 
 /**
  * Translates an entry or forwarded proposal from etcd. Requests are marked to be applied by etcd's
@@ -40,7 +40,7 @@ export function toEtcd({ term, index, type, data }: Entry): EtcdEntry {
 function requestFromEtcd(data: Uint8Array): Uint8Array {
   if (data.length === 0) return EMPTY_BYTES;
   const old = decodeV2Request(data);
-  return withEtcdRules(old === undefined ? data : newForm(old, data));
+  return withEtcdRules(old === undefined ? data : newForm(old, data), UNDATED_MARK);
 }
 
 const ALARM_FIELD = 10;

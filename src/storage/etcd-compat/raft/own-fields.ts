@@ -5,15 +5,13 @@
  */
 import { ProtoDecodeError } from "../../../api/wire/decode-error.ts";
 import { Reader } from "../../../api/wire/reader.ts";
+import { Writer } from "../../../api/wire/writer.ts";
 import { concatBytes, EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
-import type { Term } from "../../../base/ids.ts";
+import type { LogIndex, Term } from "../../../base/ids.ts";
 
 /** The term of the proposing leader: see `RaftRequestOf.leaderTerm`. */
 export const LEADER_TERM_FIELD = 20_000;
-/**
- * 1: apply exactly as etcd does, even where holdfast normally differs, because etcd members apply
- * it too.
- */
+/** See `RaftRequestOf.etcdMark`. Releases up to 0.5.0 read it as a boolean. */
 export const ETCD_RULES_FIELD = 20_001;
 /**
  * The bytes that the entry has in etcd's log, where they are of the form that etcd 3.5 still
@@ -26,6 +24,11 @@ export const FORMAT_LEVEL_FIELD = 20_003;
 export const DEADLINE_FIELD = 20_004;
 /** See `RaftRequestOf.inSync`. */
 export const IN_SYNC_FIELD = 20_005;
+/** See `RaftRequestOf.endsEtcdRules`. */
+export const ENDS_ETCD_RULES_FIELD = 20_006;
+
+/** The mark of a request from etcd, or from a release up to 0.5.0. */
+export const UNDATED_MARK = 1;
 
 const COMPACTION_FIELD = 7;
 
@@ -53,7 +56,7 @@ export function readOwnFields(data: Uint8Array): OwnFields {
     const from = reader.pos;
     const tag = reader.tag(end);
     const field = tag >>> 3;
-    if (field < LEADER_TERM_FIELD || field > IN_SYNC_FIELD) {
+    if (field < LEADER_TERM_FIELD || field > ENDS_ETCD_RULES_FIELD) {
       if (field === COMPACTION_FIELD) isCompaction = true;
       reader.skip(tag, end);
       continue;
@@ -72,13 +75,15 @@ export function readOwnFields(data: Uint8Array): OwnFields {
   return { leaderTerm, etcdRules, oldForm, isCompaction, rest };
 }
 
-/** The tag of {@link ETCD_RULES_FIELD} and its value. */
-const MARK = Uint8Array.of(0x88, 0xe2, 0x09, 1);
+const scratch = new Writer(16);
 
 /**
  * A request that our members apply as etcd does. Empty data, the beginning of a term, stays empty.
  * @throws ProtoDecodeError
  */
-export function withEtcdRules(data: Uint8Array): Uint8Array {
-  return data.length === 0 || readOwnFields(data).etcdRules ? data : concatBytes([data, MARK]);
+export function withEtcdRules(data: Uint8Array, mark: LogIndex): Uint8Array {
+  if (data.length === 0 || readOwnFields(data).etcdRules) return data;
+  scratch.reset();
+  scratch.number(ETCD_RULES_FIELD * 8, mark);
+  return concatBytes([data, scratch.view()]);
 }
