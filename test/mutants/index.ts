@@ -10,6 +10,7 @@ import { IN_SYNC_MUTANTS } from "./in-sync.ts";
 import { LEASE_MUTANTS } from "./lease.ts";
 import { LOCK_MUTANTS } from "./locks.ts";
 import { MEMORY_MUTANTS } from "./memory.ts";
+import { MIGRATION_MUTANTS } from "./migration.ts";
 import { type Mutant, unasserted } from "./mutant.ts";
 import { MVCC_MUTANTS } from "./mvcc.ts";
 import { RAFT_MUTANTS } from "./raft.ts";
@@ -41,6 +42,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: CONTINUOUS_BACKUP_MUTANTS, file: "test/mutants/continuous-backup.ts" },
   { mutants: AUTOPILOT_MUTANTS.map(unasserted), file: "test/mutants/autopilot.ts" },
   { mutants: DEPLOY_MUTANTS.map(unasserted), file: "test/mutants/deploy.ts" },
+  { mutants: MIGRATION_MUTANTS, file: "test/mutants/migration.ts" },
   { mutants: LOCK_MUTANTS, file: "test/mutants/locks.ts" },
   { mutants: SURROUNDINGS_MUTANTS, file: "test/mutants/surroundings.ts" },
 ];

@@ -5,8 +5,10 @@
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./built.ts";
+import { ROOT_USER } from "./etcd-contents.ts";
 import type { Member, ProcessCluster } from "./process-cluster.ts";
 import { Program } from "./program.ts";
+import { setToken } from "./requests.ts";
 import type { ServerKind } from "./server-process.ts";
 
 const TOOL = join(ROOT, "dist/cli/etcdutl.js");
@@ -28,4 +30,21 @@ export async function bringBack(cluster: ProcessCluster, member: Member, version
   renameSync(output, dataDir);
   member.kind = etcd;
   await cluster.start(member);
+}
+
+export async function enableUsers(cluster: ProcessCluster): Promise<void> {
+  const { first } = cluster;
+  const { username: name, password } = ROOT_USER;
+  await cluster.call(first, "/v3/auth/role/add", { name: "root" });
+  await cluster.call(first, "/v3/auth/user/add", { name, password });
+  await cluster.call(first, "/v3/auth/user/grant", { user: name, role: "root" });
+  await cluster.call(first, "/v3/auth/enable", {});
+  await logIn(cluster);
+}
+
+/** Later calls to the cluster carry root's new token. */
+export async function logIn(cluster: ProcessCluster): Promise<void> {
+  const { username: name, password } = ROOT_USER;
+  const { token } = JSON.parse(await cluster.call(cluster.first, "/v3/auth/authenticate", { name, password })) as { token: string };
+  for (const url of cluster.urls) setToken(url, token);
 }

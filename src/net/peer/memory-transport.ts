@@ -280,7 +280,8 @@ export class MemoryTransport implements PeerTransport {
       const stamp = this.#stampFor(to);
       link.inFlight += this.#network.carry({ type: "message", from: handlers.memberId, to, message }, (peer) => {
         link.inFlight -= 1;
-        if (peer !== undefined) peer.#take(handlers, bytes, stamp);
+        // A change of protocol ends the connection.
+        if (peer !== undefined && etcd === this.#etcdWay(handlers, link)) peer.#take(handlers, bytes, stamp);
       });
     }
   }
@@ -439,9 +440,8 @@ export class MemoryTransport implements PeerTransport {
 
   #etcdWay(handlers: PeerHandlers, link: Link): MemoryEtcdCodec | undefined {
     const { peer } = link;
-    if (link.etcd === undefined && this.kindOf(peer) === "etcd") {
-      link.etcd = new MemoryEtcdCodec({ onUnsendable: (index) => void this.#later(0, () => handlers.onUnsendable?.(peer, index)) });
-    }
+    if (this.#network.kindBetween(handlers.memberId, peer) !== "etcd") return undefined;
+    link.etcd ??= new MemoryEtcdCodec({ onUnsendable: (index) => void this.#later(0, () => handlers.onUnsendable?.(peer, index)) });
     return link.etcd;
   }
 

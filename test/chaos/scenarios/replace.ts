@@ -5,8 +5,7 @@ import { ROOT_USER } from "../../support/etcd-contents.ts";
 import { ETCD_VERSIONS, ETCD_VERSIONS_MISSING, etcdOf } from "../../support/etcd-versions.ts";
 import { hashesOf } from "../../support/hashes.ts";
 import type { Endpoint, ProcessCluster } from "../../support/process-cluster.ts";
-import { bringBack, replace } from "../../support/replacing.ts";
-import { setToken } from "../../support/requests.ts";
+import { bringBack, enableUsers, replace } from "../../support/replacing.ts";
 import { STEADY_KEYS, SteadyLoad } from "../../support/steady-load.ts";
 import { eventually } from "../../support/waiting.ts";
 import type { LeaseLoad } from "../lease-load.ts";
@@ -30,17 +29,6 @@ const REQUEST_TIMEOUT_MS = 7000;
  * for again.
  */
 const TOKENS = "jwt,sign-method=HS256,ttl=10h,priv-key=";
-
-async function enableUsers(cluster: ProcessCluster): Promise<void> {
-  const { first } = cluster;
-  const { username: name, password } = ROOT_USER;
-  await cluster.call(first, "/v3/auth/role/add", { name: "root" });
-  await cluster.call(first, "/v3/auth/user/add", { name, password });
-  await cluster.call(first, "/v3/auth/user/grant", { user: name, role: "root" });
-  await cluster.call(first, "/v3/auth/enable", {});
-  const { token } = JSON.parse(await cluster.call(first, "/v3/auth/authenticate", { name, password })) as { token: string };
-  for (const url of cluster.urls) setToken(url, token);
-}
 
 /** Everything that clients do, at the same time. */
 class Clients {

@@ -137,7 +137,7 @@ function isOvertaken({ id, overdueAt }: Abandoned, { machine, calls }: Probe): b
 }
 
 function countsAcrossLeaders({ plan }: World): boolean {
-  return plan.settings.autopilot === true && plan.etcd === undefined;
+  return plan.settings.autopilot === true && (plan.etcd === undefined || plan.migrates === true);
 }
 
 /** What one leader change adds to the bound of an ordinary lease. */

@@ -102,6 +102,10 @@ export class Liveness {
     if (!(await this.#calm())) return;
     await this.#load?.stop();
     if (!(await this.#healEverybody())) return;
+    if (plan.migrates === true) {
+      await world.migration.finish();
+      if (!(await this.#healEverybody())) return;
+    }
     const { trial } = plan;
     if (trial !== undefined && trial.kind !== "majority-wiped" && (await this.#readyForTrial())) {
       if (isLeaseTrial(trial.kind)) await runLeaseTrial(world, { ...trial, kind: trial.kind }, this.#voters());

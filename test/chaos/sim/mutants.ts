@@ -44,6 +44,7 @@ const LATE = { duplicatePerMille: 300, lateMs: 20_000, reorder: true } as const;
 const storm: PlanOptions = { ...three, busy: true, faults: ["partition"], faultsEveryMs: 2500 };
 /** Leadership goes to and fro while many leases are renewed. */
 const leased: PlanOptions = { ...small, durationMs: 60_000, operator: "leaders", operatorEveryMs: 1000, leases: 8 };
+const migrating: PlanOptions = { ...three, etcd: 2, migrates: true, busy: true, faults: DEATHS };
 /** No faults but the one that is judged while it lasts. */
 const tried: PlanOptions = { ...three, durationMs: 3000, faults: [] };
 /** Members, mostly the leader, fall behind while many leases are granted and revoked. */
@@ -173,6 +174,8 @@ const HUNTS: readonly Hunt[] = [
   { name: "restore-not-noticed", plan: { ...three, etcd: 0, faults: ["restore"] } },
   { name: "started-only-with-client-urls", plan: { ...three, etcd: 0, faults: ["wipe"], noClientUrls: true } },
   { name: "rollback-not-noticed", plan: { ...three, etcd: 0, faults: ["roll-back"] } },
+  { name: "outdated-mark-restores-rules", plan: migrating },
+  { name: "end-of-rules-not-stored", plan: migrating },
   { name: "start-without-lock", plan: { ...three, faults: ["second-opener"] } },
   { name: "write-without-hold", plan: { ...three, faults: ["second-opener"] } },
   { name: "autopilot-promotes-first", plan: unattended("one-dies") },

@@ -200,6 +200,8 @@ export interface Plan {
   readonly valueBytesMax: number;
   /** These machines, and all others with them, speak as if they ran etcd. */
   readonly etcd?: readonly number[];
+  /** They are replaced during the faults, and the migration is finished (migration.ts). */
+  readonly migrates?: boolean;
   /** By machine; the members that come later take over from the beginning. */
   readonly clockPercent: readonly number[];
   /** Every boot begins at the same time of day. */
@@ -264,6 +266,8 @@ export interface PlanOptions {
   readonly nested?: boolean | undefined;
   /** How many speak as etcd does. Otherwise some do in one cluster of eight. */
   readonly etcd?: number | undefined;
+  /** See Plan. Otherwise half of the clusters do whose etcd members the seed has chosen. */
+  readonly migrates?: boolean | undefined;
   /** See Plan. */
   readonly keys?: number | undefined;
   readonly settings?: Partial<MemberSettings> | undefined;
@@ -295,6 +299,7 @@ export function makePlan(seed: number, options: PlanOptions = {}): Plan {
   const reorder = dice.percent(40);
   const rate = options.rate ?? (seed % 4 === 0 ? RATE_USUAL : 0);
   const etcd = etcdMachines(seed, count, options.etcd);
+  const migrates = options.migrates ?? (options.etcd === undefined && new Dice(seedFor(seed, 15)).percent(50));
   // A quarter of the seeds keep the store in memory, as members without a data directory do.
   const storeSegmentBytes = new Dice(seedFor(seed, 71)).pick([0, 2000, 10_000, 100_000]);
   const logBytesMax = new Dice(seedFor(seed, 72)).pick([0, 0, 0, 4000, 30_000]);
@@ -315,7 +320,7 @@ export function makePlan(seed: number, options: PlanOptions = {}): Plan {
     durationMs,
     keys: options.keys ?? dice.pick([3, 8, 20, 40]),
     valueBytesMax: dice.pick([10, 60, 200, 200, 3000]),
-    ...(etcd.length === 0 ? {} : { etcd }),
+    ...(etcd.length === 0 ? {} : { etcd, migrates }),
     clockPercent: Array.from({ length: 16 }, () => (enabled.has("clock-rate") && dice.percent(50) ? dice.between(95, 105) : 100)),
     noBattery: enabled.has("wall-jump") && dice.percent(30),
     settings: { ...settingsBy(dice), ...options.settings },

@@ -94,6 +94,7 @@ function play(world: World, plan: Plan, stacks: boolean): Promise<() => RunRepor
     startClients(world, plan, records);
     void load?.run();
     void operator.run();
+    if (plan.migrates === true) void world.migration.run();
     for (let more = 1; more < (plan.operators ?? 1); more++) void new Operator(world, more).run();
     const finish = (): void => {
       done = true;

@@ -86,6 +86,13 @@ it("a member with etcd's peer protocol takes part, and receives snapshots in etc
   expect(states).toBeGreaterThan(0);
 });
 
+it("C8: a migration from etcd is finished during crashes and leader changes", { timeout: PATIENCE_MS }, async () => {
+  const plan = makePlan(1, { members: 3, etcd: 2, migrates: true, durationMs: 10_000, faults: [], operator: "leaders", trial: "none" });
+  const { violation, faults } = await runPlan({ ...plan, liveness: { ...plan.liveness, calmTimeouts: 3 } });
+  expect(violation?.message).toBeUndefined();
+  expect(faults["end of etcd's rules"]).toBe(1);
+});
+
 describe("a plan that names a fault has it, and the members survive it", () => {
   const QUIET: PlanOptions = { members: 3, durationMs: 2000, etcd: 0, rate: 0, operator: "none", faults: [] };
   const cases: readonly (readonly [string, PlanOptions])[] = [

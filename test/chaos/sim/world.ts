@@ -27,6 +27,7 @@ import type { History, ObservedLeader, Op } from "./history.ts";
 import { Joiner } from "./joiner.ts";
 import { Links } from "./links.ts";
 import { type Life, type LifePorts, Machine, machineLogger } from "./machine.ts";
+import { Migration } from "./migration.ts";
 import { isQuorum, Oracle } from "./oracle.ts";
 import type { Plan, Target } from "./plan.ts";
 import { Recovery } from "./recovery.ts";
@@ -65,6 +66,7 @@ export class World implements History {
   readonly oracle: Oracle;
   readonly links: Links;
   readonly backup: BackupTrial | undefined;
+  readonly migration: Migration;
   readonly network: MemoryNetwork;
   readonly machines: Machine[] = [];
   readonly ops: Op[] = [];
@@ -99,6 +101,7 @@ export class World implements History {
     this.#dice = new Dice(seedFor(plan.seed, 5));
     this.#joiner = new Joiner(this);
     this.backup = plan.backup === undefined ? undefined : new BackupTrial(this, plan.backup);
+    this.migration = new Migration(this);
     this.links = new Links(plan, this.scheduler);
     this.oracle = new Oracle({
       now: () => this.scheduler.now,
@@ -113,7 +116,7 @@ export class World implements History {
       clock: { monotonicMs: () => this.scheduler.now, wallMs: () => 0, timer: () => ({ cancel: () => undefined }) },
       route: (parcel) => this.#route(parcel),
       carry: (parcel, delayMs, arrive) => this.#carry(parcel, delayMs, arrive),
-      speaksEtcd: (id) => plan.etcd?.includes(this.byMember.get(id)?.index ?? -1) === true,
+      speaksEtcd: (id) => this.migration.runsEtcd(this.byMember.get(id)),
     });
     this.links.onCut = (from, to, cut) => this.#cut(from, to, cut);
     for (let i = 0; i < plan.members; i++) this.addMachine();
@@ -280,6 +283,7 @@ export class World implements History {
           const { life } = machine;
           if (life !== undefined && !machine.isOutsider) this.oracle.applied(life, entry, state);
           if (life?.dead === false && !machine.isOutsider) this.backup?.applied(state);
+          if (life?.dead === false && !machine.isOutsider) this.migration.applied(machine, entry, state);
         },
         ...(this.#trace === undefined
           ? {}
