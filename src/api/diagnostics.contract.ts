@@ -15,8 +15,8 @@ export interface ClusterReport {
   readonly now: Time;
   readonly members: readonly MemberReport[];
   readonly alarms: readonly { readonly member: Id; readonly alarm: string }[];
-  /** The cluster has or had etcd members, and its migration is not finished. */
-  readonly etcdRules?: boolean | undefined;
+  /** Present until a migration from etcd is finished, with the version and level that this needs. */
+  readonly migration?: { readonly version: string; readonly formatLevel: number } | undefined;
   /** The caller is not root, so key prefixes, client addresses and error details are left out. */
   readonly isRestricted?: boolean | undefined;
   /** The outcome of a linearizable read, if one was tried. */

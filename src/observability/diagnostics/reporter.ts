@@ -6,6 +6,7 @@
 import type { ClusterReport, MemberReport, Vitals } from "../../api/diagnostics.contract.ts";
 import * as api from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
+import { CLUSTER_VERSION } from "../../api/versions.ts";
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -13,6 +14,7 @@ import { CallDeadline } from "../../server/calls/call-deadline.ts";
 import type { CallContext } from "../../server/calls/services.contract.ts";
 import type { ServiceCore } from "../../server/services/core.ts";
 import { alarmName, statusHere } from "../../server/services/maintenance.ts";
+import { END_OF_ETCD_RULES } from "../../server/state/format-level.ts";
 import { memberStatusOf, restricted } from "../doctor/index.ts";
 import type { VitalsParts } from "./vitals.ts";
 
@@ -55,7 +57,8 @@ export class Reporter {
       deadline.done(),
     );
     const alarms = member.state.alarms.list().map(({ memberId, alarm }) => ({ member: String(memberId), alarm: alarmName(alarm) }));
-    return { clusterId: String(member.clusterId), now: clock.wallMs(), members, alarms, etcdRules: member.state.etcdRules };
+    const migration = member.state.etcdRules ? { version: CLUSTER_VERSION, formatLevel: END_OF_ETCD_RULES } : undefined;
+    return { clusterId: String(member.clusterId), now: clock.wallMs(), members, alarms, migration };
   }
 
   async #describe({ id, name, peerUrls, clientUrls, isLearner }: MemberRecord, deadline: CallDeadline): Promise<MemberReport> {

@@ -42,9 +42,10 @@ const ETCD = { runs: "etcd", version: "3.6.5", vitals: { isComplete: undefined, 
 const BACKUP: BackupState = { url: "s3://secret/place", uploading: true, lagMs: 0, archivedRevision: 9, failing: false };
 
 it("names the remaining steps of a migration from etcd", () => {
+  const migration = { version: "3.7.0", formatLevel: 2 };
   const upgraded = { vitals: { formatLevel: 2 } };
   const advice = (...changes: Change[]): string | undefined =>
-    diagnose(cluster(changes, { etcdRules: true })).findings.find(({ check }) => check === "migration-unfinished")?.advice;
+    diagnose(cluster(changes, { migration })).findings.find(({ check }) => check === "migration-unfinished")?.advice;
   expect(advice(upgraded, { vitals: { formatLevel: 1 } }, ETCD)).toMatch(/^Replace etcd on n3\. Upgrade holdfast on n2\. When/);
   expect(advice(upgraded, upgraded, DOWN)).toMatch(/^When .*: holdfastctl downgrade enable 3\.7$/);
 });

@@ -1,9 +1,7 @@
 /** Checks of the configuration: certificates, versions, clocks, membership and exposure. */
 
 import type { Exposure, Finding, MemberReport } from "../../../api/diagnostics.contract.ts";
-import { CLUSTER_VERSION } from "../../../api/versions.ts";
 import { duration } from "../../../base/text/amounts.ts";
-import { END_OF_ETCD_RULES } from "../../../server/state/format-level.ts";
 import { type Check, finding, hexOf, nameOf, namesOf } from "../subject.ts";
 
 /**
@@ -40,15 +38,15 @@ const versionSkew: Check = ({ members }) => {
   return [finding("version-skew", "note", members, summary, "This is expected during an upgrade or migration. Finish it on all members.")];
 };
 
-const unfinishedMigration: Check = ({ etcdRules, members }) => {
-  if (etcdRules !== true) return [];
+const unfinishedMigration: Check = ({ migration, members }) => {
+  if (migration === undefined) return [];
   const etcd = members.filter(({ runs }) => runs === "etcd");
-  const earlier = members.filter(({ runs, isUp, vitals }) => runs !== "etcd" && isUp && (vitals?.formatLevel ?? 0) < END_OF_ETCD_RULES);
+  const earlier = members.filter(({ runs, isUp, vitals }) => runs !== "etcd" && isUp && (vitals?.formatLevel ?? 0) < migration.formatLevel);
   const summary = "The migration from etcd is not finished, so a leader crash fails pending writes and simple tokens are stored on disk.";
   const advice =
     (etcd.length > 0 ? `Replace etcd on ${namesOf(etcd)}. ` : "") +
     (earlier.length > 0 ? `Upgrade holdfast on ${namesOf(earlier)}. ` : "") +
-    `When you no longer plan a rollback, run: holdfastctl downgrade enable ${CLUSTER_VERSION.replace(/\.0$/, "")}`;
+    `When you no longer plan a rollback, run: holdfastctl downgrade enable ${migration.version.replace(/\.0$/, "")}`;
   return [finding("migration-unfinished", "note", [...etcd, ...earlier], summary, advice)];
 };
 
