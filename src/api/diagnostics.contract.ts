@@ -15,7 +15,7 @@ export interface ClusterReport {
   readonly now: Time;
   readonly members: readonly MemberReport[];
   readonly alarms: readonly { readonly member: Id; readonly alarm: string }[];
-  /** Present until a migration from etcd is finished, with the version and level that this needs. */
+  /** The version and level that an unfinished migration from etcd needs for its end. */
   readonly migration?: { readonly version: string; readonly formatLevel: number } | undefined;
   /** The caller is not root, so key prefixes, client addresses and error details are left out. */
   readonly isRestricted?: boolean | undefined;

@@ -5,7 +5,7 @@
  * replace members. As in etcd, the job lasts until it is cancelled or the members have been
  * replaced: an etcd leader ends it once every member reports the target version.
  *
- * ENABLE with the newest version finishes a migration: it ends etcd's rules (`state/etcd-rules.ts`).
+ * ENABLE with the newest version finishes a migration from etcd (`state/etcd-rules.ts`).
  *
  * Invariant: the version rises only while no member runs etcd, because an etcd that is older than
  * its cluster exits.

@@ -8,9 +8,9 @@
  * outdated if the author had not applied the end.
  *
  * Invariants:
- * - An entry's effect on keys and leases depends on its own mark, never on whether the rules are on.
- * - An outdated mark does not turn the rules on. Every other mark does. A member that has missed the
- *   end, because it ran etcd or an earlier release, thus brings the rules back for all members.
+ * - An entry's effect on keys and leases depends on its own mark, never on the current rules.
+ * - An outdated mark does not turn the rules on. Every other mark does. A member that has missed
+ *   the end, because it ran etcd or an earlier release, thus brings the rules back everywhere.
  * - A token whose secret is in the log is valid only while the rules are on.
  */
 import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
