@@ -38,6 +38,18 @@ const versionSkew: Check = ({ members }) => {
   return [finding("version-skew", "note", members, summary, "This is expected during an upgrade or migration. Finish it on all members.")];
 };
 
+const unfinishedMigration: Check = ({ migration, members }) => {
+  if (migration === undefined) return [];
+  const etcd = members.filter(({ runs }) => runs === "etcd");
+  const earlier = members.filter(({ runs, isUp, vitals }) => runs !== "etcd" && isUp && (vitals?.formatLevel ?? 0) < migration.formatLevel);
+  const summary = "The migration from etcd is not finished, so a leader crash fails pending writes and simple tokens are stored on disk.";
+  const advice =
+    (etcd.length > 0 ? `Replace etcd on ${namesOf(etcd)}. ` : "") +
+    (earlier.length > 0 ? `Upgrade holdfast on ${namesOf(earlier)}. ` : "") +
+    `When you no longer plan a rollback, run: holdfastctl downgrade enable ${migration.version.replace(/\.0$/, "")}`;
+  return [finding("migration-unfinished", "note", [...etcd, ...earlier], summary, advice)];
+};
+
 const clocks: Check = ({ members }) => {
   const reference = members.find(({ isThis }) => isThis);
   return members.flatMap((member) => {
@@ -112,6 +124,7 @@ const openPorts: Check = ({ members }) => {
 export const SETUP_CHECKS: readonly Check[] = [
   certificates,
   versionSkew,
+  unfinishedMigration,
   clocks,
   evenVoters,
   learners,
