@@ -81,6 +81,7 @@ function managerOf(member: ServingMember, options: JoinLoopOptions): ClusterMana
     handOver: (intent, withinMs) => loop.handOver(intent, withinMs),
     ...(file && { untilResumed: () => loop.untilResumed(file) }),
     ...(replica && { statusError: () => singleVoterError(replica, member.state.membership) }),
-    ...(replica && config.standby !== true && { servesAsLearner: () => loop.hasResumed }),
+    // Clients have a standby's endpoint, and etcd's Go client does not move a rejected watch.
+    servesAsLearner: () => replica === undefined || config.standby === true || loop.hasResumed,
   };
 }

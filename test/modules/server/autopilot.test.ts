@@ -78,6 +78,19 @@ const postStandby = (name: string, body: string, type = "application/json"): Pro
 const untilLogged = (text: RegExp): Promise<string> => eventually(String(text), () => logged.find((line) => text.test(line)));
 const put = (name: string, key: string): Promise<unknown> => eventually("a write", () => member(name).client.put(key, "v"));
 
+it("a standby serves clients, and a learner without autopilot rejects them", { timeout: PATIENCE_MS }, async () => {
+  await start(NAMES, () => NEVER);
+  await untilMembers("(s) a b c");
+  const { client } = member("s");
+  const lease = await client.lease({ ttlSeconds: 600 });
+  await client.put("key", "v", { lease: lease.id });
+  expect((await client.get("key"))?.value).toBe("v");
+  member("s").services.watch.watch({}).close();
+  await stop("s");
+  await start(["s"], () => ({ autopilot: false, standby: false, autopilotDeadAfter: undefined }));
+  await expect(member("s").client.put("key", "v")).rejects.toThrow("not supported for learner");
+});
+
 it("a standby replaces a dead voter, which returns as the standby and keeps its former data", { timeout: PATIENCE_MS }, async () => {
   await start(NAMES);
   await untilMembers("(s) a b c");
@@ -105,6 +118,7 @@ it("a standby replaces a dead voter, which returns as the standby and keeps its 
   expect(member("c").id).not.toBe(formerId);
   expect(existsSync(join(directory, "c/member/replaced-1/wal"))).toBe(true);
   expect(member("c").server.store.keyCount).toBe(2);
+  expect((await member("c").client.get("after"))?.value).toBe("v");
   await eventually(async () => {
     const metrics = await Promise.all([...running.values()].map((one) => one.metrics.text()));
     return metrics.join("").includes('holdfast_autopilot_actions_total{action="add-standby"}');
