@@ -59,6 +59,12 @@ export class FakeMember implements CoordinationDependencies {
     this.#execute(gone.sort().map((key) => ({ delete: key })));
   }
 
+  /** Authentication is disabled. */
+  readonly access: CoordinationDependencies["access"] = {
+    outlastingToken: async (context) => context,
+    requireWrite: async () => undefined,
+  };
+
   readonly lease = {
     leaseGrant: async (request: api.LeaseGrantRequest, context: CallContext): Promise<api.LeaseGrantResponse> => {
       await this.#enter(`grant ${request.ttl}`, context);
@@ -117,7 +123,8 @@ export class FakeMember implements CoordinationDependencies {
   };
 
   async #enter(call: string, context: CallContext): Promise<void> {
-    this.calls.push(context.token === undefined ? call : `${call} as ${context.token}`);
+    const user = context.actingUser?.() ?? context.token;
+    this.calls.push(user === undefined ? call : `${call} as ${user}`);
     if (context.signal?.aborted === true) throw EtcdError.is(context.signal.reason) ? context.signal.reason : rpcError("canceled");
     await this.before(call);
   }

@@ -23,6 +23,8 @@ export interface CallContext {
   readonly token?: string | undefined;
   /** CommonName of a verified client certificate; never set for calls through the JSON gateway. */
   readonly commonName?: string | undefined;
+  /** Replaces the credentials in a call that the member makes itself. No transport sets it. */
+  actingUser?(): string;
   /** Metadata `hasleader: true`. */
   readonly requireLeader?: boolean | undefined;
   /** Metadata `client-api-version`, for metrics. */

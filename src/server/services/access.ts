@@ -4,8 +4,9 @@
  * With authentication disabled, every check passes and tokens are ignored.
  */
 
+import { DeleteRangeRequest } from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import type { AuthStore, Identity, Permissions, TokenProvider } from "../../auth/index.ts";
+import { type AuthStore, type Identity, type Permissions, requireDeleteRange, type TokenProvider } from "../../auth/index.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { CallContext } from "../calls/services.contract.ts";
@@ -38,10 +39,32 @@ export class Access {
     const { tokens, clientCertAuth } = this.#options;
     const auth = this.#options.auth();
     if (!auth.enabled) return undefined;
+    if (context.actingUser !== undefined) return { username: context.actingUser(), revision: auth.revision };
     if (context.token !== undefined) return tokens.identify(context.token, endingOf(context));
     if (clientCertAuth && context.commonName !== undefined && context.commonName !== "")
       return { username: context.commonName, revision: auth.revision };
     return undefined;
+  }
+
+  /**
+   * The context for a call that may wait for longer than its token lives. It has the user's current
+   * permissions, and becomes invalid when the user is deleted or gets another password.
+   */
+  async outlastingToken(context: CallContext): Promise<CallContext> {
+    const caller = context.token === undefined ? undefined : await this.identify(context);
+    if (caller === undefined || caller.revision < this.revision) return context;
+    const currentHash = (): string | undefined => this.#options.auth().passwordOf(caller.username)?.hash;
+    const hash = currentHash();
+    const actingUser = (): string => {
+      if (currentHash() !== hash) throw rpcError("invalid-auth-token");
+      return caller.username;
+    };
+    return { signal: context.signal, requireLeader: context.requireLeader, actingUser };
+  }
+
+  /** @throws as a deletion of `key` would */
+  async requireWrite(key: Uint8Array, context: CallContext): Promise<void> {
+    requireDeleteRange(this.userPermissions(await this.identify(context)), DeleteRangeRequest.create({ key }));
   }
 
   /** The caller's current permissions on keys. */

@@ -1,6 +1,7 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { equalBytes } from "../../base/bytes/bytes.ts";
+import { EtcdError } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { CallContext, ElectionService } from "../calls/services.contract.ts";
 import {
@@ -19,6 +20,14 @@ import {
   watchResponses,
   withdraw,
 } from "./ownership-keys.ts";
+
+const DENIALS: ReadonlySet<string> = new Set([
+  "invalid-auth-token",
+  "permission-denied",
+  "user-empty",
+  "auth-old-revision",
+  "watch-refused",
+]);
 
 /**
  * The Election service (v3election). The leader is the creator of the oldest key under `name/`, and
@@ -60,16 +69,18 @@ export function createElectionService(deps: CoordinationDependencies): ElectionS
       try {
         await proclaimAs(key, revision, lease, value, context);
       } catch (error) {
-        await withdraw(deps, key, revision, context);
+        await withdraw(deps, key, revision);
         throw error;
       }
     }
     try {
-      await waitForPredecessors(deps, name, revision, context);
+      const waiter = await deps.access.outlastingToken(context);
+      await waitForPredecessors(deps, name, revision, waiter);
+      await deps.access.requireWrite(key, waiter);
     } catch (error) {
-      // Only a caller that is gone gives up the candidacy; after any other error it can campaign
-      // again with the same key.
-      if (context.signal?.aborted === true) await withdraw(deps, key, revision, context);
+      // Only a caller that is gone or denied gives up the candidacy; after any other error it can
+      // campaign again with the same key.
+      if (context.signal?.aborted === true || (EtcdError.is(error) && DENIALS.has(error.reason))) await withdraw(deps, key, revision);
       throw error;
     }
     return api.CampaignResponse.create({ header: entered.header, leader: api.LeaderKey.create({ name, key, rev: revision, lease }) });

@@ -37,7 +37,7 @@ export function createServices(core: ServiceCore, deps: ServicesDependencies): S
   const kv = createKvService(core);
   const watch = createWatchService(core, () => deps.progressJitter());
   const lease = createLeaseService(core);
-  const coordination = createCoordination({ kv, watch, lease });
+  const coordination = createCoordination({ kv, watch, lease, access: core.access });
   let defragmenting = false;
   return {
     kv,

@@ -38,10 +38,12 @@ export function createLockService(deps: CoordinationDependencies): LockService {
     if (oldest === undefined || oldest.createRevision === revision) return api.LockResponse.create({ header: entered.header, key });
     let read: api.RangeResponse;
     try {
-      await waitForPredecessors(deps, request.name, revision, context);
-      read = await deps.kv.range(api.RangeRequest.create({ key }), context);
+      const waiter = await deps.access.outlastingToken(context);
+      await waitForPredecessors(deps, request.name, revision, waiter);
+      read = await deps.kv.range(api.RangeRequest.create({ key }), waiter);
+      await deps.access.requireWrite(key, waiter);
     } catch (error) {
-      await withdraw(deps, key, revision, context);
+      await withdraw(deps, key, revision);
       throw error;
     }
     // The lease may have expired, and another caller may have recreated the key. Only the original

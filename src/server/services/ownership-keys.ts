@@ -1,19 +1,22 @@
 /**
  * Shared code of the Lock and Election services: ownership keys under a prefix, ordered by create
- * revision. All operations use the ordinary services with the caller's identity. The recipes are
- * those of etcd's client/v3/concurrency (key.go, mutex.go, election.go).
+ * revision. All operations but `withdraw` use the ordinary services with the caller's identity. The
+ * recipes are those of etcd's client/v3/concurrency (key.go, mutex.go, election.go).
  */
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
+import { ROOT } from "../../auth/index.ts";
 import { concatBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, type Revision } from "../../base/ids.ts";
 import type { CallContext, KvService, LeaseService, WatchService } from "../calls/services.contract.ts";
+import type { Access } from "./access.ts";
 
 export interface CoordinationDependencies {
   readonly kv: Pick<KvService, "range" | "put" | "deleteRange" | "txn">;
   readonly lease: Pick<LeaseService, "leaseGrant">;
   readonly watch: WatchService;
+  readonly access: Pick<Access, "outlastingToken" | "requireWrite">;
 }
 
 /** TTL of the lease granted to a caller that passes none. It is never kept alive or revoked. */
@@ -100,12 +103,17 @@ export function deleteCreatedAt(
  * Deletes the key of a caller that gave up, so that it does not block others. The caller's signal
  * may be aborted, so only the services' own timeouts apply. If the delete fails, the lease removes
  * the key.
+ *
+ * It runs as root, because the caller's credentials may no longer be valid. Invariant: it deletes
+ * only a key that this call was permitted to write, and not a later key of the same name.
  */
-export async function withdraw(deps: CoordinationDependencies, key: Uint8Array, revision: Revision, context: CallContext): Promise<void> {
+export async function withdraw(deps: CoordinationDependencies, key: Uint8Array, revision: Revision): Promise<void> {
   try {
-    await deleteCreatedAt(deps, key, revision, { token: context.token, commonName: context.commonName });
+    await deleteCreatedAt(deps, key, revision, { actingUser: () => ROOT });
   } catch (error) {
     if (!EtcdError.is(error)) throw error;
+    // An auth change was applied first.
+    if (error.reason === "auth-old-revision" || error.reason === "user-empty") await withdraw(deps, key, revision);
   }
 }
 

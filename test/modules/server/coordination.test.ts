@@ -127,8 +127,7 @@ describe("Lock", () => {
     caller.abort();
     expect(await failure(second)).toBe("1 context canceled");
     expect(member.keys).toEqual(["q/1", "q/3"]);
-    // As the caller, but not with its signal.
-    expect(member.calls.filter((call) => call === "txn q/2 as alice").length).toBe(2);
+    expect(member.calls.filter((call) => call.startsWith("txn q/2"))).toEqual(["txn q/2 as alice", "txn q/2 as root"]);
     member.deleteNow("q/1");
     expect(utf8Text((await third).key)).toBe("q/3");
     expect(member.sessions).toBe(0);
