@@ -22,6 +22,7 @@ import {
   http2Handler,
   type ListenAddress,
 } from "../transports/index.ts";
+import { withAnonymousClients } from "./anonymous-clients.ts";
 import { withCallLog } from "./call-log.ts";
 import { buildProxyHttp } from "./http.ts";
 import { KeepAliveCoalescer } from "./lease-keep-alive.ts";
@@ -47,6 +48,8 @@ export interface GrpcProxyOptions {
   readonly connectionsMax: number;
   readonly limits?: GrpcServerOptions["limits"];
   readonly upstream: Omit<UpstreamOptions, "clock" | "first">;
+  /** The certificate for the members names a user. Only the proxy's own calls may act as it. */
+  readonly hasUser?: boolean | undefined;
   /** The interval in ms for syncing the endpoints with the member list. 0 disables syncing. */
   readonly syncMs: number;
   /** The URL returned by MemberList. If empty, the real members are returned. */
@@ -124,7 +127,8 @@ export class GrpcProxy {
   /** @throws the system error if an address cannot be bound */
   async start(): Promise<void> {
     const { clock, logger, limits, upstream, advertisedUrl, enableProfiling, address, metricsAddress, connectionsMax } = this.#options;
-    const { services, metrics } = this;
+    const { metrics } = this;
+    const services = this.#options.hasUser === true ? withAnonymousClients(this.services) : this.services;
     const onBug = (error: unknown): void => this.#fail(error instanceof Error ? error : new Error(String(error)));
     this.#grpc = await createGrpcServer({ services, metrics, clock, logger, maxRequestBytes: REQUEST_BYTES_MAX, limits, onBug });
     this.#http = await buildProxyHttp({

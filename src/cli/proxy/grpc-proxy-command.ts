@@ -97,10 +97,10 @@ async function startGrpcProxy(invocation: Invocation<ProxyContext>): Promise<voi
   const { flags: given, io, log } = run;
   const address =
     splitHostPort(given.string("listen-addr")) ?? run.refuse(`listen tcp: address ${given.string("listen-addr")}: missing port in address`);
-  const upstream = await upstreamOf(run);
+  const { upstream, hasUser } = await upstreamOf(run);
   const [resolverPrefix, advertisedUrl] = [given.string("resolver-prefix"), given.string("advertise-client-url")];
   const options: GrpcProxyOptions = {
-    ...{ clock: io.clock, random: systemRandom(), logger: log, upstream, advertisedUrl },
+    ...{ clock: io.clock, random: systemRandom(), logger: log, upstream, hasUser, advertisedUrl },
     address: { kind: "tcp", ...address },
     metricsAddress: metricsAddressOf(run),
     tls: await listenerTls(run, address.host),
@@ -153,7 +153,7 @@ function checkFlags({ flags: given, context }: Invocation<ProxyContext>): void {
     refuse("--experimental-leasing-prefix is set, but holdfast has no leases on keys for the reads of a proxy");
 }
 
-async function upstreamOf(run: ProxyRun): Promise<GrpcProxyOptions["upstream"]> {
+async function upstreamOf(run: ProxyRun): Promise<Pick<GrpcProxyOptions, "upstream" | "hasUser">> {
   const { flags: given } = run;
   const [ca, cert, key] = [run.file("cacert"), run.file("cert"), run.file("key")];
   const skip = given.bool("insecure-skip-tls-verify");
@@ -162,16 +162,15 @@ async function upstreamOf(run: ProxyRun): Promise<GrpcProxyOptions["upstream"]> 
   const secure = ca !== undefined || cert !== undefined || key !== undefined || skip;
   if ((cert === undefined) !== (key === undefined))
     run.refuse(`KeyFile and CertFile must both be present[key: ${given.string("key")}, cert: ${given.string("cert")}]`);
-  // etcd exits here. Released versions accept such a certificate, which is harmless without users.
+  // etcd exits here. Released versions accept such a certificate.
   const user = certificatesIn(cert ?? "")[0]?.commonName;
   // No release had certificates from a cluster secret, so those are rejected.
   if (user && /^O=holdfast\nCN=client issuer /.test(new X509Certificate(cert ?? "").issuer)) {
-    run.refuse(`with this --cert, every client would act as the user ${user}; issue one with \`holdfastutl secret issue --no-user\``);
+    run.refuse(`--cert names the user ${user}, which a proxy does not need; issue one with \`holdfastutl secret issue --no-user\``);
   }
-  if (user)
-    run.log.warn({ user }, "--cert has a common name, so every client without a token acts as that user; use a certificate without one");
+  if (user) run.log.warn({ user }, "--cert has a common name, but clients do not act as that user; with authentication they must log in");
   const everyMs = given.durationMs("dial-keepalive-time");
-  return {
+  const upstream: GrpcProxyOptions["upstream"] = {
     endpoints: endpoints.map((endpoint) => (/^[a-z]+:\/\//i.test(endpoint) ? endpoint : `${secure ? "https" : "http"}://${endpoint}`)),
     tls: { ca, cert, key, rejectUnauthorized: !skip },
     connectTimeoutMs: CONNECT_MS,
@@ -186,6 +185,7 @@ async function upstreamOf(run: ProxyRun): Promise<GrpcProxyOptions["upstream"]> 
             whileCalling: !given.bool("permit-without-stream"),
           },
   };
+  return { upstream, hasUser: cert !== undefined && user !== "" };
 }
 
 /** 0 and less: the most there is. */

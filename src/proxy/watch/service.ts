@@ -4,6 +4,7 @@ import type { Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { CallContext, Services } from "../../server/index.ts";
 import { BatchingThreshold } from "../../watch/batching-threshold.ts";
+import { ANONYMOUS_TOKEN } from "../anonymous-clients.ts";
 import type { Namespace } from "../namespace.ts";
 import type { Reads } from "../reads.ts";
 import type { Upstream } from "../upstream.ts";
@@ -54,7 +55,7 @@ export function createWatchProxy({ upstream, namespace, reads, onShared, streamB
    */
   const checkAccess = async (request: api.WatchCreateRequest, context: CallContext): Promise<api.ResponseHeader> => {
     const all = namespace.range(request.key.length === 0 ? FIRST_KEY : request.key, request.rangeEnd);
-    const keys = context.token === undefined ? { key: all.key } : { key: all.key, rangeEnd: all.rangeEnd };
+    const keys = (context.token ?? ANONYMOUS_TOKEN) === ANONYMOUS_TOKEN ? { key: all.key } : { key: all.key, rangeEnd: all.rangeEnd };
     const range = api.RangeRequest.create({ ...keys, serializable: true, countOnly: true, limit: 1 });
     const { header } = await upstream.call(api.KvService.range, range, context, "read");
     reads.saw(header);

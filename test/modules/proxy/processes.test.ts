@@ -141,6 +141,43 @@ describe("proxies as processes", () => {
   });
 });
 
+it("grpc-proxy registers as its certificate's user, but does not lend that user to clients", async () => {
+  const authority = new TestAuthority();
+  const { cert, key } = store(directory, "lender", authority.issue({ commonName: "root" }));
+  const ca = join(directory, "lender-ca.crt");
+  writeFileSync(ca, authority.ca);
+  await using member = await secureMember({ certFile: cert, keyFile: key, clientCertAuth: true, trustedCaFile: ca, bcryptCost: 4 });
+  const flags = ["--endpoints", member.url, "--cacert", ca, "--cert", cert, "--key", key];
+  await using proxy = await running(ours, "grpc-proxy", flags);
+  const url = `http://${proxy.address}`;
+  const anonymous = clientOf(url);
+  await anonymous.put("a", "private");
+  const lease = await anonymous.lease({ ttlSeconds: 600 });
+  await anonymous.auth.addUser("root", "pw");
+  await anonymous.auth.grantRole("root", "root");
+  await anonymous.auth.enable();
+
+  const channel = grpc().connect(url);
+  const range = api.RangeRequest.create({ key: utf8Bytes("a"), serializable: true });
+  for (const context of [{}, { token: "" }]) {
+    expect((await fetch(`${url}/health`)).status).toBe(200);
+    await expect(channel.unary(api.KvService.range, range, context)).rejects.toThrow("user name is empty");
+  }
+  await expect(channel.keepAlive({ id: lease.id }, {})).rejects.toThrow("user name is empty");
+  await expect(anonymous.put("a", "public")).rejects.toThrow("user name is empty");
+  await expect(anonymous.auth.disable()).rejects.toThrow("user name is empty");
+  await expect(anonymous.maintenance.snapshot().next()).rejects.toThrow("user name is empty");
+  const watch = channel.watch({});
+  watch.send(api.WatchRequest.create({ createRequest: api.WatchCreateRequest.create({ key: range.key }) }));
+  expect(await watch.next()).toMatchObject([{ canceled: true }]);
+
+  const root = createClient({ endpoints: [url], transport: grpc(), credentials: { username: "root", password: "pw" } });
+  expect((await root.get("a"))?.value).toBe("private");
+  await using registered = await running(ours, "grpc-proxy", [...flags, "--resolver-prefix", "proxies", "--resolver-ttl", "60"]);
+  await eventually("the proxy has registered", () => registered.output().includes("registered session"));
+  for (const client of [anonymous, channel, root]) client.close();
+});
+
 it("grpc-proxy rejects a cluster secret's certificate that names a user", async () => {
   const flagsFor = (user?: string): string[] => {
     const { cert, key } = store(directory, "issued", issueClientCertificate(["0123456789abcdef".repeat(4)], user, undefined));
