@@ -86,6 +86,8 @@ export interface Vitals {
   readonly connected?: readonly Id[] | undefined;
   /** The founding members that never started, and at whose peer URLs it found another cluster. */
   readonly foreignFounders?: readonly Id[] | undefined;
+  /** The members that it left with `--force-new-cluster`, and that still contact it. */
+  readonly splitFrom?: readonly Id[] | undefined;
   readonly fsync?: FsyncLatency | undefined;
   /** In the last 15 minutes. */
   readonly leaderChanges?: number | undefined;

@@ -172,7 +172,10 @@ export interface PeerHandlers extends JoinHandlers {
    * True when that id was removed from the cluster: its connections are rejected with that reason.
    */
   isRemoved(peer: MemberId): boolean;
-  /** True for a removed member that must not learn of it, because its own cluster still runs. */
+  /**
+   * True for a removed member that must not learn of it, because its own cluster still runs. Call it
+   * only for the sender of a request: the call counts as a sign that the sender runs.
+   */
   isSpared?(peer: MemberId): boolean;
   /** This member learns from a peer that it has been removed. Called at most once for each. */
   onRemoved(by: MemberId): void;

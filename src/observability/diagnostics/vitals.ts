@@ -27,6 +27,7 @@ export async function vitalsHere(member: VitalsParts, processVitals: ProcessVita
     isReplica: config.isReplica === true && config.standby !== true,
     connected: peers.ids().flatMap((id) => (transport.activeSince(id) === undefined ? [] : String(id))),
     foreignFounders: member.consensus.secondCluster.foreignFounders.map(String),
+    splitFrom: member.consensus.spared.running.map(String),
     memory: member.background.space.pressure.memory,
     autoCompaction: autoCompactionOf(config),
     autopilot: config.autopilot === true ? { actions: member.autopilotActions.recent() } : undefined,

@@ -17,10 +17,18 @@ import { RESOURCE_CHECKS } from "./checks/resources.ts";
 import { SETUP_CHECKS } from "./checks/setup.ts";
 import { backupOf, quotaOf, STORAGE_CHECKS } from "./checks/storage.ts";
 import { notChecked } from "./not-checked.ts";
-import { secondCluster } from "./split.ts";
+import { secondCluster, splitOff } from "./split.ts";
 import { isInCrashLoop, nameOf, ownErrors, type Subject } from "./subject.ts";
 
-const CHECKS = [secondCluster, ...AVAILABILITY_CHECKS, ...STORAGE_CHECKS, ...RECOVERY_CHECKS, ...RESOURCE_CHECKS, ...SETUP_CHECKS];
+const CHECKS = [
+  secondCluster,
+  splitOff,
+  ...AVAILABILITY_CHECKS,
+  ...STORAGE_CHECKS,
+  ...RECOVERY_CHECKS,
+  ...RESOURCE_CHECKS,
+  ...SETUP_CHECKS,
+];
 const SEVERITIES: readonly Severity[] = ["critical", "warning", "note"];
 const BUSIEST = 10;
 

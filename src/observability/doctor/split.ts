@@ -1,6 +1,6 @@
 /** Finds separate clusters that were meant to be one. */
 import type { ClusterReport, Finding, MemberReport } from "../../api/diagnostics.contract.ts";
-import { finding, namesOf } from "./subject.ts";
+import { finding, hexOf, nameOf, namesOf } from "./subject.ts";
 
 const ADVICE =
   "Each accepts writes that the others never see. Stop the clients and save a snapshot of each. Keep the cluster with the right " +
@@ -17,6 +17,16 @@ export function secondCluster(report: ClusterReport): Finding[] {
   const started = report.members.filter(({ name }) => name !== "");
   const summary = `${namesOf(started)} founded a second cluster: their --initial-cluster names ${urls.join(", ")}, where another cluster responded.`;
   return [finding("second-cluster", "critical", started, summary, ADVICE)];
+}
+
+/** A member that was forced out of a cluster that still runs. Its own report is enough. */
+export function splitOff({ members }: ClusterReport): Finding[] {
+  return members.flatMap((member) => {
+    const ids = member.vitals?.splitFrom?.map(hexOf).join(", ");
+    if (!ids) return [];
+    const summary = `--force-new-cluster has split ${nameOf(member)} from members that still run as a separate cluster: ${ids}.`;
+    return finding("split-brain", "critical", [member], summary, ADVICE);
+  });
 }
 
 /**

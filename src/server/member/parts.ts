@@ -18,6 +18,7 @@ import type { RequestIdGenerator } from "../consensus/request-id.ts";
 import type { ServerFailedError } from "../failures/server-failed.ts";
 import type { HistoryGuard } from "../history-identity/history-guard.ts";
 import type { SecondClusterDetector } from "../history-identity/second-cluster.ts";
+import type { SparedMembers } from "../history-identity/spared-members.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import type { ApplyLoop } from "../state/apply-loop.ts";
 import type { State } from "../state/state.ts";
@@ -54,6 +55,7 @@ export interface Consensus {
   readonly log: LogView;
   readonly guard: HistoryGuard;
   readonly secondCluster: SecondClusterDetector;
+  readonly spared: SparedMembers;
   readonly leadership: Leadership;
   readonly watchdog: DiskWatchdog;
   readonly ownRemoval: OwnRemoval;

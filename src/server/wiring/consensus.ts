@@ -13,6 +13,7 @@ import { ReadBarrier } from "../consensus/read-barrier.ts";
 import { ServerFailedError } from "../failures/server-failed.ts";
 import { HistoryGuard } from "../history-identity/history-guard.ts";
 import { SecondClusterDetector } from "../history-identity/second-cluster.ts";
+import { SparedMembers } from "../history-identity/spared-members.ts";
 import type { Consensus } from "../member/parts.ts";
 import type { Assembled, Built, Member } from "./member.ts";
 
@@ -54,6 +55,7 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     state: () => member.state,
     onFatal: (error) => member.shutdown.fail(error),
   });
+  const spared = new SparedMembers(clock, booted.spared);
   const leadership = new Leadership({
     clock,
     logger,
@@ -113,7 +115,7 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     onSlow: () => observer.onSlowRead?.(),
     onFailed: () => observer.onReadFailed?.(),
   });
-  return { driver, log: raft.log, guard, secondCluster, leadership, watchdog, ownRemoval, proposals, barrier };
+  return { driver, log: raft.log, guard, secondCluster, spared, leadership, watchdog, ownRemoval, proposals, barrier };
 }
 
 function leaveCluster({ deps, shutdown, manager }: Member): void {

@@ -15,6 +15,7 @@ import { encodeRaftRequest, raftRequest } from "../consensus/raft-request.ts";
 import { encodeAdmission, type Healer, HealingError, HealRejectedError } from "../healing/healer.ts";
 import { type HistoryGuard, OtherHistoryError } from "../history-identity/history-guard.ts";
 import type { SecondClusterDetector } from "../history-identity/second-cluster.ts";
+import type { SparedMembers } from "../history-identity/spared-members.ts";
 import { MEMBER_PROMOTE } from "../services/cluster.ts";
 import type { ServiceCore } from "../services/core.ts";
 import { handleAsLeader } from "../services/forward-to-leader.ts";
@@ -32,8 +33,7 @@ export interface PeerHandlerOptions {
   readonly snapshots: Snapshots;
   readonly guard: HistoryGuard;
   readonly secondCluster: SecondClusterDetector;
-  /** See `Identity.spared`. */
-  readonly spared: readonly MemberId[] | undefined;
+  readonly spared: SparedMembers;
   membership(): Membership;
   onRemoved(by: MemberId): void;
   onDuplicate(finding: string): void;
@@ -152,7 +152,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     onEnded: (peer) => driver.reportEnded(peer),
     onUnsendable: (peer, index) => driver.reportUnsendable(peer, index),
     isRemoved: (peer) => options.membership().isRemoved(peer),
-    isSpared: (peer) => options.spared?.includes(peer) === true,
+    isSpared: (peer) => options.spared.onContact(peer),
     onRemoved: options.onRemoved,
     onDuplicate: options.onDuplicate,
     membersJson: () => `[${options.membership().list().map(memberJson).join(",")}]\n`,

@@ -17,7 +17,7 @@ export function peerHandlersOf(member: Member): PeerHandlers {
     snapshots: member.snapshots,
     guard: member.consensus.guard,
     secondCluster: member.consensus.secondCluster,
-    spared: member.booted.spared,
+    spared: member.consensus.spared,
     onDuplicate: (finding) => member.shutdown.fail(new ServerFailedError("duplicate", duplicateText(finding, member.memberId))),
     membership: () => member.state.membership,
     onRemoved: (by) => {

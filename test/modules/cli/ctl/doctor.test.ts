@@ -148,6 +148,17 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
     }
   });
 
+  it("reports a split on the forced member alone, also after its restart, until the others stop", async () => {
+    const { cluster, endpoints } = await startFounders("abc");
+    for (const forceNewCluster of [true, false]) {
+      await cluster.stop("c");
+      await (await cluster.start("c", { forceNewCluster })).ready;
+      expect(await until(["split-brain"], endpoints("c"))).toMatchObject({ status: 2, headline: "Cluster split" });
+    }
+    for (const name of "ab") await cluster.stop(name);
+    await until([], endpoints("c"));
+  });
+
   it("reports a second cluster that holds data, until the first one's member joins it", async () => {
     const { cluster, endpoints } = await startFounders("a");
     await cluster.stop("a");
