@@ -26,7 +26,7 @@ import { createLogger, type ProcessLogger } from "./log.ts";
 import { withOwnProcessDefaults } from "./own-process.ts";
 import { JOURNAL_SOCKET } from "./systemd/journal.ts";
 import { ServiceManager } from "./systemd/service-manager.ts";
-import { banner, hasDefaultLog, terminalStream } from "./terminal.ts";
+import { banner, terminalStream } from "./terminal.ts";
 
 export type EndingSignal = "SIGINT" | "SIGTERM";
 
@@ -91,6 +91,8 @@ export interface RunningServer {
 }
 
 export interface RunParts {
+  /** The command is `holdfast join`, which has taken its own arguments. */
+  readonly joins?: boolean;
   startEtcd(
     config: EtcdConfig,
     options: {
@@ -132,14 +134,15 @@ export async function runCli(words: readonly string[], io: ProcessIo, parts: Run
   });
   let settings: { config: EtcdConfig; resolved: ResolvedConfig };
   let log: ProcessLogger;
+  const isLogShort = parts.joins !== true && isTrial(words, io);
   try {
     const read = readSettings(words, io, early);
-    if ("status" in read) return read;
+    if ("status" in read) return read.status === 0 ? read : finalFailure(io);
     const config = withOwnProcessDefaults(read.config);
     const resolved = resolveConfig(config, { problems: read.problems });
     settings = { config, resolved };
     const option = io.fitHeap?.(resolved, configFileOf(parseCommandLine(words), io), config);
-    log = isLogShort(config, io) ? terminalLog(io) : openLog(resolved, io);
+    log = isLogShort ? terminalLog(io) : openLog(resolved, io);
     const risk = option?.includes("semi-space") === true ? "exceed the memory limit" : "fill before the quota";
     if (option !== undefined) log.warn({ option }, `the JavaScript heap may ${risk}; add the option to NODE_OPTIONS`);
   } catch (error) {
@@ -149,11 +152,11 @@ export async function runCli(words: readonly string[], io: ProcessIo, parts: Run
     }
     if (!ConfigError.is(error)) throw error;
     reportConfig(error, configFileOf(parseCommandLine(words), io), early);
-    return { status: 1 };
+    return error.problems.every(mayPass) ? { status: 1 } : finalFailure(io);
   }
   io.onLogResumed?.((dropped) => log.warn({ lines: dropped }, "dropped log lines because their output was full or failing"));
   log.info({ args: ["holdfast", ...shownWords(words)] }, "Running: ");
-  return serve(settings.config, settings.resolved, log, io, parts);
+  return serve({ ...settings, isLogShort }, log, io, parts);
 }
 
 /**
@@ -256,8 +259,13 @@ function reportConfig(error: ConfigError, file: string, log: ProcessLogger): voi
   else log.warn(fields, "failed to verify flags");
 }
 
-function isLogShort(config: EtcdConfig, io: ProcessIo): boolean {
-  return io.isTerminal === true && hasDefaultLog(config);
+/**
+ * A person tries the server, without any setting. A terminal alone does not show that: test
+ * harnesses have one too, and so can a container, where the server is process 1.
+ */
+function isTrial(words: readonly string[], { isTerminal, pid, environment }: ProcessIo): boolean {
+  if (isTerminal !== true || pid === 1 || words.length > 0 || environment.ETCD_CONFIG_FILE) return false;
+  return readEnvironment(environment, new Map()).values.size === 0;
 }
 
 function terminalLog(io: ProcessIo): ProcessLogger {
@@ -283,13 +291,26 @@ function sinkFailure(output: string, error: unknown): string {
 }
 
 /** EX_CONFIG, on which the unit stops restarting. Without systemd the status is 1, as in etcd. */
-const PORT_IN_USE_STATUS = 78;
+function finalFailure({ environment }: ProcessIo): Ending {
+  return { status: environment.NOTIFY_SOCKET ? 78 : 1 };
+}
 
-async function serve(config: EtcdConfig, resolved: ResolvedConfig, log: ProcessLogger, io: ProcessIo, parts: RunParts): Promise<Ending> {
+/** A file may be mounted or renewed later. Any other problem needs a change of the settings. */
+function mayPass({ setting, message }: ConfigProblem): boolean {
+  return setting === "config-file" ? message.startsWith("open ") : setting.endsWith("-file") || setting === "log-outputs";
+}
+
+interface Run {
+  readonly config: EtcdConfig;
+  readonly resolved: ResolvedConfig;
+  readonly isLogShort: boolean;
+}
+
+async function serve({ config, resolved, isLogShort }: Run, log: ProcessLogger, io: ProcessIo, parts: RunParts): Promise<Ending> {
   const manager = new ServiceManager({ ...io, log, notify: (socket, state) => io.notifySystemd(socket, state) });
   const onStatus = (status: string): void => {
     manager.starting(status);
-    if (isLogShort(config, io)) io.stderr(`${status}\n`);
+    if (isLogShort) io.stderr(`${status}\n`);
   };
   let server: RunningServer;
   try {
@@ -315,13 +336,13 @@ async function serve(config: EtcdConfig, resolved: ResolvedConfig, log: ProcessL
       log.warn({}, "do not reuse discovery token; generate a new one to bootstrap a cluster");
     } else log.fatal({ error: startText(error, io) }, inDiscovery ? "discovery failed" : "failed to start");
     const isPortTaken = (error as NodeJS.ErrnoException).code === "EADDRINUSE";
-    return { status: isPortTaken && io.environment.NOTIFY_SOCKET ? PORT_IN_USE_STATUS : 1 };
+    return isPortTaken ? finalFailure(io) : { status: 1 };
   }
   // A start that fails later is reported by `failed`.
   void server.ready.then(
     () => {
       void manager.ready();
-      if (io.isTerminal === true || io.environment.HOLDFAST_GREETING === "1") io.stdout(banner(server, resolved, isLogShort(config, io)));
+      if (io.isTerminal === true || io.environment.HOLDFAST_GREETING === "1") io.stdout(banner(server, resolved, isLogShort));
     },
     (error: unknown) => log.debug({ error }, "never became ready"),
   );

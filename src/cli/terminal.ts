@@ -1,15 +1,10 @@
 /** What the server command shows a person, instead of the JSON log that it gives a program. */
-import type { EtcdConfig, ResolvedConfig } from "../config/index.ts";
+import type { ResolvedConfig } from "../config/index.ts";
 import { consoleMode, consoleUrl } from "../embed/listeners/console-url.ts";
 
 /** etcd's warnings about the default settings, which every start without flags would show. */
 const ABOUT_DEFAULTS =
   /^(Running http and grpc server on single port|it isn't recommended to use default name|'data-dir' was empty|simple token is not)/;
-
-/** With any log setting, a terminal gets the log as configured. */
-export function hasDefaultLog({ logLevel, logFormat, logOutputs }: EtcdConfig): boolean {
-  return logLevel === undefined && logFormat === undefined && logOutputs === undefined;
-}
 
 /** Turns JSON log lines into `WARN message name=value`. */
 export function terminalStream(write: (text: string) => void): { write(text: string): void } {

@@ -85,6 +85,7 @@ export async function runJoin(words: readonly string[], io: ProcessIo, started: 
   const [username = "", ...password] = (user ?? (rootPassword === undefined ? "" : `root:${rootPassword}`)).split(":");
   const beforeServing = rootPassword === undefined ? undefined : enableAuthentication(rootPassword);
   return runCli(wanted.flags, io, {
+    joins: true,
     async startEtcd(config, options) {
       const { founders, bootstrap, maxVoters, shrinkOnClose, serviceAccount } = wanted;
       if (config.forceNewCluster === true) await requireSinglePod(wanted, config, io);

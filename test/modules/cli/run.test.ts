@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
 import { resolveConfig } from "../../../src/config/index.ts";
-import { perform, type Stage } from "./stage.ts";
+import { perform, type Stage, type StageOptions } from "./stage.ts";
 
 const ALONE = ["--name", "n1", "--data-dir", "/d"];
 
@@ -290,14 +290,17 @@ describe("a running server", () => {
     expect(stage.stdout()).toMatch(/clients +http:\/\/127.0.0.1:2379\n.*data +\S.*default.etcd\n +console +http.*--log-level info/s);
   });
 
-  it.each([["--log-level=info"], ["--log-format=json"], ["--log-outputs=stderr"]])(
-    "gives a terminal the JSON log with %s",
-    async (flag) => {
-      const stage = perform([...ALONE, flag], { isTerminal: true });
-      await stage.listening;
-      expect(stage.log().map((line) => line.msg)).toEqual(["Running: "]);
-    },
-  );
+  it.each<[string[], StageOptions]>([
+    [["--log-level=info"], {}],
+    [ALONE, {}],
+    [[], { environment: { ETCD_NAME: "n1" } }],
+    [[], { environment: { ETCD_CONFIG_FILE: "/c" }, files: { "/c": "name: n1" } }],
+    [[], { pid: 1 }],
+  ])("gives a terminal the JSON log with %j and %j", async (words, options) => {
+    const stage = perform(words, { ...options, isTerminal: true });
+    await stage.listening;
+    expect(stage.log().at(-1)?.msg).toBe("Running: ");
+  });
 
   it("exits immediately on a second signal, unless it closely follows the first", async () => {
     const stage = perform(ALONE);

@@ -60,6 +60,7 @@ export interface Stage {
 export interface StageOptions {
   readonly environment?: Record<string, string>;
   readonly isTerminal?: boolean;
+  readonly pid?: number;
   readonly files?: Record<string, string>;
   readonly whileStarting?: (onStatus: (status: string) => void, clock: Stage["clock"]) => void;
   readonly startFails?: unknown;
@@ -81,7 +82,7 @@ export function perform(words: readonly string[], options: StageOptions = {}): S
   const io: ProcessIo = {
     environment: options.environment ?? {},
     clock,
-    pid: 42,
+    pid: options.pid ?? 42,
     isTerminal: options.isTerminal,
     versionText: "etcd Version: 3.7.1\n",
     ownerText: (path) => `${path} is not yours`,

@@ -95,3 +95,18 @@ it.each([
   expect(await perform(ALONE, { environment, whileStarting }).ending).toEqual({ status: isRepeated ? 1 : 78 });
   expect(unit).toMatch(/^RestartPreventExitStatus=2 78$/m);
 });
+
+it.each<[Record<string, string>, number]>([
+  [{ ETCD_QUOTA_BACKEND_BYTES: "8GB" }, 78],
+  [{ ETCD_ELECTION_TIMEOUT: "1" }, 78],
+  [{ ETCD_NAME: "also a flag" }, 78],
+  [{ ETCD_CONFIG_FILE: "/unparsable" }, 78],
+  [{ ETCD_CONFIG_FILE: "/nowhere/config" }, 1],
+  [{ ETCD_CLUSTER_SECRET_FILE: "/nowhere/secret" }, 1],
+  [{ ETCD_PEER_CERT_FILE: "/nowhere/cert", ETCD_PEER_KEY_FILE: "/nowhere/key" }, 1],
+  [{ ETCD_LOG_OUTPUTS: "/nowhere/log" }, 1],
+])("a start with %j exits with %d under systemd, and with 1 elsewhere", async (environment, status) => {
+  const files = { "/unparsable": "name: [" };
+  expect(await perform(ALONE, { environment: { ...environment, ...WATCHED }, files }).ending).toEqual({ status });
+  expect(await perform(ALONE, { environment, files }).ending).toEqual({ status: 1 });
+});
