@@ -213,7 +213,12 @@ function checked(
       setting: allowedCommonNames.length > 0 ? names : hosts,
     });
   }
-  if (problems.length === 0) readTls(settings, context.workingDirectory, problem);
+  const onExpired = ({ setting }: TlsFile<SettingName>, error: string): void => {
+    // A single node never uses its peer certificate, and the membership is not known yet.
+    if (setting === "cert-file") problem(setting, error);
+    else warn(context, "the peer certificate has expired; other members reject it until the file is replaced", { error });
+  };
+  if (problems.length === 0) readTls(settings, context.workingDirectory, problem, onExpired);
   return settings;
 }
 

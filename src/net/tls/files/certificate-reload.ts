@@ -53,12 +53,13 @@ function shown({ setting, value }: TlsFile): string {
 /**
  * Reads everything and checks that it fits together: that certificates can be read, have not
  * expired and belong to their keys. Undefined if `report` was called. Relative paths count from
- * `directory`.
+ * `directory`. With `onExpired`, an expired certificate is reported there, and accepted.
  */
 export function readTls<Setting extends string>(
   settings: TlsSettings<Setting>,
   directory: string,
   report: ReportFile<Setting>,
+  onExpired?: (file: TlsFile<Setting>, message: string) => void,
 ): TlsMaterial | undefined {
   let wrong = false;
   const refuse = (file: TlsFile<Setting>, message: string): undefined => {
@@ -92,7 +93,7 @@ export function readTls<Setting extends string>(
     if (!leaf.checkPrivateKey(secret))
       refuse(keyFile, `tls: private key does not match public key (${shown(certFile)}, ${shown(keyFile)})`);
     const expired = expiry(leaf);
-    if (expired !== undefined) refuse(certFile, `${expired} (${shown(certFile)})`);
+    if (expired !== undefined) (onExpired ?? refuse)(certFile, `${expired} (${shown(certFile)})`);
     return { cert, key };
   };
 
@@ -190,7 +191,9 @@ export class ReloadingIdentity implements TlsIdentity {
     );
     this.#state = this.#fingerprint();
     const problems: string[] = [];
-    const material = readTls(settings, directory, (_, message) => problems.push(message));
+    // The validation of the settings has decided whether an expired certificate stops the start.
+    const onExpired = (): void => undefined;
+    const material = readTls(settings, directory, (_, message) => problems.push(message), onExpired);
     if (material === undefined) throw new Error(problems.join("; "));
     this.#material = material;
   }
