@@ -65,6 +65,7 @@ const FROM_CI = [
   "test/suites/foreign/**",
   "test/suites/helm/chart.test.ts",
   "test/modules/mvcc/twin.test.ts",
+  "test/modules/server/deleted-files.test.ts",
   "test/modules/offline/takeover/**",
   "test/modules/peer/etcd-endpoints.test.ts",
   "test/modules/peer/etcd-healing.test.ts",

@@ -55,6 +55,8 @@ export class Scrubber {
       await pauseUnlessAborted(clock, PAUSE_MS, signal);
       if (signal.aborted) return;
       try {
+        // A scrub would make the store fail before deleted-files.ts has copied it.
+        if ((await state().backend.deletedFile?.()) !== undefined) continue;
         for await (const bytes of scrub(state())) {
           onRead(bytes);
           await pauseUnlessAborted(clock, bytes / BYTES_PER_MS, signal);

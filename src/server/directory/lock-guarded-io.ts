@@ -114,6 +114,7 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
     tableBytes: () => backend.tableBytes?.() ?? 0,
     visitRows: (range, visitor) => backend.visitRows(range, visitor),
     ...(backend.checkFiles === undefined ? {} : { checkFiles: backend.checkFiles.bind(backend) }),
+    deletedFile: async () => backend.deletedFile?.(),
     onFailure: (listener) => backend.onFailure?.(listener),
     iterate: (range) => backend.iterate(range),
     write: async (batch) => {

@@ -77,7 +77,7 @@ export interface ServiceCore {
   readonly outage: string | undefined;
   /** See `ClusterManager.statusError`. */
   readonly clusterProblem: string | undefined;
-  /** Why this member is not ready, although it still serves; undefined while its disk keeps up. */
+  /** Why this member is not ready, although it still serves: a slow disk, or a deleted file. */
   readonly diskProblem: string | undefined;
   /** Resolves when a local read is linearizable. Undefined if it already is. */
   linearizable(signal: Ending | undefined): Promise<void> | undefined;

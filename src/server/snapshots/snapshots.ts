@@ -169,7 +169,17 @@ export class Snapshots {
     if (storage.bytesSinceCut > Math.min(cutBytes, logBytesMax)) this.#trimLog(index);
     const loggedBytes = wal.bytesWritten - this.#loggedBytes;
     const entries = Math.max(index - this.#lastCheckpoint, (loggedBytes - LOG_BYTES_FREE) / ENTRY_BYTES);
-    if (entries <= config.snapshotCount && loggedBytes <= logBytesMax) return;
+    if (entries > config.snapshotCount || loggedBytes > logBytesMax) this.#beginCheckpoint();
+  }
+
+  /** Checkpoints all that is applied, unless a snapshot is being installed. Never rejects. */
+  async checkpointNow(): Promise<void> {
+    await this.#checkpointing;
+    this.#beginCheckpoint();
+    await this.#checkpointing;
+  }
+
+  #beginCheckpoint(): void {
     if (this.#checkpointing !== undefined || this.#closed || this.#installing !== undefined) return;
     this.#checkpointing = this.checkpoint().then(
       () => {

@@ -8,6 +8,7 @@ import { type CheckpointPolicy, clearedCheckpoints, idleCheckpoints, periodicChe
 import { AutoCompactor } from "../background/auto-compactor.ts";
 import { CompactionRunner } from "../background/compactor.ts";
 import { CorruptionChecker } from "../background/corruption-checker.ts";
+import { DeletedFiles } from "../background/deleted-files.ts";
 import { FormatRaiser, type VitalsOf } from "../background/format-raiser.ts";
 import { IndexSaver } from "../background/index-saver.ts";
 import { LeaseKeeper } from "../background/lease-keeper.ts";
@@ -46,6 +47,13 @@ export function createBackground(member: Earlier, assembled: Assembled): Backgro
     onDamage: (error) => member.shutdown.onError(error),
     onRead: (bytes) => observer.onScrubbed?.(bytes),
     onPassed: () => observer.onScrubPassed?.(),
+  });
+  const deletedFiles = new DeletedFiles(member, {
+    async checkpointAt(at) {
+      if (member.state.appliedIndex < at) await assembled().applyLoop.waitFor(at, config.electionMs, undefined);
+      await assembled().snapshots.checkpointNow();
+    },
+    restart: (error) => member.shutdown.onError(error),
   });
   const compaction = new CompactionRunner({
     clock,
@@ -87,6 +95,7 @@ export function createBackground(member: Earlier, assembled: Assembled): Backgro
     formatRaiser: new FormatRaiser(member, vitalsOf),
     index,
     scrubber,
+    deletedFiles,
     compaction,
     ages,
     autoCompactor,

@@ -9,6 +9,7 @@ import type { AutoCompactor } from "../background/auto-compactor.ts";
 import type { ClusterVersionDecider } from "../background/cluster-version.ts";
 import type { CompactionRunner } from "../background/compactor.ts";
 import type { CorruptionChecker } from "../background/corruption-checker.ts";
+import type { DeletedFiles } from "../background/deleted-files.ts";
 import type { FormatRaiser } from "../background/format-raiser.ts";
 import type { IndexSaver } from "../background/index-saver.ts";
 import type { LeaseKeeper } from "../background/lease-keeper.ts";
@@ -32,6 +33,7 @@ export interface Background {
   readonly formatRaiser: FormatRaiser;
   readonly index: IndexSaver;
   readonly scrubber: Scrubber;
+  readonly deletedFiles: DeletedFiles;
   readonly compaction: CompactionRunner;
   readonly ages: RevisionAges;
   readonly autoCompactor: AutoCompactor;
@@ -66,7 +68,7 @@ export type Built<Name extends keyof Member = never> = Parts & Pick<Member, Name
 /** For callbacks, which run later. It throws while the member is being built. */
 export type Assembled = () => Member;
 
-/** As in etcd, a learner serves few requests. A ready replica or a demoted voter serves all. */
+/** As in etcd, a learner serves few requests, unless it is a standby, a replica or demoted. */
 export function rejectsAsLearner(member: Member): boolean {
   if (!isLearner(member)) return false;
   return !(member.manager?.servesAsLearner?.() ?? member.state.membership.isDemoted(member.memberId));

@@ -44,7 +44,7 @@ export function createCore(
       return leadership.tenure;
     }
     get diskProblem() {
-      return watchdog.problem;
+      return member.background.deletedFiles.problem ?? watchdog.problem;
     }
     get clusterProblem() {
       return assembled().manager?.statusError?.();
@@ -134,7 +134,7 @@ export async function probeRead(member: Member, options: { serializable: boolean
   // A fenced member is alive, and a restart would not help it.
   admit(member, {}, { learnerMay: true, fencedMay: options.serializable });
   if (!options.serializable) {
-    const { problem } = member.consensus.watchdog;
+    const problem = member.requests.core.diskProblem;
     if (problem !== undefined) throw new EtcdError("slow-disk", GrpcCode.Unavailable, problem);
     const barrier = member.requests.reads.linearizable(options.signal);
     if (barrier !== undefined) await barrier;

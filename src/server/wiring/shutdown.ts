@@ -98,13 +98,14 @@ export class Shutdown {
     if (member.backup !== undefined) await member.backup.close();
     await member.background.ages.close();
     await this.#marking;
+    await member.background.deletedFiles.close(isGraceful);
     await member.snapshots.close();
     await member.applyLoop.close();
     await member.background.index.close(isGraceful);
     member.watches.hub.close();
     await member.requests.passwords.close();
     await member.booted.wal.close();
-    await member.state.close();
+    await member.background.deletedFiles.closeState();
     await member.booted.identity?.settled();
     await member.booted.lock.close();
   }
@@ -120,6 +121,7 @@ export class Shutdown {
     member.background.autoCompactor.stop();
     member.background.corruption.stop();
     member.background.scrubber.stop();
+    member.background.deletedFiles.stop();
     member.background.compaction.stop();
     member.background.leases.stop();
     member.background.space.stop(error);

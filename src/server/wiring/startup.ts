@@ -80,6 +80,7 @@ export class Startup {
       () => undefined,
     );
     member.background.scrubber.start();
+    member.background.deletedFiles.start();
     member.background.compaction.kick();
     member.background.index.resume();
     member.manager?.start?.();

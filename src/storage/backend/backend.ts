@@ -45,6 +45,8 @@ export interface Backend {
    * piece. Rejects with BackendCorruptError. Left out where there are no files.
    */
   checkFiles?(): AsyncIterable<number>;
+  /** The name of a deleted file that the next open would need. It does not make the store fail. */
+  deletedFile?(): Promise<string | undefined>;
   /**
    * Bounds the bookkeeping files that grow with each checkpoint. Call it after a checkpoint, with no
    * write, checkpoint, defragmentation or synchronous read beside it.

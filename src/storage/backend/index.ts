@@ -13,5 +13,5 @@ export {
 export { type FileLocks, systemFileLocks } from "./file-lock.ts";
 export { MemoryBackend, MemoryStorage } from "./memory.ts";
 export { isLinkKey, isWrittenOnce, linkKey, RowSpace, sequenceOfLink } from "./row-spaces.ts";
-export { slicesOf } from "./slices.ts";
+export { copyAllRows, slicesOf } from "./slices.ts";
 export { downgradeStoreDirectory, openCopy, openScratchStore, openStoreDirectory, recoverCopy } from "./store-directory.ts";

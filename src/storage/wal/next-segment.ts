@@ -77,6 +77,11 @@ export class NextSegment {
   async get(sequence: number): Promise<MadeSegment> {
     await this.#making;
     await this.#filling;
+    const { disk, directory } = this.#options;
+    if (this.#made !== undefined && !(await disk.exists(`${directory}/${this.#made.name}`))) {
+      await this.#remove(this.#made);
+      this.#made = undefined;
+    }
     this.#made ??= await this.#make(sequence);
     return this.#made;
   }

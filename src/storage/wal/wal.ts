@@ -96,6 +96,12 @@ export interface WriteAheadLog {
    * from the last marker. Also keeps at least `keepSegments` segments, unless disk space is low.
    */
   purge(index: LogIndex, keepSegments: number): Promise<void>;
+  /**
+   * Looks for a deleted segment that a start would need, and begins a new one if it is the active
+   * segment. The log is whole again once a snapshot marker reaches the returned index, exactly as
+   * after a purge. Undefined if none is missing. Left out where there are no files.
+   */
+  skipDeleted?(): Promise<LogIndex | undefined>;
   /** Flushes what is queued, then closes. Idempotent. */
   close(): Promise<void>;
   /** Bytes written since open, for metrics. */
@@ -180,6 +186,7 @@ interface Active {
   offset: number;
   /** Data was written since the last fsync. */
   dirty: boolean;
+  isDeleted?: boolean;
 }
 
 export class Wal implements WriteAheadLog {
@@ -398,6 +405,22 @@ export class Wal implements WriteAheadLog {
     return purge;
   }
 
+  async skipDeleted(): Promise<LogIndex | undefined> {
+    // A segment that is created during the listing may be absent from it.
+    const [active, known] = [this.#active, [...this.#segments]];
+    const names = new Set(await this.#disk.list(this.#directory));
+    if (!names.has(active.segment.name)) {
+      active.isDeleted = true;
+      await new Promise<void>((resolve, reject) => {
+        this.append({ entries: [], mustSync: true }, (error) => (error === undefined ? resolve() : reject(error)));
+      });
+      return this.#active.segment.lastIndexBefore;
+    }
+    const gap = known.findLastIndex(({ name }) => !names.has(name));
+    const index = gap < 0 ? 0 : (known[gap + 1] as SegmentName).lastIndexBefore;
+    return index > this.#durableSnapshotIndex ? index : undefined;
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -523,7 +546,8 @@ export class Wal implements WriteAheadLog {
   }
 
   #mustCut(payloadBytes: number): boolean {
-    const { offset, start, sizeBytes } = this.#active;
+    const { offset, start, sizeBytes, isDeleted } = this.#active;
+    if (isDeleted === true) return true;
     // A segment with only a head and perhaps a mark accepts a group of any size, because another
     // new segment would not help.
     return offset > start + HEADER_BYTES && offset + recordBytes(payloadBytes) + RESERVED_BYTES > sizeBytes;

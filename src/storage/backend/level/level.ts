@@ -278,6 +278,22 @@ export class LevelBackend implements Backend {
     this.#assertUsable();
   }
 
+  deletedFile(): Promise<string | undefined> {
+    const live = (): LiveTables => {
+      this.#assertUsable();
+      return parseLiveTables(this.#db.getProperty("leveldb.sstables"));
+    };
+    // As a job, so that `rotateLogs` does not replace the manifest meanwhile.
+    return this.#jobs.run(async () => {
+      const before = live();
+      const names = (await systemDisk().list(this.#directory)) ?? [];
+      const numbers = new Set(names.map((name) => Number.parseInt(name, 10)));
+      const table = [...live()].find(([number]) => before.has(number) && !numbers.has(number));
+      if (table !== undefined) return tableIn(this.#directory, ...table).name;
+      return ["CURRENT", "MANIFEST"].find((needed) => !names.some((name) => name.startsWith(needed)));
+    });
+  }
+
   onFailure(listener: (error: Error) => void): void {
     this.#onFailure = listener;
   }

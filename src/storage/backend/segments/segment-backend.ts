@@ -16,6 +16,8 @@
  * 4. No byte is returned, or copied into another segment, unless it has matched its checksum.
  * 5. Opening the store changes no segment. Repairs wait for the first write, so that a member which
  *    rejects its data leaves it as it was.
+ * 6. After a file was deleted from outside, sealing and reclaiming are put off. They would make the
+ *    store fail, and the member could no longer copy it from the open files.
  */
 import { assert } from "../../../base/assert.ts";
 import { bytesOfKey, compareBytes, copyBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
@@ -208,8 +210,8 @@ export class SegmentBackend implements Backend {
       await this.#change(async (writer) => {
         await this.#apply(await writer.append(this.#ascending(batch.operations)));
         const { sizeBytes, table } = this.#active;
-        const isFull = sizeBytes >= this.#segmentBytes || table.bytes >= PLAIN_BYTES_MAX || this.#unsavedRows.size >= UNSAVED_ROWS_MAX;
-        if (isFull) await this.#sealActive(writer);
+        const isFull = sizeBytes >= this.#segmentBytes || this.#unsavedRows.size >= UNSAVED_ROWS_MAX;
+        if (table.bytes >= PLAIN_BYTES_MAX || (isFull && (await this.deletedFile()) === undefined)) await this.#sealActive(writer);
       });
     } finally {
       this.#isWriting = false;
@@ -350,6 +352,7 @@ export class SegmentBackend implements Backend {
 
   async reclaim(afterStep?: MergeThrottle): Promise<void> {
     this.#assertUsable();
+    if ((await this.deletedFile()) !== undefined) return;
     const active = this.#active;
     const garbageBytes = active.sizeBytes - neededBytes(active);
     const sealsEarly = garbageBytes > ACTIVE_GARBAGE_BYTES_MAX && garbageBytes > active.sizeBytes / 4;
@@ -478,6 +481,16 @@ export class SegmentBackend implements Backend {
       throw this.#readError(error);
     }
     this.#assertUsable();
+  }
+
+  async deletedFile(): Promise<string | undefined> {
+    const { disk, directory, catalog } = this.#options;
+    // Only a segment that is used before and after the listing must be in it.
+    const before = new Set([...this.#sealed, this.#active]);
+    const names = new Set(await disk.list(directory));
+    this.#assertUsable();
+    const deleted = [...this.#sealed, this.#active].find((segment) => before.has(segment) && !names.has(segmentName(segment.id)));
+    return deleted === undefined ? catalog.deletedFile?.() : segmentName(deleted.id);
   }
 
   onFailure(listener: (error: Error) => void): void {

@@ -1,0 +1,138 @@
+/**
+ * Replaces WAL and store files that are deleted while the member runs. Writes to such files still
+ * succeed, so only the next start would notice, when the data is gone.
+ *
+ * - The WAL begins a new segment, and a checkpoint makes the deleted ones unnecessary.
+ * - The store is copied from its open files while the member stops for a restart in process.
+ *
+ * Invariants:
+ * 1. After a repair, a start has every acknowledged write. The store is copied between two batches
+ *    and after the last checkpoint, so the WAL has all later entries.
+ * 2. The open files may be the only copy. The member therefore restarts only with a whole WAL and
+ *    with disk space for the store. Until then it keeps serving, and reports itself as unhealthy.
+ */
+import type { Timer } from "../../base/clock.ts";
+import { makeDurableDirectories } from "../../base/durable-directory.ts";
+import type { LogIndex } from "../../base/ids.ts";
+import { copyAllRows } from "../../storage/backend/index.ts";
+import { backendDirectory, memberDirectory, snapshotDirectory } from "../config/directories.ts";
+import { DataDamagedError } from "../failures/bootstrap-error.ts";
+import type { MemberBase } from "../member/parts.ts";
+
+const CHECK_MS = 2000;
+/** Disk space for the WAL, beside the copy. */
+const SPARE_BYTES = 8 << 20;
+
+export interface RepairSteps {
+  /** Rejects if `index` is not applied in time. */
+  checkpointAt(index: LogIndex): Promise<void>;
+  restart(error: Error): void;
+}
+
+export class DeletedFiles {
+  readonly #member: MemberBase;
+  readonly #steps: RepairSteps;
+  #problem: string | undefined;
+  /** Undefined before the start and after the stop. */
+  #timer: Timer | undefined;
+  /** Never rejects. */
+  #checking: Promise<void> | undefined;
+  #mustCopyStore = false;
+
+  constructor(member: MemberBase, steps: RepairSteps) {
+    this.#member = member;
+    this.#steps = steps;
+  }
+
+  /** Defined while a deleted file is not replaced. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  start(): void {
+    if (this.#member.config.inMemory) return;
+    this.#timer = this.#member.deps.clock.timer(CHECK_MS, () => {
+      this.#checking = this.#check().then(() => this.#timer && this.start());
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  /** Call it while a checkpoint is still possible. */
+  async close(checksAgain: boolean): Promise<void> {
+    await this.#checking;
+    if (checksAgain && !this.#member.config.inMemory) await this.#check();
+  }
+
+  /** Replaces the store if it lacks a file. Call it when nothing else uses the state. */
+  async closeState(): Promise<void> {
+    const { config, deps, state } = this.#member;
+    if (!this.#mustCopyStore) return state.close();
+    const { disk, logger } = deps;
+    const [snap, path] = [snapshotDirectory(config), backendDirectory(config)];
+    const temporary = `${path}.copy`;
+    try {
+      await state.writer
+        .atBoundary(async () => {
+          await makeDurableDirectories(disk, [snap]);
+          await disk.removeTree(temporary);
+          const copy = await deps.openBackend(temporary);
+          await copyAllRows(state.backend, copy).finally(() => copy.close());
+        })
+        .finally(() => state.close());
+      await disk.removeTree(path);
+      await disk.rename(temporary, path);
+      await disk.syncDirectory(snap);
+      logger.warn({ path }, "restored the deleted store from its open files");
+    } catch (error) {
+      logger.error({ path, error: String(error) }, "failed to restore the deleted store from its open files");
+    }
+  }
+
+  async #check(): Promise<void> {
+    const { booted, deps } = this.#member;
+    try {
+      // Without the lock, the directories may belong to another process.
+      booted.lock.confirm();
+      const file = await this.#member.state.backend.deletedFile?.();
+      this.#mustCopyStore = file !== undefined;
+      if (!(await this.#repairWal())) return;
+      if (file === undefined) this.#problem = undefined;
+      else await this.#restartForCopy(`the store's file ${file} was deleted`);
+    } catch (error) {
+      // For example, a snapshot is replacing the store, or the cluster has no quorum.
+      deps.logger.debug({ error: String(error) }, "the check for deleted files was interrupted");
+    }
+  }
+
+  /** Returns whether the WAL is whole. */
+  async #repairWal(): Promise<boolean> {
+    const { booted, deps } = this.#member;
+    const index = await booted.wal.skipDeleted?.();
+    if (index === undefined) return true;
+    this.#report("a WAL file was deleted");
+    await this.#steps.checkpointAt(index);
+    if ((await booted.wal.skipDeleted?.()) !== undefined) return false;
+    deps.logger.warn({}, "replaced the deleted WAL files; no data was lost");
+    return true;
+  }
+
+  async #restartForCopy(finding: string): Promise<void> {
+    const { config, deps, state } = this.#member;
+    // The row tables and the links are not part of the logical size.
+    const neededBytes = 1.5 * state.sizeInUse + SPARE_BYTES;
+    const freeBytes = (await deps.disk.freeBytes?.(memberDirectory(config))) ?? neededBytes;
+    if (freeBytes >= neededBytes) this.#steps.restart(new DataDamagedError(finding));
+    else this.#report(`${finding}, and the repair needs ${Math.ceil(neededBytes / 1e6)} MB of free disk space`);
+  }
+
+  #report(problem: string): void {
+    const { deps, observer } = this.#member;
+    if (this.#problem === undefined) observer.onDamage?.();
+    if (this.#problem !== problem) deps.logger.error({ problem }, "a data file was deleted; keep this member running until it is replaced");
+    this.#problem = problem;
+  }
+}
