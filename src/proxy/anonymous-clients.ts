@@ -1,8 +1,8 @@
 /**
  * Keeps clients from acting as the user that the proxy's certificate names. A member uses the
  * certificate only for a call without a token, so such a call gets a token that is never valid.
- * Members ignore it while authentication is disabled. This needs no support from them, and has no
- * gap when authentication is enabled later.
+ * Members ignore it while authentication is disabled (etcd since mid-2023). Unlike a check of the
+ * auth status, this leaves no gap when authentication is enabled later.
  */
 import * as api from "../api/index.ts";
 import { isRpcError } from "../api/rpc-errors.ts";
