@@ -10,12 +10,12 @@ import { Wal } from "./wal.ts";
 
 test.for([1, 2, 3, 4])("a log without the segment of entry %d is rejected until a marker reaches it, and then is whole", async (lost) => {
   const place = { disk: systemDisk(), directory: mkdtempSync(join(tmpdir(), "holdfast-wal-")) };
-  const wal = await Wal.create({ ...place, segmentBytes: 1024, metadata: { memberId: 1n as MemberId, clusterId: 2n as ClusterId } });
+  const wal = await Wal.create({ ...place, segmentBytes: 4096, metadata: { memberId: 1n as MemberId, clusterId: 2n as ClusterId } });
   onTestFinished(() => wal.close().then(() => rmSync(place.directory, { recursive: true })));
   const append = promisify(wal.append.bind(wal));
   for (const index of [1, 2, 3, 4]) {
     const hardState = { term: 1, vote: wal.metadata.memberId, commit: index };
-    await append({ entries: [{ index, term: 1, type: "normal", data: new Uint8Array(600) }], hardState, mustSync: true });
+    await append({ entries: [{ index, term: 1, type: "normal", data: new Uint8Array(2500) }], hardState, mustSync: true });
   }
   expect(await wal.skipDeleted()).toBeUndefined();
   const names = readdirSync(place.directory).filter((name) => name.endsWith(".wal"));
