@@ -4,7 +4,7 @@ import type { Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { CallContext, Services } from "../../server/index.ts";
 import { BatchingThreshold } from "../../watch/batching-threshold.ts";
-import { ANONYMOUS_TOKEN } from "../anonymous-clients.ts";
+import { ANONYMOUS_TOKEN, anonymousWatchToken } from "../anonymous-clients.ts";
 import type { Namespace } from "../namespace.ts";
 import type { Reads } from "../reads.ts";
 import type { Upstream } from "../upstream.ts";
@@ -78,6 +78,7 @@ export function createWatchProxy({ upstream, namespace, reads, onShared, streamB
     clock: upstream.clock,
     batching: new BatchingThreshold(upstream.clock),
     header: () => reads.header,
+    anonymousToken: (context: CallContext) => anonymousWatchToken(upstream, context),
     ...{ coalescer, checkAccess, streamBytesMax: streamBytesMax ?? STREAM_BYTES_MAX, fragmentBytes: FRAGMENT_BYTES },
     watchersPerStreamMax: WATCHERS_PER_STREAM_MAX,
   };

@@ -14,6 +14,7 @@ import type { BatchingThreshold } from "../../watch/batching-threshold.ts";
 import { WatchReader } from "../../watch/reader.ts";
 import { type StreamHost, WatchStream } from "../../watch/stream.ts";
 import type { Watcher } from "../../watch/watcher.ts";
+import { ANONYMOUS_TOKEN } from "../anonymous-clients.ts";
 import type { Broadcast } from "./broadcast.ts";
 import type { SharedRange } from "./shared-range.ts";
 import type { WatchCoalescer, WatcherOwner } from "./watch-coalescer.ts";
@@ -28,6 +29,8 @@ export interface SessionParts {
    * @throws EtcdError
    */
   checkAccess(request: api.WatchCreateRequest, context: CallContext): Promise<api.ResponseHeader>;
+  /** See `anonymousWatchToken`. */
+  anonymousToken(context: CallContext): Promise<string | undefined>;
   /** The newest header that the proxy has seen. */
   header(): api.ResponseHeader;
   readonly streamBytesMax: number;
@@ -50,7 +53,7 @@ interface Waiting {
 type Outcome = { readonly header: api.ResponseHeader; readonly held: SharedRange | undefined } | { readonly rejection: EtcdError };
 
 export class ProxiedWatch implements WatchSession, WatcherOwner {
-  readonly token: string | undefined;
+  token: string | undefined;
   readonly #parts: SessionParts;
   readonly #context: CallContext;
   readonly #onEnd: (session: ProxiedWatch) => void;
@@ -113,9 +116,11 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
 
   /** Permission checks run concurrently, but the responses are sent in order. */
   async #checkCreate(waiting: Waiting, request: api.WatchCreateRequest): Promise<void> {
+    if (this.#context.token === ANONYMOUS_TOKEN) this.token = await this.#parts.anonymousToken(this.#context);
+    const context = { signal: this.#context.signal, requireLeader: this.#context.requireLeader, token: this.token };
     const range = request.startRevision === 0 ? this.#rangeOf(request) : undefined;
     try {
-      const [header] = await Promise.all([this.#parts.checkAccess(request, this.#context), range?.hold(this.token)]);
+      const [header] = await Promise.all([this.#parts.checkAccess(request, context), range?.hold(this.token)]);
       waiting.outcome = { header, held: range };
     } catch (error) {
       range?.release();

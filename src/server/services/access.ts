@@ -59,7 +59,7 @@ export class Access {
       if (currentHash() !== hash) throw rpcError("invalid-auth-token");
       return caller.username;
     };
-    return { signal: context.signal, requireLeader: context.requireLeader, actingUser };
+    return { flow: context.flow, signal: context.signal, requireLeader: context.requireLeader, actingUser };
   }
 
   /** @throws as a deletion of `key` would */

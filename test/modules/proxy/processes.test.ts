@@ -4,7 +4,7 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -15,6 +15,7 @@ import { type ClientTls, createClient, type EtcdClient } from "../../../src/clie
 import { issueClientCertificate } from "../../../src/net/tls/secret/client.ts";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { store, TestAuthority } from "../../support/certificates.ts";
+import { ETCD_VERSIONS_MISSING, etcdOf } from "../../support/etcd-versions.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING } from "../../support/oracle-etcd.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
@@ -176,6 +177,25 @@ it("grpc-proxy registers as its certificate's user, but does not lend that user 
   await using registered = await running(ours, "grpc-proxy", [...flags, "--resolver-prefix", "proxies", "--resolver-ttl", "60"]);
   await eventually("the proxy has registered", () => registered.output().includes("registered session"));
   for (const client of [anonymous, channel, root]) client.close();
+});
+
+it("grpc-proxy with a user's certificate serves etcd 3.4, which checks tokens even without authentication", async (context) => {
+  const kind = etcdOf("3.4");
+  if (kind === undefined || !existsSync(kind.command[0] as string)) return context.skip(ETCD_VERSIONS_MISSING);
+  await using cluster = new ProcessCluster({ kind, size: 1, portBase: await freePorts(2), flags: ["--bcrypt-cost", "4"] });
+  await cluster.startAll();
+  const { cert, key } = store(directory, "old", new TestAuthority().issue({ commonName: "root" }));
+  await using proxy = await running(ours, "grpc-proxy", ["--endpoints", cluster.urls.join(), "--cert", cert, "--key", key]);
+  await using client = clientOf(`http://${proxy.address}`);
+  await client.put("a", "first");
+  await using watch = client.watch("a");
+  await watch.ready;
+  await client.put("a", "second");
+  expect((await watch[Symbol.asyncIterator]().next()).done).toBe(false);
+  await client.auth.addUser("root", "pw");
+  await client.auth.grantRole("root", "root");
+  await client.auth.enable();
+  await expect(client.get("a")).rejects.toThrow("user name is empty");
 });
 
 it("grpc-proxy rejects a cluster secret's certificate that names a user", async () => {
