@@ -2,7 +2,7 @@
  * Runs the server command, from parsing its arguments to its exit. All dependencies are injected.
  */
 
-import { settlesWithin } from "../base/async/waiting.ts";
+import { pause, settlesWithin } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError } from "../base/errors.ts";
 import { shownWords } from "../base/text/redaction.ts";
@@ -97,6 +97,7 @@ export interface RunParts {
     config: EtcdConfig,
     options: {
       readonly lockTimeoutMs: number;
+      readonly onSavingStore: (running: boolean) => void;
       readonly privateFiles: boolean;
       readonly ownsHeap: boolean;
       readonly waitsForSpace: boolean;
@@ -312,6 +313,10 @@ async function serve({ config, resolved, isLogShort }: Run, log: ProcessLogger, 
     manager.starting(status);
     if (isLogShort) io.stderr(`${status}\n`);
   };
+  let isSavingStore = false;
+  const onSavingStore = (running: boolean): void => {
+    isSavingStore = running;
+  };
   let server: RunningServer;
   try {
     server = await parts.startEtcd(
@@ -323,6 +328,7 @@ async function serve({ config, resolved, isLogShort }: Run, log: ProcessLogger, 
         ownsHeap: true,
         waitsForSpace: true,
         countsCrashes: true,
+        onSavingStore,
         onStatus,
         onWarning: () => undefined,
       },
@@ -354,6 +360,10 @@ async function serve({ config, resolved, isLogShort }: Run, log: ProcessLogger, 
     await closeWithin(server, resolved, log, io);
     return first;
   } finally {
+    while (isSavingStore) {
+      manager.starting("copying the deleted store from its open files");
+      await pause(io.clock, 1000, undefined);
+    }
     manager.close();
     await told;
   }

@@ -75,6 +75,7 @@ export class InstanceStarter {
           // Later, so that an exception in the program's callback cannot stop the member.
           onWarning: (code, text) => queueMicrotask(() => onWarning(code, text)),
           onWaiting: (reason) => queueMicrotask(() => onWaiting(reason)),
+          onSavingStore: (running) => options.onSavingStore?.(running),
         },
         onIdentity: ({ memberId }) => this.#onIdentity(memberId),
       });

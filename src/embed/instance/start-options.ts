@@ -19,4 +19,6 @@ export interface InternalStartOptions extends StartOptions {
   readonly join?: { readonly replica: ReplicaConfig; readonly access: MemberApiAccess } | undefined;
   /** Receives the reason why a replica cannot serve, and undefined when it can. */
   readonly onWaiting?: ((reason: string | undefined) => void) | undefined;
+  /** See `ServerObserver`. */
+  readonly onSavingStore?: ((running: boolean) => void) | undefined;
 }

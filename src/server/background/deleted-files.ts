@@ -8,18 +8,25 @@
  * Invariants:
  * 1. After a repair, a start has every acknowledged write. The store is copied between two batches
  *    and after the last checkpoint, so the WAL has all later entries.
- * 2. The open files may be the only copy. The member therefore restarts only with a whole WAL and
- *    with disk space for the store. Until then it keeps serving, and reports itself as unhealthy.
+ * 2. The open files may be the only copy. The member therefore restarts only with a whole WAL, and
+ *    once it has disk space and can create a store. Until then it keeps serving, and reports itself
+ *    as unhealthy. If the copy fails nevertheless, the files stay open for further attempts.
  */
+
+import { pause } from "../../base/async/waiting.ts";
 import type { Timer } from "../../base/clock.ts";
 import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import type { LogIndex } from "../../base/ids.ts";
+import type { Backend } from "../../storage/backend/index.ts";
 import { copyAllRows } from "../../storage/backend/index.ts";
 import { backendDirectory, memberDirectory, snapshotDirectory } from "../config/directories.ts";
 import { DataDamagedError } from "../failures/bootstrap-error.ts";
+import { damageIn } from "../failures/damage.ts";
 import type { MemberBase } from "../member/parts.ts";
 
 const CHECK_MS = 2000;
+/** About ten minutes, in which an operator can remove the cause. */
+const COPY_ATTEMPTS = 300;
 /** Disk space for the WAL, beside the copy. */
 const SPARE_BYTES = 8 << 20;
 
@@ -69,26 +76,47 @@ export class DeletedFiles {
 
   /** Replaces the store if it lacks a file. Call it when nothing else uses the state. */
   async closeState(): Promise<void> {
-    const { config, deps, state } = this.#member;
+    const { config, deps, state, observer } = this.#member;
     if (!this.#mustCopyStore) return state.close();
     const { disk, logger } = deps;
     const [snap, path] = [snapshotDirectory(config), backendDirectory(config)];
-    const temporary = `${path}.copy`;
+    logger.error({ path }, "the store was deleted; keep this process running while it is copied from its open files");
+    observer.onSavingStore?.(true);
     try {
-      await state.writer
-        .atBoundary(async () => {
-          await makeDurableDirectories(disk, [snap]);
-          await disk.removeTree(temporary);
-          const copy = await deps.openBackend(temporary);
-          await copyAllRows(state.backend, copy).finally(() => copy.close());
-        })
-        .finally(() => state.close());
+      await state.writer.atBoundary(() => this.#copyStore()).finally(() => state.close());
       await disk.removeTree(path);
-      await disk.rename(temporary, path);
+      await disk.rename(this.#copyPath, path);
       await disk.syncDirectory(snap);
       logger.warn({ path }, "restored the deleted store from its open files");
     } catch (error) {
       logger.error({ path, error: String(error) }, "failed to restore the deleted store from its open files");
+    }
+    observer.onSavingStore?.(false);
+  }
+
+  get #copyPath(): string {
+    return `${backendDirectory(this.#member.config)}.copy`;
+  }
+
+  async #createCopy(): Promise<Backend> {
+    const { config, deps } = this.#member;
+    await makeDurableDirectories(deps.disk, [snapshotDirectory(config)]);
+    await deps.disk.removeTree(this.#copyPath);
+    return deps.openBackend(this.#copyPath);
+  }
+
+  async #copyStore(): Promise<void> {
+    const { booted, deps, state } = this.#member;
+    for (let attempt = 1; ; attempt += 1) {
+      booted.lock.confirm();
+      try {
+        const copy = await this.#createCopy();
+        return await copyAllRows(state.backend, copy).finally(() => copy.close());
+      } catch (error) {
+        if (attempt === COPY_ATTEMPTS || damageIn(error) !== undefined) throw error;
+        deps.logger.error({ error: String(error) }, "failed to copy the deleted store; remove the cause, and keep this process running");
+        await pause(deps.clock, CHECK_MS, undefined);
+      }
     }
   }
 
@@ -125,8 +153,14 @@ export class DeletedFiles {
     // The row tables and the links are not part of the logical size.
     const neededBytes = 1.5 * state.sizeInUse + SPARE_BYTES;
     const freeBytes = (await deps.disk.freeBytes?.(memberDirectory(config))) ?? neededBytes;
-    if (freeBytes >= neededBytes) this.#steps.restart(new DataDamagedError(finding));
-    else this.#report(`${finding}, and the repair needs ${Math.ceil(neededBytes / 1e6)} MB of free disk space`);
+    if (freeBytes < neededBytes)
+      return this.#report(`${finding}, and the repair needs ${Math.ceil(neededBytes / 1e6)} MB of free disk space`);
+    try {
+      await (await this.#createCopy()).close();
+    } catch (error) {
+      return this.#report(`${finding}, and the repair cannot create a store: ${String(error)}`);
+    }
+    this.#steps.restart(new DataDamagedError(finding));
   }
 
   #report(problem: string): void {

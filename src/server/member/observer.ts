@@ -26,6 +26,8 @@ export interface ServerObserver {
   onDefragment?(running: boolean): void;
   /** A snapshot from the leader is being installed. */
   onInstall?(running: boolean): void;
+  /** A deleted store is being copied from its open files, which the end of the process would lose. */
+  onSavingStore?(running: boolean): void;
   onCompacted?(revisions: number): void;
   onScrubbed?(bytes: number): void;
   onScrubPassed?(): void;

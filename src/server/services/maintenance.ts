@@ -2,7 +2,7 @@ import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { SERVER_VERSION, storedVersion } from "../../api/versions.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
-import { EtcdError } from "../../base/errors.ts";
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { MemberId, Revision } from "../../base/ids.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";
@@ -81,6 +81,10 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
   async function defragment(_request: api.DefragmentRequest, context: CallContext): Promise<api.DefragmentResponse> {
     core.admit(context);
     await core.access.requireRoot(context);
+    // It would close the open files, which may be the only copy. Other errors recur below.
+    const deleted = await core.state.backend.deletedFile?.().catch(() => undefined);
+    if (deleted !== undefined)
+      throw new EtcdError("unavailable", GrpcCode.Unavailable, `holdfast: the store's file ${deleted} was deleted; retry after the repair`);
     // One at a time: a second caller shares the run.
     defragmenting ??= (async () => {
       const startMs = core.clock.monotonicMs();

@@ -85,6 +85,7 @@ test("without disk space for a copy, the member keeps its files open and reports
   remove(cluster, /^snap.db$/);
   await eventually("an error in its status", async () => /was deleted/.test((await member.client.maintenance.status()).errors.join()));
   await expect(member.services.health.probeRead({ serializable: false })).rejects.toThrow("was deleted");
+  await expect(member.services.maintenance.defragment({}, {})).rejects.toThrow("was deleted");
   // More than a segment holds.
   for (let i = 0; i < 6; i++) await member.client.put("large", randomBytes(1 << 20));
   await member.client.compact(before.store.revision, { physical: true });
@@ -92,5 +93,19 @@ test("without disk space for a copy, the member keeps its files open and reports
   expect(member.server).toBe(before);
   freeBytes = 1 << 30;
   await eventually("it serves again", () => member.server !== before && member.status === "ready");
+  await expectAfterRestart(cluster, KEYS);
+});
+
+test("a copy that fails before or during the restart is repeated from the open files", async () => {
+  const disk = systemDisk();
+  const failures = [true, false, true, true];
+  const removeTree = (path: string): Promise<void> =>
+    path.endsWith("db.copy") && failures.shift() ? Promise.reject(new Error("EMFILE")) : disk.removeTree(path);
+  const cluster = await filled(["a"], { disk: { ...disk, removeTree } });
+  const member = cluster.member("a");
+  const before = member.server;
+  remove(cluster, /^snap.db$/);
+  await eventually("it serves again", () => member.server !== before && member.status === "ready");
+  expect(failures).toEqual([]);
   await expectAfterRestart(cluster, KEYS);
 });

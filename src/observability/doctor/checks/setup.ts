@@ -23,7 +23,8 @@ const certificates: Check = ({ members, now }) =>
           ? 'Delete the "fixtures" folder in the data directory and restart the member to generate a new certificate.'
           : "New connections fail once it has expired. Replace the file; it is reloaded without a restart.";
         const summary = `The certificate of ${nameOf(member)} (${flag}) ${when}.`;
-        return finding("certificate", until > now ? "warning" : "critical", [member], summary, advice);
+        const isUnused = members.length === 1 && flag.includes("peer");
+        return finding("certificate", until > now || isUnused ? "warning" : "critical", [member], summary, advice);
       }),
   );
 
