@@ -475,8 +475,8 @@ export class MvccStore {
     return responseMemory(this.#history, request, encoded);
   }
 
-  /** About how many keys a read examines. It takes a few microseconds for each range. */
-  scannedKeys(request: RangeRequest | TxnRequest): number {
+  /** About how many keys a request examines. It takes a few microseconds for each range. */
+  scannedKeys(request: AnyRead): number {
     return scannedKeys(this.#index, request);
   }
 

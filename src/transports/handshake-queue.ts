@@ -14,6 +14,8 @@ export const CONCURRENT_HANDSHAKES = 16;
 export const PLACE_MS = 50;
 /** For the first byte. The handshake's own deadline begins after the wait. */
 const SILENCE_MS = 10_000;
+/** An estimate that counts against the client's address. */
+const HANDSHAKE_MS = 2;
 const HELLO_BYTES_MAX = 64 * 1024;
 
 export interface HandshakeQueueOptions {
@@ -63,6 +65,7 @@ export class HandshakeQueue {
       }
       silence.cancel();
       const flow = flowFrom(remoteAddressOf(socket));
+      scheduler.charge(flow, HANDSHAKE_MS);
       if (this.#gate.tryEnter(flow)) start();
       else ticket = this.#gate.wait(flow, 1, start);
     };

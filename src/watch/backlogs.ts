@@ -2,13 +2,14 @@
  * Takes queue memory back from slow clients when a faster one needs it. Their unread events are
  * dropped, and their watchers later read those events from the store.
  *
- * Invariant: the dropped responses are the end of a queue and hold whole revisions that the store
- * still has, and each watcher returns to its first dropped revision. So a client receives every
- * event once and in order, and no progress notification passes an event.
+ * Invariant: a watcher loses only its last responses, which hold whole revisions that the store
+ * still has, and returns to the first of them. All progress notifications after them are dropped
+ * too. So a client receives every event once and in order, and no progress passes an event.
  */
 import type { WatchResponse } from "../api/index.ts";
 import type { Revision } from "../base/ids.ts";
 import type { HubState } from "./hub.contract.ts";
+import { LargeAnswer } from "./large-answer.ts";
 import type { WatchStream } from "./stream.ts";
 import type { Watcher } from "./watcher.ts";
 import type { WatcherSet } from "./watcher-set.ts";
@@ -35,7 +36,7 @@ export class Backlogs {
     for (const [stream, since] of this.#since) {
       if (since >= before || !needy.lacksPool(bytes)) return;
       // In reverse, so that each watcher ends at its first dropped revision.
-      for (const response of stream.dropLast((one) => this.#canRepeat(stream, one)).reverse()) {
+      for (const response of stream.dropLast((one) => this.#canRepeat(stream, one))) {
         if (response.events.length > 0) this.#watchers.rewind(stream.watcher(response.watchId) as Watcher, firstRevision(response));
       }
       this.#since.delete(stream);
@@ -43,12 +44,39 @@ export class Backlogs {
   }
 
   #canRepeat(stream: WatchStream, response: WatchResponse): boolean {
-    // A full queue drops progress notifications too.
-    if (response.events.length === 0) return !response.created && !response.canceled;
+    if (response.events.length === 0) return false;
     // In any other state, the watcher's next events may be in preparation.
     const state = stream.watcher(response.watchId)?.state;
     return (state === "synced" || state === "stalled") && firstRevision(response) > this.#state.source.compactRevision;
   }
+}
+
+/** The positions in `queue` after `head` that `WatchStream.dropLast` removes, the last one first. */
+export function droppable(
+  queue: readonly (WatchResponse | LargeAnswer)[],
+  head: number,
+  canDrop: (response: WatchResponse) => boolean,
+): Set<number> {
+  const places = new Set<number>();
+  // An ID may have belonged to another watcher before its creation or cancellation.
+  const keptIds = new Set<bigint>();
+  for (let last = queue.length - 1, first = last; last > head; last = --first) {
+    while (first > head && isFragment(queue[first - 1])) first -= 1;
+    const one = queue[first] as WatchResponse | LargeAnswer;
+    if (one instanceof LargeAnswer) keptIds.add(one.watcher.id);
+    else if (first > head && (isProgress(one) || (!keptIds.has(one.watchId) && canDrop(one)))) {
+      for (let at = last; at >= first; at -= 1) places.add(at);
+    } else keptIds.add(one.watchId);
+  }
+  return places;
+}
+
+function isFragment(one: WatchResponse | LargeAnswer | undefined): boolean {
+  return !(one instanceof LargeAnswer) && one?.fragment === true;
+}
+
+function isProgress({ events, created, canceled }: WatchResponse): boolean {
+  return events.length === 0 && !created && !canceled;
 }
 
 function firstRevision({ events }: WatchResponse): Revision {

@@ -134,7 +134,7 @@ export class CatchUpRounds {
   async #serveFromStore(head: Watcher, isThrottled: boolean): Promise<void> {
     const { generation, notified } = this.#state;
     const from = head.next;
-    const batch = await this.#read(from, notified, {
+    const batch = await this.#read(head, notified, {
       revisionsMax: Math.min(this.#options.catchUpRevisionsMax, isThrottled ? THROTTLED.revisionsMax : Number.POSITIVE_INFINITY),
       bytesMax: Math.min(
         isThrottled ? THROTTLED.bytesMax : HISTORY_BYTES,
@@ -150,7 +150,7 @@ export class CatchUpRounds {
   }
 
   /** Reads a batch of history. Returns undefined if it was compacted meanwhile. */
-  async #read(from: Revision, upTo: Revision, limits: HistoryLimits): Promise<HistoryBatch | "large" | undefined> {
+  async #read({ next: from, stream }: Watcher, upTo: Revision, limits: HistoryLimits): Promise<HistoryBatch | "large" | undefined> {
     const { source, generation } = this.#state;
     try {
       const { events, next, isOversized } = await source.history(from, upTo, {
@@ -158,6 +158,7 @@ export class CatchUpRounds {
         revisionBytesMax: this.#options.revisionBytesMax,
       });
       assert(next <= upTo + 1, "a history read went past its last revision", { next, upTo });
+      stream.onHistoryRead(events.length);
       if (isOversized === true && next === from) return "large";
       const changes = await inSteps(watchEventsOf(events), this.#options.yieldNow);
       return this.#state.generation === generation ? new HistoryBatch(changes, from, next) : undefined;

@@ -68,6 +68,8 @@ export interface WatchHubOptions {
 export interface WatchStreamOptions {
   /** Counts the unread responses, and limits them while it is in demand. */
   readonly pool?: PoolAccount | undefined;
+  /** Receives the number of events that were read from the store for it, matching or not. */
+  readonly onHistoryRead?: ((events: number) => void) | undefined;
   /** True if it sends the parts of a response as they come. Otherwise they are joined for it. */
   readonly takesParts?: boolean | undefined;
   /**

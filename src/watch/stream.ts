@@ -5,7 +5,7 @@ import { type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import { endOf } from "../base/bytes/range-end.ts";
 import type { Revision } from "../base/ids.ts";
 import { EventsAnswer } from "./answer.ts";
-import type { Backlogs } from "./backlogs.ts";
+import { type Backlogs, droppable } from "./backlogs.ts";
 import { EVENT_OBJECT_BYTES, fragmentsOf, isTooLarge, type Piece } from "./backpressure.ts";
 import { varintBytes } from "./encoded-size.ts";
 import type { WatchStreamInterface, WatchStreamOptions } from "./hub.contract.ts";
@@ -329,6 +329,11 @@ export class WatchStream implements WatchStreamInterface {
     this.#host.backlogs?.makeRoom(this, revision, bytes + RESPONSE_BYTES);
   }
 
+  /** So many events were read from the store for one of its watchers. */
+  onHistoryRead(events: number): void {
+    this.#options.onHistoryRead?.(events);
+  }
+
   lacksPool(bytes: number): boolean {
     return this.#budget.lacksPool(bytes);
   }
@@ -338,25 +343,25 @@ export class WatchStream implements WatchStreamInterface {
   }
 
   /**
-   * Removes responses from the end of the queue while `canDrop` accepts them. It never splits the
-   * fragments of a response. It keeps the first response, whose reading resumes stalled watchers.
+   * Removes each watcher's last responses while `canDrop` accepts them, and returns them in
+   * reverse. It never splits the fragments of a response. It keeps the first response, whose
+   * reading resumes stalled watchers.
    */
   dropLast(canDrop: (response: WatchResponse) => boolean): WatchResponse[] {
-    let from = this.#queue.length;
-    for (let at = from - 1; at > this.#head; at -= 1) {
-      const one = this.#queue[at] as WatchResponse | LargeAnswer;
-      if (one instanceof LargeAnswer || !canDrop(one)) break;
-      const previous = this.#queue[at - 1] as WatchResponse | LargeAnswer;
-      if (previous instanceof LargeAnswer || !previous.fragment) from = at;
-    }
-    const dropped = this.#queue.splice(from) as WatchResponse[];
-    let bytes = this.#sizes.splice(from).reduce((sum, size) => sum + size, 0);
+    const places = droppable(this.#queue, this.#head, canDrop);
+    const dropped = Array.from(places, (at) => this.#queue[at] as WatchResponse);
+    let bytes = 0;
+    for (const at of places) bytes += this.#sizes[at] as number;
+    this.#queue = this.#queue.filter((_, at) => !places.has(at));
+    this.#sizes = this.#sizes.filter((_, at) => !places.has(at));
     for (const one of dropped) {
       if (one instanceof EventsAnswer) bytes += one.objectBytes;
       if (one.events.length === 0) this.#controlUnread -= 1;
       else this.#host.countPending(-one.events.length);
     }
-    this.#openFrom = this.#before + from;
+    // The remaining responses have moved, so their sequence numbers are not used again.
+    this.#before += dropped.length;
+    this.#openFrom = this.#before + this.#queue.length;
     this.#count(-bytes);
     return dropped;
   }

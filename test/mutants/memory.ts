@@ -9,6 +9,7 @@ function mutant(name: string, breaks: string, file: string, from: string, to: st
 
 export const MEMORY_MUTANTS: readonly Mutant[] = [
   mutant("pool-admits-all", "work waits while the pool is full", POOL, "fits(this.usedBytes, 1)", "true"),
+  mutant("pool-reserves-nothing", "a page passes a slow client's lists", POOL, "page: 1 / 3", "page: 0"),
   mutant("pool-one-flow-takes-all", "a connection leaves space to others", POOL, "FLOW_SHARE = 0.5", "FLOW_SHARE = 1"),
   mutant("pool-one-client-takes-all", "a client leaves space to others", POOL, "CLIENT_SHARE = 0.75", "CLIENT_SHARE = 1"),
   mutant("pool-skips-queue", "small work does not starve large work", POOL, "lane.queue.size > 0 || ", ""),

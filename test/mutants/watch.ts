@@ -60,11 +60,11 @@ export const BACKLOG_MUTANTS: readonly Mutant[] = [
   {
     name: "dropped-events-skipped",
     breaks: "a watcher returns to the first revision that its queue has lost",
-    edits: [{ file: "src/watch/backlogs.ts", from: ".reverse()", to: "" }],
+    edits: [{ file: "src/watch/backlogs.ts", from: "this.#canRepeat(stream, one))", to: "this.#canRepeat(stream, one)).reverse()" }],
   },
   {
     name: "dropped-fragments-split",
     breaks: "a queue keeps all fragments of a response, or none",
-    edits: [{ file: "src/watch/stream.ts", from: "|| !previous.fragment", to: "|| true" }],
+    edits: [{ file: "src/watch/backlogs.ts", from: "one?.fragment === true", to: "false" }],
   },
 ];

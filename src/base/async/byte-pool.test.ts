@@ -107,6 +107,17 @@ const CASES: [title: string, mutant: string, run: (of: ReturnType<typeof poolOf>
     },
   ],
   [
+    "a page starts although one connection has filled the pool with several kinds",
+    "pool-reserves-nothing",
+    async ({ take }) => {
+      const slow = new Flow("proxy");
+      const works = [take("list", 110, undefined, slow), ...[25, 5].map((bytes) => take("page", bytes, undefined, slow))];
+      works.push(take("page", 5, undefined, new Flow("proxy")));
+      await settle();
+      expect(works.map(({ hold }) => hold?.bytes)).toEqual([110, 25, undefined, 5]);
+    },
+  ],
+  [
     "the queue and each wait are bounded",
     "pool-waits-forever",
     async ({ clock, pool, take }) => {

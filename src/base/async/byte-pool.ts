@@ -9,7 +9,7 @@
  *    Nothing passes it, so large work does not starve.
  * 2. The first work in a queue starts if it fits, or if no other work of its kind holds bytes. Work
  *    never waits while it holds bytes of the same kind, so there is no deadlock. Waiting work thus
- *    exceeds the capacity by at most the largest hold of each kind.
+ *    exceeds the capacity by at most the largest hold, or the reserved share, of each kind.
  * 3. While work waits, a client that stops reading or sending loses its call after `STALL_MS`.
  * 4. Beyond its first hold of a kind, a flow or a client leaves a part of the pool to the others.
  *    Bytes that cross a slow link cannot be taken back.
@@ -29,6 +29,8 @@ export const SHORT_BYTES = 1024 * 1024;
 export const PAGE_SHARE = 0.25;
 const FLOW_SHARE = 0.5;
 const CLIENT_SHARE = 0.75;
+/** A flow's first hold of these kinds starts while the kind stays within this share. */
+const RESERVED_SHARE: Partial<Record<WorkKind, number>> = { page: 1 / 3, value: 1 / 8, request: 1 / 8, "short-request": 1 / 8 };
 export const STALL_MS = 5000;
 /** For a caller without a shorter deadline. */
 export const WAIT_MS_MAX = 60_000;
@@ -43,6 +45,7 @@ interface Waiter {
 }
 
 interface Lane {
+  readonly reservedShare: number;
   heldBytes: number;
   readonly holdings: Holdings;
   readonly queue: Set<Waiter>;
@@ -68,7 +71,9 @@ export class BytePool implements PoolAccount {
   readonly capacityBytes: number;
   usedBytes = 0;
   readonly #clock: Clock;
-  readonly #lanes = new Map<WorkKind, Lane>(KINDS.map((kind) => [kind, { heldBytes: 0, holdings: new Holdings(), queue: new Set() }]));
+  readonly #lanes = new Map<WorkKind, Lane>(
+    KINDS.map((kind) => [kind, { reservedShare: RESERVED_SHARE[kind] ?? 0, heldBytes: 0, holdings: new Holdings(), queue: new Set() }]),
+  );
   readonly #dependents = new Map<Hold, Dependent>();
   readonly #holdings = new Holdings();
   #waiting = 0;
@@ -174,6 +179,7 @@ export class BytePool implements PoolAccount {
   #admits(lane: Lane, owner: Owner, moreBytes: number, ownBytes: number): boolean {
     if (lane.heldBytes === ownBytes) return true;
     const fits = (heldBytes: number, share: number): boolean => heldBytes + moreBytes <= share * this.capacityBytes;
+    if (owner !== undefined && lane.holdings.ofFlow(owner) <= ownBytes && fits(lane.heldBytes, lane.reservedShare)) return true;
     return (
       fits(this.usedBytes, 1) &&
       (lane.holdings.ofClient(owner) <= ownBytes || fits(this.#holdings.ofClient(owner), CLIENT_SHARE)) &&

@@ -7,7 +7,7 @@ export interface CancelSignal {
 }
 
 /** The longest run without yielding, in ms. */
-export const SLICE_MS = 4;
+export const SLICE_MS = 2;
 
 /** Tracks the time slice of one job. */
 export class Slicer {

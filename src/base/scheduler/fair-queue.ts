@@ -12,6 +12,9 @@ import type { UsageLedger } from "./usage-ledger.ts";
 /** Under overload, the oldest work often expires after its start, which wastes this choice. */
 export const ROTATION = 16;
 
+/** In a longer line, an entry with up to twice the least usage is good enough. */
+const SEARCHED_MAX = 64;
+
 export interface Ticket {
   readonly flow: Flow;
   /** The flow's client when the work was queued. */
@@ -23,6 +26,8 @@ interface Line<Entry> {
   /** The longest wait comes first. */
   readonly entries: Entry[];
   choices: number;
+  /** The least usage that the last search found, or that has been added since. */
+  leastMs: number;
 }
 
 interface ClientLine<Work> extends Line<Line<Work>> {
@@ -33,7 +38,7 @@ export class FairQueue<Work extends Ticket> {
   size = 0;
   readonly #ledger: UsageLedger;
   readonly #clients = new Map<string, ClientLine<Work>>();
-  readonly #all: Line<ClientLine<Work>> = { usage: { usedMs: 0 }, entries: [], choices: 0 };
+  readonly #all: Line<ClientLine<Work>> = { usage: { usedMs: 0 }, entries: [], choices: 0, leastMs: 0 };
 
   constructor(ledger: UsageLedger) {
     this.#ledger = ledger;
@@ -50,15 +55,15 @@ export class FairQueue<Work extends Ticket> {
   add(work: Work): void {
     let client = this.#clients.get(work.client);
     if (client === undefined) {
-      client = { usage: this.#ledger.of(work.client), entries: [], choices: 0, flows: new Map() };
+      client = { usage: this.#ledger.of(work.client), entries: [], choices: 0, leastMs: 0, flows: new Map() };
       this.#clients.set(work.client, client);
-      this.#all.entries.push(client);
+      join(this.#all, client);
     }
     let flow = client.flows.get(work.flow);
     if (flow === undefined) {
-      flow = { usage: work.flow, entries: [], choices: 0 };
+      flow = { usage: work.flow, entries: [], choices: 0, leastMs: 0 };
       client.flows.set(work.flow, flow);
-      client.entries.push(flow);
+      join(client, flow);
     }
     flow.entries.push(work);
     this.size += 1;
@@ -91,10 +96,10 @@ export class FairQueue<Work extends Ticket> {
     this.size -= 1;
     if (flow.entries.length > 0) return;
     client.flows.delete(work.flow);
-    client.entries.splice(client.entries.lastIndexOf(flow), 1);
+    remove(client.entries, flow);
     if (client.entries.length > 0) return;
     this.#clients.delete(work.client);
-    this.#all.entries.splice(this.#all.entries.lastIndexOf(client), 1);
+    remove(this.#all.entries, client);
   }
 }
 
@@ -107,20 +112,36 @@ function rotates(line: Line<unknown>): boolean {
 function choose<Entry extends Line<unknown>>(line: Line<Entry>, isNewestFirst: boolean): Entry {
   const { entries } = line;
   if (entries.length === 1) return entries[0] as Entry;
-  const [chosen] = entries.splice(rotates(line) ? 0 : leastUsed(entries, isNewestFirst), 1) as [Entry];
+  const at = rotates(line) ? 0 : leastUsed(line, isNewestFirst);
+  const chosen = (at === 0 ? entries.shift() : entries.splice(at, 1)[0]) as Entry;
   entries.push(chosen);
   return chosen;
 }
 
 /** A heap would not do, because usage changes while an entry waits. */
-function leastUsed(entries: readonly Line<unknown>[], isNewestFirst: boolean): number {
+function leastUsed(line: Line<Line<unknown>>, isNewestFirst: boolean): number {
+  const { entries } = line;
+  const isExact = entries.length <= SEARCHED_MAX || isNewestFirst || line.choices % SEARCHED_MAX === 1;
+  const enoughMs = isExact ? -1 : 2 * line.leastMs;
   let least = 0;
   let leastMs = Number.POSITIVE_INFINITY;
   for (let at = 0; at < entries.length; at += 1) {
     const { usedMs } = (entries[at] as Line<unknown>).usage;
+    if (usedMs <= enoughMs) return at;
     if (usedMs > leastMs || (usedMs === leastMs && !isNewestFirst)) continue;
     least = at;
     leastMs = usedMs;
   }
+  line.leastMs = leastMs;
   return least;
+}
+
+function join<Entry extends Line<unknown>>(line: Line<Entry>, entry: Entry): void {
+  line.entries.push(entry);
+  line.leastMs = Math.min(line.leastMs, entry.usage.usedMs);
+}
+
+function remove<Entry>(entries: Entry[], entry: Entry): void {
+  if (entries.at(-1) === entry) entries.pop();
+  else entries.splice(entries.indexOf(entry), 1);
 }

@@ -59,6 +59,10 @@ export class Gate {
     this.capacity = capacity;
   }
 
+  get waiting(): number {
+    return this.#queue.size;
+  }
+
   tryEnter(flow: Flow, weight = 1): boolean {
     if (this.used >= this.#limitFor(flow)) return false;
     this.used += weight;
@@ -74,7 +78,11 @@ export class Gate {
   }
 
   drop(ticket: GateTicket): void {
-    if (!this.#queue.delete(ticket)) return;
+    if (this.#queue.delete(ticket)) this.onDropped();
+  }
+
+  /** Also for work that has started too late to finish. */
+  onDropped(): void {
     this.#droppedMs = this.#parts.clock.monotonicMs();
     this.#parts.observer?.onDropped(this.#name);
   }

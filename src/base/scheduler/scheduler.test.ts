@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { ROTATION } from "./fair-queue.ts";
 import { importFaulty } from "../../../test/support/faulty-code.ts";
 import { settle } from "../../../test/support/manual-clock.ts";
 import { ManualLoop } from "../../../test/support/manual-loop.ts";
+import { ROTATION } from "./fair-queue.ts";
 import { BUDGET_MS } from "./scheduler.ts";
 
 const times = <T>(length: number, make: (n: number) => T): T[] => Array.from({ length }, (_, n) => make(n));
@@ -67,6 +67,29 @@ const CASES: [title: string, mutant: string, run: (loop: ManualLoop) => Promise<
     },
   ],
   [
+    "a quiet connection passes a thousand busy ones",
+    "flows-not-charged",
+    async (loop) => {
+      times(1000, () => loop.spin(loop.flow("proxy"), 0.5));
+      await loop.run(1200);
+      const quiet = loop.spin(loop.flow("proxy"), 0.01);
+      await loop.iterate();
+      expect(quiet.ms).toBeGreaterThan(0);
+    },
+  ],
+  [
+    "a single scan gets one slice of a short iteration, and the budget of a long one",
+    "one-slice-only",
+    async (loop) => {
+      loop.spin(loop.flow("a"), 2);
+      await loop.run(20);
+      expect(await loop.iterate()).toBe(2);
+      loop.clock.advance(20);
+      await loop.iterate();
+      expect(await loop.iterate()).toBe(BUDGET_MS);
+    },
+  ],
+  [
     "the users of one address are separate clients",
     "users-share-a-client",
     async (loop) => {
@@ -104,8 +127,8 @@ const CASES: [title: string, mutant: string, run: (loop: ManualLoop) => Promise<
     "background work keeps its share beside many clients",
     "background-starves",
     async (loop) => {
-      const clients = times(100, (n) => loop.spin(loop.flow(`client ${n}`), 4));
-      expect(await shareOf(loop, [loop.spin("background", 4)], clients)).toBeCloseTo(1 / 3, 1);
+      const clients = times(100, (n) => loop.spin(loop.flow(`client ${n}`), 2));
+      expect(await shareOf(loop, [loop.spin("background", 2)], clients)).toBeCloseTo(1 / 3, 1);
     },
   ],
   [

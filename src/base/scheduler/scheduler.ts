@@ -20,7 +20,7 @@ import { Flow } from "./flow.ts";
 import { Gate, type GateParts, type QueueObserver } from "./gate.ts";
 import { UsageLedger } from "./usage-ledger.ts";
 
-export const BUDGET_MS = 10;
+export const BUDGET_MS = 6;
 /** Tracking every iteration would add a tenth to the cost of a sequential client's request. */
 const UNTRACKED_MS = 2;
 const SLICES_MAX = 256;
@@ -60,6 +60,7 @@ export class Scheduler implements GateParts {
   /** Scans that have read their keys. Each leaves its gate when its call waits for no slice. */
   #encoding: { readonly call: ScheduledCall; readonly gate: Gate }[] = [];
   readonly #pausedCalls = new Set<ScheduledCall>();
+  readonly #lentCalls = new Set<ScheduledCall>();
   /** The slices deferred to the next iteration. Undefined while iterations are not tracked. */
   #deferred: number | undefined;
   #iterationMs = Number.NEGATIVE_INFINITY;
@@ -144,6 +145,14 @@ export class Scheduler implements GateParts {
     }
   }
 
+  /** Keeps a scan's place while a client thread encodes it. Call the result when that has ended. */
+  lend(call: ScheduledCall): () => void {
+    this.#lentCalls.add(call);
+    return () => {
+      if (this.#lentCalls.delete(call)) this.#leaveGates();
+    };
+  }
+
   /** Node accepts one connection per iteration, so iterations stay short while more may wait. */
   onAccepted(): void {
     this.#hasAccepted = this.#deferred !== undefined;
@@ -172,12 +181,12 @@ export class Scheduler implements GateParts {
     return this.#slices.size + this.#background.length;
   }
 
-  #arm(): void {
+  #arm(slicesMin = 0): void {
     if (this.#deferred === undefined) {
       this.#deferred = 0;
       this.#defer(this.#beginIteration);
     }
-    for (; this.#deferred < Math.min(this.#waiting, SLICES_MAX); this.#deferred += 1) {
+    for (; this.#deferred < Math.min(Math.max(this.#waiting, slicesMin), SLICES_MAX); this.#deferred += 1) {
       this.#defer(this.#beginSlice);
       this.#defer(this.#endSlice);
     }
@@ -186,6 +195,7 @@ export class Scheduler implements GateParts {
   readonly #beginIteration = (): void => {
     const nowMs = this.clock.monotonicMs();
     const isAccepting = this.#hasAccepted && nowMs - this.#sliceEndedMs < BUDGET_MS;
+    const otherMs = nowMs - this.#iterationMs - this.#spentMs;
     this.#hasAccepted = false;
     this.#deferred = undefined;
     this.#spentMs = isAccepting ? BUDGET_MS : 0;
@@ -193,7 +203,9 @@ export class Scheduler implements GateParts {
     this.#leaveGates();
     if (this.#waiting === 0) return;
     this.#iterationMs = nowMs;
-    this.#arm();
+    // One slice each keeps iterations short. If they are long anyway, it would be too small a
+    // share.
+    this.#arm(otherMs > BUDGET_MS ? BUDGET_MS / SLICE_MS : 0);
   };
 
   readonly #beginSlice = (): void => {
@@ -225,7 +237,11 @@ export class Scheduler implements GateParts {
 
   #leaveGates(): void {
     if (this.#encoding.length === 0) return;
-    for (const { call, gate } of this.#encoding) if (!this.#pausedCalls.has(call)) gate.leave();
-    this.#encoding = this.#encoding.filter(({ call }) => this.#pausedCalls.has(call));
+    this.#encoding = this.#encoding.filter(({ call, gate }) => {
+      if (this.#pausedCalls.has(call) || this.#lentCalls.has(call)) return true;
+      if (gate.waiting > 0 && endingOf(call)?.aborted === true) gate.onDropped();
+      gate.leave();
+      return false;
+    });
   }
 }

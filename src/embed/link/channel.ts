@@ -86,9 +86,8 @@ class UnaryResponse implements Waiting {
     const { more, count } = api.RangeResponse.decode(end);
     if (this.context?.takesWire === true) this.#resolve(new api.EncodedRange(header as api.ResponseHeader, keyValues, length, more, count));
     else {
-      const call = this.context ?? {};
-      const decoding = scheduler?.scan(call, length, () => decodedKeyValues(keyValues, () => scheduler.pause(call)));
-      (decoding ?? decodedKeyValues(keyValues, nextTurn)).then((kvs) => this.#resolve({ header, kvs, more, count }), this.reject);
+      const pause = (): Promise<void> => scheduler?.pause(this.context ?? {}) ?? nextTurn();
+      decodedKeyValues(keyValues, pause).then((kvs) => this.#resolve({ header, kvs, more, count }), this.reject);
     }
   }
 

@@ -121,7 +121,7 @@ export class LinkServer {
 
   #respond(call: number, type: api.MessageType<object>, response: object, context: CrossedCall): void {
     // From here on, the end of the link releases the bytes.
-    if (context.carried !== undefined) this.#lent.lend(call, context.carried);
+    if (context.carried !== undefined) this.#lent.lend(call, context.carried, context.flow && this.#scheduler.lend(context));
     if (response instanceof api.EncodedRange) void this.#respondInPieces(call, response.pieces, ResponseKind.range, response.length);
     else if (api.isSlowToEncode(type, response)) {
       // A caller in this process must learn that its write was applied, even after a cancellation.

@@ -14,7 +14,7 @@ const PROGRESSED = 2;
 /** The member's side. */
 export class LentHolds {
   readonly #link: Link;
-  readonly #holds = new Map<number, Carried>();
+  readonly #holds = new Map<number, { readonly hold: Carried; readonly onEncoded: (() => void) | undefined }>();
   #last = 0;
   #isClosed = false;
 
@@ -22,20 +22,22 @@ export class LentHolds {
     this.#link = link;
   }
 
-  /** Call this before the call's response. */
-  lend(call: number, hold: Carried): void {
+  /** Call this before the call's response. Every report of the thread calls `onEncoded`. */
+  lend(call: number, hold: Carried, onEncoded?: () => void): void {
     if (this.#isClosed) {
+      onEncoded?.();
       hold.release();
       return;
     }
     this.#last = (this.#last + 1) | 0;
     const id = this.#last;
-    this.#holds.set(id, hold);
+    this.#holds.set(id, { hold, onEncoded });
     this.#link.send(ResponseKind.lent, call, 0, undefined, undefined, id);
   }
 
   onFrame(id: number, event: number): void {
-    const hold = this.#holds.get(id);
+    const { hold, onEncoded } = this.#holds.get(id) ?? {};
+    onEncoded?.();
     if (event === PROGRESSED) hold?.progressed();
     else if (event === SENDING) hold?.awaitClient(() => this.#link.send(ResponseKind.evicted, 0, 0, undefined, undefined, id));
     else if (this.#holds.delete(id)) hold?.release();

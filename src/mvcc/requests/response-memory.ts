@@ -35,7 +35,7 @@ function opReturnsMany(op: RequestOp): boolean {
   return returnsMany(readOf(op));
 }
 
-function readOf(op: RequestOp): AnyRead | undefined {
+export function readOf(op: RequestOp): AnyRead | undefined {
   return op.requestRange ?? op.requestDeleteRange ?? op.requestTxn;
 }
 

@@ -168,9 +168,11 @@ export class ServerMetrics {
   readonly #poolCapacity = this.#gauge("holdfast_memory_pool_capacity_bytes", "Size of the memory pool, beyond which large calls wait.");
   readonly #poolWaiting = this.#gauge("holdfast_memory_pool_waiting_calls", "Calls that wait for space in the memory pool.");
   readonly #queueFamilies = {
-    waits: this.#counters("holdfast_scheduler_waits_total", "Client work that started after it had waited.", ["queue"]),
-    seconds: this.#counters("holdfast_scheduler_wait_seconds_total", "Time for which that work waited.", ["queue"]),
-    dropped: this.#counters("holdfast_scheduler_dropped_total", "Work that ended while it waited, or found its queue full.", ["queue"]),
+    waits: this.#counters("holdfast_scheduler_waits_total", "Client work that started after a wait, by queue.", ["queue"]),
+    seconds: this.#counters("holdfast_scheduler_wait_seconds_total", "Time that client work waited for its start, by queue.", ["queue"]),
+    dropped: this.#counters("holdfast_scheduler_dropped_total", "Queued work that expired, was canceled or was rejected, by queue.", [
+      "queue",
+    ]),
   };
   readonly leaseExpired = this.#counter("etcd_debugging_server_lease_expired_total", "Leases that expired on this leader.");
   readonly leasesPausedSeconds = this.#counter(

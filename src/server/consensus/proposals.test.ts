@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ManualClock } from "../../../test/support/manual-clock.ts";
-import { CompactionRequest } from "../../api/index.ts";
+import { CompactionRequest, TxnRequest } from "../../api/index.ts";
 import { LightAbort } from "../../base/async/light-abort.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { seededRandom } from "../../base/random.ts";
@@ -11,7 +11,7 @@ import type { CallContext } from "../calls/services.contract.ts";
 import { type Proposal, Proposals } from "./proposals.ts";
 import { raftRequest } from "./raft-request.ts";
 import { RequestIdGenerator } from "./request-id.ts";
-import { WINDOW_WRITES, WriteWindow } from "./write-window.ts";
+import { TICK_MS, WINDOW_WRITES, WriteWindow } from "./write-window.ts";
 
 const TIMEOUT_MS = 1000;
 
@@ -25,7 +25,7 @@ function stage() {
     requestTimeoutMs: TIMEOUT_MS,
     requestBytesMax: 1000,
     pendingMax: 100_000,
-    window: new WriteWindow(new Scheduler(clock, setImmediate)),
+    window: new WriteWindow({ clock, scheduler: new Scheduler(clock, setImmediate), scannedKeys: () => 20_000 }),
     propose: (_data, proposal) => {
       taken.push(proposal);
       return raft.outcome;
@@ -223,4 +223,36 @@ test("the window grows with the commit time of a slow disk", async () => {
   }
   for (let n = 0; n < 5 * WINDOW_WRITES; n++) submit("burst", { flow });
   expect(proposed).toHaveLength(10 + 4 * WINDOW_WRITES);
+});
+
+test("writes that were lost on their way to the leader delay others only briefly", async () => {
+  const { proposed, submit, pass } = stage();
+  const flow = new Flow("a");
+  for (let n = 0; n <= WINDOW_WRITES; n++) submit("write", { flow });
+  await pass(TICK_MS);
+  expect(proposed).toHaveLength(WINDOW_WRITES);
+  await pass(TICK_MS);
+  expect(proposed).toHaveLength(WINDOW_WRITES + 1);
+});
+
+test("once a write has expired, those that have waited for half of their time are not proposed", async () => {
+  const { proposals, proposed, ends, submit, pass } = stage();
+  const flow = new Flow("a");
+  for (let n = 0; n < WINDOW_WRITES; n++) submit("early", { flow });
+  const ending = new LightAbort();
+  submit("expired", { flow, ending, deadlineMs: 100 });
+  submit("late", { flow, deadlineMs: 190 });
+  submit("in time", { flow, deadlineMs: 500 });
+  await pass(100);
+  ending.abort(undefined);
+  for (const { id } of proposed.splice(0)) proposals.take(id);
+  await pass(0);
+  expect([proposed.length, ...ends]).toEqual([1, "expired canceled", "late deadline-exceeded"]);
+});
+
+test("transactions that scan many keys fill the window sooner", () => {
+  const { proposals, proposed } = stage();
+  const flow = new Flow("a");
+  for (let n = 0; n < 10; n++) void proposals.submit(raftRequest("txn", TxnRequest.create()), { flow });
+  expect(proposed).toHaveLength(2);
 });

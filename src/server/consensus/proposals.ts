@@ -16,7 +16,7 @@ import type { ProposeConfChangeOutcome, ProposeOutcome } from "../../raft/index.
 import type { CallContext } from "../calls/services.contract.ts";
 import { encodeRaftRequest, type RaftRequest } from "./raft-request.ts";
 import type { RequestIdGenerator } from "./request-id.ts";
-import { type WindowPlace, type WriteWindow, weightOf } from "./write-window.ts";
+import type { WindowPlace, WriteWindow } from "./write-window.ts";
 
 /**
  * A request, decoded, with the waiter of the member that proposed it. Travels beside the entry in
@@ -266,17 +266,21 @@ export class Proposals {
     const { window } = this.#options;
     const { flow } = context;
     if (window !== undefined && flow !== undefined && request !== undefined) {
-      const weight = weightOf(request, data.length);
-      proposal.place = window.tryEnter(flow, weight) ?? this.#waitFor(window, flow, weight, proposal);
+      const weight = window.weightOf(request, data.length);
+      proposal.place = window.tryEnter(flow, weight, proposal.startedMs) ?? this.#waitFor(window, flow, weight, proposal, context);
     }
     if (proposal.place?.ticket === undefined) this.#propose(proposal);
     if (this.#sweeper === undefined || (this.#waiting.length > 0 && !this.#retrying)) this.#arm();
     return proposal.outcome as Promise<Result>;
   }
 
-  #waitFor(window: WriteWindow, flow: Flow, weight: number, proposal: Proposal): WindowPlace {
-    return window.wait(flow, weight, () => {
-      this.#propose(proposal);
+  #waitFor(window: WriteWindow, flow: Flow, weight: number, proposal: Proposal, context: CallContext): WindowPlace {
+    const deadlineMs = Math.min(context.deadlineMs || Number.POSITIVE_INFINITY, proposal.startedMs + this.#options.requestTimeoutMs);
+    return window.wait(flow, weight, deadlineMs, (waitedMs, isTooLate) => {
+      // Logging every queued write as slow would halve the rate of an overloaded member.
+      context.onWaited?.(waitedMs);
+      if (isTooLate) this.#finish(proposal, rpcError("deadline-exceeded"));
+      else this.#propose(proposal);
       if (this.#waiting.length > 0 && !this.#retrying) this.#arm();
     });
   }
@@ -300,7 +304,7 @@ export class Proposals {
     const proposal = this.#pending.get(id);
     if (proposal === undefined) return undefined;
     this.#pending.delete(proposal);
-    this.#release(proposal);
+    this.#release(proposal, true);
     return proposal;
   }
 
@@ -358,6 +362,7 @@ export class Proposals {
   stop(error: EtcdError): void {
     if (this.#stopped !== undefined) return;
     this.#stopped = error;
+    this.#options.window?.stop();
     this.#sweeper?.cancel();
     this.#sweeper = undefined;
     while (this.#pending.first !== undefined) this.#finish(this.#pending.first, error);
@@ -408,14 +413,14 @@ export class Proposals {
 
   #finish(proposal: Proposal, error: EtcdError): void {
     if (!this.#pending.delete(proposal)) return;
-    this.#release(proposal);
+    this.#release(proposal, false);
     if (this.#stopped === undefined) this.#options.onFailed?.();
     proposal.reject(error);
   }
 
-  #release(proposal: Proposal): void {
+  #release(proposal: Proposal, isApplied: boolean): void {
     proposal.detach?.();
-    if (proposal.place !== undefined) this.#options.window?.leave(proposal.place);
+    if (proposal.place !== undefined) this.#options.window?.leave(proposal.place, isApplied);
   }
 
   #sweep(): void {

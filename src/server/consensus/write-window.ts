@@ -2,9 +2,13 @@
  * Limits the client writes that are in Raft. The log has one order, so only writes that still wait
  * here can be overtaken by those of a quiet client.
  *
- * Invariants: the writes of one connection and user are proposed in their order, and a write that
- * ends while it waits is never proposed.
+ * Invariants:
+ * 1. The writes of one connection and user are proposed in their order.
+ * 2. A write that ends while it waits is never proposed.
+ * 3. A write delays others for two ticks at most, because it may have been lost on its way.
  */
+import type { DeleteRangeRequest, TxnRequest } from "../../api/index.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
 import type { Flow } from "../../base/scheduler/flow.ts";
 import { Gate, type GateTicket } from "../../base/scheduler/gate.ts";
 import type { Scheduler } from "../../base/scheduler/scheduler.ts";
@@ -15,61 +19,124 @@ export const WINDOW_WRITES = 512;
 const COMMIT_MS = 10;
 /** The window grows with the commit time of slow disks and distant members, up to this factor. */
 const GROWTH_MAX = 8;
-/** So many bytes, or operations of a transaction, cost as much as one small write. */
-const WRITE_BYTES = 8192;
-const WRITE_OPS = 4;
+export const TICK_MS = 250;
+const SHEDDING_MS = 10_000;
+/** So many bytes, operations of a transaction, or scanned keys cost as much as one small write. */
+const ONE_WRITE = { bytes: 8192, ops: 4, keys: 64 };
 /** The CPU time of a small write. Batching prevents measuring it for each client. */
 const WRITE_MS = 0.02;
+const NEVER = Number.POSITIVE_INFINITY;
+
+/** The weight that entered between two ticks, and that still counts. */
+interface Period {
+  weight: number;
+}
 
 export interface WindowPlace {
   readonly weight: number;
   /** Defined while it waits. */
   ticket: GateTicket | undefined;
-  /** When it entered an empty window. Only such a write shows the commit time without queueing. */
-  readonly aloneSinceMs: number | undefined;
+  period: Period | undefined;
+  enteredMs: number;
+  /** For a write that had to wait: when half of its time is used. */
+  halfTimeMs: number;
+  /** Only a write that enters an empty window shows the commit time without queueing. */
+  readonly isAlone: boolean;
+}
+
+export interface WriteWindowOptions {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  scannedKeys(request: TxnRequest | DeleteRangeRequest): number;
 }
 
 export class WriteWindow {
-  readonly #scheduler: Scheduler;
+  readonly #options: WriteWindowOptions;
   readonly #gate: Gate;
+  #current: Period = { weight: 0 };
+  #previous: Period = { weight: 0 };
+  /** Runs while writes wait. */
+  #tick: Timer | undefined;
+  #shedsUntilMs = 0;
 
-  constructor(scheduler: Scheduler) {
-    this.#scheduler = scheduler;
-    this.#gate = new Gate(scheduler, "write", { capacity: WINDOW_WRITES, keepsOrder: true });
+  constructor(options: WriteWindowOptions) {
+    this.#options = options;
+    this.#gate = new Gate(options.scheduler, "write", { capacity: WINDOW_WRITES, keepsOrder: true });
+  }
+
+  /** The cost of a request of that encoded size, in small writes. */
+  weightOf(request: RaftRequest, bytes: number): number {
+    const ops = request.kind === "txn" ? Math.max(request.body.success.length, request.body.failure.length) : 0;
+    const keys = request.kind === "txn" || request.kind === "delete-range" ? this.#options.scannedKeys(request.body) : 0;
+    return 1 + Math.floor(bytes / ONE_WRITE.bytes + ops / ONE_WRITE.ops + keys / ONE_WRITE.keys);
   }
 
   /** Undefined if the write must `wait`. */
-  tryEnter(flow: Flow, weight: number): WindowPlace | undefined {
+  tryEnter(flow: Flow, weight: number, nowMs: number): WindowPlace | undefined {
     if (!this.#gate.tryEnter(flow, weight)) return undefined;
-    this.#scheduler.charge(flow, weight * WRITE_MS);
-    return { weight, ticket: undefined, aloneSinceMs: this.#gate.used === weight ? this.#scheduler.clock.monotonicMs() : undefined };
+    this.#options.scheduler.charge(flow, weight * WRITE_MS);
+    this.#current.weight += weight;
+    return { weight, ticket: undefined, period: this.#current, enteredMs: nowMs, halfTimeMs: NEVER, isAlone: this.#gate.used === weight };
   }
 
-  wait(flow: Flow, weight: number, propose: () => void): WindowPlace {
+  /**
+   * Under a lasting overload, every write would enter just before `deadlineMs`, and none would be
+   * acknowledged. Once a write has expired, those that have used half of their time are therefore
+   * too late for a while, and `onEntered` must fail them.
+   */
+  wait(flow: Flow, weight: number, deadlineMs: number, onEntered: (waitedMs: number, isTooLate: boolean) => void): WindowPlace {
+    const { clock, scheduler } = this.#options;
     const ticket = this.#gate.wait(flow, weight, () => {
       place.ticket = undefined;
-      this.#scheduler.charge(flow, weight * WRITE_MS, ticket.client);
-      propose();
+      place.period = this.#current;
+      place.enteredMs = clock.monotonicMs();
+      this.#current.weight += weight;
+      const waitedMs = place.enteredMs - ticket.sinceMs;
+      const isTooLate = place.enteredMs < this.#shedsUntilMs && place.enteredMs > place.halfTimeMs;
+      // Shedding must not prolong itself.
+      if (isTooLate) place.halfTimeMs = NEVER;
+      if (isTooLate) scheduler.observer?.onDropped("write");
+      else scheduler.charge(flow, weight * WRITE_MS, ticket.client);
+      onEntered(waitedMs, isTooLate);
     });
-    const place: WindowPlace = { weight, ticket, aloneSinceMs: undefined };
+    const place: WindowPlace = {
+      weight,
+      ticket,
+      period: undefined,
+      enteredMs: 0,
+      halfTimeMs: (ticket.sinceMs + deadlineMs) / 2,
+      isAlone: false,
+    };
+    this.#tick ??= clock.timer(TICK_MS, this.#onTick);
     return place;
   }
 
   /** Call it once, when the write has been applied or has failed. */
-  leave({ weight, ticket, aloneSinceMs }: WindowPlace): void {
-    const gate = this.#gate;
-    if (aloneSinceMs !== undefined) {
-      const growth = Math.min(GROWTH_MAX, Math.max(1, (this.#scheduler.clock.monotonicMs() - aloneSinceMs) / COMMIT_MS));
-      // One slow commit proves little.
-      gate.capacity = Math.min(growth * WINDOW_WRITES, 1.25 * gate.capacity);
+  leave(place: WindowPlace, isApplied: boolean): void {
+    const { weight, ticket, period } = place;
+    const { clock } = this.#options;
+    if (isApplied && place.isAlone && weight === 1) this.#fitTo(clock.monotonicMs() - place.enteredMs);
+    if (!isApplied && clock.monotonicMs() > place.halfTimeMs) this.#shedsUntilMs = clock.monotonicMs() + SHEDDING_MS;
+    if (ticket !== undefined) this.#gate.drop(ticket);
+    else if (period === this.#current || period === this.#previous) {
+      period.weight -= weight;
+      this.#gate.leave(weight);
     }
-    if (ticket === undefined) gate.leave(weight);
-    else gate.drop(ticket);
   }
-}
 
-/** The cost of a request of that encoded size, in small writes. */
-export function weightOf(request: RaftRequest, bytes: number): number {
-  const ops = request.kind === "txn" ? Math.max(request.body.success.length, request.body.failure.length) : 0;
-  return 1 + Math.floor(bytes / WRITE_BYTES + ops / WRITE_OPS);
+  stop(): void {
+    this.#tick?.cancel();
+  }
+
+  #fitTo(commitMs: number): void {
+    // One slow commit proves little.
+    this.#gate.capacity = Math.min(WINDOW_WRITES * Math.min(GROWTH_MAX, Math.max(1, commitMs / COMMIT_MS)), 1.25 * this.#gate.capacity);
+  }
+
+  readonly #onTick = (): void => {
+    this.#gate.leave(this.#previous.weight);
+    this.#previous = this.#current;
+    this.#current = { weight: 0 };
+    this.#tick = this.#gate.waiting > 0 ? this.#options.clock.timer(TICK_MS, this.#onTick) : undefined;
+  };
 }

@@ -11,7 +11,7 @@ import type { CallContext, WatchService, WatchSession } from "../calls/services.
 import type { ServiceCore } from "./core.ts";
 
 /** The parts of the member that this service uses. */
-export type WatchCore = Pick<ServiceCore, "config" | "clock" | "hub" | "pool" | "access" | "leader" | "admit" | "header">;
+export type WatchCore = Pick<ServiceCore, "config" | "clock" | "hub" | "pool" | "scheduler" | "access" | "leader" | "admit" | "header">;
 
 /**
  * Leaderless checks in a row, one per election timeout, after which a stream that requires a leader
@@ -20,6 +20,8 @@ export type WatchCore = Pick<ServiceCore, "config" | "clock" | "hub" | "pool" | 
 const LEADERLESS_CHECKS = 3;
 /** Maximum number of requests queued during a token lookup. */
 const HELD_MAX = 1024;
+/** The CPU time for reading one event. Watchers share those reads, so it is not measured. */
+const HISTORY_EVENT_MS = 0.004;
 /** The first key: a watcher without one starts here. */
 const FIRST_KEY = new Uint8Array(1);
 
@@ -63,7 +65,9 @@ class Session implements WatchSession {
     const takesParts = context.takesParts === true;
     // Any other caller is a client on this machine, which collects a revision's events as objects.
     const objectBytesMax = takesParts ? undefined : core.config.limits?.responseBytesMax;
-    this.#stream = core.hub.openStream(() => this.#reader.wake(), { takesParts, objectBytesMax, pool: core.pool });
+    const onHistoryRead = (events: number): void =>
+      core.scheduler.charge(context.flow ?? core.scheduler.ownFlow, events * HISTORY_EVENT_MS);
+    this.#stream = core.hub.openStream(() => this.#reader.wake(), { takesParts, objectBytesMax, pool: core.pool, onHistoryRead });
     // In the same process a response costs next to nothing.
     this.#reader = new WatchReader(this.#stream, (revision) => core.header(revision), context.isEncoded === true ? core.clock : undefined);
     // Add up to 10 % jitter, fixed per stream, so that streams do not all report together.

@@ -97,7 +97,7 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     requestTimeoutMs,
     requestBytesMax: config.maxRequestBytes,
     pendingMax: PENDING_PROPOSALS_MAX,
-    window: new WriteWindow(member.scheduler),
+    window: new WriteWindow({ clock, scheduler: member.scheduler, scannedKeys: (request) => member.state.store.scannedKeys(request) }),
     propose: (data, proposal) => driver.propose(data, proposal),
     term: () => driver.proposalTerm,
     isLeader: () => driver.isLeader,

@@ -226,7 +226,10 @@ describe("streams that compete for the memory pool", () => {
     healthy.create({ key: "b", end: "c" });
     paused.drain();
     const value = "v".repeat(5000);
-    for (const key of ["a", "b"]) for (let n = 0; n < 15; n++) harness.apply({ put: `${key}1`, value }, { put: `${key}2`, value });
+    for (const key of ["a", "b"]) {
+      for (let n = 0; n < 15; n++) harness.apply({ put: `${key}1`, value }, { put: `${key}2`, value });
+      paused.create({ key: "another" });
+    }
     expect(healthy.drain().flatMap(({ events }) => events)).toHaveLength(30);
     while (paused.drain().length > 0) await harness.settle();
     expect(paused.taken.flatMap(({ events }) => events)).toHaveLength(30);
