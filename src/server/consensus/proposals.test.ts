@@ -256,3 +256,12 @@ test("transactions that scan many keys fill the window sooner", () => {
   for (let n = 0; n < 10; n++) void proposals.submit(raftRequest("txn", TxnRequest.create()), { flow });
   expect(proposed).toHaveLength(2);
 });
+
+test("a client that writes alone gets twice the window", async () => {
+  const { proposed, submit, pass } = stage();
+  const flow = new Flow("a");
+  submit("first", { flow });
+  await pass(2000);
+  for (let n = 0; n < 3 * WINDOW_WRITES; n++) submit("burst", { flow });
+  expect(proposed).toHaveLength(1 + 2 * WINDOW_WRITES);
+});

@@ -19,6 +19,8 @@ export const WINDOW_WRITES = 512;
 const COMMIT_MS = 10;
 /** The window grows with the commit time of slow disks and distant members, up to this factor. */
 const GROWTH_MAX = 8;
+/** A client that has written alone for this long gets twice the window, for larger batches. */
+const SHARED_MS = 2000;
 export const TICK_MS = 250;
 const SHEDDING_MS = 10_000;
 /** So many bytes, operations of a transaction, or scanned keys cost as much as one small write. */
@@ -58,6 +60,9 @@ export class WriteWindow {
   /** Runs while writes wait. */
   #tick: Timer | undefined;
   #shedsUntilMs = 0;
+  #growth = 1;
+  #lastClient: string | undefined;
+  #sharedUntilMs = 0;
 
   constructor(options: WriteWindowOptions) {
     this.#options = options;
@@ -73,6 +78,9 @@ export class WriteWindow {
 
   /** Undefined if the write must `wait`. */
   tryEnter(flow: Flow, weight: number, nowMs: number): WindowPlace | undefined {
+    if (flow.client !== this.#lastClient) this.#sharedUntilMs = nowMs + SHARED_MS;
+    this.#lastClient = flow.client;
+    this.#gate.capacity = WINDOW_WRITES * this.#growth * (nowMs < this.#sharedUntilMs ? 1 : 2);
     if (!this.#gate.tryEnter(flow, weight)) return undefined;
     this.#options.scheduler.charge(flow, weight * WRITE_MS);
     this.#current.weight += weight;
@@ -130,7 +138,7 @@ export class WriteWindow {
 
   #fitTo(commitMs: number): void {
     // One slow commit proves little.
-    this.#gate.capacity = Math.min(WINDOW_WRITES * Math.min(GROWTH_MAX, Math.max(1, commitMs / COMMIT_MS)), 1.25 * this.#gate.capacity);
+    this.#growth = Math.max(1, Math.min(GROWTH_MAX, commitMs / COMMIT_MS, 1.25 * this.#growth));
   }
 
   readonly #onTick = (): void => {
