@@ -8,6 +8,7 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   mutant("no-budget", "an iteration ends after its budget", "scheduler", "this.#spentMs >= BUDGET_MS || ", ""),
   mutant("direct-work-unlimited", "work waits in a long iteration", "scheduler", "this.#iterationMs + BUDGET_MS, ", ""),
   mutant("one-slice-only", "a scan gets the budget of a long iteration", "scheduler", "otherMs > BUDGET_MS", "false"),
+  mutant("cached-reads-pass", "new pages do not starve waiting ones", "scheduler", " && gate.waiting === 0", ""),
   mutant("clients-not-charged", "clients get equal time", "usage-ledger", "this.of(client).usedMs += ms;", ""),
   mutant("flows-not-charged", "a client's connections get equal time", "usage-ledger", "flow.usedMs += ms;", ""),
   mutant("usage-never-decays", "only recent use counts", "scheduler", "this.ledger.decay(nowMs);", ""),

@@ -90,6 +90,14 @@ const CASES: [title: string, mutant: string, run: (loop: ManualLoop) => Promise<
     },
   ],
   [
+    "a new read does not pass the waiting scans of its size",
+    "cached-reads-pass",
+    async (loop) => {
+      times(10, () => loop.list(loop.flow("a"), { keys: 500 }));
+      expect([1, 50, 500].map((keys) => loop.scheduler.mayReadNow(() => keys))).toEqual([true, true, false]);
+    },
+  ],
+  [
     "the users of one address are separate clients",
     "users-share-a-client",
     async (loop) => {

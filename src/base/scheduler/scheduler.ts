@@ -25,9 +25,9 @@ export const BUDGET_MS = 6;
 const UNTRACKED_MS = 2;
 const SLICES_MAX = 256;
 /** A read of fewer keys costs about as much as its request. Each further factor is a size class. */
-export const SCAN_KEYS_MIN = 16;
+const SCAN_KEYS_MIN = 16;
 /** The concurrent scans of each size class. A page therefore never waits for a long list. */
-const SCANS_MAX = [16, 4, 2, 2, 2];
+const SCANS_MAX = [16, 8, 2, 2, 2];
 
 /** The part of a call's context that the scheduler uses. */
 export interface ScheduledCall {
@@ -128,11 +128,18 @@ export class Scheduler implements GateParts {
       this.#arm();
     });
 
+  /** Whether a read may skip `scan`. If it passed the waiting scans of its size, they could starve. */
+  mayReadNow(keys: () => number): boolean {
+    const hasTime = this.hasTime();
+    if (hasTime && this.#scanGates.every(({ waiting }) => waiting === 0)) return true;
+    const gate = this.#gateFor(keys());
+    return gate === undefined || (hasTime && gate.waiting === 0);
+  }
+
   /** Runs `read` when few other scans of about `keys` keys run. It may wait only for the disk. */
   async scan<Result>(call: ScheduledCall, keys: number, read: () => Promise<Result>): Promise<Result> {
-    if (keys < SCAN_KEYS_MIN) return read();
-    const sizeClass = Math.floor(Math.log2(keys) / Math.log2(SCAN_KEYS_MIN));
-    const gate = this.#scanGates[Math.min(sizeClass, SCANS_MAX.length) - 1] as Gate;
+    const gate = this.#gateFor(keys);
+    if (gate === undefined) return read();
     const sinceMs = this.clock.monotonicMs();
     await gate.enter(call.flow ?? this.ownFlow, endingOf(call));
     try {
@@ -175,6 +182,12 @@ export class Scheduler implements GateParts {
   charge(flow: Flow, ms: number, client: string = flow.client): void {
     this.ledger.charge(client, flow, ms);
     this.observer?.onUsed(client, ms);
+  }
+
+  #gateFor(keys: number): Gate | undefined {
+    if (keys < SCAN_KEYS_MIN) return undefined;
+    const sizeClass = Math.floor(Math.log2(keys) / Math.log2(SCAN_KEYS_MIN));
+    return this.#scanGates[Math.min(sizeClass, SCANS_MAX.length) - 1];
   }
 
   get #waiting(): number {

@@ -14,7 +14,6 @@ import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import { type Hold, PAGE_SHARE, SHORT_BYTES, SMALL_BYTES, type WorkKind } from "../../base/async/byte-pool.ts";
 import { inSlices, inSteps } from "../../base/async/steps.ts";
-import { SCAN_KEYS_MIN } from "../../base/scheduler/scheduler.ts";
 import { type AnyRead, type MemoryMeter, OBJECT_COPIES } from "../../mvcc/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
@@ -42,7 +41,7 @@ export class LargeResponses {
     const { flow } = context;
     if (flow === undefined || (!("compare" in request) && request.rangeEnd.length === 0)) return this.#cached(request, context, encoded);
     const { scheduler, state } = this.#core;
-    if (!scheduler.hasTime() && state.store.scannedKeys(request) >= SCAN_KEYS_MIN) return undefined;
+    if (!scheduler.mayReadNow(() => state.store.scannedKeys(request))) return undefined;
     const mark = scheduler.mark();
     const response = this.#cached(request, context, encoded);
     scheduler.chargeSince(flow, mark);
