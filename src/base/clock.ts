@@ -34,6 +34,8 @@ export interface Clock {
    * fire late when a test skips idle time.
    */
   readonly background?: Clock;
+  /** @internal Only on the test kit's clock: how much of `monotonicMs` has not really passed. */
+  skippedMs?(): number;
   /** @internal Only on the test kit's clock, which does not count time as idle during `work`. */
   track?(work: Promise<unknown>): void;
   /** @internal Only on the test kit's clock: the same time, for the timers of `lease`. */

@@ -56,6 +56,10 @@ export class Activity {
     this.#faultUntilMs = nowMs + AFTER_FAULT_MS;
   }
 
+  isAfterFault(nowMs: number): boolean {
+    return nowMs < this.#faultUntilMs;
+  }
+
   onAdvance(nowMs: number): void {
     this.#busySinceRealMs = undefined;
     this.onProgramRuns(nowMs);
@@ -92,16 +96,24 @@ export class Activity {
     lease.fastForward();
   }
 
-  /** How much of the next `wantedMs` is idle, given that the `healthy` leases do not expire. */
-  idleMs(nowMs: number, wantedMs: number, healthy: readonly KeptLease[]): number {
+  /**
+   * How much of the next `wantedMs` is idle, given that the `healthy` leases do not expire, and
+   * that no timeout is shorter than `delayMsMin`.
+   */
+  idleMs(nowMs: number, wantedMs: number, healthy: readonly KeptLease[], delayMsMin: number): number {
     const { progress } = this;
     if (progress !== this.#progress) {
       this.#progress = progress;
       this.#busyUntilMs = nowMs + AFTER_WRITE_MS;
       this.#expiryMs = 0;
     }
-    if (nowMs < this.#faultUntilMs) return 0;
-    if (this.#isBusy(nowMs)) return this.isDegraded && nowMs >= this.#busyUntilMs ? Math.min(wantedMs, DEGRADED_STEP_MS) : 0;
+    if (this.isAfterFault(nowMs)) return 0;
+    if (this.#isBusy(nowMs)) {
+      if (nowMs < this.#busyUntilMs) return 0;
+      if (this.#hasFailed && this.servers !== undefined && this.#leader === undefined)
+        return Math.min(wantedMs, Math.max(DEGRADED_STEP_MS, delayMsMin));
+      return this.isDegraded ? Math.min(wantedMs, DEGRADED_STEP_MS) : 0;
+    }
     if (this.#expiryMs < nowMs + wantedMs) this.#expiryMs = nowMs + this.#untilExpiryMs([]);
     if (this.#expiryMs >= nowMs + wantedMs) return wantedMs;
     return Math.min(wantedMs, Math.max(EXPIRED_STEP_MS, this.#untilExpiryMs(healthy)));

@@ -41,6 +41,7 @@ export function gatedClock(clock: Clock, gate: Gate): Clock {
   return {
     monotonicMs: () => clock.monotonicMs(),
     wallMs: () => clock.wallMs(),
+    skippedMs: () => clock.skippedMs?.() ?? 0,
     track: (work) => clock.track?.(work),
     forLease: (lease) => gatedClock(clock.forLease?.(lease) ?? clock, gate),
     ...(clock.background && { background: gatedClock(clock.background, gate) }),

@@ -6,6 +6,9 @@
  * So `advance` skips idle time, up to the next timer of a client or the next lease expiry. The
  * members' heartbeats and polls do not limit a step. They fire late instead. Nor does a healthy
  * lease: after the step, it is fast-forwarded in its client and on the leader.
+ *
+ * A program that only polls or retries would still need a step for each attempt. So while its
+ * timers keep firing without a write, the short ones are stretched: see `#delayMsMin`.
  */
 
 import type { Clock, KeptLease, Timer } from "../base/clock.ts";
@@ -20,6 +23,8 @@ const STEP_MS = 20;
 const STEPS_MIN = 500;
 /** The same if the members are unknown, so that only their own polls find the expired leases. */
 const BLIND_STEPS_MIN = 5000;
+/** A stretched delay is thus about 1 % of the time since the last write. Longer ones stay exact. */
+const STRETCH = { factor: 1.01, spanShareMax: 1 / 5000 };
 /** Polls cost more than keep-alives, so between idle periods they run only this often. */
 const IDLE_POLL_MS = 60_000;
 /** One event-loop iteration for the work that the timers started, and one for the responses. */
@@ -31,6 +36,7 @@ const WRITE_REAL_MS_MAX = 1000;
 
 interface Alarm {
   readonly dueMs: number;
+  readonly delayMs: number;
   readonly fn: () => void;
   readonly isBackground: boolean;
   readonly lease: KeptLease | undefined;
@@ -40,6 +46,7 @@ interface Alarm {
 interface Step {
   readonly ms: number;
   readonly polls: boolean;
+  readonly runsProgram: boolean;
   /** The leases whose timers the step ignores. */
   readonly skipped: readonly KeptLease[];
 }
@@ -65,6 +72,8 @@ export class VirtualClock implements Clock {
   /** While this is set, `advance` fires the alarms, and they need no real timers. */
   #isAdvancing = false;
   #polledMs = 0;
+  /** A shorter timer of the program takes this long. It grows with each one, until a write. */
+  #delayMsMin = 0;
   /** The members' progress when a write last failed to complete in time. */
   #stuckAt: number | undefined;
   #advancing: Promise<void> = Promise.resolve();
@@ -80,6 +89,11 @@ export class VirtualClock implements Clock {
   /** @internal */
   fakedMs(): number {
     return this.#real.fakedMs?.() ?? 0;
+  }
+
+  /** @internal */
+  skippedMs(): number {
+    return this.#aheadMs;
   }
 
   /** @internal */
@@ -103,7 +117,8 @@ export class VirtualClock implements Clock {
   }
 
   #timer(ms: number, fn: () => void, isBackground: boolean, lease?: KeptLease): Timer {
-    const alarm: Alarm = { dueMs: this.monotonicMs() + Math.max(0, ms || 0), fn, isBackground, lease, real: undefined };
+    const delayMs = Math.max(0, ms || 0);
+    const alarm: Alarm = { dueMs: this.monotonicMs() + delayMs, delayMs, fn, isBackground, lease, real: undefined };
     this.#alarms.add(alarm);
     if (!this.#isAdvancing) this.#arm(alarm);
     return {
@@ -137,7 +152,10 @@ export class VirtualClock implements Clock {
         this.#aheadMs += Math.min(step.ms, leftMs);
         leftMs -= step.ms;
         for (const lease of step.skipped) this.activity.fastForward(lease);
-        await this.#settle(step.polls);
+        const hasWritten = await this.#settle(step.polls);
+        if (hasWritten || leftMs <= 0 || this.activity.isAfterFault(this.monotonicMs())) this.#delayMsMin = 0;
+        else if (step.runsProgram)
+          this.#delayMsMin = Math.min(ms * STRETCH.spanShareMax, Math.max(STEP_MS, this.#delayMsMin * STRETCH.factor));
       }
       for (let writes = 0; ms > 0 && writes < FINAL_WRITES_MAX; writes++) if (!(await this.#settle(true))) break;
     } finally {
@@ -152,19 +170,26 @@ export class VirtualClock implements Clock {
     const healthy = new Map<KeptLease, number>();
     let timerMs = Number.POSITIVE_INFINITY;
     let programMs = Number.POSITIVE_INFINITY;
-    for (const { isBackground, dueMs, lease } of this.#alarms) {
+    for (const alarm of this.#alarms) {
+      const { isBackground, lease } = alarm;
       if (isBackground) continue;
-      const ms = dueMs - nowMs;
+      const ms = this.#stretchedDueMs(alarm) - nowMs;
       if (lease === undefined) programMs = Math.min(programMs, ms);
       if (lease !== undefined && activity.maySkip(lease)) healthy.set(lease, Math.min(ms, healthy.get(lease) ?? ms));
       else timerMs = Math.min(timerMs, ms);
     }
-    const idleMs = activity.idleMs(nowMs, Math.min(timerMs, longestMs), [...healthy.keys()]);
+    const idleMs = activity.idleMs(nowMs, Math.min(timerMs, longestMs), [...healthy.keys()], this.#delayMsMin);
     const ms = Math.max(STEP_MS, idleMs);
-    if (programMs <= ms) activity.onProgramRuns(nowMs + ms);
+    const runsProgram = programMs <= ms;
+    if (runsProgram) activity.onProgramRuns(nowMs + ms);
     const polls = idleMs !== timerMs || nowMs + idleMs - this.#polledMs >= Math.min(longestMs, IDLE_POLL_MS);
     if (polls) this.#polledMs = nowMs + idleMs;
-    return { ms, polls, skipped: [...healthy].filter(([, dueInMs]) => dueInMs < idleMs).map(([lease]) => lease) };
+    return { ms, polls, runsProgram, skipped: [...healthy].filter(([, dueInMs]) => dueInMs < idleMs).map(([lease]) => lease) };
+  }
+
+  #stretchedDueMs({ dueMs, delayMs, isBackground, lease }: Alarm): number {
+    // Messages travel by timers without a delay.
+    return isBackground || lease !== undefined || delayMs === 0 ? dueMs : dueMs + Math.max(0, this.#delayMsMin - delayMs);
   }
 
   /**
@@ -192,7 +217,7 @@ export class VirtualClock implements Clock {
   #fireDue(polls: boolean): boolean {
     const nowMs = this.monotonicMs();
     const due: Alarm[] = [];
-    for (const alarm of this.#alarms) if (alarm.dueMs <= nowMs && (polls || !alarm.isBackground)) due.push(alarm);
+    for (const alarm of this.#alarms) if (this.#stretchedDueMs(alarm) <= nowMs && (polls || !alarm.isBackground)) due.push(alarm);
     // A timer callback may cancel another due timer.
     for (const alarm of due.sort((a, b) => a.dueMs - b.dueMs)) if (this.#alarms.has(alarm)) this.#fire(alarm);
     return due.length > 0;

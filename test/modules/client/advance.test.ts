@@ -2,7 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { openSession, schedule, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { openSession, ServiceRegistry, schedule, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { StallLimit } from "../../../src/client/concurrency/jobs/stall-limit.ts";
 import { startEtcd } from "../../../src/index.ts";
 import { startTestCluster, startTestEtcd, VirtualClock } from "../../../src/testing/index.ts";
 import { failureOf } from "./support.ts";
@@ -116,6 +117,34 @@ describe("advance", { timeout: 60_000 }, () => {
     );
     await cluster.advance(DAY);
     expect([await seen, healthy.lost.aborted]).toEqual([[0, [healthy.id]], false]);
+  });
+
+  it("thins out polls, but keeps their session and fires a longer timer on time", async () => {
+    await using etcd = await startTestEtcd();
+    const { client, clock } = etcd;
+    let checks = 0;
+    // Closing makes a failure fast.
+    const health = (): boolean => ++checks < 7000 || !client.close();
+    await new ServiceRegistry(client).register("s", { address: "a", health }).ready;
+    const before = await client.get("s/a");
+    const events: string[] = [];
+    await client.put("k", "", { lease: await client.leases.grant({ ttlSeconds: (20 * DAY + MINUTE) / 1000 }) });
+    const view = client.view("k");
+    await view.ready;
+    view.onChange(() => events.push("expired"));
+    clock.timer(20 * DAY, () => events.push("timer"));
+    await clock.advance(30 * DAY);
+    expect(checks).toBeLessThan(7000);
+    expect([await client.get("s/a"), ...events]).toEqual([before, "timer", "expired"]);
+  });
+
+  it("does not take skipped time for a stall of the handlers", async () => {
+    const clock = new VirtualClock();
+    const limit = new StallLimit(clock, HOUR, () => undefined, new AbortController().signal);
+    for (let handler = 0; handler < 8; handler++) limit.onStarted();
+    await clock.advance(365 * DAY);
+    limit.stop();
+    expect(limit.value).toBe(Number.POSITIVE_INFINITY);
   });
 
   it("leaves only the rest of a timer to real time", async () => {

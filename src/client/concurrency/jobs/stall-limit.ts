@@ -46,8 +46,13 @@ export class StallLimit {
     this.#tick?.timer.cancel();
   }
 
+  /** Time that a test has skipped is no stall. */
+  get #nowMs(): number {
+    return this.#clock.monotonicMs() - (this.#clock.skippedMs?.() ?? 0);
+  }
+
   #adjust(raise: number): void {
-    const stallMs = this.#tick === undefined ? 0 : this.#clock.monotonicMs() - this.#tick.dueMs;
+    const stallMs = this.#tick === undefined ? 0 : this.#nowMs - this.#tick.dueMs;
     if (stallMs < this.#budgetMs / 4) this.#limit += raise;
     else if (stallMs > this.#budgetMs && this.#peak > 1)
       this.#limit = Math.max(1, Math.min(this.#limit, (this.#peak * this.#budgetMs) / stallMs));
@@ -62,6 +67,6 @@ export class StallLimit {
       if (this.#running > 0 && !this.#stopped.aborted) this.#scheduleTick();
       if (this.value > before) this.#onRaised();
     });
-    this.#tick = { timer, dueMs: this.#clock.monotonicMs() + TICK_MS };
+    this.#tick = { timer, dueMs: this.#nowMs + TICK_MS };
   }
 }
