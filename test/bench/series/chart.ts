@@ -9,8 +9,10 @@ const ROW_GAP = 12;
 /** They also differ for colorblind readers. */
 const COLORS = ["#0072b2", "#d55e00", "#009e73", "#cc79a7"];
 
+const escaped = (text: string): string => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;");
+
 function label(x: number, y: number, text: string, attributes = ""): string {
-  return `<text x="${x}" y="${y}" ${attributes}>${text.replaceAll("&", "&amp;").replaceAll("<", "&lt;")}</text>`;
+  return `<text x="${x}" y="${y}" ${attributes}>${escaped(text)}</text>`;
 }
 
 /** The axis is logarithmic, so it omits zeros and infinities. */
@@ -49,6 +51,7 @@ export function chartOf(all: readonly Figure[]): string {
   parts.push(label(PLOT.left, bottom + 42, "Large dots are medians, and small ones are single runs.", 'fill="#555"'));
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${bottom + 56}" width="${WIDTH}" font-family="sans-serif" font-size="13">`,
+    `<title>${escaped(title)}</title>`,
     '<rect width="100%" height="100%" fill="#fff"/>',
     ...parts,
     "</svg>\n",
