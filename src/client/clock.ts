@@ -1,4 +1,4 @@
-import { type Clock, TIMER_MS_MAX } from "../base/clock.ts";
+import { type Clock, TIMER_MS_MAX, type Timer } from "../base/clock.ts";
 
 declare const performance: { now(): number };
 declare const setTimeout: (fn: () => void, ms: number) => unknown;
@@ -18,14 +18,16 @@ export const portableClock: Clock = {
 };
 
 const originalSetTimeout = setTimeout;
+const originalClearTimeout = clearTimeout;
 
-/**
- * Resolves in a later event-loop iteration. No time needs to pass, so unlike the timers of
- * {@link portableClock}, this does not wait for a test to advance its fake timers.
- */
+/** Unlike the timers of {@link portableClock}, it does not wait for a test's fake timers. */
+export function unfakedTimer(clock: Clock, ms: number, fn: () => void): Timer {
+  if (clock !== portableClock) return clock.timer(ms, fn);
+  const handle = originalSetTimeout(fn, ms);
+  return { cancel: () => originalClearTimeout(handle) };
+}
+
+/** Resolves in a later event-loop iteration, also under fake timers. */
 export function nextIteration(clock: Clock): Promise<void> {
-  return new Promise((resolve) => {
-    if (clock === portableClock) originalSetTimeout(resolve, 0);
-    else clock.timer(0, resolve);
-  });
+  return new Promise((resolve) => unfakedTimer(clock, 0, resolve));
 }

@@ -7,8 +7,8 @@
 import { isRpcError } from "../../api/index.ts";
 import { backoffMs } from "../../base/async/backoff.ts";
 import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
-import type { Timer } from "../../base/clock.ts";
 import type { EtcdClient } from "../client.ts";
+import { unfakedTimer } from "../clock.ts";
 import { bytes, type Codec, type CodecOption } from "../codec.ts";
 import type { Coding, KeyInput, KeyValue, ValueInput } from "../coding.ts";
 import { type CallOptions, Deadline } from "../deadline.ts";
@@ -94,7 +94,7 @@ const BACKOFF_MAX_MS = 100;
  * Consecutive conflicts after which retries back off, to reduce contention with other processes.
  */
 const CONFLICTS_BEFORE_BACKOFF = 3;
-const SEVERAL_LOCKS_MS_MAX = 250;
+const WRITE_LOCK_MS_MAX = 250;
 
 /**
  * Runs `fn` as a transaction and retries it on conflicts. `fn` must have no side effects except
@@ -134,7 +134,8 @@ async function runUntilCommitted<V, K, T>(
   const { isolation = "serializable-snapshot", attemptsMax = Number.POSITIVE_INFINITY } = options;
   const deadline = new Deadline(client.clock, options.timeoutMs ?? 0, options.signal);
   try {
-    let contended: readonly string[] = [];
+    let firstKey: string | undefined;
+    let written: readonly string[] = [];
     for (let attempts = 1; ; attempts += 1) {
       deadline.throwIfOver();
       const attempt = new Attempt(client, isolation, deadline.signal);
@@ -144,7 +145,8 @@ async function runUntilCommitted<V, K, T>(
       // they would keep conflicting with each other.
       const releases: (() => void)[] = [];
       try {
-        if (contended.length > 0) await lockAll(client, contended, deadline.signal, releases);
+        if (firstKey !== undefined) releases.push(await firstKeyLocks.of(client).take(firstKey, deadline.signal));
+        if (written.length > 0) await lockWrites(client, written, deadline.signal, releases);
         value = await fn(attempt);
         committed = await attempt.commit();
       } catch (error) {
@@ -157,7 +159,8 @@ async function runUntilCommitted<V, K, T>(
       if (committed !== undefined) return { value: value as T, revision: committed.revision, attempts };
       if (attempts >= attemptsMax) throw new StmConflictError(attempts);
       // The first key is usually the contended one. A second conflict suggests another.
-      contended = [...new Set([...attempt.keys.slice(0, 1), ...(attempts > 1 ? attempt.writtenKeys : [])])];
+      [firstKey] = attempt.keys;
+      if (attempts > 1) written = attempt.writtenKeys;
       if (attempts > CONFLICTS_BEFORE_BACKOFF) {
         const waitMs = backoffMs(attempts, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
         await deadline.pause(waitMs * Math.random());
@@ -168,27 +171,24 @@ async function runUntilCommitted<V, K, T>(
   }
 }
 
-const localLocks = new ConnectionMutexes();
+const firstKeyLocks = new ConnectionMutexes();
+const writeLocks = new ConnectionMutexes();
 
 /**
- * Locks the keys in sorted order. A nested `stm` breaks that order, and could deadlock with a
- * transaction that holds several locks. The locks only save retries, so those expire. Only the lock
- * of `keys[0]` does not, once all are taken.
+ * Locks the keys in sorted order. A nested `stm` breaks that order. The locks only save retries, so
+ * they all expire, and cannot cause a deadlock.
  */
-async function lockAll<V, K>(
+async function lockWrites<V, K>(
   client: EtcdClient<V, K>,
   keys: readonly string[],
   signal: AbortSignal,
   releases: (() => void)[],
 ): Promise<void> {
-  let first: Timer | undefined;
   for (const key of [...keys].sort()) {
-    const release = await localLocks.of(client).take(key, signal);
-    const expiry = client.clock.timer(SEVERAL_LOCKS_MS_MAX, release);
+    const release = await writeLocks.of(client).take(key, signal);
+    const expiry = unfakedTimer(client.clock, WRITE_LOCK_MS_MAX, release);
     releases.push(release, () => expiry.cancel());
-    if (key === keys[0]) first = expiry;
   }
-  first?.cancel();
 }
 
 interface Entry<V, K> {

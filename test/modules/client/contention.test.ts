@@ -1,5 +1,5 @@
 /** Counts requests instead of log entries, because etcd logs every transaction that could write. */
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import {
   Counter,
   openSession,
@@ -11,8 +11,8 @@ import {
   type Transaction,
   withLock,
 } from "../../../src/client/concurrency/index.ts";
-import type { EtcdClient } from "../../../src/client/index.ts";
-import { useTestEtcd } from "../../../src/testing/index.ts";
+import { createClient, type EtcdClient } from "../../../src/client/index.ts";
+import { startTestEtcd, useTestEtcd } from "../../../src/testing/index.ts";
 import { type Faults, failureOf, faultyClient } from "./support.ts";
 
 const etcd = useTestEtcd({ before: beforeAll, after: afterAll });
@@ -85,6 +85,29 @@ describe("concurrent calls on one key", { timeout: 30_000 }, () => {
     const calls = [...Array.from({ length: 20 }, (_, at) => order(at % 2 === 0)), ...Array.from({ length: 40 }, nextId)];
     await Promise.all([...calls, etcd().advance(21_000)]);
     expect((await client.get("total"))?.value).toBe("20");
+  });
+
+  it.each([
+    ["first read", "config"],
+    ["write", "total"],
+  ])("do not deadlock under fake timers if a nested stm writes the key of the outer one's %s", async (_, key) => {
+    await using server = await startTestEtcd({ listen: true });
+    await using client = createClient({ endpoints: server.endpoints });
+    await client.get("config");
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const afterTwoConflicts = (read: string, written: string, then: () => unknown): Promise<unknown> => {
+      let attempts = 0;
+      return stm(client, async (tx) => {
+        await tx.get(read);
+        tx.put(written, "");
+        attempts += 1;
+        if (attempts <= 2) await server.client.put(read, "");
+        else if (attempts === 3) await then();
+      });
+    };
+    const outer = afterTwoConflicts("config", "total", () => afterTwoConflicts("ids", key, () => undefined));
+    expect(await outer).toMatchObject({ attempts: 4 });
   });
 
   it("time out or are canceled in the queue, without effect on the others", async () => {
