@@ -217,13 +217,18 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   async #reclaim(prefix: string, signal: AbortSignal): Promise<void> {
     const { active, activeKeyed } = this.#layout;
     const read = (...folders: string[]) => {
-      const txn = this.#records.txn().do(...folders.map((folder) => op.range(folder + prefix, { prefix: true })));
+      // The deletion never runs, but the server checks the permissions of both branches.
+      const probes = folders.includes(activeKeyed) ? [op.delete(activeKeyed)] : [];
+      const txn = this.#records
+        .txn()
+        .do(...folders.map((folder) => op.range(folder + prefix, { prefix: true })))
+        .else(...probes);
       return this.#request(signal, (options) => txn.commit(options));
     };
     const both = await read(active, activeKeyed).catch(ignoreDenied);
     this.#mayRunKeyed &&= both !== undefined;
     const { results } = both ?? (await read(active));
-    const claims = results.flatMap(({ kvs }) => kvs);
+    const claims = results.flatMap((result) => ("kvs" in result ? result.kvs : []));
     const orphans = claims.flatMap(({ key, value, modRevision }) => {
       const worker = this.#layout.workerKeyOf(key);
       if (this.#workers.includes(worker)) return [];
