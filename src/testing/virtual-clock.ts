@@ -23,8 +23,8 @@ const STEP_MS = 20;
 const STEPS_MIN = 500;
 /** The same if the members are unknown, so that only their own polls find the expired leases. */
 const BLIND_STEPS_MIN = 5000;
-/** A stretched delay is thus about 1 % of the time since the last write. Longer ones stay exact. */
-const STRETCH = { factor: 1.01, spanShareMax: 1 / 5000 };
+/** The limits of a stretched delay are shares of the time since the last write, and of the span. */
+const STRETCH = { exactSteps: 5000, idleShare: 1 / 100, spanShare: 1 / 5000 };
 /** Polls cost more than keep-alives, so between idle periods they run only this often. */
 const IDLE_POLL_MS = 60_000;
 /** One event-loop iteration for the work that the timers started, and one for the responses. */
@@ -41,6 +41,11 @@ interface Alarm {
   readonly isBackground: boolean;
   readonly lease: KeptLease | undefined;
   real: Timer | undefined;
+}
+
+/** Messages travel by timers without a delay. */
+function isStretchable({ delayMs, isBackground, lease }: Alarm): boolean {
+  return !isBackground && lease === undefined && delayMs > 0;
 }
 
 interface Step {
@@ -72,7 +77,7 @@ export class VirtualClock implements Clock {
   /** While this is set, `advance` fires the alarms, and they need no real timers. */
   #isAdvancing = false;
   #polledMs = 0;
-  /** A shorter timer of the program takes this long. It grows with each one, until a write. */
+  /** A shorter timer of the program takes this long. A write or a fault resets it. */
   #delayMsMin = 0;
   /** The members' progress when a write last failed to complete in time. */
   #stuckAt: number | undefined;
@@ -145,6 +150,7 @@ export class VirtualClock implements Clock {
     this.#isAdvancing = true;
     this.activity.onAdvance(this.monotonicMs());
     const longestMs = ms / (this.activity.servers === undefined ? BLIND_STEPS_MIN : STEPS_MIN);
+    let idle = { ms: 0, programSteps: 0 };
     try {
       for (let leftMs = ms; leftMs > 0; ) {
         // The first step is short, for work that the test has started without awaiting it.
@@ -153,9 +159,9 @@ export class VirtualClock implements Clock {
         leftMs -= step.ms;
         for (const lease of step.skipped) this.activity.fastForward(lease);
         const hasWritten = await this.#settle(step.polls);
-        if (hasWritten || leftMs <= 0 || this.activity.isAfterFault(this.monotonicMs())) this.#delayMsMin = 0;
-        else if (step.runsProgram)
-          this.#delayMsMin = Math.min(ms * STRETCH.spanShareMax, Math.max(STEP_MS, this.#delayMsMin * STRETCH.factor));
+        if (hasWritten || leftMs <= 0 || this.activity.isAfterFault(this.monotonicMs())) idle = { ms: 0, programSteps: 0 };
+        else idle = { ms: idle.ms + step.ms, programSteps: idle.programSteps + Number(step.runsProgram) };
+        this.#delayMsMin = idle.programSteps < STRETCH.exactSteps ? 0 : Math.min(idle.ms * STRETCH.idleShare, ms * STRETCH.spanShare);
       }
       for (let writes = 0; ms > 0 && writes < FINAL_WRITES_MAX; writes++) if (!(await this.#settle(true))) break;
     } finally {
@@ -187,9 +193,8 @@ export class VirtualClock implements Clock {
     return { ms, polls, runsProgram, skipped: [...healthy].filter(([, dueInMs]) => dueInMs < idleMs).map(([lease]) => lease) };
   }
 
-  #stretchedDueMs({ dueMs, delayMs, isBackground, lease }: Alarm): number {
-    // Messages travel by timers without a delay.
-    return isBackground || lease !== undefined || delayMs === 0 ? dueMs : dueMs + Math.max(0, this.#delayMsMin - delayMs);
+  #stretchedDueMs(alarm: Alarm): number {
+    return alarm.dueMs + (isStretchable(alarm) ? Math.max(0, this.#delayMsMin - alarm.delayMs) : 0);
   }
 
   /**
@@ -216,8 +221,11 @@ export class VirtualClock implements Clock {
   /** Returns whether any timer was due. */
   #fireDue(polls: boolean): boolean {
     const nowMs = this.monotonicMs();
-    const due: Alarm[] = [];
-    for (const alarm of this.#alarms) if (this.#stretchedDueMs(alarm) <= nowMs && (polls || !alarm.isBackground)) due.push(alarm);
+    let due: Alarm[] = [];
+    for (const alarm of this.#alarms) if (alarm.dueMs <= nowMs && (polls || !alarm.isBackground)) due.push(alarm);
+    // The program's timers fire or wait together, which keeps their order.
+    if (!due.some((alarm) => isStretchable(alarm) && this.#stretchedDueMs(alarm) <= nowMs))
+      due = due.filter((alarm) => !isStretchable(alarm));
     // A timer callback may cancel another due timer.
     for (const alarm of due.sort((a, b) => a.dueMs - b.dueMs)) if (this.#alarms.has(alarm)) this.#fire(alarm);
     return due.length > 0;

@@ -123,8 +123,11 @@ describe("advance", { timeout: 60_000 }, () => {
     await using etcd = await startTestEtcd();
     const { client, clock } = etcd;
     let checks = 0;
-    // Closing makes a failure fast.
-    const health = (): boolean => ++checks < 7000 || !client.close();
+    // 5,000 exact checks follow each write, and about 6,000 are stretched. Closing fails fast.
+    const health = (): boolean => {
+      if (++checks === 17_000) client.close();
+      return true;
+    };
     await new ServiceRegistry(client).register("s", { address: "a", health }).ready;
     const before = await client.get("s/a");
     const events: string[] = [];
@@ -134,8 +137,24 @@ describe("advance", { timeout: 60_000 }, () => {
     view.onChange(() => events.push("expired"));
     clock.timer(20 * DAY, () => events.push("timer"));
     await clock.advance(30 * DAY);
-    expect(checks).toBeLessThan(7000);
+    expect(checks).toBeLessThan(17_000);
     expect([await client.get("s/a"), ...events]).toEqual([before, "timer", "expired"]);
+  });
+
+  it("keeps timers in order while it thins out polls, and a thousand short sleeps exact", async () => {
+    const clock = new VirtualClock();
+    const events: string[] = [];
+    let polls = 0;
+    const poll = (): void => {
+      if (++polls === 1000) events.push("polled");
+      if (events.length < 4) clock.timer(1000, poll);
+    };
+    poll();
+    clock.timer(20 * MINUTE, () => events.push("minute 20"));
+    clock.timer(DAY, () => clock.timer(100, () => events.push("short")));
+    clock.timer(DAY + 2 * MINUTE, () => events.push("long"));
+    await clock.advance(30 * DAY);
+    expect(events).toEqual(["polled", "minute 20", "short", "long"]);
   });
 
   it("does not take skipped time for a stall of the handlers", async () => {
