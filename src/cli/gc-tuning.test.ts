@@ -16,7 +16,12 @@ test("a small heap may grow by 64 MB between collections, and a large one uses V
 });
 
 test("a burst grows only a small young generation, and a lasting load grows any", () => {
-  const growsAt = (mebibytes: number): boolean[] => [0, 500, 15_000].map((busyMs) => mayYoungGrow(mebibytes * 1024 ** 2, busyMs));
+  const growsAt = (mebibytes: number): boolean[] =>
+    [0, 500, 15_000].map((busyMs) => mayYoungGrow(mebibytes * 1024 ** 2, busyMs, 1024 ** 3));
   expect(growsAt(1)).toEqual([false, true, true]);
   expect(growsAt(4)).toEqual([false, false, true]);
+});
+
+test("the young generation stays small if the free heap could not hold a large one", () => {
+  expect([1, 4].map((mebibytes) => mayYoungGrow(mebibytes * 1024 ** 2, 15_000, 40 * 1024 ** 2))).toEqual([true, false]);
 });

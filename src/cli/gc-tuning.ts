@@ -12,6 +12,7 @@
 
 import { lateBuiltin } from "../base/system/builtin.ts";
 import { readResidentBytes, returnFreePages } from "../base/system/garbage-collector.ts";
+import { heapBytes as heapLimitBytes } from "../base/system/heap-size.ts";
 import { memoryBytes } from "../base/system/memory.ts";
 
 /**
@@ -29,11 +30,16 @@ const LOOK_MS = 500;
 const QUIET = { cpuShare: 0.15, busyMsMax: 1500, percent: 10 };
 /** A young generation of more than `bytes` is enough, until a member has been busy for `busyMs`. */
 const YOUNG = { bytes: 3 * 1024 * 1024, busyMs: 15_000 };
+/**
+ * Once the young generation exceeds the free heap, V8 runs only full collections. On Node 24 it can
+ * grow this large between two samples, whatever `--max-old-space-size` is.
+ */
+const YOUNG_BYTES_MAX = 128 * 1024 * 1024;
 /** Returning free pages blocks the thread, but in so small a process only for milliseconds. */
 const TRIM = { quietMs: 60_000, residentBytesMax: 256 * 1024 * 1024 };
 
-export function mayYoungGrow(capacityBytes: number, busyMs: number): boolean {
-  return busyMs >= YOUNG.busyMs || (busyMs > 0 && capacityBytes <= YOUNG.bytes);
+export function mayYoungGrow(capacityBytes: number, busyMs: number, freeHeapBytes: number): boolean {
+  return (busyMs >= YOUNG.busyMs && freeHeapBytes >= YOUNG_BYTES_MAX) || (busyMs > 0 && capacityBytes <= YOUNG.bytes);
 }
 
 /** How much a heap may grow between two collections, in percent; 0 leaves it to V8. */
@@ -54,6 +60,7 @@ export function tuneCollections(): void {
   if (process.versions.bun !== undefined) return;
   const v8 = lateBuiltin<V8>("node:v8");
   const memory = memoryBytes();
+  const limitBytes = heapLimitBytes();
   const isNode20 = process.versions.v8.startsWith("11.");
   const setYoungFactor = flagSetter(v8, "--semi-space-growth-factor", 2);
   const setOldPercent = flagSetter(v8, "--heap-growing-percent", 0);
@@ -65,8 +72,9 @@ export function tuneCollections(): void {
     cpu = process.cpuUsage();
     const isQuiet = (user + system) / 1000 < LOOK_MS * QUIET.cpuShare;
     busyMs = isQuiet ? 0 : busyMs + LOOK_MS;
-    setYoungFactor(mayYoungGrow(youngBytes(v8), busyMs) ? 2 : 1);
-    const percent = growingPercent(v8.getHeapStatistics().used_heap_size, memory);
+    const usedBytes = v8.getHeapStatistics().used_heap_size;
+    setYoungFactor(mayYoungGrow(youngBytes(v8), busyMs, limitBytes - usedBytes) ? 2 : 1);
+    const percent = growingPercent(usedBytes, memory);
     if (busyMs < QUIET.busyMsMax) setOldPercent(Math.min(QUIET.percent, percent));
     else setOldPercent(isNode20 ? percent : 0);
     if (!isQuiet) return;
