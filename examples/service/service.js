@@ -78,16 +78,11 @@ const mailer = mails.work(
 );
 
 // A cron job: each run happens on one replica, and missed runs are caught up.
-const reporter = schedule(
-  store,
-  "report",
-  CRON,
-  async (run) => {
-    const report = await mails.counts();
-    await run.finish(op.put(`reports/${run.scheduledAt.toISOString()}`, report, KEEP));
-  },
-  { missed: "all" },
-);
+async function report(run) {
+  const counts = await mails.counts();
+  await run.finish(op.put(`reports/${run.scheduledAt.toISOString()}`, counts, KEEP));
+}
+const reporter = schedule(store, "report", CRON, report, { missed: "all" });
 
 for (const name of ["sent", "reports"]) {
   app.get(`/${name}`, async () => {
