@@ -1,45 +1,55 @@
 /** A role that covers only the folders of release 0.5.0 suffices for jobs without a key. */
 import { expect, it } from "vitest";
 import { WorkQueue } from "../../../src/client/concurrency/index.ts";
-import { createClient } from "../../../src/client/index.ts";
+import { createClient, op } from "../../../src/client/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 
 const PREFIX = "holdfast/queues/q/";
 
-it.each(["ready/", "active"])(
-  "manages and runs jobs without write access to keyed jobs, if a worker may read from %s on",
-  async (first) => {
-    await using etcd = await startTestEtcd({ listen: true, config: { bcryptCost: 4 } });
-    await new WorkQueue(etcd.client, "q").add("", { id: "keyed", key: "k" });
-    const { auth } = etcd.client;
-    for (const name of ["root", "manager", "worker"]) {
-      await auth.addRole(name);
-      await auth.addUser(name, "secret");
-      await auth.grantRole(name, name);
-      for (const folder of ["jobs/", "ready/", "active/", "dead/", "due/", "workers/", "added/", "failures"])
-        await auth.grantPermission(name, { type: "READWRITE", key: PREFIX + folder, prefix: true });
-    }
-    // A worker has always watched the range from `ready/`.
-    await auth.grantPermission("worker", { type: "READ", key: PREFIX + first, end: `${PREFIX}workers0` });
-    await auth.enable();
-    const connect = (username: string) => createClient({ endpoints: etcd.endpoints, credentials: { username, password: "secret" } });
-    await using manager = connect("manager");
-    await using worker = connect("worker");
+it.each([
+  ["ready/", "active/"],
+  ["active", "active/"],
+  ["ready/", "active"],
+])("runs jobs without access to keyed jobs, if a worker may read from %s on and write the prefix %s", async (first, writable) => {
+  await using etcd = await startTestEtcd({ listen: true, config: { bcryptCost: 4 } });
+  await new WorkQueue(etcd.client, "q").add("", { id: "keyed", key: "k" });
+  const { auth } = etcd.client;
+  for (const name of ["root", "manager", "worker"]) {
+    await auth.addRole(name);
+    await auth.addUser(name, "secret");
+    await auth.grantRole(name, name);
+    for (const folder of ["jobs/", "ready/", "active/", "dead/", "due/", "workers/", "added/", "failures"])
+      await auth.grantPermission(name, { type: "READWRITE", key: PREFIX + folder, prefix: true });
+  }
+  // A worker has always watched the range from `ready/`.
+  await auth.grantPermission("worker", { type: "READ", key: PREFIX + first, end: `${PREFIX}workers0` });
+  await auth.grantPermission("worker", { type: "READWRITE", key: PREFIX + writable, prefix: true });
+  await auth.enable();
+  const connect = (username: string) => createClient({ endpoints: etcd.endpoints, credentials: { username, password: "secret" } });
+  await using manager = connect("manager");
+  await using worker = connect("worker");
 
-    const queue = new WorkQueue(manager, "q");
-    for (const id of ["a", "b", "c"]) await queue.add("", { id });
-    expect(await queue.get("a")).toMatchObject({ state: "waiting" });
-    expect([await queue.reschedule("c", { delayMs: 1000 }), await queue.cancel("c")]).toEqual([true, true]);
+  const queue = new WorkQueue(manager, "q");
+  for (const id of ["a", "b", "c"]) await queue.add("", { id });
+  expect(await queue.get("a")).toMatchObject({ state: "waiting" });
+  expect([await queue.reschedule("c", { delayMs: 1000 }), await queue.cancel("c")]).toEqual([true, true]);
 
-    const errors: unknown[] = [];
-    const working = new WorkQueue(worker, "q", { attempts: 1, onError: (error) => errors.push(error) }).work(async ({ id }) => {
-      throw new Error((await queue.get(id))?.state);
-    });
-    await expect.poll(() => queue.counts(), { timeout: 10_000 }).toEqual({ waiting: 0, delayed: 0, active: 0, dead: 2, workers: 1 });
-    await working.close();
-    expect(errors).toMatchObject([{ message: "active" }, { message: "active" }]);
-    expect(await queue.deadLetters()).toMatchObject([{ id: "a" }, { id: "b" }]);
-    expect([await queue.retry("a"), await queue.discard("b"), await queue.discard("b")]).toEqual([true, true, false]);
-    await expect(queue.get("keyed")).rejects.toMatchObject({ reason: "permission-denied" });
-  },
-);
+  const errors: unknown[] = [];
+  const working = new WorkQueue(worker, "q", { attempts: 1, onError: (error) => errors.push(error) }).work(async ({ id }) => {
+    throw new Error((await queue.get(id))?.state);
+  });
+  await expect.poll(() => queue.counts(), { timeout: 10_000 }).toEqual({ waiting: 0, delayed: 0, active: 0, dead: 2, workers: 1 });
+  await working.close();
+  expect(errors).toMatchObject([{ message: "active" }, { message: "active" }]);
+  expect(await queue.deadLetters()).toMatchObject([{ id: "a" }, { id: "b" }]);
+  expect([await queue.retry("a"), await queue.discard("b"), await queue.discard("b")]).toEqual([true, true, false]);
+  await expect(queue.get("keyed")).rejects.toMatchObject({ reason: "permission-denied" });
+});
+
+it("runs jobs if the check of the permissions exceeds --max-txn-ops", async () => {
+  await using etcd = await startTestEtcd({ config: { maxTxnOps: 4 } });
+  const queue = new WorkQueue(etcd.client, "q");
+  await queue.add("a");
+  await using _ = queue.work((job) => job.finish(op.put("done", job.value)));
+  await expect.poll(() => etcd.client.get("done"), { timeout: 10_000 }).toMatchObject({ value: "a" });
+});

@@ -6,6 +6,7 @@
  * Any write whose outcome stays unknown retires the session, so a job cannot get stuck with a live
  * worker that does not know about it.
  */
+import { isRpcError } from "../../../api/index.ts";
 import { soon } from "../../../base/async/waiting.ts";
 import type { Timer } from "../../../base/clock.ts";
 import type { EtcdClient } from "../../client.ts";
@@ -20,7 +21,6 @@ import type { Session } from "../session.ts";
 import { Attempt, type AttemptHost, type Ending } from "./attempt.ts";
 import { type Choice, type Demand, interleave, type ReadyJob } from "./choice.ts";
 import type { Consumer } from "./consumer.ts";
-import { ignoreDenied } from "./denied.ts";
 import type { IsolatedWorker, Suspect } from "./isolation.ts";
 import { type ActiveRecord, jobRecord, type QueueLayout } from "./layout.ts";
 import { LineHeads } from "./line-heads.ts";
@@ -125,7 +125,8 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   async run(onReady: () => void): Promise<never> {
     const { signal, done } = linked(this.#retired.signal, this.stopped, this.#session.lost);
     try {
-      const fromRevision = (await this.#register(signal)) + 1;
+      const [revision] = await Promise.all([this.#register(signal), this.#checkKeyedAccess(signal)]);
+      const fromRevision = revision + 1;
       // This range has the `ready`, `taken` and worker keys, but no payloads or `active` keys.
       const watch = this.#records.watch(this.#layout.ready, { end: `${this.#layout.workers}\x7f`, fromRevision, signal });
       await this.#reclaim("", signal);
@@ -177,6 +178,19 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     return revision;
   }
 
+  async #checkKeyedAccess(signal: AbortSignal): Promise<void> {
+    const { timed, waiting, activeKeyed, deadKeyed, taken } = this.#layout;
+    // The deletions never run, but the server checks the permissions of both branches.
+    const probes = [timed, waiting, activeKeyed, deadKeyed, taken].map((folder) => op.delete(folder, { previous: true }));
+    const txn = this.#records.txn().else(...probes);
+    try {
+      await this.#request(signal, (options) => txn.commit(options));
+    } catch (error) {
+      if (isRpcError(error, "permission-denied")) this.#mayRunKeyed = false;
+      else if (!isRpcError(error, "too-many-ops")) throw error;
+    }
+  }
+
   /** Returns the name of the worker that the event removes, if any. */
   #apply(event: WatchEvent<Uint8Array>): string | undefined {
     const { key } = event;
@@ -216,18 +230,9 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   /** Returns the jobs of dead workers whose names have `prefix`. Every live worker tries this. */
   async #reclaim(prefix: string, signal: AbortSignal): Promise<void> {
     const { active, activeKeyed } = this.#layout;
-    const read = (...folders: string[]) => {
-      // The deletion never runs, but the server checks the permissions of both branches.
-      const probes = folders.includes(activeKeyed) ? [op.delete(activeKeyed)] : [];
-      const txn = this.#records
-        .txn()
-        .do(...folders.map((folder) => op.range(folder + prefix, { prefix: true })))
-        .else(...probes);
-      return this.#request(signal, (options) => txn.commit(options));
-    };
-    const both = await read(active, activeKeyed).catch(ignoreDenied);
-    this.#mayRunKeyed &&= both !== undefined;
-    const { results } = both ?? (await read(active));
+    const folders = this.#mayRunKeyed ? [active, activeKeyed] : [active];
+    const txn = this.#records.txn().do(...folders.map((folder) => op.range(folder + prefix, { prefix: true })));
+    const { results } = await this.#request(signal, (options) => txn.commit(options));
     const claims = results.flatMap((result) => ("kvs" in result ? result.kvs : []));
     const orphans = claims.flatMap(({ key, value, modRevision }) => {
       const worker = this.#layout.workerKeyOf(key);
