@@ -1,11 +1,9 @@
 /**
  * `node three-members.mjs SERVER FLAGS` starts the member that FLAGS describe and two more, as one
- * cluster and one process group. The two get free ports at the first start, which are saved beside
- * the data directory. Exits with the first member's status.
+ * cluster and one process group. Exits with the first member's status.
  */
 import { spawn } from "node:child_process";
-import { openSync, readFileSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
+import { openSync } from "node:fs";
 
 const [server, ...flags] = process.argv.slice(2);
 
@@ -15,38 +13,17 @@ function take(name) {
   return at < 0 ? undefined : flags.splice(at, 2)[1];
 }
 
-async function freePorts(count) {
-  const holders = await Promise.all(
-    Array.from(
-      { length: count },
-      () =>
-        new Promise((resolve, reject) => {
-          const holder = createServer().once("error", reject);
-          holder.listen(0, "127.0.0.1", () => resolve(holder));
-        }),
-    ),
-  );
-  const ports = holders.map((holder) => holder.address().port);
-  await Promise.all(holders.map((holder) => new Promise((resolve) => holder.close(resolve))));
-  return ports;
-}
-
 const directory = take("--data-dir");
 const name = take("--name") ?? "default";
 const peer = take("--initial-advertise-peer-urls");
 const state = take("--initial-cluster-state") ?? "new";
 take("--initial-cluster");
 
-let ports;
-try {
-  ports = JSON.parse(readFileSync(`${directory}.ports`, "utf8"));
-} catch {
-  ports = await freePorts(4);
-  writeFileSync(`${directory}.ports`, JSON.stringify(ports));
-}
+// Each concurrent case has its own block of ten ports, which begins with the first member's two.
+const port = Number(new URL(peer).port);
 const others = [
-  { name: "second", client: ports[0], peer: ports[1] },
-  { name: "third", client: ports[2], peer: ports[3] },
+  { name: "second", client: port + 1, peer: port + 2 },
+  { name: "third", client: port + 3, peer: port + 4 },
 ];
 const cluster = [`${name}=${peer}`, ...others.map((other) => `${other.name}=http://127.0.0.1:${other.peer}`)].join(",");
 const common = ["--initial-cluster", cluster, "--initial-cluster-state", state];
