@@ -316,11 +316,7 @@ export class ModelDisk implements Disk {
       });
       return;
     }
-    const pending = new Set<DirectoryChange>();
-    forEachDirectory(this.#root, (directory) => {
-      for (const change of directory.pending) if (!change.durable) pending.add(change);
-    });
-    const ordered = [...pending].sort((a, b) => a.sequence - b.sequence);
+    const ordered = this.#unsyncedChanges();
     const subset = random.chance({ of: 1, outOf: 2 });
     const prefix = random.below(ordered.length + 1);
     ordered.forEach((change, i) => {
@@ -331,6 +327,43 @@ export class ModelDisk implements Disk {
       directory.entries = new Map(directory.durable);
     });
     forEachFile(this.#root, true, (file) => file.powerLoss(random));
+  }
+
+  /** How many changes of directory entries there have been. */
+  get directoryChanges(): number {
+    return this.#changes;
+  }
+
+  /** Whether an fsync of this directory would make one of the first `count` changes durable. */
+  hasUnsyncedAmong(count: number, path: string): boolean {
+    const node = this.#lookup(path);
+    return node instanceof Directory && node.pending.some(({ durable, sequence }) => !durable && sequence < count);
+  }
+
+  /**
+   * Prepares a power loss that undoes the unsynced ones of the first `count` directory changes, but
+   * keeps all later ones. A change stays too if a later one reuses the name that it freed, because
+   * a rename would otherwise be half undone. Returns false if it would undo none.
+   */
+  loseUnsyncedAmong(count: number): boolean {
+    const changes = this.#unsyncedChanges();
+    const kept: DirectoryChange[] = [];
+    for (const change of changes.toReversed())
+      if (change.sequence >= count || kept.some((later) => reusesName(later, change))) kept.unshift(change);
+    for (const change of kept) makeDurable(change);
+    forEachDirectory(this.#root, (directory) => {
+      directory.pending = [];
+    });
+    return changes.some(({ durable }) => !durable);
+  }
+
+  /** Oldest first. */
+  #unsyncedChanges(): DirectoryChange[] {
+    const pending = new Set<DirectoryChange>();
+    forEachDirectory(this.#root, (directory) => {
+      for (const change of directory.pending) if (!change.durable) pending.add(change);
+    });
+    return [...pending].sort((a, b) => a.sequence - b.sequence);
   }
 
   /** A copy of the disk as it is, synced and not, without faults, hooks and open handles. */
@@ -725,6 +758,11 @@ function partsOf(path: string): readonly string[] {
     knownParts.set(path, parts);
   }
   return parts;
+}
+
+function reusesName(later: DirectoryChange, earlier: DirectoryChange): boolean {
+  const freed = earlier.entries.filter(({ node }) => node === undefined);
+  return freed.some(({ directory, name }) => later.entries.some((entry) => entry.directory === directory && entry.name === name));
 }
 
 function makeDurable(change: DirectoryChange): void {

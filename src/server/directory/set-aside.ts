@@ -61,7 +61,8 @@ export async function setAside(disk: Disk, paths: DataPaths, attempt: number, ki
 
 async function moveSegments(disk: Disk, from: string, to: string): Promise<void> {
   const segments = ((await disk.list(from)) ?? []).filter((name) => name.endsWith(".wal"));
-  if (segments.length === 0) return;
+  // A killed process may have moved all segments without an fsync.
+  if (segments.length === 0 && !(await disk.exists(to))) return;
   await disk.makeDirectory(to);
   await disk.syncDirectory(to.slice(0, to.lastIndexOf("/")));
   const moved = new Set(await disk.list(to));

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { killsOf } from "../../../test/support/kill-then-power-loss.ts";
 import { ModelDisk } from "../../../test/support/model-disk.ts";
 import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
@@ -8,6 +9,8 @@ import * as steps from "./transitions.ts";
 
 const IDENTITY = { memberId: 1n as MemberId, clusterId: 2n as ClusterId, members: [] };
 const POWER_LOSSES = 30;
+
+const adopt = (site: steps.DirectorySite) => steps.adoptRecoverySnapshot(site, "/volume/data/member/recovery/upload");
 
 async function treeOf(disk: ModelDisk, path = "/volume"): Promise<string[]> {
   if (disk.filesBelow("/volume").includes(path)) return [`${path} ${disk.checksum(path)}`];
@@ -30,22 +33,27 @@ describe.each(["/volume/data/member/wal", "/volume/wal"])("with the WAL in %s", 
     ["healing", (site) => steps.markAdmission(site, IDENTITY, "kept"), (site) => steps.moveDataAside(site, "kept", 1), steps.endQuarantine],
     ["a forced start", (site) => steps.markSpared(site, [IDENTITY.memberId]), steps.forgetMember],
     ["a restore", (site) => steps.beginRestore(site, "member"), steps.endRestore],
-    [
-      "a recovery",
-      (site) => steps.writeRecoverySnapshot(site, (file) => file.truncate(10)),
-      (site) => steps.adoptRecoverySnapshot(site, "/volume/data/member/recovery/upload"),
-      steps.discardRestore,
-    ],
-  ])("each step of %s is durable when it resolves", async (_, ...sequence) => {
+    ["a recovery", (site) => steps.writeRecoverySnapshot(site, (file) => file.truncate(10)), adopt, steps.discardRestore],
+  ])("each step of %s is durable when it resolves, also if it is repeated after a kill", async (_, ...sequence) => {
     const disk = new ModelDisk();
     const site = await memberOn(disk);
     for (const step of sequence) {
       const before = await treeOf(disk);
+      const start = disk.clone();
       await step(site);
       const after = await treeOf(disk);
       expect(after).not.toEqual(before);
       for (let seed = 0; seed < POWER_LOSSES; seed++) {
         const image = disk.clone(seededRandom(seed));
+        image.crash("power-loss");
+        expect(await treeOf(image)).toEqual(after);
+      }
+      // After a crash, the operator sends the file again.
+      if (step === adopt) continue;
+      const run = (image: ModelDisk) => step({ ...site, deps: { ...site.deps, disk: image } });
+      for await (const image of killsOf(start, run)) {
+        await run(image);
+        image.loseUnsyncedAmong(image.directoryChanges);
         image.crash("power-loss");
         expect(await treeOf(image)).toEqual(after);
       }

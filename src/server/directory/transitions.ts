@@ -4,7 +4,8 @@
  * themselves. docs/internals/startup.md lists the files.
  *
  * Invariant: each step can be repeated after a crash at any point within it. It is durable when it
- * resolves, unless its comment says otherwise. `npm run sweep -- --starts` checks both.
+ * resolves, unless its comment says otherwise. `npm run sweep -- --starts` checks both. So a
+ * step fsyncs even if it finds its work done, because a killed process may not have.
  *
  * The caller holds the directory's lock.
  */
@@ -118,9 +119,10 @@ export async function discardRestore(site: DirectorySite): Promise<void> {
 async function deleteData({ config, deps: { disk } }: DirectorySite): Promise<void> {
   const { wal, snap } = dataPathsOf(config);
   for (const directory of [wal, snap]) {
-    const names = ((await disk.list(directory)) ?? []).filter((name) => /^db\b|\.(wal|tmp)$/.test(name));
-    for (const name of names) await disk.removeTree(`${directory}/${name}`);
-    if (names.length > 0) await disk.syncDirectory(directory);
+    const names = await disk.list(directory);
+    if (names === undefined) continue;
+    for (const name of names) if (/^db\b|\.(wal|tmp)$/.test(name)) await disk.removeTree(`${directory}/${name}`);
+    await disk.syncDirectory(directory);
   }
 }
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { killThenPowerLoss } from "../../../test/support/kill-then-power-loss.ts";
 import { ModelDisk } from "../../../test/support/model-disk.ts";
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
@@ -215,6 +216,13 @@ describe("replacing the store", () => {
         if (finished) break;
       }
     }
+  });
+
+  test("BS5: also when the start after a kill loses power", async () => {
+    // Opening the WAL fsyncs its directory.
+    const start = (disk: Disk) => disk.syncDirectory(WAL).then(() => recover(disk));
+    for await (const disk of killThenPowerLoss(await newDisk(1), install, start))
+      await expectSettled(disk, "after the power loss", (await start(disk)).wanted);
   });
 
   test("a disk error at any step is reported, and the next start settles it", async () => {

@@ -128,12 +128,12 @@ export async function finishSwap(
         await disk.syncDirectory(directory);
       }
       await disk.rename(incoming, store);
-      await disk.syncDirectory(directory);
     }
   } else if (!hasStore && hasRetired) {
     await disk.rename(retired, store);
-    await disk.syncDirectory(directory);
   }
+  // This also covers a rename by a process that was killed before its fsync.
+  await disk.syncDirectory(directory);
   await disk.remove(`${directory}/${SWITCH_MARKER}`);
   await disk.syncDirectory(directory);
   await removeLeftovers(disk, directory, (await disk.list(directory)) ?? []);

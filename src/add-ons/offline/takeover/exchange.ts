@@ -43,8 +43,8 @@ export async function removeAttempt(disk: Disk, paths: TakeoverPaths): Promise<v
     // Rename first, because a partly deleted directory without its note would look committed.
     await disk.removeTree(workPart);
     await disk.rename(work, workPart);
-    await disk.syncDirectory(member);
   }
+  if (await disk.exists(workPart)) await disk.syncDirectory(member);
   for (const path of [workPart, logWorkPart, logWork]) if (await disk.exists(path)) await disk.removeTree(path);
 }
 
@@ -96,15 +96,16 @@ async function linkOrCopy(disk: Disk, from: string, to: string): Promise<void> {
 const NO_LINKS: ReadonlySet<unknown> = new Set(["EXDEV", "EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EMLINK"]);
 const COPY_BYTES = 1024 * 1024;
 
-/** The commit point. Afterwards the directory belongs to holdfast. */
+/** The commit point. Afterwards the directory belongs to holdfast. `finish` makes it durable. */
 export async function commit(disk: Disk, { work, snap }: TakeoverPaths): Promise<void> {
   await disk.rename(`${work}/${NOTE}`, `${snap}/db`);
-  await disk.syncDirectory(snap);
 }
 
 /** Completes a committed takeover, resuming after any interruption. */
 export async function finish(disk: Disk, paths: TakeoverPaths): Promise<KeptFiles> {
   const { member, snap, wal, work, logWork } = paths;
+  // The commit must be durable before etcd's WAL is removed, even if a killed process made it.
+  await disk.syncDirectory(snap);
   // Move the WAL first. The note in place of the database keeps etcd from starting meanwhile.
   for (const name of await segmentsIn(disk, wal)) if (!(await isOwnSegment(disk, `${wal}/${name}`))) await disk.remove(`${wal}/${name}`);
   await disk.syncDirectory(wal);

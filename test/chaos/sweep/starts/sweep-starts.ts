@@ -1,7 +1,8 @@
 /**
  * Crashes a member before each change that a start or a recovery makes to its disk. Each point gets
  * a kill and several power losses. The start after a kill loses power too, because it finds changes
- * that look finished but were never fsynced.
+ * that look finished but were never fsynced. That happens at a random point, and in the worst case:
+ * just before those changes become durable, they are lost, while all later ones survive.
  */
 import assert from "node:assert/strict";
 import { seededRandom } from "../../../../src/base/random.ts";
@@ -34,6 +35,8 @@ export interface StartReport {
 interface Point {
   readonly what: string;
   readonly remains: Remains;
+  /** For the worst case: the number of directory changes before the kill. */
+  readonly inherited?: number;
 }
 
 /** The command polls through these files. They do not steer a start. */
@@ -47,8 +50,9 @@ export async function sweepStart(name: string, { seed, every, powerLosses, stopA
   if (whole.violation !== undefined) return { ...report, violations: [`${name}, without a crash: ${whole.violation}`] };
 
   const seen = new Set<string>();
-  const check = async ({ what, remains }: Point, how: "kill" | "power-loss"): Promise<void> => {
+  const check = async ({ what, remains, inherited }: Point, how: "kill" | "power-loss"): Promise<void> => {
     const image = (remains.images.get("a") as Image).clone();
+    if (inherited !== undefined && !image.disk.loseUnsyncedAmong(inherited)) return;
     image.crash(how, random);
     const signature = [how, await signatureOf(image), remains.keys.length, Object.keys(remains.facts)].join();
     if (seen.has(signature) || (stopAtFirst === true && report.violations.length > 0)) return;
@@ -56,9 +60,15 @@ export async function sweepStart(name: string, { seed, every, powerLosses, stopA
     report.checked += 1;
     const crashed = { ...remains, images: new Map([...remains.images, ["a", image]]) };
     const again = 1 + random.below(whole.changes.length);
-    const { violation, points } = await play(scenario, crashed, 2 + report.checked, (count) => how === "kill" && count === again);
+    const { violation, points, worstCases } = await play(
+      scenario,
+      crashed,
+      2 + report.checked,
+      (count) => how === "kill" && count === again,
+    );
     if (violation !== undefined) report.violations.push(`${name}, seed ${seed}, ${how} ${what}: ${violation}`);
-    else if (how === "kill") for (const next of points) await check({ ...next, what: `${next.what}, after a kill ${what}` }, "power-loss");
+    else if (how === "kill")
+      for (const next of [...points, ...worstCases]) await check({ ...next, what: `${next.what}, after a kill ${what}` }, "power-loss");
   };
   for (const point of whole.points) {
     await check(point, "kill");
@@ -91,7 +101,13 @@ async function play(scenario: StartScenario, from: Remains, seed: number, isPoin
   const cluster = new Cluster(from, seed);
   const points: Point[] = [];
   const changes: string[] = [];
+  const inherited = cluster.disk.directoryChanges;
+  const worstCases: Point[] = [];
+  const addWorstCase = (when: string): void =>
+    void worstCases.push({ what: `(worst case) ${when}`, remains: cluster.remains(), inherited });
   cluster.onChange = (what) => {
+    const [kind, path = ""] = what.split(" ");
+    if (kind === "sync-directory" && cluster.disk.hasUnsyncedAmong(inherited, path)) addWorstCase(`before ${what}`);
     if (!MAILBOX.test(what) && isPoint(changes.push(what)))
       points.push({ what: `before change ${changes.length} (${what})`, remains: cluster.remains() });
   };
@@ -102,7 +118,10 @@ async function play(scenario: StartScenario, from: Remains, seed: number, isPoin
     assert(lost.length === 0, `${lost.length} of ${cluster.keys.length} acknowledged keys are lost`);
     await cluster.put("a");
     points.push({ what: "after the first write", remains: cluster.remains() });
+    addWorstCase("after the first write");
   };
   const violation = await cluster.run(work()).catch((error: unknown) => `${error} (plans: ${cluster.plans.join(", ")})`);
-  return { points, changes, violation, plans: cluster.plans };
+  // Its members are never closed, and must not retain the images.
+  cluster.onChange = () => undefined;
+  return { points, worstCases, changes, violation, plans: cluster.plans };
 }
