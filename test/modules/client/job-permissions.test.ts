@@ -1,19 +1,12 @@
 /** A role that covers only the folders of release 0.5.0 suffices for jobs without a key. */
 import { expect, it } from "vitest";
 import { WorkQueue } from "../../../src/client/concurrency/index.ts";
-import { createClient, op } from "../../../src/client/index.ts";
+import { createClient, type EtcdClient } from "../../../src/client/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 
 const PREFIX = "holdfast/queues/q/";
 
-it.each([
-  ["ready/", "active/"],
-  ["active", "active/"],
-  ["ready/", "active"],
-])("runs jobs without access to keyed jobs, if a worker may read from %s on and write the prefix %s", async (first, writable) => {
-  await using etcd = await startTestEtcd({ listen: true, config: { bcryptCost: 4 } });
-  await new WorkQueue(etcd.client, "q").add("", { id: "keyed", key: "k" });
-  const { auth } = etcd.client;
+async function enableAuth({ auth }: EtcdClient, first: string, writable: string): Promise<void> {
   for (const name of ["root", "manager", "worker"]) {
     await auth.addRole(name);
     await auth.addUser(name, "secret");
@@ -25,6 +18,16 @@ it.each([
   await auth.grantPermission("worker", { type: "READ", key: PREFIX + first, end: `${PREFIX}workers0` });
   await auth.grantPermission("worker", { type: "READWRITE", key: PREFIX + writable, prefix: true });
   await auth.enable();
+}
+
+it.each([
+  ["ready/", "active/"],
+  ["active", "active/"],
+  ["ready/", "active"],
+])("runs jobs without access to keyed jobs, if a worker may read from %s on and write the prefix %s", async (first, writable) => {
+  await using etcd = await startTestEtcd({ listen: true, config: { bcryptCost: 4 } });
+  await new WorkQueue(etcd.client, "q").add("", { id: "keyed", key: "k" });
+  await enableAuth(etcd.client, first, writable);
   const connect = (username: string) => createClient({ endpoints: etcd.endpoints, credentials: { username, password: "secret" } });
   await using manager = connect("manager");
   await using worker = connect("worker");
@@ -47,9 +50,12 @@ it.each([
 });
 
 it("runs jobs if the check of the permissions exceeds --max-txn-ops", async () => {
-  await using etcd = await startTestEtcd({ config: { maxTxnOps: 4 } });
-  const queue = new WorkQueue(etcd.client, "q");
-  await queue.add("a");
-  await using _ = queue.work((job) => job.finish(op.put("done", job.value)));
-  await expect.poll(() => etcd.client.get("done"), { timeout: 10_000 }).toMatchObject({ value: "a" });
+  await using etcd = await startTestEtcd({ listen: true, config: { bcryptCost: 4, maxTxnOps: 4 } });
+  await new WorkQueue(etcd.client, "q").add("a");
+  await enableAuth(etcd.client, "ready/", "active/");
+  await using client = createClient({ endpoints: etcd.endpoints, credentials: { username: "worker", password: "secret" } });
+  const values: string[] = [];
+  await using worker = new WorkQueue(client, "q").work(({ value }) => values.push(value));
+  await worker.ready;
+  await expect.poll(() => values, { timeout: 10_000 }).toEqual(["a"]);
 });

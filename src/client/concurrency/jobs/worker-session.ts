@@ -125,7 +125,10 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   async run(onReady: () => void): Promise<never> {
     const { signal, done } = linked(this.#retired.signal, this.stopped, this.#session.lost);
     try {
-      const [revision] = await Promise.all([this.#register(signal), this.#checkKeyedAccess(signal)]);
+      const { timed, waiting, activeKeyed, deadKeyed, taken } = this.#layout;
+      const keyedFolders = [timed, waiting, activeKeyed, deadKeyed, taken];
+      const [revision, mayRunKeyed] = await Promise.all([this.#register(signal), this.#mayUse(keyedFolders, signal)]);
+      this.#mayRunKeyed = mayRunKeyed;
       const fromRevision = revision + 1;
       // This range has the `ready`, `taken` and worker keys, but no payloads or `active` keys.
       const watch = this.#records.watch(this.#layout.ready, { end: `${this.#layout.workers}\x7f`, fromRevision, signal });
@@ -178,16 +181,16 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     return revision;
   }
 
-  async #checkKeyedAccess(signal: AbortSignal): Promise<void> {
-    const { timed, waiting, activeKeyed, deadKeyed, taken } = this.#layout;
+  async #mayUse(folders: readonly string[], signal: AbortSignal): Promise<boolean> {
     // The deletions never run, but the server checks the permissions of both branches.
-    const probes = [timed, waiting, activeKeyed, deadKeyed, taken].map((folder) => op.delete(folder, { previous: true }));
-    const txn = this.#records.txn().else(...probes);
+    const txn = this.#records.txn().else(...folders.map((folder) => op.delete(folder, { previous: true })));
     try {
       await this.#request(signal, (options) => txn.commit(options));
+      return true;
     } catch (error) {
-      if (isRpcError(error, "permission-denied")) this.#mayRunKeyed = false;
-      else if (!isRpcError(error, "too-many-ops")) throw error;
+      if (isRpcError(error, "permission-denied")) return false;
+      if (!isRpcError(error, "too-many-ops") || folders.length === 1) throw error;
+      return (await Promise.all(folders.map((folder) => this.#mayUse([folder], signal)))).every(Boolean);
     }
   }
 
