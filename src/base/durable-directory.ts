@@ -28,3 +28,13 @@ async function syncIfOurs(disk: Disk, directory: string): Promise<void> {
     if (!NOT_OURS.has((error as { code?: string }).code ?? "")) throw error;
   }
 }
+
+/** Makes the entries durable that an earlier process has changed, if the directory exists. */
+export async function syncIfPresent(disk: Disk, directory: string): Promise<void> {
+  try {
+    await syncIfOurs(disk, directory);
+  } catch (error) {
+    const { code } = error as { code?: string };
+    if (code !== "ENOENT" && code !== "ENOTDIR") throw error;
+  }
+}

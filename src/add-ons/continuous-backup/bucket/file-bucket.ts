@@ -9,6 +9,8 @@ import { randomUUID } from "node:crypto";
 import { type FileHandle, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { unlessAborted } from "../../../base/async/waiting.ts";
+import type { Disk } from "../../../base/disk.ts";
+import { syncIfPresent } from "../../../base/durable-directory.ts";
 import { systemDisk } from "../../../base/system/disk.ts";
 import { openFile } from "../../../base/system/open-file.ts";
 import { DamagedObjectError } from "../errors.ts";
@@ -18,14 +20,17 @@ import { readVersioned, swapVersioned } from "./versioned-file.ts";
 const READ_BYTES = 256 * 1024;
 /** A large object is fsynced in steps, so that small ones need not wait long for their turn. */
 const SYNC_BYTES = 8 * 1024 * 1024;
+const DURABLE_FOLDERS_MAX = 64;
 
 export class FileBucket implements ConditionalBucket {
   readonly #directory: string;
   readonly #isSerial: boolean;
-  readonly #disk = systemDisk();
+  readonly #disk: Disk;
+  readonly #durableFolders = new Set<string>();
   #running: Promise<unknown> | undefined;
 
-  constructor(directory: string, user: BucketUser) {
+  constructor(directory: string, user: BucketUser, disk: Disk = systemDisk()) {
+    this.#disk = disk;
     this.#isSerial = user === "member";
     this.#directory = directory;
   }
@@ -52,8 +57,13 @@ export class FileBucket implements ConditionalBucket {
 
   async #makeFolder(folder: string): Promise<void> {
     const first = await mkdir(folder, { recursive: true, mode: 0o700 });
-    if (first === undefined) return;
-    for (let made = folder; made.length >= first.length; made = dirname(made)) await this.#disk.syncDirectory(dirname(made));
+    if (first === undefined && this.#durableFolders.has(folder)) return;
+    // The process that created an existing folder may have been killed before its fsync.
+    const lengthMin = Math.min(this.#directory.length, (first ?? folder).length);
+    this.#durableFolders.delete(folder);
+    for (let at = folder; at.length >= lengthMin && at !== dirname(at); at = dirname(at)) await syncIfPresent(this.#disk, dirname(at));
+    if (this.#durableFolders.size >= DURABLE_FOLDERS_MAX) this.#durableFolders.clear();
+    this.#durableFolders.add(folder);
   }
 
   async #fill(file: FileHandle, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
