@@ -334,27 +334,20 @@ export class ModelDisk implements Disk {
     return this.#changes;
   }
 
-  /** Whether an fsync of this directory would make one of the first `count` changes durable. */
-  hasUnsyncedAmong(count: number, path: string): boolean {
-    const node = this.#lookup(path);
-    return node instanceof Directory && node.pending.some(({ durable, sequence }) => !durable && sequence < count);
+  /** Whether one of the first `count` directory changes is not durable yet. */
+  hasUnsyncedAmong(count: number): boolean {
+    return this.#unsyncedChanges().some(({ sequence }) => sequence < count);
   }
 
   /**
    * Prepares a power loss that undoes the unsynced ones of the first `count` directory changes, but
-   * keeps all later ones. A change stays too if a later one reuses the name that it freed, because
-   * a rename would otherwise be half undone. Returns false if it would undo none.
+   * keeps all later ones.
    */
-  loseUnsyncedAmong(count: number): boolean {
-    const changes = this.#unsyncedChanges();
-    const kept: DirectoryChange[] = [];
-    for (const change of changes.toReversed())
-      if (change.sequence >= count || kept.some((later) => reusesName(later, change))) kept.unshift(change);
-    for (const change of kept) makeDurable(change);
+  loseUnsyncedAmong(count: number): void {
+    for (const change of this.#unsyncedChanges()) if (change.sequence >= count) makeDurable(change);
     forEachDirectory(this.#root, (directory) => {
       directory.pending = [];
     });
-    return changes.some(({ durable }) => !durable);
   }
 
   /** Oldest first. */
@@ -758,11 +751,6 @@ function partsOf(path: string): readonly string[] {
     knownParts.set(path, parts);
   }
   return parts;
-}
-
-function reusesName(later: DirectoryChange, earlier: DirectoryChange): boolean {
-  const freed = earlier.entries.filter(({ node }) => node === undefined);
-  return freed.some(({ directory, name }) => later.entries.some((entry) => entry.directory === directory && entry.name === name));
 }
 
 function makeDurable(change: DirectoryChange): void {

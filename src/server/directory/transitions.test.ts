@@ -60,6 +60,23 @@ describe.each(["/volume/data/member/wal", "/volume/wal"])("with the WAL in %s", 
     }
   });
 
+  it.each(["/volume/data/member/snap/db", "/volume/data/member/snap"])(
+    "a start makes a killed process's rename of %s durable",
+    async (path) => {
+      const killed = new ModelDisk();
+      const site = await memberOn(killed);
+      await killed.rename(path, `${path}.moved`);
+      const keptMoves: boolean[] = [];
+      for await (const image of killsOf(killed, (disk) => steps.createDirectories({ ...site, deps: { ...site.deps, disk } }))) {
+        image.loseUnsyncedAmong(killed.directoryChanges);
+        image.crash("power-loss");
+        expect(image.filesBelow("/volume")).toContainEqual(expect.stringMatching(/catalog$/));
+        keptMoves.push(await image.exists(`${path}.moved`));
+      }
+      expect(keptMoves.at(-1)).toBe(true);
+    },
+  );
+
   // The model's renames are atomic. A file system may persist the two directories separately.
   it("the new name of a WAL segment is fsynced before its old one is", async () => {
     const fsynced: string[] = [];

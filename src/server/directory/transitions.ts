@@ -10,7 +10,7 @@
  * The caller holds the directory's lock.
  */
 import type { Disk, DiskFile } from "../../base/disk.ts";
-import { makeDurableDirectories } from "../../base/durable-directory.ts";
+import { makeDurableDirectories, syncIfPresent } from "../../base/durable-directory.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -34,8 +34,10 @@ export interface DirectorySite {
   readonly deps: { readonly disk: Disk; readonly logger: Logger };
 }
 
+/** Also fsyncs the markers and the store's name, which a killed process may have just changed. */
 export async function createDirectories({ config, deps }: DirectorySite): Promise<void> {
-  const { snap, wal } = dataPathsOf(config);
+  const { member, snap, wal } = dataPathsOf(config);
+  await Promise.all([member, snap].map((path) => syncIfPresent(deps.disk, path)));
   await makeDurableDirectories(deps.disk, [snap, wal]);
 }
 

@@ -140,8 +140,9 @@ async function force(site: Site, { identity, running }: PlanOf<"force">): Promis
     );
   }
   const files = await site.files.useOrCreate(identity);
-  // First, because the next start applies the removals even if this one crashes.
-  await recordSpared(site, identity);
+  // First, because the next start applies the removals even if this one crashes. Existing
+  // records are repeated, in case their process was killed before its fsync.
+  await markSpared(site, identity.spared ?? []);
   const soleMemberFrom = await removeOthers(site, files, identity);
   deps.logger.info(positionOf(identity, files), soleMemberFrom > 0 ? "forcing restart member" : "restarting local member");
   const data = await memberData(site, files, { ...alone(identity), history: randomHistoryIdentity(deps.random) }, { soleMemberFrom });

@@ -71,6 +71,21 @@ function forced(names: readonly string[], sparedCount: number): StartScenario {
   };
 }
 
+/** The start after the first crash is forced too, as with the flag in a unit file. */
+function forcedTwice(): StartScenario {
+  const once = forced(THREE, 2);
+  return {
+    ...once,
+    plans: ["force"],
+    async run(cluster) {
+      if (cluster.facts.second === true) return once.run(cluster);
+      cluster.facts[cluster.facts.first === true ? "second" : "first"] = true;
+      for (const name of OTHERS) await cluster.start(name);
+      await cluster.serve(["a"], { forceNewCluster: true });
+    },
+  };
+}
+
 /** `a` was removed and added again, and these of its directories were deleted. */
 function added(plans: StartScenario["plans"], ...deleted: string[]): StartScenario {
   return {
@@ -154,6 +169,7 @@ export const MEMBER_SCENARIOS: Readonly<Record<string, StartScenario>> = {
   "a damaged log on its own volume": damagedLog("/log", "/log/damaged-1"),
   "an outdated log": { plans: ["heal"], prepare: outdateLog, run: (cluster) => heal(cluster) },
   "a forced start beside a quorum": forced(THREE, 2),
+  "a repeated forced start": forcedTwice(),
   "a forced start beside half of the voters": forced(["a", "b"], 0),
   "a forced start in quarantine": {
     plans: ["heal", "force"],

@@ -2,7 +2,7 @@
  * Crashes a member before each change that a start or a recovery makes to its disk. Each point gets
  * a kill and several power losses. The start after a kill loses power too, because it finds changes
  * that look finished but were never fsynced. That happens at a random point, and in the worst case:
- * just before those changes become durable, they are lost, while all later ones survive.
+ * before each fsync, those changes are lost, while all later ones survive.
  */
 import assert from "node:assert/strict";
 import { seededRandom } from "../../../../src/base/random.ts";
@@ -41,6 +41,8 @@ interface Point {
 
 /** The command polls through these files. They do not steer a start. */
 const MAILBOX = /\/recovery\/(request|response)/;
+/** For each kill. Some changes, such as the removal of a leftover file, are never fsynced. */
+const WORST_CASES_MAX = 20;
 
 export async function sweepStart(name: string, { seed, every, powerLosses, stopAtFirst }: StartSweep): Promise<StartReport> {
   const scenario = START_SCENARIOS[name] ?? assert.fail(`there is no scenario "${name}"`);
@@ -52,7 +54,7 @@ export async function sweepStart(name: string, { seed, every, powerLosses, stopA
   const seen = new Set<string>();
   const check = async ({ what, remains, inherited }: Point, how: "kill" | "power-loss"): Promise<void> => {
     const image = (remains.images.get("a") as Image).clone();
-    if (inherited !== undefined && !image.disk.loseUnsyncedAmong(inherited)) return;
+    if (inherited !== undefined) image.disk.loseUnsyncedAmong(inherited);
     image.crash(how, random);
     const signature = [how, await signatureOf(image), remains.keys.length, Object.keys(remains.facts)].join();
     if (seen.has(signature) || (stopAtFirst === true && report.violations.length > 0)) return;
@@ -103,11 +105,11 @@ async function play(scenario: StartScenario, from: Remains, seed: number, isPoin
   const changes: string[] = [];
   const inherited = cluster.disk.directoryChanges;
   const worstCases: Point[] = [];
-  const addWorstCase = (when: string): void =>
-    void worstCases.push({ what: `(worst case) ${when}`, remains: cluster.remains(), inherited });
+  const addWorstCase = (when: string): void => {
+    if (cluster.disk.hasUnsyncedAmong(inherited)) worstCases.push({ what: `(worst case) ${when}`, remains: cluster.remains(), inherited });
+  };
   cluster.onChange = (what) => {
-    const [kind, path = ""] = what.split(" ");
-    if (kind === "sync-directory" && cluster.disk.hasUnsyncedAmong(inherited, path)) addWorstCase(`before ${what}`);
+    if (what.startsWith("sync") && !MAILBOX.test(what) && worstCases.length < WORST_CASES_MAX) addWorstCase(`before ${what}`);
     if (!MAILBOX.test(what) && isPoint(changes.push(what)))
       points.push({ what: `before change ${changes.length} (${what})`, remains: cluster.remains() });
   };
