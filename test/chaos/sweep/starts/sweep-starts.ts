@@ -121,9 +121,10 @@ async function play(scenario: StartScenario, from: Remains, seed: number, isPoin
     await cluster.put("a");
     points.push({ what: "after the first write", remains: cluster.remains() });
     addWorstCase("after the first write");
+    // Node retains a running replica through its abort signals.
+    cluster.onChange = () => undefined;
+    await cluster.stop(...cluster.servers.keys());
   };
   const violation = await cluster.run(work()).catch((error: unknown) => `${error} (plans: ${cluster.plans.join(", ")})`);
-  // Its members are never closed, and must not retain the images.
-  cluster.onChange = () => undefined;
   return { points, worstCases, changes, violation, plans: cluster.plans };
 }
