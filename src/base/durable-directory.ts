@@ -2,9 +2,10 @@ import type { Disk } from "./disk.ts";
 import { parentOf } from "./system/paths.ts";
 
 /**
- * Error codes for a directory that we cannot open. Its creator is responsible for its durability.
+ * Error codes for a directory that we cannot open, or whose file system cannot fsync one. Its
+ * creator is responsible for its durability.
  */
-const NOT_OURS: ReadonlySet<string> = new Set(["EACCES", "EPERM", "EROFS", "EINVAL"]);
+const NOT_OURS: ReadonlySet<string> = new Set(["EACCES", "EPERM", "EROFS", "EINVAL", "ENOTSUP"]);
 
 /**
  * Creates the directories and fsyncs all their ancestors. An existing parent may have been created

@@ -3,6 +3,9 @@
  *
  * Invariant: in a member, at most one system call runs at a time, also after its caller has given
  * up. The calls share the thread pool with the WAL's fsync, so a hung mount must not fill it.
+ *
+ * Invariant: the names that a member lists are fsynced. It builds on those objects, and deletes
+ * older ones, although their writer may have been killed between its rename and its fsync.
  */
 
 import { randomUUID } from "node:crypto";
@@ -24,14 +27,14 @@ const DURABLE_FOLDERS_MAX = 64;
 
 export class FileBucket implements ConditionalBucket {
   readonly #directory: string;
-  readonly #isSerial: boolean;
+  readonly #isMember: boolean;
   readonly #disk: Disk;
   readonly #durableFolders = new Set<string>();
   #running: Promise<unknown> | undefined;
 
   constructor(directory: string, user: BucketUser, disk: Disk = systemDisk()) {
     this.#disk = disk;
-    this.#isSerial = user === "member";
+    this.#isMember = user === "member";
     this.#directory = directory;
   }
 
@@ -59,9 +62,8 @@ export class FileBucket implements ConditionalBucket {
     const first = await mkdir(folder, { recursive: true, mode: 0o700 });
     if (first === undefined && this.#durableFolders.has(folder)) return;
     // The process that created an existing folder may have been killed before its fsync.
-    const lengthMin = Math.min(this.#directory.length, (first ?? folder).length);
     this.#durableFolders.delete(folder);
-    for (let at = folder; at.length >= lengthMin && at !== dirname(at); at = dirname(at)) await syncIfPresent(this.#disk, dirname(at));
+    for (let at = folder; at !== dirname(at); at = dirname(at)) await syncIfPresent(this.#disk, dirname(at));
     if (this.#durableFolders.size >= DURABLE_FOLDERS_MAX) this.#durableFolders.clear();
     this.#durableFolders.add(folder);
   }
@@ -97,7 +99,12 @@ export class FileBucket implements ConditionalBucket {
   }
 
   list(folder: string, signal: AbortSignal): Promise<string[]> {
-    return this.#call(signal, () => readdir(join(this.#directory, folder))).catch((error: unknown) => {
+    const path = join(this.#directory, folder);
+    return this.#call(signal, async () => {
+      const names = await readdir(path);
+      if (this.#isMember) await syncIfPresent(this.#disk, path);
+      return names;
+    }).catch((error: unknown) => {
       if (hasCode(error, "ENOENT")) return [];
       throw error;
     });
@@ -139,7 +146,7 @@ export class FileBucket implements ConditionalBucket {
     while (this.#running !== undefined) await unlessAborted(this.#running, signal);
     signal?.throwIfAborted();
     const result = call();
-    if (!this.#isSerial) return result;
+    if (!this.#isMember) return result;
     this.#running = Promise.allSettled([result]).then(() => {
       this.#running = undefined;
     });
