@@ -53,6 +53,14 @@ it("all relative links and anchors resolve", () => {
   expect(broken).toEqual([]);
 });
 
+it("the pages in the npm package link only to files in the package", () => {
+  const { files } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { files: string[] };
+  const isPacked = (path: string): boolean => [...files, "README.md", "LICENSE"].includes(path.split("/")[0] as string);
+  const links = PAGES.filter(isPacked).flatMap(linksOf);
+  expect(links.length).toBeGreaterThan(100);
+  expect(links.filter(({ target }) => !isPacked(target))).toEqual([]);
+});
+
 it("the index lists every page", () => {
   const listed = new Set(linksOf("docs/README.md").map(({ target }) => target));
   expect(MANUAL.filter((page) => /^docs\/\w+\/[^/]+$/.test(page) && !listed.has(page))).toEqual([]);
