@@ -122,12 +122,14 @@ const underKernel =
 /** Outside the release check. Their durations are estimates, and their order does not matter. */
 const EXTENDED: Steps = {
   ...stepForEach("kernel", ["lists", "puts"], underKernel(400)),
-  windows: { run: "suite windows", seconds: 300, needs: ["Wine"] },
-  nextjs: { run: "suite nextjs", seconds: 400 },
-  kubeadm: { run: "suite kubeadm --kubernetes $HOLDFAST_KUBERNETES", seconds: 600 },
+  windows: { run: "suite windows", seconds: 100, needs: ["Wine"] },
+  nextjs: { run: "suite nextjs", seconds: 150 },
+  kubeadm: { run: "suite kubeadm --kubernetes $HOLDFAST_KUBERNETES", seconds: 200 },
   ...stepForEach("compatibility", RELEASES.toReversed(), (release) => ({
     run: `suite compatibility --release ${release}`,
     seconds: 600,
+    // A test of 0.1.0 hides `Buffer`, which tsx needs on Node 24.
+    node: release === "0bc424f" ? 20 : 24,
     ...RELEASED,
   })),
   ...stepForEach("shipped", ["debian", "compose", "kubelet"], (part) => ({
