@@ -95,6 +95,8 @@ export interface Vitals {
   readonly leaderChanges?: number | undefined;
   /** Writes are rejected at `limitBytes`. */
   readonly memory?: { readonly usedBytes: number; readonly limitBytes: number; readonly level: "ok" | "high" | "full" } | undefined;
+  /** Absent if no response was too large in the last 15 minutes. */
+  readonly oversizedResponse?: OversizedResponse | undefined;
   /** Absent until enough samples exist. */
   readonly growth?: Growth | undefined;
   readonly autoCompaction?: AutoCompaction | undefined;
@@ -114,6 +116,13 @@ export interface Vitals {
   readonly keptWrites?: readonly KeptWrites[] | undefined;
   /** Absent without `--backup-url`. */
   readonly backup?: BackupState | undefined;
+}
+
+export interface OversizedResponse {
+  /** Failures that were at most 15 minutes apart. */
+  readonly count: number;
+  /** The error of the last one, which has its size and the limit. */
+  readonly error: string;
 }
 
 export interface AutopilotEvent {

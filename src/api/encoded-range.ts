@@ -4,12 +4,26 @@ import { copyBytes } from "../base/bytes/bytes.ts";
 import type { KeyValue } from "./gen/kv.ts";
 import { RangeResponse, type ResponseHeader } from "./gen/rpc.ts";
 
+/** The key-values of a response that is sent while it is read. */
+export interface RangeRest {
+  /** The length of all pieces. */
+  readonly bytes: number;
+  /**
+   * The next complete `kvs` fields, or undefined after the last. Call it only when the previous
+   * piece is no longer needed, because its memory is reused. After a rejection, the receiver must
+   * fail the call.
+   */
+  next(): Promise<Uint8Array | undefined>;
+}
+
 export class EncodedRange implements RangeResponse {
   header: ResponseHeader | undefined;
-  readonly more: boolean;
-  readonly count: number;
+  more: boolean;
+  count: number;
   /** The number of key-values. */
   readonly length: number;
+  /** If defined, `pieces` has no key-values. They belong between its two buffers. */
+  readonly rest: RangeRest | undefined;
   /** Each buffer holds complete `kvs` fields. Undefined after they have been released. */
   #pairs: readonly Uint8Array[] | undefined;
   #giveBack: (() => void) | undefined;
@@ -20,13 +34,15 @@ export class EncodedRange implements RangeResponse {
    * that.
    */
   constructor(
-    header: ResponseHeader,
+    header: ResponseHeader | undefined,
     pairs: readonly Uint8Array[],
     length: number,
     more: boolean,
     count: number,
     giveBack?: (() => void) | undefined,
+    rest?: RangeRest | undefined,
   ) {
+    this.rest = rest;
     this.header = header;
     this.length = length;
     this.more = more;
@@ -37,13 +53,14 @@ export class EncodedRange implements RangeResponse {
 
   /** Decodes all key-values on first use. Meant for small responses. */
   get kvs(): KeyValue[] {
+    assert(this.rest === undefined, "a streamed range was used as objects");
     this.#kvs ??= this.#kept().flatMap((bytes) => RangeResponse.decode(bytes).kvs);
     return this.#kvs;
   }
 
   /** The size of the encoded key-values. */
   get pairBytes(): number {
-    let bytes = 0;
+    let bytes = this.rest?.bytes ?? 0;
     for (const piece of this.#present()) bytes += piece.length;
     return bytes;
   }
@@ -92,4 +109,10 @@ export class EncodedRange implements RangeResponse {
       RangeResponse.encode({ header: undefined, kvs: [], more, count }),
     ];
   }
+}
+
+/** The encoded range in a response of Range or RangeStream. */
+export function encodedRangeIn(response: object): EncodedRange | undefined {
+  const range = "rangeResponse" in response ? response.rangeResponse : response;
+  return range instanceof EncodedRange ? range : undefined;
 }

@@ -2,7 +2,7 @@
  * The v3 API: messages with their wire form, services, errors and the JSON mapping. No behaviour.
  */
 export * from "./deadline-lease-id.ts";
-export { EncodedRange } from "./encoded-range.ts";
+export { EncodedRange, encodedRangeIn, type RangeRest } from "./encoded-range.ts";
 export * from "./gen/index.ts";
 export * from "./json.ts";
 export { encodePieces, isLarge, isSlowToEncode, printPieces } from "./pieces.ts";

@@ -19,12 +19,10 @@ export class AnswerBudget {
   #scratchBytes = 0;
   readonly #max: number;
   readonly #meter: MemoryMeter | undefined;
-  readonly #copies: number;
 
-  constructor(max: number = MESSAGE_BYTES_MAX, meter?: MemoryMeter, copies = OBJECT_COPIES) {
+  constructor(max: number = MESSAGE_BYTES_MAX, meter?: MemoryMeter) {
     this.#max = max;
     this.#meter = meter;
-    this.#copies = copies;
   }
 
   /** A load up to this size need not be announced with `expect`. */
@@ -42,7 +40,7 @@ export class AnswerBudget {
   expect(bytes: number): void {
     const total = this.#bytes + bytes;
     if (total > this.#max) throw answerTooLarge(total, this.#max);
-    this.#meter?.(total * this.#copies + this.#scratchBytes);
+    this.#meter?.(total * OBJECT_COPIES + this.#scratchBytes);
   }
 
   /** Sets the memory that the current range uses besides its response. */

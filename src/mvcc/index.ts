@@ -1,6 +1,5 @@
 /** The multi-version key-value store. */
 
-export { type MemoryMeter, OBJECT_COPIES } from "./answer-budget.ts";
 export { ExecutionFailedError, RowCorruptError } from "./errors.ts";
 export { compactionMarks, EtcdRows, parseRevisionKey, REVISION_ROWS, revisionKey } from "./history/etcd-form.ts";
 export type { HistoryLimits, HistoryPage } from "./history/history.ts";
@@ -12,7 +11,9 @@ export type { ChangedTogether, DeletedKey, KnownChange } from "./key-index/known
 export type { RowTotals } from "./open.ts";
 export { TXN_DEPTH_MAX } from "./requests/checks.ts";
 export type { Prefetched } from "./requests/prefetch.ts";
+export { isEncodable, type RangeCursor } from "./requests/range-cursor.ts";
 export { type AnyRead, returnsMany } from "./requests/response-memory.ts";
+export { costOf } from "./requests/scan-cost.ts";
 export { BYTES_PER_KEY } from "./requests/weight.ts";
 export { bumpMark, NO_BUMP } from "./rows/bump-mark.ts";
 export { HistoryHash, type RevisionHash } from "./rows/hash.ts";

@@ -44,18 +44,19 @@ import { Readers } from "./history/readers.ts";
 import { measureDeletions, NO_DELETIONS, type RetainedDeletions } from "./history/retained-deletions.ts";
 import { RevisionView, type RevisionViewInterface } from "./history/revision-view.ts";
 import { checkRows, readUnread } from "./history/unread-rows.ts";
-import { PlaceList } from "./key-index/place-list.ts";
 import type { TreeIndex } from "./key-index/tree-index.ts";
 import { FIRST_REVISION, type Opened, type RowTotals, readAll } from "./open.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./requests/checks.ts";
 import { LongTxn } from "./requests/long-txn.ts";
 import { Needs, type Prefetched } from "./requests/prefetch.ts";
 import { RangeRead, rangeSingle } from "./requests/range.ts";
+import { type CursorParts, encodeNow, isEncodable, RangeCursor } from "./requests/range-cursor.ts";
 import { lowestRevision, readOnlyTxn, readOnlyTxnNow } from "./requests/read-only-txn.ts";
+import { ResponseBuffers } from "./requests/response-buffers.ts";
 import { type AnyRead, responseMemory } from "./requests/response-memory.ts";
-import { scannedKeys } from "./requests/scanned-keys.ts";
+import { scanCost, scannedKeys } from "./requests/scan-cost.ts";
+import { Stretch } from "./requests/stretch.ts";
 import { weightOf } from "./requests/weight.ts";
-import { isWireRange, WireRange } from "./requests/wire-range.ts";
 import { WriteTxn, type WriteTxnParts } from "./requests/write-txn.ts";
 import type { ChangeEvent } from "./rows/change-event.ts";
 import type { ChangeList } from "./rows/changes.ts";
@@ -67,13 +68,15 @@ import { LOAD_CHUNK_ROWS, missing, Rows } from "./rows/rows.ts";
 import { ValueCache } from "./rows/value-cache.ts";
 import { saveIndex } from "./saved-index.ts";
 import { StoreBrowser, type Turn } from "./store-browser.ts";
-import type { LeaseView, MvccOptions, Prepared, PrepareOptions, ReadOptions, WriteOutcome } from "./types.ts";
+import type { CursorOptions, LeaseView, MvccOptions, Prepared, PrepareOptions, ReadOptions, WriteOutcome } from "./types.ts";
 
 /**
  * Written changes kept as events: for watchers a little behind. Bytes are a share of the cache's.
  */
 const RECENT_REVISIONS_MAX = 256;
 const RECENT_SHARE = 8;
+/** The free buffers for responses take up to 1/BUFFERS_SHARE of the value cache's size. */
+const BUFFERS_SHARE = 16;
 const SHRUNK_CACHE_SHARE = 0.25;
 /** Hashing this much takes a fraction of a second. */
 const HASHED_BYTES_MAX = 64 << 20;
@@ -85,7 +88,7 @@ export class MvccStore {
   readonly #parts: WriteTxnParts;
   readonly #history: HistoryParts;
   readonly #readers = new Readers();
-  readonly #places = new PlaceList();
+  readonly #cursorParts: CursorParts;
   readonly #hashes = new CompactionHashes();
   readonly #compactor: Compactor;
   readonly #nowMs: () => number;
@@ -145,6 +148,13 @@ export class MvccStore {
       arena: new ByteArena(),
     };
     this.#history = { index: this.#index, rows: this.#rows };
+    this.#cursorParts = {
+      ...this.#history,
+      readers: this.#readers,
+      stretch: new Stretch(this.#history),
+      buffers: new ResponseBuffers(options.cacheBytesMax / BUFFERS_SHARE),
+      pieceBytes: options.pieceBytes,
+    };
     this.#compactor = new Compactor({
       index: this.#index,
       rows: this.#rows,
@@ -236,15 +246,16 @@ export class MvccStore {
   }
 
   /**
-   * The response, if it is small and all in memory. Otherwise undefined: use `range`. The
-   * header has only `revision`. With `encoded` the response to a range may be an `EncodedRange`.
-   * @throws FutureRevisionError, CompactedError
+   * The response, if it is small and all in memory. Otherwise undefined: use `range`. The header
+   * has only `revision`. With `encoded`, the response may be an `EncodedRange`. `bytesMax` limits
+   * the key-values that are copied for it. @throws FutureRevisionError, CompactedError
    */
-  rangeNow(request: RangeRequest, encoded = false): RangeResponse | undefined {
+  rangeNow(request: RangeRequest, encoded = false, bytesMax = Number.POSITIVE_INFINITY): RangeResponse | undefined {
     const revision = this.#readRevision(request.revision);
-    if (encoded && isWireRange(request)) return this.#isNewest(revision) ? this.#wireRange(request, revision).now(revision) : undefined;
     if (request.rangeEnd.length === 0) return rangeSingle(this.#index, this.#rows, request, revision, this.#revision, false, encoded);
-    return new RangeRead(this.#index, this.#rows, request, revision).peek(this.#revision, this.#isNewest(revision));
+    const isNewest = this.#isNewest(revision);
+    if (encoded && isEncodable(request)) return isNewest ? encodeNow(this.#cursorParts, request, revision, bytesMax) : undefined;
+    return new RangeRead(this.#index, this.#rows, request, revision).peek(this.#revision, isNewest, bytesMax);
   }
 
   /**
@@ -259,11 +270,29 @@ export class MvccStore {
     slicer.throwIfAborted();
     this.#readers.enter(revision);
     try {
-      const isWire = options.encoded === true && isWireRange(request);
-      const read = isWire ? this.#wireRange(request, revision) : new RangeRead(this.#index, this.#rows, request, revision);
-      return await read.sliced(headerRevision, slicer, new AnswerBudget(this.#answerBytesMax, options.meter, isWire ? 1 : undefined));
+      const budget = new AnswerBudget(this.#answerBytesMax, options.meter);
+      return await new RangeRead(this.#index, this.#rows, request, revision).sliced(headerRevision, slicer, budget);
     } finally {
       this.#readers.leave(revision);
+    }
+  }
+
+  /**
+   * Measures the encoded response to a request that `isEncodable`. Compaction waits until the
+   * cursor is closed or read to its end.
+   * @throws FutureRevisionError, CompactedError, answer-too-large, the signal's reason
+   */
+  async openRange(request: RangeRequest, options: CursorOptions = {}): Promise<RangeCursor> {
+    const slicer = this.#slicer(options);
+    slicer.throwIfAborted();
+    const cursor = new RangeCursor(this.#cursorParts, request, this.#readRevision(request.revision), this.#revision);
+    try {
+      await cursor.measure(slicer, options.count);
+      new AnswerBudget(options.isStreamed === true ? undefined : this.#answerBytesMax).expect(cursor.bytes);
+      return cursor;
+    } catch (error) {
+      cursor.close();
+      throw error;
     }
   }
 
@@ -271,8 +300,8 @@ export class MvccStore {
    * As `rangeNow`, for a transaction whose operations are all ranges: one view for compares and
    * operations.
    */
-  readOnlyTxnNow(request: TxnRequest): TxnResponse | undefined {
-    return readOnlyTxnNow(this.#history, request, this.#revision, this.#compactRevision, this.#isNewest(this.#revision));
+  readOnlyTxnNow(request: TxnRequest, bytesMax = Number.POSITIVE_INFINITY): TxnResponse | undefined {
+    return readOnlyTxnNow(this.#history, request, this.#revision, this.#compactRevision, this.#isNewest(this.#revision), bytesMax);
   }
 
   /**
@@ -471,13 +500,18 @@ export class MvccStore {
   }
 
   /** The memory that the response would take now. */
-  responseMemory(request: AnyRead, encoded: boolean): Steps<number> {
-    return responseMemory(this.#history, request, encoded);
+  responseMemory(request: AnyRead): Steps<number> {
+    return responseMemory(this.#history, request);
   }
 
   /** About how many keys a request examines. It takes a few microseconds for each range. */
   scannedKeys(request: AnyRead): number {
     return scannedKeys(this.#index, request);
+  }
+
+  /** Estimates the work of a read, for the scheduler. */
+  scanCost(request: AnyRead): number {
+    return scanCost(this.#history, request);
   }
 
   // -- long writes, in slices: the applier starts nothing else until the result is committed --
@@ -717,10 +751,6 @@ export class MvccStore {
   /** True if the index has no changes after this revision. */
   #isNewest(revision: Revision): boolean {
     return revision === this.#revision && this.#halfWay === undefined;
-  }
-
-  #wireRange(request: RangeRequest, revision: Revision): WireRange {
-    return new WireRange(this.#index, this.#rows, this.#places, request, revision);
   }
 
   #slicer(options: ReadOptions): Slicer {

@@ -84,11 +84,16 @@ export interface WriteOutcome<Response> {
 export interface ReadOptions {
   /** Ends a long read at its next slice; it then fails with the signal's reason. */
   readonly signal?: CancelSignal | undefined;
-  /** The response to a range may be an `EncodedRange`. */
-  readonly encoded?: boolean | undefined;
   readonly meter?: MemoryMeter | undefined;
   /** Resolves when the read may run its next slice. Default: the store's. */
   readonly nextSlice?: (() => Promise<void>) | undefined;
+}
+
+export interface CursorOptions extends ReadOptions {
+  /** The response is sent piece by piece, so only gRPC limits its size. */
+  readonly isStreamed?: boolean | undefined;
+  /** The number of keys in the range, if the caller knows it. */
+  readonly count?: number | undefined;
 }
 
 export type Attachment = readonly [KeyString, LeaseId];
@@ -96,6 +101,8 @@ export type Attachment = readonly [KeyString, LeaseId];
 export interface MvccOptions {
   /** Approximate size limit of one response. Default: the gRPC message limit. */
   readonly answerBytesMax?: number | undefined;
+  /** For tests: the size of a `RangeCursor`'s pieces. */
+  readonly pieceBytes?: number | undefined;
   readonly backend: Backend;
   /** Bytes of recently used values kept in memory. */
   readonly cacheBytesMax: number;

@@ -3,6 +3,7 @@
 import { AUTOPILOT_MUTANTS } from "./autopilot.ts";
 import { CONTINUOUS_BACKUP_MUTANTS } from "./continuous-backup.ts";
 import { DEPLOY_MUTANTS } from "./deploy.ts";
+import { ENCODED_RANGE_MUTANTS } from "./encoded-range.ts";
 import { EXPLORER_MUTANTS } from "./explorer.ts";
 import { GENERATIONS_MUTANTS } from "./generations.ts";
 import { HISTORY_IDENTITY_MUTANTS } from "./history-identity.ts";
@@ -36,6 +37,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: IN_SYNC_MUTANTS, file: "test/mutants/in-sync.ts", tests: "test/suites/explore/replicas" },
   { mutants: WAL_MUTANTS, file: "test/mutants/wal.ts", tests: "src/storage/wal test/chaos/sweep" },
   { mutants: MVCC_MUTANTS, file: "test/mutants/mvcc.ts", tests: "test/modules/mvcc test/chaos/sweep" },
+  { mutants: ENCODED_RANGE_MUTANTS, file: "test/mutants/encoded-range.ts", tests: "test/modules/mvcc/encoded-range.test.ts" },
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
   { mutants: [...WATCH_MUTANTS, ...BACKLOG_MUTANTS], file: "test/mutants/watch.ts", tests: "test/modules/watch" },
   { mutants: MEMORY_MUTANTS, file: "test/mutants/memory.ts", tests: "src/base/async src/server/space" },

@@ -58,8 +58,8 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: "src/mvcc/rows/row.ts",
-        from: "if (crc32In(row, CHECKSUM_BYTES, row.length, seedOf(main, sub, tombstone)) !== readUint32(row, 0)) {",
-        to: "if (false) {",
+        from: "crc32In(bytes, from, to, seedOf(main, sub, tombstone)) !== checksum",
+        to: "false",
       },
     ],
   },

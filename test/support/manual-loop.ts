@@ -50,6 +50,24 @@ export class ManualLoop {
     return used;
   }
 
+  /** Starts a response in pieces of 1 ms. Its client takes each within `clientMs`. */
+  stream(flow: Flow, pieces: number, clientMs: number): { state: string } {
+    const call = { flow, state: "waiting" };
+    const piece = async (): Promise<void> => {
+      call.state = "running";
+      this.clock.nowMs += 1;
+    };
+    void (async () => {
+      await this.scheduler.scan(call, 20_000, piece);
+      for (let n = 1; n < pieces; n++) {
+        if (clientMs > 0) await new Promise<void>((resolve) => this.clock.timer(clientMs, resolve));
+        await this.scheduler.resume(call, 20_000, piece);
+      }
+      call.state = "done";
+    })();
+    return call;
+  }
+
   /** Starts a call that reads and then encodes, and never ends, as if its client did not read. */
   list(flow: Flow, { keys = 20_000, readMs = 8, encodeMs = 16, timeoutMs = 0 } = {}): { state: string } {
     const call = { flow, ending: new LightAbort(), state: "waiting" };

@@ -13,6 +13,7 @@ import { type LeaseView, type MvccEvent, MvccStore, type Prepared, type SavedInd
 import { rowKeyFrom } from "../../src/mvcc/rows/revision.ts";
 import { WirePair } from "../../src/mvcc/rows/wire-pair.ts";
 import { type Backend, type BackendBatch, createBatch } from "../../src/storage/backend/index.ts";
+import { wholeRange } from "./encoded-range.ts";
 import { FakeBackend } from "./fake-backend.ts";
 import { ModelError, type ModelEvent, MvccModel } from "./mvcc-model.ts";
 import { AWKWARD_KEYS, isReadOnly, RequestMaker } from "./mvcc-requests.ts";
@@ -196,6 +197,7 @@ export class MvccTwin {
       backend: this.#backend,
       saved,
       cacheBytesMax: this.#options.cacheBytesMax ?? 6000,
+      pieceBytes: 200,
       yieldNow: () => new Promise((resolve) => setImmediate(resolve)),
       // Time flies: every look at the clock is a slice's end.
       nowMs: () => {
@@ -318,7 +320,7 @@ export class MvccTwin {
         if (checked !== undefined) return;
         const expected = JSON.stringify(plain(outcome(() => this.#model.range(request))));
         const encoded = this.steps % 2 === 0;
-        this.#slow.push({ promise: outcomeOf(() => store.range(request, { encoded })), expected, what: request });
+        this.#slow.push({ promise: outcomeOf(() => wholeRange(store, request, encoded)), expected, what: request });
         if (this.#slow.length > 3) await this.#settleSlow();
         return;
       }
@@ -472,7 +474,7 @@ export class MvccTwin {
     for (const encoded of [false, true]) {
       const later = await outcomeOf(async () => {
         store.checkRange(request);
-        return decoded(await store.range(request, { encoded }));
+        return decoded(await wholeRange(store, request, encoded));
       });
       this.#same(encoded ? `encoded ${what}` : what, later, expected);
     }

@@ -3,8 +3,11 @@
 /** Smaller requests and responses bypass the pool, and so never wait. */
 export const SMALL_BYTES = 64 * 1024;
 
-/** "value", "page" and "list" are responses of growing size. "copy" is a snapshot or an upload. */
-export const KINDS = ["request", "short-request", "value", "page", "list", "watch", "copy"] as const;
+/**
+ * "value", "page" and "list" are whole responses of growing size. "piece" is the buffer of one that
+ * is sent while it is read. "copy" is a snapshot or an upload.
+ */
+export const KINDS = ["request", "short-request", "value", "page", "list", "piece", "watch", "copy"] as const;
 export type WorkKind = (typeof KINDS)[number];
 
 /** The side of a hold that a transport uses while the bytes cross a connection. */

@@ -30,7 +30,13 @@ export const PAGE_SHARE = 0.25;
 const FLOW_SHARE = 0.5;
 const CLIENT_SHARE = 0.75;
 /** A flow's first hold of these kinds starts while the kind stays within this share. */
-const RESERVED_SHARE: Partial<Record<WorkKind, number>> = { page: 1 / 3, value: 1 / 8, request: 1 / 8, "short-request": 1 / 8 };
+const RESERVED_SHARE: Partial<Record<WorkKind, number>> = {
+  page: 1 / 3,
+  piece: 1 / 8,
+  value: 1 / 8,
+  request: 1 / 8,
+  "short-request": 1 / 8,
+};
 export const STALL_MS = 5000;
 /** For a caller without a shorter deadline. */
 export const WAIT_MS_MAX = 60_000;

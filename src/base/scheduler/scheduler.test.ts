@@ -170,6 +170,47 @@ const CASES: [title: string, mutant: string, run: (loop: ManualLoop) => Promise<
     },
   ],
   [
+    "begun responses finish before all others start, although their clients pause",
+    "resumed-scans-take-no-place",
+    async (loop) => {
+      const streams = times(200, (n) => loop.stream(loop.flow(`client ${n}`), 30, 3));
+      await loop.run(600);
+      expect(count(streams, "done")).toBeGreaterThan(10);
+    },
+  ],
+  [
+    "a response keeps one place, however many pieces it has",
+    "pieces-pile-up-places",
+    async (loop) => {
+      loop.stream(loop.flow("a"), 1000, 0);
+      await loop.run(50);
+      const second = loop.stream(loop.flow("a"), 5, 0);
+      await loop.run(50);
+      expect(second.state).toBe("done");
+    },
+  ],
+  [
+    "short scans use the whole budget of an iteration",
+    "gate-turns-once",
+    async (loop) => {
+      const call = { flow: loop.flow("a") };
+      let done = 0;
+      for (let n = 0; n < 200; n++) void loop.scheduler.scan(call, 30, async () => (done += 1));
+      await loop.iterate();
+      await loop.iterate();
+      expect(done).toBe(200);
+    },
+  ],
+  [
+    "a cheap read that misses the caches waits once the iteration is long",
+    "cheap-reads-unlimited",
+    async (loop) => {
+      const call = { flow: loop.flow("a") };
+      for (let n = 0; n < 100; n++) void loop.scheduler.scan(call, 1, async () => (loop.clock.nowMs += 1));
+      expect(loop.clock.nowMs).toBe(BUDGET_MS);
+    },
+  ],
+  [
     "responses that no client reads delay no list",
     "slow-client-keeps-place",
     async (loop) => {

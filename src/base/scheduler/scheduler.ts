@@ -13,7 +13,7 @@
  * so each slice has a pair of them: one starts it, and the next measures it.
  */
 import { endingOf, type LightEnding } from "../async/abort-listeners.ts";
-import { SLICE_MS, Slicer } from "../async/slicer.ts";
+import { type CancelSignal, SLICE_MS, Slicer } from "../async/slicer.ts";
 import type { Clock } from "../clock.ts";
 import { FairQueue, type Ticket } from "./fair-queue.ts";
 import { Flow } from "./flow.ts";
@@ -24,8 +24,11 @@ export const BUDGET_MS = 6;
 /** Tracking every iteration would add a tenth to the cost of a sequential client's request. */
 const UNTRACKED_MS = 2;
 const SLICES_MAX = 256;
-/** A read of fewer keys costs about as much as its request. Each further factor is a size class. */
-const SCAN_KEYS_MIN = 16;
+/**
+ * A scan's cost counts in small key-values. A cheaper read costs about as much as its request. Each
+ * further factor is a size class.
+ */
+const SCAN_COST_MIN = 16;
 /** The concurrent scans of each size class. A page therefore never waits for a long list. */
 const SCANS_MAX = [16, 8, 2, 2, 2];
 
@@ -47,6 +50,11 @@ interface Slice extends Ticket {
   readonly run: () => void;
 }
 
+interface Place {
+  readonly call: ScheduledCall;
+  readonly gate: Gate;
+}
+
 export class Scheduler implements GateParts {
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly ledger = new UsageLedger();
@@ -58,7 +66,7 @@ export class Scheduler implements GateParts {
   readonly #background: (() => void)[] = [];
   readonly #scanGates = SCANS_MAX.map((capacity) => new Gate(this, "scan", { capacity }));
   /** Scans that have read their keys. Each leaves its gate when its call waits for no slice. */
-  #encoding: { readonly call: ScheduledCall; readonly gate: Gate }[] = [];
+  #encoding: Place[] = [];
   readonly #pausedCalls = new Set<ScheduledCall>();
   readonly #lentCalls = new Set<ScheduledCall>();
   /** The slices deferred to the next iteration. Undefined while iterations are not tracked. */
@@ -117,8 +125,8 @@ export class Scheduler implements GateParts {
     if (ending?.aborted === true) throw ending.reason;
   }
 
-  slicer(call: ScheduledCall): Slicer {
-    return new Slicer({ nowMs: () => this.clock.monotonicMs(), yieldNow: () => this.nextSlice(call), signal: endingOf(call) });
+  slicer(call: ScheduledCall, signal: CancelSignal | undefined = endingOf(call)): Slicer {
+    return new Slicer({ nowMs: () => this.clock.monotonicMs(), yieldNow: () => this.nextSlice(call), signal });
   }
 
   /** Resolves at the start of the next slice of the member's own work. */
@@ -129,22 +137,44 @@ export class Scheduler implements GateParts {
     });
 
   /** Whether a read may skip `scan`. If it passed the waiting scans of its size, they could starve. */
-  mayReadNow(keys: () => number): boolean {
+  mayReadNow(cost: () => number): boolean {
     const hasTime = this.hasTime();
     if (hasTime && this.#scanGates.every(({ waiting }) => waiting === 0)) return true;
-    const gate = this.#gateFor(keys());
+    const gate = this.#gateFor(cost());
     return gate === undefined || (hasTime && gate.waiting === 0);
   }
 
-  /** Runs `read` when few other scans of about `keys` keys run. It may wait only for the disk. */
-  async scan<Result>(call: ScheduledCall, keys: number, read: () => Promise<Result>): Promise<Result> {
-    const gate = this.#gateFor(keys);
-    if (gate === undefined) return read();
+  /** Runs `read` when few other scans of about this cost run. It may wait only for the disk. */
+  async scan<Result>(call: ScheduledCall, cost: number, read: () => Promise<Result>): Promise<Result> {
+    const gate = this.#gateFor(cost);
+    if (gate === undefined) {
+      // It may have to decompress a block, and one ReadIndex can release thousands of such reads.
+      if (call.flow !== undefined && !this.hasTime()) await this.nextSlice(call);
+      return read();
+    }
     const sinceMs = this.clock.monotonicMs();
     await gate.enter(call.flow ?? this.ownFlow, endingOf(call));
+    return this.#runIn(gate, call, () => {
+      call.onWaited?.(this.clock.monotonicMs() - sinceMs);
+      return read();
+    });
+  }
+
+  /**
+   * Continues a scan whose client has taken its last piece. It gets a place even in a full gate,
+   * which then starts no new scan. Begun responses therefore finish first.
+   */
+  resume<Result>(call: ScheduledCall, cost: number, read: () => Promise<Result>): Promise<Result> {
+    const kept = this.#encoding.findIndex((place) => place.call === call);
+    if (kept >= 0) return this.#runIn((this.#encoding.splice(kept, 1)[0] as Place).gate, call, read);
+    const gate = this.#gateFor(Math.max(cost, SCAN_COST_MIN)) as Gate;
+    gate.used += 1;
+    return this.#runIn(gate, call, read);
+  }
+
+  async #runIn<Result>(gate: Gate, call: ScheduledCall, read: () => Promise<Result>): Promise<Result> {
     try {
       await this.nextSlice(call);
-      call.onWaited?.(this.clock.monotonicMs() - sinceMs);
       return await read();
     } finally {
       this.#encoding.push({ call, gate });
@@ -184,9 +214,9 @@ export class Scheduler implements GateParts {
     this.observer?.onUsed(client, ms);
   }
 
-  #gateFor(keys: number): Gate | undefined {
-    if (keys < SCAN_KEYS_MIN) return undefined;
-    const sizeClass = Math.floor(Math.log2(keys) / Math.log2(SCAN_KEYS_MIN));
+  #gateFor(cost: number): Gate | undefined {
+    if (cost < SCAN_COST_MIN) return undefined;
+    const sizeClass = Math.floor(Math.log2(cost) / Math.log2(SCAN_COST_MIN));
     return this.#scanGates[Math.min(sizeClass, SCANS_MAX.length) - 1];
   }
 
@@ -217,8 +247,11 @@ export class Scheduler implements GateParts {
     if (this.#waiting === 0) return;
     this.#iterationMs = nowMs;
     // One slice each keeps iterations short. If they are long anyway, it would be too small a
-    // share.
-    this.#arm(otherMs > BUDGET_MS ? BUDGET_MS / SLICE_MS : 0);
+    // share. A slice cannot be added to a running iteration, so the scans that start in it need
+    // theirs in advance.
+    const isLong = otherMs > BUDGET_MS;
+    const starting = this.#scanGates.reduce((sum, { waiting }, sizeClass) => (isLong || sizeClass === 0 ? sum + waiting : sum), 0);
+    this.#arm(Math.max(this.#waiting, isLong ? BUDGET_MS / SLICE_MS : 0) + starting);
   };
 
   readonly #beginSlice = (): void => {

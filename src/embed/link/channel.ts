@@ -10,11 +10,12 @@ import { nextTurn } from "../../base/system/next-turn.ts";
 import { type Channel, type CallContext as ClientContext, UnavailableError } from "../../client/index.ts";
 import { type CallContext as ServiceContext, type Services, servicesFrom, type WatchSession } from "../../server/index.ts";
 import { type ErrorFacts, errorFrom } from "./errors.ts";
-import { CAN_BE_CANCELED, RequestKind, ResponseKind } from "./frames.ts";
+import { CAN_BE_CANCELED, RequestKind, ResponseKind, TAKES_PIECES } from "./frames.ts";
 import type { Link } from "./link.ts";
 import type { ContextFacts } from "./linked-call.ts";
 import { METHOD_BITS, SentFlows } from "./linked-flows.ts";
 import { BorrowedHolds } from "./linked-holds.ts";
+import { receivedRange } from "./linked-ranges.ts";
 
 type AnyType = api.MessageType<object>;
 type AnyMethod = api.MethodDescriptor<object, object>;
@@ -37,57 +38,55 @@ const writer = new api.Writer();
 /** The context of an in-process client or of a transport in this thread. */
 export type CallerContext = ClientContext & ServiceContext;
 
-/** A pending unary call, or a pending read of a stream. */
-interface Waiting {
+/** A pending unary call, or a pending read of a stream or of a piece. */
+abstract class Waiting<Result> {
+  protected readonly resolve: (result: Result) => void;
+  readonly reject: (error: unknown) => void;
+  /** The frames before the last one. */
+  parts: Uint8Array[] | undefined;
   /** The response has arrived. */
   done: (() => void) | undefined;
-  readonly context?: CallerContext | undefined;
-  /** The pool's bytes for a response that is still arriving. */
-  borrowed?: Carried;
-  part(body: Uint8Array): void;
-  /** `waitedMs` is the time spent in deliberate queueing. */
-  last(body: Uint8Array, waitedMs: number): void;
-  over(): void;
-  reject(error: unknown): void;
-}
-
-class UnaryResponse implements Waiting {
-  readonly #type: AnyType;
-  readonly #resolve: (response: object) => void;
-  readonly reject: (error: unknown) => void;
-  /** The parts of a large response. */
-  #parts: Uint8Array[] | undefined;
-  done: (() => void) | undefined;
   context: CallerContext | undefined;
+  /** The pool's bytes for a response that is still arriving. */
+  borrowed: Carried | undefined;
 
-  constructor(type: AnyType, resolve: (response: object) => void, reject: (error: unknown) => void) {
-    this.#type = type;
-    this.#resolve = resolve;
+  constructor(resolve: (result: Result) => void, reject: (error: unknown) => void) {
+    this.resolve = resolve;
     this.reject = reject;
   }
 
-  part(body: Uint8Array): void {
-    this.#parts ??= [];
-    this.#parts.push(body);
+  /** `ms` is the frame's field of that name. */
+  abstract last(body: Uint8Array, ms: number): void;
+
+  range(_range: api.EncodedRange, _scheduler: Scheduler | undefined): void {
+    this.reject(new Error("a call got an unexpected range"));
+  }
+
+  abstract over(): void;
+}
+
+type AnyWaiting = UnaryResponse | NextMessages | NextPiece;
+
+class UnaryResponse extends Waiting<object> {
+  readonly #type: AnyType;
+
+  constructor(type: AnyType, resolve: (response: object) => void, reject: (error: unknown) => void) {
+    super(resolve, reject);
+    this.#type = type;
   }
 
   last(body: Uint8Array, waitedMs: number): void {
     if (waitedMs > 0) this.context?.onWaited?.(waitedMs);
-    this.#resolve(this.#type.decode(this.#parts === undefined ? body : concatBytes([...this.#parts, body])));
+    this.resolve(this.#type.decode(this.parts === undefined ? body : concatBytes([...this.parts, body])));
   }
 
-  /**
-   * The encoded key-values are between the header and the trailer. A caller that forwards them gets
-   * them undecoded.
-   */
-  range(end: Uint8Array, length: number, scheduler: Scheduler | undefined): void {
-    const [begin, ...keyValues] = this.#parts as Uint8Array[];
-    const { header } = api.RangeResponse.decode(begin as Uint8Array);
-    const { more, count } = api.RangeResponse.decode(end);
-    if (this.context?.takesWire === true) this.#resolve(new api.EncodedRange(header as api.ResponseHeader, keyValues, length, more, count));
+  /** A caller that forwards the key-values gets them undecoded. */
+  override range(range: api.EncodedRange, scheduler: Scheduler | undefined): void {
+    const { header, more, count } = range;
+    if (this.context?.takesWire === true) this.resolve(range);
     else {
       const pause = (): Promise<void> => scheduler?.pause(this.context ?? {}) ?? nextTurn();
-      decodedKeyValues(keyValues, pause).then((kvs) => this.#resolve({ header, kvs, more, count }), this.reject);
+      decodedKeyValues(range.pieces, pause).then((kvs) => this.resolve({ header, kvs, more, count }), this.reject);
     }
   }
 
@@ -111,32 +110,37 @@ async function decodedKeyValues(pieces: readonly Uint8Array[], pause: () => Prom
   return kvs;
 }
 
-class NextMessages implements Waiting {
+/** Resolves with undefined if the stream is over. */
+class NextMessages extends Waiting<readonly object[] | undefined> {
   readonly #type: AnyType;
-  /** Undefined: the stream is over. */
-  readonly #resolve: (messages: readonly object[] | undefined) => void;
-  readonly reject: (error: unknown) => void;
-  readonly #messages: object[] = [];
-  done: (() => void) | undefined;
 
   constructor(type: AnyType, resolve: (messages: readonly object[] | undefined) => void, reject: (error: unknown) => void) {
+    super(resolve, reject);
     this.#type = type;
-    this.#resolve = resolve;
-    this.reject = reject;
-  }
-
-  part(body: Uint8Array): void {
-    this.#messages.push(this.#type.decode(body));
   }
 
   last(body: Uint8Array, bytesAfter: number): void {
-    this.part(body);
-    if (bytesAfter > 0) (this.#messages[0] as api.WatchResponsePart).bytesAfter = bytesAfter;
-    this.#resolve(this.#messages);
+    const messages = [...(this.parts ?? []), body].map((bytes) => this.#type.decode(bytes));
+    if (bytesAfter > 0) (messages[0] as api.WatchResponsePart).bytesAfter = bytesAfter;
+    this.resolve(messages);
+  }
+
+  override range(rangeResponse: api.EncodedRange): void {
+    this.resolve([api.RangeStreamResponse.create({ rangeResponse })]);
   }
 
   over(): void {
-    this.#resolve(undefined);
+    this.resolve(undefined);
+  }
+}
+
+class NextPiece extends Waiting<Uint8Array | undefined> {
+  last(body: Uint8Array): void {
+    this.resolve(body);
+  }
+
+  over(): void {
+    this.resolve(undefined);
   }
 }
 
@@ -151,7 +155,7 @@ export class ThreadChannel implements Channel {
    * Indexed by call number, which is reused after the response. Not a Map, because a Map with high
    * churn retains its tables until the next full GC.
    */
-  readonly #waiting: (Waiting | undefined)[] = [];
+  readonly #waiting: (AnyWaiting | undefined)[] = [];
   readonly #free: number[] = [];
   /** By the number of the call that opened them. */
   readonly #streams: (OpenStream | undefined)[] = [];
@@ -244,7 +248,8 @@ export class ThreadChannel implements Channel {
     }
     try {
       if (kind === ResponseKind.part) {
-        waiting.part(body);
+        waiting.parts ??= [];
+        waiting.parts.push(body);
         return;
       }
       this.#release(call);
@@ -252,7 +257,8 @@ export class ThreadChannel implements Channel {
       if (waiting.borrowed !== undefined && waiting.context?.carry !== undefined) waiting.context.carry(waiting.borrowed);
       else waiting.borrowed?.release();
       if (kind === ResponseKind.last) waiting.last(body, ms);
-      else if (kind === ResponseKind.range) (waiting as UnaryResponse).range(body, ms, this.#scheduler);
+      else if (kind === ResponseKind.range)
+        waiting.range(receivedRange(waiting.parts ?? [], body, ms, extra, this.#piece), this.#scheduler);
       else if (kind === ResponseKind.over) waiting.over();
       else waiting.reject(errorFrom(JSON.parse(extra as string) as ErrorFacts));
     } catch (error) {
@@ -270,6 +276,12 @@ export class ThreadChannel implements Channel {
   close(): void {
     // Calls to a member in this process are left to it.
   }
+
+  readonly #piece = (hold: number): Promise<Uint8Array | undefined> =>
+    new Promise((resolve, reject) => {
+      if (this.#end !== undefined) throw this.#end;
+      this.#link.send(RequestKind.piece, this.#number(new NextPiece(resolve, reject)), hold);
+    });
 
   #rejectIfFull(): void {
     if (this.#end !== undefined) throw this.#end;
@@ -290,7 +302,7 @@ export class ThreadChannel implements Channel {
         ? undefined
         : { token, requireLeader, commonName, takesParts };
     this.#link.send(
-      ending === undefined ? kind : kind | CAN_BE_CANCELED,
+      kind | (ending === undefined ? 0 : CAN_BE_CANCELED) | (context.takesPieces === true ? TAKES_PIECES : 0),
       call,
       (METHODS.get(method) as number) | (this.#flows.positionOf(context.flow) << METHOD_BITS),
       writer.view(),
@@ -318,7 +330,9 @@ export class ThreadChannel implements Channel {
         new Promise((resolve, reject) => {
           if (this.#end !== undefined) throw this.#end;
           stream.congested = false;
-          this.#link.send(RequestKind.next, this.#number(new NextMessages(type, resolve, reject)), number, undefined, undefined, bytesMax);
+          const waiting = new NextMessages(type, resolve, reject);
+          waiting.context = context;
+          this.#link.send(RequestKind.next, this.#number(waiting), number, undefined, undefined, bytesMax);
         }),
       close: () => {
         if (closed) return;
@@ -333,7 +347,7 @@ export class ThreadChannel implements Channel {
     return stream;
   }
 
-  #number(waiting: Waiting | undefined): number {
+  #number(waiting: AnyWaiting | undefined): number {
     const number = this.#free.pop() ?? this.#waiting.length;
     this.#waiting[number] = waiting;
     return number;

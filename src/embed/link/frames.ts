@@ -10,15 +10,28 @@ import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
  * From the caller. `target` is the number of the method in the API's table, or that of the stream
  * which is meant.
  */
-export const RequestKind = { unary: 0, cancel: 1, openStream: 2, openWatch: 3, next: 4, send: 5, close: 6, hold: 7, flow: 8 } as const;
+export const RequestKind = {
+  unary: 0,
+  cancel: 1,
+  openStream: 2,
+  openWatch: 3,
+  next: 4,
+  send: 5,
+  close: 6,
+  hold: 7,
+  flow: 8,
+  piece: 9,
+} as const;
 /** Added to a kind: a `cancel` may follow. */
 export const CAN_BE_CANCELED = 16;
+/** Added to a kind: the caller's context `takesPieces`. */
+export const TAKES_PIECES = 32;
 /**
  * Frames from the member. A large or multi-message response is a series of `part`s and a `last`. A
  * pre-encoded range ends with `range` instead, whose `ms` field holds the number of key-values.
  * In a part of a watch response, that field holds `bytesAfter`. `congested` signals backpressure on
  * a watch. `lent`, `evicted` and the caller's `hold` belong to `linked-holds.ts`, and `user` and
- * the caller's `flow` to `linked-flows.ts`.
+ * the caller's `flow` to `linked-flows.ts`. The caller's `piece` belongs to `linked-ranges.ts`.
  */
 export const ResponseKind = { last: 0, part: 1, over: 2, failed: 3, congested: 4, range: 5, lent: 6, evicted: 7, user: 8 } as const;
 

@@ -6,11 +6,12 @@ import { rpcError } from "../../api/index.ts";
 import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { CallContext, Services, WatchSession } from "../../server/index.ts";
 import { factsOf } from "./errors.ts";
-import { CAN_BE_CANCELED, RequestKind, ResponseKind } from "./frames.ts";
+import { CAN_BE_CANCELED, RequestKind, ResponseKind, TAKES_PIECES } from "./frames.ts";
 import type { Link } from "./link.ts";
 import { CancelableCall, type ContextFacts, CrossedCall } from "./linked-call.ts";
 import { METHOD_BITS, ReceivedFlows } from "./linked-flows.ts";
 import { LentHolds } from "./linked-holds.ts";
+import { restFacts } from "./linked-ranges.ts";
 
 type AnyMethod = api.MethodDescriptor<object, object>;
 type Call = (request: object, context: CallContext) => unknown;
@@ -63,7 +64,8 @@ export class LinkServer {
   }
 
   onFrame(kind: number, call: number, target: number, body: Uint8Array, extra: string | undefined, ms: number): void {
-    switch (kind & ~CAN_BE_CANCELED) {
+    const plainKind = kind & ~(CAN_BE_CANCELED | TAKES_PIECES);
+    switch (plainKind) {
       case RequestKind.unary:
         this.#unary(call, methodOf(target), body, this.#context(kind, call, target, extra, ms));
         return;
@@ -72,7 +74,7 @@ export class LinkServer {
         return;
       case RequestKind.openStream:
       case RequestKind.openWatch:
-        this.#streams.set(call, this.#open(kind & ~CAN_BE_CANCELED, methodOf(target), body, this.#context(kind, call, target, extra, ms)));
+        this.#streams.set(call, this.#open(plainKind, methodOf(target), body, this.#context(kind, call, target, extra, ms)));
         return;
       case RequestKind.next:
         void this.#next(call, this.#streams.get(target), ms);
@@ -88,6 +90,9 @@ export class LinkServer {
       case RequestKind.hold:
         this.#lent.onFrame(target, ms);
         return;
+      case RequestKind.piece:
+        (this.#lent.get(target)?.sendPiece ?? (() => this.#fail(call, rpcError("canceled"))))(call);
+        return;
       case RequestKind.flow:
         this.#flows.onFlow(target, extra as string);
         return;
@@ -100,9 +105,9 @@ export class LinkServer {
     const flow = this.#flows.at(target >>> METHOD_BITS);
     const facts = extra === undefined ? undefined : (JSON.parse(extra) as ContextFacts);
     const deadlineMs = leftMs === 0 ? 0 : performance.now() + leftMs;
-    if ((kind & CAN_BE_CANCELED) === 0) return new CrossedCall(facts, deadlineMs, flow);
-    const context = new CancelableCall(facts, deadlineMs, flow);
-    this.#cancelable[call] = context;
+    const context = new ((kind & CAN_BE_CANCELED) === 0 ? CrossedCall : CancelableCall)(facts, deadlineMs, flow);
+    context.takesPieces = (kind & TAKES_PIECES) !== 0;
+    if (context instanceof CancelableCall) this.#cancelable[call] = context;
     return context;
   }
 
@@ -120,9 +125,9 @@ export class LinkServer {
   }
 
   #respond(call: number, type: api.MessageType<object>, response: object, context: CrossedCall): void {
-    // From here on, the end of the link releases the bytes.
-    if (context.carried !== undefined) this.#lent.lend(call, context.carried, context.flow && this.#scheduler.lend(context));
-    if (response instanceof api.EncodedRange) void this.#respondInPieces(call, response.pieces, ResponseKind.range, response.length);
+    const range = response instanceof api.EncodedRange ? response : undefined;
+    const hold = this.#lend(call, context, range?.rest);
+    if (range !== undefined) void this.#respondWithRange(call, range, hold);
     else if (api.isSlowToEncode(type, response)) {
       // A caller in this process must learn that its write was applied, even after a cancellation.
       const pause = (): Promise<void> => (context.flow === undefined ? this.#scheduler.nextSlice(context) : this.#scheduler.pause(context));
@@ -136,15 +141,48 @@ export class LinkServer {
     }
   }
 
+  /** From here on, the end of the link releases the response's bytes. Returns their number. */
+  #lend(call: number, context: CrossedCall, rest: api.RangeRest | undefined): number {
+    const hold = context.takeCarried();
+    if (hold === undefined) return 0;
+    const sendPiece = rest && ((pieceCall: number): void => void this.#sendPiece(pieceCall, rest, context));
+    return this.#lent.lend(call, { hold, onEncoded: context.flow && this.#scheduler.lend(context), sendPiece });
+  }
+
+  async #respondWithRange(call: number, range: api.EncodedRange, hold: number): Promise<void> {
+    await this.#respondInPieces(call, range.lentPieces, ResponseKind.range, restFacts(range, hold), range.length);
+    range.release();
+  }
+
   /** Applies backpressure if the caller does not read. */
-  async #respondInPieces(call: number, pieces: readonly Uint8Array[], kind: number = ResponseKind.last, length?: number): Promise<void> {
+  async #respondInPieces(
+    call: number,
+    pieces: readonly Uint8Array[],
+    kind: number = ResponseKind.last,
+    extra?: string,
+    ms?: number,
+  ): Promise<void> {
     const last = pieces.length - 1;
     for (let i = 0; i < last; i += 1) {
       if (this.#link.congested) await this.#link.sent();
       this.#link.send(ResponseKind.part, call, 0, pieces[i]);
     }
     this.#cancelable[call] = undefined;
-    this.#link.send(kind, call, 0, pieces[last], undefined, length);
+    this.#link.send(kind, call, 0, pieces[last], extra, ms);
+  }
+
+  async #sendPiece(call: number, rest: api.RangeRest, context: CrossedCall): Promise<void> {
+    try {
+      const piece = await rest.next();
+      this.#link.send(piece === undefined ? ResponseKind.over : ResponseKind.last, call, 0, piece);
+    } catch (error) {
+      this.#fail(call, error);
+      return;
+    }
+    // No new scan starts while the link is the bottleneck, so the responses of others can pass.
+    const onSent = this.#scheduler.lend(context);
+    await this.#link.sent();
+    onSent();
   }
 
   async #next(call: number, stream: OpenStream | undefined, bytesMax: number): Promise<void> {
@@ -154,12 +192,15 @@ export class LinkServer {
         this.#link.send(ResponseKind.over, call, 0);
         return;
       }
+      const range = messages.length === 1 ? api.encodedRangeIn(messages[0] as object) : undefined;
+      if (range !== undefined) return await this.#respondWithRange(call, range, this.#lend(call, stream.context, range.rest));
+      stream.context.takeCarried()?.release();
       if (!this.#scheduler.hasTime()) await this.#scheduler.nextSlice(stream.context);
       for (const [i, message] of messages.entries()) {
         this.#send(i === messages.length - 1 ? ResponseKind.last : ResponseKind.part, call, stream.type, message, api.bytesAfter(message));
       }
     } catch (error) {
-      this.#fail(call, error);
+      this.#fail(call, error, stream?.context);
     }
   }
 
@@ -170,7 +211,7 @@ export class LinkServer {
   }
 
   #fail(call: number, error: unknown, context?: CrossedCall): void {
-    context?.carried?.release();
+    context?.takeCarried()?.release();
     this.#cancelable[call] = undefined;
     this.#link.send(ResponseKind.failed, call, 0, undefined, JSON.stringify(factsOf(error)));
   }
@@ -210,7 +251,7 @@ function serverStream(type: api.MessageType<object>, responses: AsyncIterator<ob
     type,
     context,
     next: async () => {
-      const { done, value } = await responses.next().finally(() => context.carried?.release());
+      const { done, value } = await responses.next();
       return done === true ? undefined : [value as object];
     },
     send: () => false,

@@ -19,10 +19,11 @@ export class CrossedCall implements CallContext {
   readonly flow: Flow | undefined;
   readonly isEncoded = true;
   readonly takesWire = true;
+  takesPieces = false;
   /** Time spent in deliberate queueing. */
   waitedMs = 0;
   /** The pool's bytes for the response. */
-  carried: Carried | undefined;
+  private carried: Carried | undefined;
 
   constructor({ token, requireLeader, commonName, takesParts }: ContextFacts = NO_FACTS, deadlineMs = 0, flow?: Flow) {
     this.flow = flow;
@@ -36,6 +37,13 @@ export class CrossedCall implements CallContext {
   carry(bytes: Carried): void {
     this.carried?.release();
     this.carried = bytes;
+  }
+
+  /** The caller must release the bytes. */
+  takeCarried(): Carried | undefined {
+    const { carried } = this;
+    this.carried = undefined;
+    return carried;
   }
 
   onWaited(milliseconds: number): void {

@@ -11,10 +11,18 @@ const RELEASED = 0;
 const SENDING = 1;
 const PROGRESSED = 2;
 
+export interface Lent {
+  readonly hold: Carried;
+  /** Called for every report of the thread. */
+  readonly onEncoded?: (() => void) | undefined;
+  /** For a response with a rest: sends its next piece as the response to `call`. */
+  readonly sendPiece?: ((call: number) => void) | undefined;
+}
+
 /** The member's side. */
 export class LentHolds {
   readonly #link: Link;
-  readonly #holds = new Map<number, { readonly hold: Carried; readonly onEncoded: (() => void) | undefined }>();
+  readonly #holds = new Map<number, Lent>();
   #last = 0;
   #isClosed = false;
 
@@ -22,17 +30,18 @@ export class LentHolds {
     this.#link = link;
   }
 
-  /** Call this before the call's response. Every report of the thread calls `onEncoded`. */
-  lend(call: number, hold: Carried, onEncoded?: () => void): void {
-    if (this.#isClosed) {
-      onEncoded?.();
-      hold.release();
-      return;
-    }
+  /** Call this before the call's response. Returns the hold's number. */
+  lend(call: number, lent: Lent): number {
     this.#last = (this.#last + 1) | 0;
     const id = this.#last;
-    this.#holds.set(id, { hold, onEncoded });
-    this.#link.send(ResponseKind.lent, call, 0, undefined, undefined, id);
+    this.#holds.set(id, lent);
+    if (this.#isClosed) this.onFrame(id, RELEASED);
+    else this.#link.send(ResponseKind.lent, call, 0, undefined, undefined, id);
+    return id;
+  }
+
+  get(id: number): Lent | undefined {
+    return this.#holds.get(id);
   }
 
   onFrame(id: number, event: number): void {

@@ -6,7 +6,7 @@ import type { Duplex } from "node:stream";
 import type { Link } from "./link.ts";
 
 /** Kinds of frames, beside those of calls. `target` is the connection; `taken` requests more. */
-export const Pipe = { open: 32, data: 33, taken: 34, end: 35, drop: 36 } as const;
+export const Pipe = { open: 64, data: 65, taken: 66, end: 67, drop: 68 } as const;
 
 export class Pipes {
   readonly #link: Link;

@@ -45,7 +45,6 @@ import {
 } from "./key-changes.ts";
 import { QUAD, staysAtCompaction } from "./key-index.ts";
 import { weightOfKeys } from "./key-weight.ts";
-import type { PlaceList } from "./place-list.ts";
 import type { PositionList } from "./position-list.ts";
 import { type BuiltTree, TreeBuilder } from "./tree-builder.ts";
 import { checkTree } from "./tree-check.ts";
@@ -79,11 +78,6 @@ export const NEWEST = Number.MAX_SAFE_INTEGER;
 
 /** When fewer keys than this are deleted from a leaf together, each key string is copied. */
 const OWN_KEYS = 16;
-
-/**
- * Keys that `placeSlice` examines per call. Any number of them may be invisible at the revision.
- */
-const PLACE_KEYS = 8192;
 
 export class TreeIndex {
   /**
@@ -367,42 +361,6 @@ export class TreeIndex {
       leaf = leaf.next;
       slot = 0;
       if (looked >= keysMax && leaf !== undefined) return firstKey(leaf);
-    }
-    return undefined;
-  }
-
-  /**
-   * Appends the range cache places of the key-values of [from, to) visible at `revision`, until
-   * `into` is full or PLACE_KEYS keys have been examined. A missing place, or one below `floor`,
-   * becomes a gap. Returns the key to resume from, or undefined when done. The index may change
-   * between slices.
-   */
-  placeSlice(from: KeyString, to: KeyString | undefined, revision: number, into: PlaceList, floor: number): KeyString | undefined {
-    if (to !== undefined && to <= from) return undefined;
-    let leaf: Leaf | undefined = this.#shape.leafOf(from);
-    let slot = lowerBound(leaf, from);
-    let looked = 0;
-    for (; leaf !== undefined; leaf = leaf.next, slot = 0) {
-      const { columns, base, size } = leaf;
-      const end: number = to === undefined ? size : lowerBound(leaf, to);
-      for (; slot < end; slot += 1) {
-        if (into.isFull) return keyAt(leaf, slot);
-        const at = base + slot * QUAD;
-        const main = columns[at + MAIN] as number;
-        if (main <= revision) {
-          if ((columns[at + VERSION] as number) <= 0) continue;
-          const cell = base + PLACE + slot;
-          const place = columns[cell] as number;
-          if (place >= floor) into.push(main, place, columns, cell);
-          else into.pushGap(keyAt(leaf, slot), undoubled(main), undoubled(columns[at + SUB] as number));
-        } else {
-          const change = visibleChange(leaf, slot, revision);
-          if (change !== undefined) into.pushGap(keyAt(leaf, slot), change.main, change.sub);
-        }
-      }
-      if (end < size) return undefined;
-      looked += size;
-      if (looked >= PLACE_KEYS && leaf.next !== undefined) return firstKey(leaf.next);
     }
     return undefined;
   }

@@ -144,10 +144,10 @@ export class RangeRead {
   }
 
   /**
-   * The response, if it is small and all in memory. For a single key, `rangeSingle` is faster.
-   * `isNewest` means that the index has no changes after the revision being read.
+   * The response, if it is in memory and has at most `bytesMax`. For a single key, `rangeSingle`
+   * is faster. `isNewest` means that the index has no changes after the revision being read.
    */
-  peek(headerRevision: number, isNewest: boolean): RangeResponse | undefined {
+  peek(headerRevision: number, isNewest: boolean, bytesMax: number): RangeResponse | undefined {
     if (this.#request.countOnly) {
       if (isNewest) return this.#response(headerRevision, this.#index.count(this.#from, this.#to), []);
       // At a past revision counting may be long.
@@ -158,12 +158,18 @@ export class RangeRead {
     if (!isComplete || this.#found > RANGE_NOW_PAIRS_MAX) return undefined;
     if (this.#next !== undefined && !isNewest && !this.#countStep(COUNT_LEAVES)) return undefined;
     const count = this.#next === undefined ? this.#found : isNewest ? this.#index.count(this.#from, this.#to) : this.#counted;
-    if (this.#sortsByValue && !this.#loadValues((main, sub, place) => this.#rows.peek(main, sub, place))) return undefined;
+    let bytesLeft = bytesMax;
+    const peek = (main: number, sub: number, place: number): StoredPair | undefined => {
+      const pair = this.#rows.peek(main, sub, place);
+      bytesLeft -= pair?.wireLength ?? 0;
+      return bytesLeft < 0 ? undefined : pair;
+    };
+    if (this.#sortsByValue && !this.#loadValues(peek)) return undefined;
     this.#sortNow();
     this.#cut();
     const kvs: KeyValue[] = [];
     for (let n = 0; n < this.#length; n += 1) {
-      const kv = this.#ready(n) ?? this.#rows.peek(this.#mainAt(n), this.#subAt(n), this.#placeAt(n))?.keyValue;
+      const kv = this.#ready(n) ?? peek(this.#mainAt(n), this.#subAt(n), this.#placeAt(n))?.keyValue;
       if (kv === undefined) return undefined;
       kvs.push(kv);
     }

@@ -10,8 +10,8 @@ import { RangeRead, rangeSingle, responseHeader } from "./range.ts";
 import { checkTxnRevision } from "./write-txn.ts";
 
 /**
- * The response, if it is small and all in memory. `isNewest`: the index has no changes after
- * `revision`.
+ * The response, if it is in memory and no range has more than `bytesMax`. `isNewest` means that the
+ * index has no changes after `revision`.
  */
 export function readOnlyTxnNow(
   { index, rows }: HistoryParts,
@@ -19,6 +19,7 @@ export function readOnlyTxnNow(
   revision: Revision,
   compacted: Revision,
   isNewest: boolean,
+  bytesMax: number,
 ): TxnResponse | undefined {
   const succeeded = allHoldNow(index, rows, request.compare, revision, false);
   if (succeeded === undefined) return undefined;
@@ -28,7 +29,7 @@ export function readOnlyTxnNow(
     const response =
       range.rangeEnd.length === 0
         ? rangeSingle(index, rows, range, at, revision, false)
-        : new RangeRead(index, rows, range, at).peek(revision, isNewest && at === revision);
+        : new RangeRead(index, rows, range, at).peek(revision, isNewest && at === revision, bytesMax);
     if (response === undefined) return undefined;
     responses.push(rangeOp(response));
   }

@@ -10,18 +10,17 @@ import type { HistoryParts } from "../history/history.ts";
 import { PositionList } from "../key-index/position-list.ts";
 import { NEWEST } from "../key-index/tree-index.ts";
 import { endOf, examinedMax, isFromIndex } from "./range.ts";
-import { isWireRange } from "./wire-range.ts";
 
 const WALK_KEYS = 512;
 
 export type AnyRead = RangeRequest | DeleteRangeRequest | TxnRequest;
 
-/** A transaction counts with its larger branch. With `encoded`, a range may be an `EncodedRange`. */
-export function* responseMemory(parts: HistoryParts, request: AnyRead | undefined, encoded = false): Steps<number> {
+/** A transaction counts with its larger branch. */
+export function* responseMemory(parts: HistoryParts, request: AnyRead | undefined): Steps<number> {
   if (request === undefined) return 0;
   if ("compare" in request) return Math.max(yield* ofOps(parts, request.success), yield* ofOps(parts, request.failure));
-  if (!("prevKv" in request)) return yield* ofRange(parts, request, encoded);
-  return request.prevKv ? yield* ofRange(parts, RangeRequest.create({ key: request.key, rangeEnd: request.rangeEnd }), false) : 0;
+  if (!("prevKv" in request)) return yield* ofRange(parts, request);
+  return request.prevKv ? yield* ofRange(parts, RangeRequest.create({ key: request.key, rangeEnd: request.rangeEnd })) : 0;
 }
 
 /** True if a write may return many key-values. Locks and elections request only the first waiter. */
@@ -45,7 +44,7 @@ function* ofOps(parts: HistoryParts, ops: readonly RequestOp[]): Steps<number> {
   return bytes;
 }
 
-function* ofRange({ index, rows }: HistoryParts, request: RangeRequest, encoded: boolean): Steps<number> {
+function* ofRange({ index, rows }: HistoryParts, request: RangeRequest): Steps<number> {
   if (request.countOnly) return 0;
   const from = keyStringOf(request.key);
   const to = endOf(request.rangeEnd, from);
@@ -64,7 +63,6 @@ function* ofRange({ index, rows }: HistoryParts, request: RangeRequest, encoded:
       largestBytes = Math.max(largestBytes, bytes);
     }
   }
-  if (encoded && isWireRange(request)) return rowBytes;
   // The index does not know which key-values a sort will put first.
   const loaded = request.limit > 0 && request.sortTarget !== SortTarget.VALUE ? Math.min(keys, request.limit) : keys;
   return scratchBytes + OBJECT_COPIES * (Math.min(rowBytes, loaded * largestBytes) + loaded * PAIR_OVERHEAD_BYTES);

@@ -28,7 +28,7 @@ export const TOMBSTONE_KEY_BYTES = 14;
 /** A sub revision takes four bytes. */
 export const SUB_MAX = TWO_32 - 1;
 
-function writePosition(key: Uint8Array, main: number, sub: number): void {
+export function writePosition(key: Uint8Array, main: number, sub: number): void {
   key[0] = RowSpace.revision;
   writeUint64(key, 1, main);
   writeUint32(key, 9, sub);

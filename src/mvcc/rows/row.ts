@@ -24,6 +24,9 @@ const TAG_VERSION = 32;
 const TAG_VALUE = 42;
 const TAG_LEASE = 48;
 
+/** Up to this length, a loop copies faster than a view can be created. */
+const LOOP_COPY_BYTES_MAX = 64;
+
 const TWO_7 = 128;
 const TWO_28 = 268435456;
 const TWO_32 = 0x100000000;
@@ -34,9 +37,8 @@ function seedOf(main: number, sub: number, tombstone: boolean): number {
 }
 
 function sizeOfNumber(value: number): number {
-  let size = 1;
-  for (let rest = value; rest >= TWO_7; rest = Math.floor(rest / TWO_7)) size += 1;
-  return size;
+  if (value < TWO_28) return value < 0x80 ? 1 : value < 0x4000 ? 2 : value < 0x200000 ? 3 : 4;
+  return 4 + sizeOfNumber(Math.floor(value / TWO_28));
 }
 
 /** Writes a varint and returns where it ends. */
@@ -234,8 +236,7 @@ export function encodePut(
 ): PutRow {
   const keyLength = key.length;
   const valueLength = value.length;
-  let size =
-    CHECKSUM_BYTES + 4 + sizeOfNumber(keyLength) + keyLength + sizeOfNumber(createRevision) + sizeOfNumber(main) + sizeOfNumber(version);
+  let size = CHECKSUM_BYTES + keyOnlyBytes(keyLength, createRevision, main, version);
   if (valueLength > 0) size += 1 + sizeOfNumber(valueLength) + valueLength;
   if (lease !== NO_LEASE) size += 1 + sizeOfLease(lease);
   arena.reserve(size);
@@ -281,6 +282,35 @@ export function encodePut(
       lease,
     ),
   };
+}
+
+/** The length of the message that `writeKeyOnly` writes. */
+export function keyOnlyBytes(keyLength: number, create: number, main: number, version: number): number {
+  return 4 + sizeOfNumber(keyLength) + keyLength + sizeOfNumber(create) + sizeOfNumber(main) + sizeOfNumber(version);
+}
+
+/** Writes a KeyValue without a value and a lease. Its key is `keys[keyFrom, keyTo)`. */
+export function writeKeyOnly(
+  bytes: Uint8Array,
+  start: number,
+  keys: Uint8Array,
+  keyFrom: number,
+  keyTo: number,
+  create: number,
+  main: number,
+  version: number,
+): void {
+  bytes[start] = TAG_KEY;
+  let at = writeNumber(bytes, start + 1, keyTo - keyFrom);
+  if (keyTo - keyFrom > LOOP_COPY_BYTES_MAX) bytes.set(keys.subarray(keyFrom, keyTo), at);
+  else for (let i = keyFrom; i < keyTo; i += 1) bytes[at + i - keyFrom] = keys[i] as number;
+  at += keyTo - keyFrom;
+  bytes[at] = TAG_CREATE;
+  at = writeNumber(bytes, at + 1, create);
+  bytes[at] = TAG_MOD;
+  at = writeNumber(bytes, at + 1, main);
+  bytes[at] = TAG_VERSION;
+  writeNumber(bytes, at + 1, version);
 }
 
 /** Builds a row from an already encoded message. Copies it into the arena without validating it. */
@@ -350,10 +380,13 @@ export class RowReader {
   /** Checks and takes apart the value of the row at that position. @throws RowCorruptError */
   read(row: Uint8Array, main: number, sub: number, tombstone: boolean): void {
     if (row.length < CHECKSUM_BYTES + 3) this.#fail(main, sub, "is too short");
-    if (crc32In(row, CHECKSUM_BYTES, row.length, seedOf(main, sub, tombstone)) !== readUint32(row, 0)) {
-      this.#fail(main, sub, "has a wrong checksum");
-    }
-    this.readMessage(row, CHECKSUM_BYTES, row.length, main, sub, tombstone);
+    this.readApart(readUint32(row, 0), row, CHECKSUM_BYTES, row.length, main, sub, tombstone);
+  }
+
+  /** Like `read`, for a row whose message is `bytes[from, to)`. @throws RowCorruptError */
+  readApart(checksum: number, bytes: Uint8Array, from: number, to: number, main: number, sub: number, tombstone: boolean): void {
+    if (crc32In(bytes, from, to, seedOf(main, sub, tombstone)) !== checksum) this.#fail(main, sub, "has a wrong checksum");
+    this.readMessage(bytes, from, to, main, sub, tombstone);
   }
 
   /**

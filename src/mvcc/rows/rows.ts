@@ -3,13 +3,15 @@
  * finally the backend. Every row from the backend is verified.
  */
 
+import { readUint32 } from "../../base/bytes/big-endian.ts";
 import { ByteArena } from "../../base/bytes/byte-arena.ts";
 import type { Backend } from "../../storage/backend/backend.ts";
+import { readRows } from "../../storage/backend/read-rows.ts";
 import type { AnswerBudget } from "../answer-budget.ts";
 import { RowCorruptError } from "../errors.ts";
 import type { ChangeEvent } from "./change-event.ts";
 import type { RecentChanges } from "./recent-changes.ts";
-import { rowKey, rowKeyIn } from "./revision.ts";
+import { ROW_KEY_BYTES, rowKey, rowKeyIn, writePosition } from "./revision.ts";
 import { CHECKSUM_BYTES, RowReader, type StoredPair } from "./row.ts";
 import type { RowList } from "./row-list.ts";
 import type { ValueCache } from "./value-cache.ts";
@@ -31,6 +33,25 @@ const KEPT_UNREAD_BYTES_MAX = 32 << 10;
 
 /** Above the default request limit. With this much budget per row, sizes are not looked up. */
 const LARGE_ROW_BYTES = 2 << 20;
+
+const NOT_READ = -1;
+
+/** Rows that are not in memory, and where in a buffer the message of each belongs. */
+export class Gaps {
+  readonly mains: number[] = [];
+  readonly subs: number[] = [];
+  readonly starts: number[] = [];
+  readonly ends: number[] = [];
+  bytes = 0;
+
+  add(main: number, sub: number, start: number, end: number): void {
+    this.mains.push(main);
+    this.subs.push(sub);
+    this.starts.push(start);
+    this.ends.push(end);
+    this.bytes += end - start;
+  }
+}
 
 /** Rows that a prefetch holds, by main and sub revision. */
 export type PinnedRows = Map<number, Map<number, StoredPair>>;
@@ -54,6 +75,7 @@ export class Rows {
   /** For pairs out of the range cache. */
   readonly #arena = new ByteArena();
   readonly #keys = new ByteArena();
+  readonly #key = this.#keys.take(ROW_KEY_BYTES);
 
   constructor(options: { backend: Backend; list: RowList; cache: ValueCache; recent: RecentChanges; wire: WireCache }) {
     this.backend = options.backend;
@@ -84,7 +106,38 @@ export class Rows {
   /** The size of the pair put at that position, without reading it. 0 if it has been removed. */
   bytesAt(main: number, sub: number): number {
     const unwritten = this.recent.at(main, sub)?.pair;
-    return unwritten?.wireLength ?? (this.backend.valueBytes(rowKeyIn(this.#keys, main, sub)) ?? CHECKSUM_BYTES) - CHECKSUM_BYTES;
+    return unwritten?.wireLength ?? (this.backend.valueBytes(this.#keyOf(main, sub)) ?? CHECKSUM_BYTES) - CHECKSUM_BYTES;
+  }
+
+  /**
+   * Reads rows from the backend straight into `target`, and verifies them there. `onRow` is called
+   * for each, while `reader` describes it. @throws RowCorruptError
+   */
+  async loadInto(target: Uint8Array, { mains, subs, starts, ends }: Gaps, onRow?: (slot: number) => void): Promise<void> {
+    const checksums = new Float64Array(mains.length).fill(NOT_READ);
+    await readRows(this.backend, {
+      length: mains.length,
+      keyAt: (slot) => this.#keyOf(mains[slot] as number, subs[slot] as number),
+      take: (slot, bytes, from, to) => {
+        const start = starts[slot] as number;
+        if (to - from - CHECKSUM_BYTES !== (ends[slot] as number) - start) return;
+        checksums[slot] = readUint32(bytes, from);
+        target.set(bytes.subarray(from + CHECKSUM_BYTES, to), start);
+      },
+    });
+    for (let slot = 0; slot < mains.length; slot += 1) {
+      const main = mains[slot] as number;
+      const sub = subs[slot] as number;
+      if (checksums[slot] === NOT_READ) missing(main, sub);
+      this.reader.readApart(checksums[slot] as number, target, starts[slot] as number, ends[slot] as number, main, sub, false);
+      onRow?.(slot);
+    }
+  }
+
+  /** The result is overwritten by the next call. */
+  #keyOf(main: number, sub: number): Uint8Array {
+    writePosition(this.#key, main, sub);
+    return this.#key;
   }
 
   /** Call this before loading rows, which could exhaust the memory. @throws answer-too-large */

@@ -2,12 +2,14 @@ import { describe, expect, test } from "vitest";
 import { KeyValue, RangeResponse } from "../../api/index.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import { seededRandom } from "../../base/random.ts";
-import { PlaceList } from "../key-index/place-list.ts";
 import { TreeIndex } from "../key-index/tree-index.ts";
+import { Stretch } from "../requests/stretch.ts";
+import type { Rows } from "./rows.ts";
 import { WireCache } from "./wire-cache.ts";
-import { frameBytes, NOTED_BYTES, type WireSlab } from "./wire-slab.ts";
+import { frameBytes, NOTED_BYTES } from "./wire-slab.ts";
 
 const BYTES = 64_000;
+const ALL = Number.POSITIVE_INFINITY;
 
 function wireOf(key: string, main: number, valueBytes: number): Uint8Array {
   return KeyValue.encode(
@@ -15,21 +17,23 @@ function wireOf(key: string, main: number, valueBytes: number): Uint8Array {
   );
 }
 
-/** What the cache has of all keys, by revision, and how many it lacks. */
-function read(index: TreeIndex, cache: WireCache, list: PlaceList): { mains: number[]; gaps: number } {
+/** Plans the range of all keys over a store without rows, in which only the cache has values. */
+function stretchOver(index: TreeIndex, wire: WireCache): Stretch {
+  return new Stretch({ index, rows: { wire, bytesAt: () => 0, peek: () => undefined } as unknown as Rows });
+}
+
+/** The revisions of the cached key-values, and the number of the others. */
+function read(index: TreeIndex, cache: WireCache): { mains: number[]; gaps: number } {
+  const stretch = stretchOver(index, cache);
   const mains: number[] = [];
-  let gaps = 0;
-  for (let next: KeyString | undefined = "a" as KeyString; next !== undefined; ) {
-    list.begin(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
-    next = index.placeSlice(next, undefined, Number.MAX_SAFE_INTEGER, list, cache.floor);
-    const gapsAt: number[] = [];
-    const held: WireSlab[] = [];
-    const pieces = cache.read(list, gapsAt, held);
-    mains.push(...pieces.flatMap((piece) => RangeResponse.decode(piece).kvs.map((kv) => kv.modRevision)));
-    cache.release(held);
-    gaps += gapsAt.length;
+  for (let next: KeyString | undefined = "a" as KeyString; next !== undefined; next = stretch.next) {
+    stretch.plan(next, { to: undefined, revision: Number.MAX_SAFE_INTEGER, keysOnly: false }, ALL, ALL);
+    const bytes = new Uint8Array(stretch.bytes);
+    stretch.write(bytes, 0);
+    mains.push(...RangeResponse.decode(bytes).kvs.map((kv) => kv.modRevision));
   }
-  return { mains, gaps };
+  const cached = mains.filter((main) => main > 0);
+  return { mains: cached, gaps: mains.length - cached.length };
 }
 
 describe("the cache of key-values in wire form", () => {
@@ -37,7 +41,6 @@ describe("the cache of key-values in wire form", () => {
     const random = seededRandom(1);
     const index = new TreeIndex();
     const cache = new WireCache(BYTES, index);
-    const list = new PlaceList();
     const newest = new Map<string, number>();
     let full = 0;
     for (let main = 2; main < 8000; main += 1) {
@@ -47,7 +50,7 @@ describe("the cache of key-values in wire form", () => {
       index.placed(cache.replace(place, wireOf(key, main, random.below(3) === 0 ? 40 : random.below(300)), main));
       newest.set(key, main);
       if (main % 100 !== 0) continue;
-      const { mains, gaps } = read(index, cache, list);
+      const { mains, gaps } = read(index, cache);
       expect(mains.length + gaps).toBe(newest.size);
       const good = new Set(newest.values());
       expect(mains.every((one) => good.has(one))).toBe(true);
@@ -65,7 +68,7 @@ describe("the cache of key-values in wire form", () => {
       index.put(`k${main}` as KeyString, main, 0);
       index.placed(cache.add(wireOf(`k${main}`, main, 1), main));
     }
-    const kept = read(index, cache, new PlaceList()).mains.length * (frameBytes(wireOf("k1000", 1000, 1).length) + NOTED_BYTES);
+    const kept = read(index, cache).mains.length * (frameBytes(wireOf("k1000", 1000, 1).length) + NOTED_BYTES);
     expect(kept).toBeLessThanOrEqual(BYTES);
     expect(kept).toBeGreaterThan(0.8 * BYTES);
   });
@@ -73,7 +76,6 @@ describe("the cache of key-values in wire form", () => {
   test("keeps what is read while others come and go", () => {
     const index = new TreeIndex();
     const cache = new WireCache(BYTES, index);
-    const list = new PlaceList();
     const put = (key: string, main: number, valueBytes: number): void => {
       index.put(key as KeyString, main, 0);
       const { place } = index;
@@ -83,42 +85,8 @@ describe("the cache of key-values in wire form", () => {
     for (let main = 102; main < 5000; main += 1) {
       // Never as long as before, so that each takes new memory.
       put("written", main, main % 200);
-      if (main % 50 === 0) expect(read(index, cache, list).gaps).toBe(0);
+      if (main % 50 === 0) expect(read(index, cache).gaps).toBe(0);
     }
-  });
-
-  test("does not reuse a response's memory until the response is sent", () => {
-    const random = seededRandom(3);
-    const index = new TreeIndex();
-    const cache = new WireCache(1_000_000, index);
-    const list = new PlaceList();
-    const put = (key: string, main: number): void => {
-      index.put(key as KeyString, main, 0);
-      const { place } = index;
-      index.placed(cache.replace(place, wireOf(key, main, 1100), main));
-    };
-    let main = 2;
-    for (let n = 0; n < 100; n += 1, main += 1) put(`key/${n}`, main);
-    const answers: { readonly pieces: Uint8Array[]; readonly bytes: Buffer; readonly held: WireSlab[] }[] = [];
-    let lent = 0;
-    for (let round = 0; round < 120; round += 1) {
-      list.begin(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
-      index.placeSlice("key/" as KeyString, undefined, Number.MAX_SAFE_INTEGER, list, cache.floor);
-      const held: WireSlab[] = [];
-      const pieces = cache.read(list, [], held);
-      answers.push({ pieces, bytes: Buffer.concat(pieces), held });
-      if (held.length > 0) lent += 1;
-      // Values of one length take over memory; others make the cache go round.
-      for (let n = 0; n < 30; n += 1, main += 1) put(`key/${random.below(round % 20 === 0 ? 1000 : 100)}`, main);
-      while (answers.length > random.below(12)) {
-        const [left] = answers.splice(random.below(answers.length), 1);
-        if (left === undefined) break;
-        expect(Buffer.concat(left.pieces).equals(left.bytes)).toBe(true);
-        cache.release(left.held);
-      }
-    }
-    expect(lent).toBeGreaterThan(50);
-    index.check();
   });
 
   test("stops the member if a slot holds another revision than the index expects", () => {
@@ -126,19 +94,19 @@ describe("the cache of key-values in wire form", () => {
     const cache = new WireCache(BYTES, index);
     index.put("a" as KeyString, 5, 0);
     index.placed(cache.add(wireOf("a", 4, 10), 4));
-    expect(() => read(index, cache, new PlaceList())).toThrow("different revision than the index");
+    expect(() => read(index, cache)).toThrow("different revision than the index");
   });
 
   test("yields to the event loop while it scans absent keys", () => {
     const index = new TreeIndex();
     const cache = new WireCache(BYTES, index);
-    const list = new PlaceList();
+    const stretch = stretchOver(index, cache);
     for (let n = 0; n < 40_000; n += 1) index.put(`k${String(n).padStart(5, "0")}` as KeyString, 10 + n, 0);
     let steps = 0;
     for (let next: KeyString | undefined = "k" as KeyString; next !== undefined; steps += 1) {
-      list.begin(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
-      next = index.placeSlice(next, undefined, 5, list, cache.floor);
-      expect(list.length).toBe(0);
+      stretch.plan(next, { to: undefined, revision: 5, keysOnly: false }, ALL, ALL);
+      next = stretch.next;
+      expect(stretch.length).toBe(0);
     }
     expect(steps).toBeGreaterThan(3);
   });
@@ -148,7 +116,7 @@ describe("the cache of key-values in wire form", () => {
     const cache = new WireCache(0, index);
     index.put("a" as KeyString, 5, 0);
     index.placed(cache.replace(0, wireOf("a", 5, 10), 5));
-    expect(read(index, cache, new PlaceList())).toEqual({ mains: [], gaps: 1 });
+    expect(read(index, cache)).toEqual({ mains: [], gaps: 1 });
   });
 });
 
@@ -162,7 +130,7 @@ test("stale entries do not grow the range cache, and deleted keys release it and
   };
   put("cold", 100);
   for (let i = 0; i < 1000; i++) put("hot", 20_000 + i);
-  expect([cache.hasRoom, read(index, cache, new PlaceList())]).toEqual([true, { mains: [2, main], gaps: 0 }]);
+  expect([cache.hasRoom, read(index, cache)]).toEqual([true, { mains: [2, main], gaps: 0 }]);
   const keys = Array.from({ length: 8000 }, (_, i) => `key/${i}` as KeyString);
   for (const key of keys) put(key, 2500);
   cache.trim();

@@ -1,7 +1,7 @@
 /**
  * The range cache: the newest key-values in wire form, outside the garbage-collected heap. Each
  * entry is a complete `kvs` field of a RangeResponse. Entries are stored back to back in slabs, so
- * adjacent ones are sent as one piece without copying.
+ * adjacent ones are copied into a response in one step.
  *
  * Addressing. There is no object per entry. The index stores the "place" of each key's newest
  * change (tree-node.ts, PLACE): a slab number and an entry number. Slab numbers only grow. When all
@@ -14,15 +14,11 @@
  * Size. The cache follows the live data. While most entries are stale, it reuses its oldest slab
  * instead of growing, and it releases slabs after many keys were deleted.
  *
- * Invariants:
- * - A slab is never overwritten while a response that references it is being sent. Updates then get
- *   new memory, and a slab due for reuse is left to the response and replaced.
- * - Each entry records its revision, and is read only if that matches the index.
+ * Invariant: each entry records its revision, and is read only if that matches the index.
  */
 import { assert } from "../../base/assert.ts";
 import type { ByteArena } from "../../base/bytes/byte-arena.ts";
-import { allocateBytes, type KeyString, keyStringIn } from "../../base/bytes/bytes.ts";
-import { PLACES_MAX, type PlaceList } from "../key-index/place-list.ts";
+import { type KeyString, keyStringIn } from "../../base/bytes/bytes.ts";
 import { frameBytes, keyFromIn, keyLengthAt, messageFrom, NOTED_BYTES, WireSlab, writeFrame } from "./wire-slab.ts";
 
 const SLAB_BYTES_MAX = 512 * 1024;
@@ -34,19 +30,11 @@ const SLABS_MIN = 8;
 const PAIRS_PER_SLAB_MIN = 16;
 /** Places per slab: a power of two, and more than there can be pairs. */
 const SLAB_PLACES = 65_536;
-/** A stretch whose contiguous runs average fewer entries than this is made contiguous when read. */
-const RUN_PAIRS_LOW = 8;
-/**
- * With more than a few runs averaging fewer bytes than this, copying is cheaper than sending
- * pieces.
- */
-const RUN_BYTES_LOW = 1024;
-const FEW_RUNS = 8;
 /** One read replaces at most 1/READ_SHARE of a full cache. */
 const READ_SHARE = 4;
 /** A full cache admits one in ADMITTED_SHARE long stretches. */
 const ADMITTED_SHARE = 8;
-const LONG_STRETCH_PAIRS = 64;
+const LONG_STRETCH = { pairs: 64, bytes: 128 << 10 };
 /** The most slabs recycled in one call; the last one is emptied. Scanning a slab takes a few ms. */
 const TRIES_MAX = 4;
 /** With this many entries per live key the cache stops growing, and with twice as many it shrinks. */
@@ -84,11 +72,7 @@ export class WireCache {
   #entries = 0;
   /** Register: the length of what `copyOne` copied. */
   copied = 0;
-  /** Slabs that were replaced but are still referenced by responses. */
-  #left = 0;
   #longStretches = 0;
-  /** Scratch space for `read`: the first place and the length of each contiguous run. */
-  readonly #runs = new Float64Array(2 * PLACES_MAX);
 
   /** Holds nothing if the cache is too small for any entry. */
   constructor(bytesMax: number, index: PlaceKeeper) {
@@ -140,8 +124,8 @@ export class WireCache {
    * Whether to cache this many missed entries. Eviction costs as much as reading them, so only some
    * long stretches are admitted. A stretch that is read repeatedly soon gets in.
    */
-  admits(pairs: number): boolean {
-    if (this.hasRoom || pairs < LONG_STRETCH_PAIRS) return true;
+  admits(pairs: number, bytes: number): boolean {
+    if (this.hasRoom || (pairs < LONG_STRETCH.pairs && bytes < LONG_STRETCH.bytes)) return true;
     this.#longStretches += 1;
     return this.#longStretches % ADMITTED_SHARE === 0;
   }
@@ -169,7 +153,7 @@ export class WireCache {
     const slab = this.#slabAt(place);
     const at = pairAt(place);
     const from = slab.starts[at] as number;
-    if (slab.answers > 0 || (slab.starts[at + 1] as number) - from !== frameBytes(pair.length)) return this.add(pair, main);
+    if ((slab.starts[at + 1] as number) - from !== frameBytes(pair.length)) return this.add(pair, main);
     writeFrame(slab.bytes, from, pair);
     slab.mains[at] = main;
     return place;
@@ -192,83 +176,34 @@ export class WireCache {
     return true;
   }
 
+  /** The length of the entry at a valid place, which the index names for revision `main`. */
+  entryBytes(place: number, main: number): number {
+    const { mains, starts } = this.#slabAt(place);
+    const at = pairAt(place);
+    assert(mains[at] === main, "range cache entry has a different revision than the index");
+    return (starts[at + 1] as number) - (starts[at] as number);
+  }
+
+  /** Copies `count` entries at consecutive places of one slab. */
+  copyRun(place: number, count: number, target: Uint8Array, at: number): void {
+    const slab = this.#slabAt(place);
+    const from = slab.starts[pairAt(place)] as number;
+    const to = slab.starts[pairAt(place) + count] as number;
+    slab.readBytes += to - from;
+    target.set(slab.view(from, to), at);
+  }
+
   /**
-   * The pairs of a list, in pieces; gaps are left out. `gapsAt` gets, for each gap, how many bytes
-   * are before it. The slabs that pieces lie in are added to `held`, for {@link release}: until
-   * then the pieces do not change.
+   * Stores `count` entries at consecutive places, and returns the first, or 0 if they do not fit.
+   * Entry n is `bytes[starts[n], starts[n + 1])`.
    */
-  read(list: PlaceList, gapsAt: number[], held: WireSlab[]): Uint8Array[] {
-    const { length, places, mains } = list;
-    const runs = this.#runs;
-    let used = 0;
-    let total = 0;
-    for (let i = 0; i < length; ) {
-      const place = places[i] as number;
-      if (place === 0) {
-        gapsAt.push(total);
-        i += 1;
-        continue;
-      }
-      const slab = this.#slabAt(place);
-      const from = pairAt(place);
-      let at = from;
-      do {
-        assert(slab.mains[at] === mains[i], "range cache entry has a different revision than the index");
-        at += 1;
-        i += 1;
-      } while (i < length && at < slab.count && places[i] === place + at - from);
-      runs[used] = place;
-      runs[used + 1] = at;
-      used += 2;
-      const runBytes = (slab.starts[at] as number) - (slab.starts[from] as number);
-      slab.readBytes += runBytes;
-      total += runBytes;
-    }
-    const count = used / 2;
-    const isCopied = (count > FEW_RUNS && total < count * RUN_BYTES_LOW) || this.#left >= this.#slabs.length;
-    const pieces = new Array<Uint8Array>(count);
-    for (let run = 0; run < used; run += 2) {
-      const place = runs[run] as number;
-      const slab = this.#slabAt(place);
-      pieces[run / 2] = slab.view(slab.starts[pairAt(place)] as number, slab.starts[runs[run + 1] as number] as number);
-      if (isCopied || held[held.length - 1] === slab) continue;
-      slab.answers += 1;
-      held.push(slab);
-    }
-    if (!isCopied) return pieces;
-    const bytes = allocateBytes(total);
-    let to = 0;
-    for (const piece of pieces) {
-      bytes.set(piece, to);
-      to += piece.length;
-    }
-    if (gapsAt.length === 0 && count * RUN_PAIRS_LOW > length) this.#gather(list, bytes);
-    return [bytes];
-  }
-
-  /** Releases the slabs that a response referenced. */
-  release(held: readonly WireSlab[]): void {
-    for (const slab of held) {
-      slab.answers -= 1;
-      if (slab.answers === 0 && slab.isLeft) this.#left -= 1;
-    }
-  }
-
-  /** Stores entries that are read together contiguously, so that the next read needs one piece. */
-  #gather(list: PlaceList, bytes: Uint8Array): void {
-    const { length, places, mains } = list;
-    if (length < RUN_PAIRS_LOW || !this.#fit(bytes.length, length)) return;
-    // Record the sizes before their slabs can be reused.
-    const sizes = this.#runs;
-    for (let i = 0; i < length; i += 1) {
-      const { starts } = this.#slabAt(places[i] as number);
-      const at = pairAt(places[i] as number);
-      sizes[i] = (starts[at + 1] as number) - (starts[at] as number);
-    }
-    const slab = this.#slabFor(bytes.length, length);
+  addRun(bytes: Uint8Array, starts: Uint32Array, mains: Float64Array, count: number): number {
+    if (!this.#fit(bytes.length, count)) return 0;
+    const slab = this.#slabFor(bytes.length, count);
+    const place = this.#newest * SLAB_PLACES + slab.count;
     slab.bytes.set(bytes, slab.end);
-    list.moved(this.#newest * SLAB_PLACES + slab.count);
-    for (let i = 0; i < length; i += 1) slab.close(mains[i] as number, sizes[i] as number);
+    for (let i = 0; i < count; i += 1) slab.close(mains[i] as number, (starts[i + 1] as number) - (starts[i] as number));
+    return place;
   }
 
   /**
@@ -296,9 +231,9 @@ export class WireCache {
       const isCleaning = this.hasRoom && tries < TRIES_MAX && this.#exceeds(ENTRIES_PER_KEY_MAX);
       const former = isCleaning || !this.hasRoom ? this.#takeOldest() : undefined;
       this.#newest += 1;
-      slab = former === undefined || former.isLeft ? new WireSlab(this.#slabBytes) : former;
+      slab = former ?? new WireSlab(this.#slabBytes);
       slabs[this.#newest % slabs.length] = slab;
-      if (former !== undefined && (isCleaning || 2 * former.readBytes >= former.end) && tries < TRIES_MAX) this.#keepGood(former, slab);
+      if (former !== undefined && (isCleaning || 2 * former.readBytes >= former.end) && tries < TRIES_MAX) this.#keepGood(slab);
       else slab.clear();
     }
     return slab;
@@ -315,31 +250,24 @@ export class WireCache {
     this.#oldest += 1;
     this.#floor += SLAB_PLACES;
     this.#entries -= slab.count;
-    if (slab.answers > 0) {
-      slab.isLeft = true;
-      this.#left += 1;
-    }
     return slab;
   }
 
-  /**
-   * Copies the entries that the index still references from `former` to the start of `slab`, which
-   * may be the same slab and already has its new number.
-   */
-  #keepGood(former: WireSlab, slab: WireSlab): void {
+  /** Moves the entries that the index still references to the start of a slab that is reused. */
+  #keepGood(slab: WireSlab): void {
     const index = this.#index;
     const formerPlace = this.#floor - SLAB_PLACES;
     const place = this.#newest * SLAB_PLACES;
-    const { bytes, count } = former;
+    const { bytes, count } = slab;
     let from = 0;
     slab.clear();
     for (let i = 0; i < count; i += 1) {
-      // What is kept is written at or before where it was.
-      const to = former.starts[i + 1] as number;
-      const main = former.mains[i] as number;
+      // An entry never moves up, so the later ones are still intact.
+      const to = slab.starts[i + 1] as number;
+      const main = slab.mains[i] as number;
       const keyFrom = keyFromIn(bytes, from);
       if (index.isPlacedAt(keyStringIn(bytes, keyFrom, keyFrom + keyLengthAt(bytes, from, keyFrom)), formerPlace + i)) {
-        if (slab !== former || slab.end < from) slab.bytes.set(bytes.subarray(from, to), slab.end);
+        if (slab.end < from) bytes.copyWithin(slab.end, from, to);
         index.cellColumns[index.cell] = place + slab.count;
         slab.close(main, to - from);
       }

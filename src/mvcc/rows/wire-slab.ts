@@ -10,18 +10,12 @@ export const NOTED_BYTES = Float64Array.BYTES_PER_ELEMENT + Uint32Array.BYTES_PE
 export class WireSlab {
   readonly bytes: Uint8Array;
   readonly #memory: ArrayBufferLike;
-  /** Pairs it has. */
+  /** The number of entries. */
   count = 0;
-  /** Where the next one begins. */
+  /** Where the next entry begins. */
   end = 0;
   /** How much was read from it since it was filled. */
   readBytes = 0;
-  /**
-   * The number of responses being sent from this slab. Its bytes must not change while any remain.
-   */
-  answers = 0;
-  /** True if the cache has replaced this slab because responses still reference it. */
-  isLeft = false;
   /** The revision of each pair. */
   mains = new Float64Array(ENTRIES_START);
   /** The start of each entry, followed by the end of the last. */
@@ -70,9 +64,8 @@ function sizeOfLength(length: number): number {
   return length < 0x80 ? 1 : length < 0x4000 ? 2 : length < 0x200000 ? 3 : length < 0x10000000 ? 4 : 5;
 }
 
-/** Writes the wire form of a pair as a field; returns where it ends. */
-export function writeFrame(bytes: Uint8Array, from: number, pair: Uint8Array): number {
-  const { length } = pair;
+/** Writes the tag and the length of a field, and returns where its message starts. */
+export function writeFrameHead(bytes: Uint8Array, from: number, length: number): number {
   bytes[from] = TAG_KVS;
   let at = from + 1;
   let rest = length;
@@ -81,8 +74,12 @@ export function writeFrame(bytes: Uint8Array, from: number, pair: Uint8Array): n
     at += 1;
   }
   bytes[at] = rest;
-  bytes.set(pair, at + 1);
-  return at + 1 + length;
+  return at + 1;
+}
+
+/** Writes the wire form of a key-value as a field. */
+export function writeFrame(bytes: Uint8Array, from: number, pair: Uint8Array): void {
+  bytes.set(pair, writeFrameHead(bytes, from, pair.length));
 }
 
 /** The offset of the message in the frame at `from`, after its tag and length. */

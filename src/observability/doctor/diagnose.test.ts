@@ -114,6 +114,7 @@ describe("one member of three", () => {
     [{ vitals: { freeBytes: { data: 5e5, wal: 5e5 } } }, "warning disk-space", "for its data directory"],
     [{ vitals: { freeBytes: { data: 1e9, wal: 5e5 } } }, "warning disk-space", "for its WAL"],
     [{ vitals: { freeBytes: { data: 3e8 } }, status: { storeBytes: 4e8, storeBytesInUse: 4e8 } }, "warning disk-space", "300 MB"],
+    [{ vitals: { oversizedResponse: { count: 2, error: "larger than max" } } }, "warning response-size"],
     [{ vitals: { eventLoopBusy: 0.95 } }, "warning event-loop"],
     [{ vitals: { openFiles: { used: 900, limit: 1024 } } }, "warning open-files"],
     [{ vitals: certificate(-330, 35) }, undefined],

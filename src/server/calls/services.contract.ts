@@ -36,6 +36,8 @@ export interface CallContext {
   readonly isEncoded?: boolean | undefined;
   /** It is sent in wire form: the response to a range may be an `EncodedRange`. */
   readonly takesWire?: boolean | undefined;
+  /** @internal An `EncodedRange` may have a `rest`. Needs `carry`, whose release ends the read. */
+  readonly takesPieces?: boolean | undefined;
   /** A watch response may come as several `WatchResponsePart`s, each alone in its batch. */
   readonly takesParts?: boolean | undefined;
   /**

@@ -110,6 +110,7 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
     get: (key) => backend.get(key),
     getSync: (key) => backend.getSync(key),
     getMany: (keys) => backend.getMany(keys),
+    ...(backend.readRows === undefined ? {} : { readRows: backend.readRows.bind(backend) }),
     valueBytes: (key) => backend.valueBytes(key),
     tableBytes: () => backend.tableBytes?.() ?? 0,
     visitRows: (range, visitor) => backend.visitRows(range, visitor),

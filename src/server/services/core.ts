@@ -27,6 +27,7 @@ import type { Pressure } from "../space/pressure.ts";
 import type { SpaceGuard } from "../space/space-guard.ts";
 import type { State } from "../state/state.ts";
 import type { Access } from "./access.ts";
+import type { OversizedResponses } from "./oversized-responses.ts";
 
 export interface AdmitOptions {
   readonly learnerMay?: boolean;
@@ -50,6 +51,7 @@ export interface ServiceCore {
   readonly space: Pick<SpaceGuard, "admit" | "admitRecord">;
   readonly pool: BytePool;
   readonly scheduler: Scheduler;
+  readonly oversized: OversizedResponses;
   readonly admission: TxnAdmission | undefined;
   readonly pressure: Pressure;
   readonly requestTimeoutMs: number;
@@ -64,6 +66,8 @@ export interface ServiceCore {
   readonly leader: MemberId;
   /** Aborted with "leader-changed" when {@link leader} changes next. */
   readonly tenure: Ending;
+  /** True once the member has stopped or failed. */
+  readonly isStopped: boolean;
   readonly isLeader: boolean;
   readonly isLearner: boolean;
   /** False for a learner that serves every request, as a replica does. */

@@ -1,5 +1,4 @@
 import * as api from "../../api/index.ts";
-import { rpcError } from "../../api/rpc-errors.ts";
 import { checkTxn, type Identity, requireRange } from "../../auth/index.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import { inSlices } from "../../base/async/steps.ts";
@@ -14,7 +13,8 @@ import type { ServiceCore } from "./core.ts";
 import { requireCurrentRoot } from "./current-state.ts";
 import { LargeResponses, type ResponsesCore } from "./large-responses.ts";
 import { type OverdueCore, OverdueKeys } from "./overdue-keys.ts";
-import { plainDeletion, plainRange, plainTxn } from "./plain-key-values.ts";
+import { plainDeletion, plainTxn } from "./plain-key-values.ts";
+import { checkRangeStream, streamRange } from "./range-stream.ts";
 
 /** The parts of the member that this service uses. */
 export type KvCore = Pick<
@@ -41,7 +41,6 @@ export type KvCore = Pick<
 
 /** Space a put is expected to take besides its key and value. */
 const PUT_COST_BYTES = 256;
-const STREAM_FIRST_KEYS = 10;
 
 /** The KV service. Its rules: docs/reference/semantics.md. */
 export function createKvService(core: KvCore): KvService {
@@ -64,9 +63,7 @@ export function createKvService(core: KvCore): KvService {
       const checking = readerOf(request, context);
       const caller = checking === undefined ? undefined : await checking;
       context.flow?.setUser(caller?.username);
-      response =
-        responses.readNow(request, context, context.takesWire === true) ??
-        (await rangeLater(core, responses, request, context, context.takesWire));
+      response = responses.readNow(request, context, context.takesWire === true) ?? (await responses.range(request, context));
       core.access.confirm(caller);
     } catch (error) {
       if (response instanceof api.EncodedRange) response.release();
@@ -95,17 +92,7 @@ export function createKvService(core: KvCore): KvService {
   async function* rangeStream(request: api.RangeRequest, context: CallContext): AsyncGenerator<api.RangeStreamResponse> {
     core.admit(context);
     core.state.store.checkRange(request);
-    const plainOrder =
-      request.sortOrder === api.SortOrder.NONE || (request.sortOrder === api.SortOrder.ASCEND && request.sortTarget === api.SortTarget.KEY);
-    if (!plainOrder) throw rpcError("range-stream-sort");
-    if (
-      request.minModRevision !== 0 ||
-      request.maxModRevision !== 0 ||
-      request.minCreateRevision !== 0 ||
-      request.maxCreateRevision !== 0
-    ) {
-      throw rpcError("range-stream-filters");
-    }
+    checkRangeStream(request);
     if (!request.serializable) {
       const barrier = core.linearizable(endingOf(context));
       if (barrier !== undefined) await barrier;
@@ -250,7 +237,7 @@ export function createKvService(core: KvCore): KvService {
       await inSlices(checkTxn(core.access.userPermissions(caller), original, core.state.lessor), core.scheduler.slicer(context));
       context.flow?.setUser(caller?.username);
     }
-    const response = responses.readNow(request, context, false) ?? (await responses.read(request, context, false));
+    const response = responses.readNow(request, context, false) ?? (await responses.txn(request, context));
     core.access.confirm(caller);
     if (context.isEncoded !== true) await inSlices(plainTxn(response), core.state.slicer());
     response.header = core.header(response.header?.revision ?? core.state.store.revision);
@@ -311,112 +298,4 @@ function isRange(op: api.RequestOp): boolean {
 function isSerializable(request: api.TxnRequest): boolean {
   const serializable = (op: api.RequestOp): boolean => op.requestRange?.serializable === true;
   return request.success.every(serializable) && request.failure.every(serializable);
-}
-
-/** The slow path for ranges that `rangeNow` cannot serve. */
-async function rangeLater(
-  core: KvCore,
-  responses: LargeResponses,
-  request: api.RangeRequest,
-  context: CallContext,
-  encoded = false,
-): Promise<api.RangeResponse> {
-  const response = await responses.read(request, context, encoded);
-  return context.isEncoded === true ? response : await inSlices(plainRange(response), core.scheduler.slicer(context));
-}
-
-/**
- * Chunks at one pinned revision: the key limit follows the encoded size of the chunk before
- * (docs/reference/semantics.md, "Ranges").
- *
- * Invariant: the chunks sent so far hold each key of the range before `key` exactly once.
- */
-async function* streamRange(
-  core: KvCore,
-  responses: LargeResponses,
-  request: api.RangeRequest,
-  context: CallContext,
-  caller: Identity | undefined,
-): AsyncGenerator<api.RangeStreamResponse> {
-  const target = core.config.maxRequestBytes;
-  if (request.countOnly) {
-    const response = core.state.store.rangeNow(request) ?? (await rangeLater(core, responses, request, context));
-    core.access.confirm(caller);
-    response.header = core.header(response.header?.revision ?? core.state.store.revision);
-    yield api.RangeStreamResponse.create({ rangeResponse: response });
-    return;
-  }
-  let keysLimit = STREAM_FIRST_KEYS;
-  let remaining = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
-  let { key } = request;
-  let revision = request.revision;
-  let headerRevision = 0;
-  let count = -1;
-  for (;;) {
-    const limit = Math.min(keysLimit, remaining);
-    const read = request.sortTarget === api.SortTarget.KEY || limit === remaining ? readChunk : readSortedChunk;
-    const { chunk, lastKey } = await read(core, responses, { ...request, key, revision, limit }, context);
-    core.access.confirm(caller);
-    const seen = chunk.header?.revision ?? core.state.store.revision;
-    if (headerRevision === 0) headerRevision = seen;
-    if (revision <= 0) revision = seen;
-    if (count < 0) count = chunk.count;
-    remaining -= chunk.kvs.length;
-    if (!chunk.more || lastKey === undefined || remaining <= 0) {
-      chunk.header = core.header(headerRevision);
-      chunk.count = count;
-      chunk.more = chunk.more && remaining <= 0;
-      yield api.RangeStreamResponse.create({ rangeResponse: chunk });
-      return;
-    }
-    key = keyAfter(lastKey);
-    chunk.header = undefined;
-    chunk.more = false;
-    chunk.count = 0;
-    const bytes = api.RangeResponse.byteLength(chunk);
-    if (bytes < target / 2) keysLimit *= 2;
-    else if (bytes > target * 2) keysLimit = Math.max(1, Math.floor(keysLimit / 2));
-    yield api.RangeStreamResponse.create({ rangeResponse: chunk });
-  }
-}
-
-interface ReadChunk {
-  readonly chunk: api.RangeResponse;
-  /** The next chunk starts after this key. */
-  readonly lastKey: Uint8Array | undefined;
-}
-
-async function readChunk(core: KvCore, responses: LargeResponses, request: api.RangeRequest, context: CallContext): Promise<ReadChunk> {
-  const chunk = await rangeLater(core, responses, request, context);
-  return { chunk, lastKey: chunk.kvs.at(-1)?.key };
-}
-
-/**
- * A sorted range with a limit can skip a key, so no chunk could continue after it. This finds the
- * chunk's end in key order first, and then sorts all keys up to there.
- */
-async function readSortedChunk(
-  core: KvCore,
-  responses: LargeResponses,
-  request: api.RangeRequest,
-  context: CallContext,
-): Promise<ReadChunk> {
-  // Without `carry`, the keys leave the memory pool before the second read may wait for it.
-  const inKeyOrder = { ...request, sortTarget: api.SortTarget.KEY, keysOnly: true };
-  const { chunk, lastKey } = await readChunk(core, responses, inKeyOrder, {
-    flow: context.flow,
-    signal: context.signal,
-    isEncoded: context.isEncoded,
-  });
-  if (lastKey === undefined) return { chunk, lastKey };
-  chunk.kvs = [];
-  const revision = request.revision > 0 ? request.revision : (chunk.header as api.ResponseHeader).revision;
-  const { kvs } = await rangeLater(core, responses, { ...request, rangeEnd: keyAfter(lastKey), revision }, context);
-  return { chunk: { ...chunk, kvs }, lastKey };
-}
-
-function keyAfter(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
 }

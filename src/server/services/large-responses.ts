@@ -1,10 +1,10 @@
 /**
  * Builds the responses of the KV service within the member's time and memory.
  *
- * A scan waits for the scheduler, and then takes its bytes as it goes, which costs no measuring. If
- * the pool has no space, the scan drops what it has built, measures its response, and waits for all
- * of it. Waiting reads thus hold nothing. A write cannot start again, so it measures and waits
- * before it is proposed.
+ * A small response from the caches is built immediately. Every other read waits for the scheduler,
+ * and then takes its bytes from the pool. If the pool has no space, the read drops what it has, waits
+ * for all of its bytes, and starts again. Waiting reads thus hold nothing. A write cannot start
+ * again, so it measures and waits before it is proposed.
  *
  * Invariant: a read takes its revision after ReadIndex and after every wait, so it stays
  * linearizable. An anonymous read fails if authentication was enabled during a wait.
@@ -14,16 +14,39 @@ import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import { type Hold, PAGE_SHARE, SHORT_BYTES, SMALL_BYTES, type WorkKind } from "../../base/async/byte-pool.ts";
 import { inSlices, inSteps } from "../../base/async/steps.ts";
-import { type AnyRead, type MemoryMeter, OBJECT_COPIES } from "../../mvcc/index.ts";
+import type { KeyString } from "../../base/bytes/bytes.ts";
+import { type AnyRead, isEncodable, type MvccStore, type ReadOptions } from "../../mvcc/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
+import { plainRange } from "./plain-key-values.ts";
+import { RangeTransfer, type TransferCore } from "./range-transfer.ts";
 
-export type ResponsesCore = Pick<ServiceCore, "pool" | "scheduler" | "access" | "clock" | "state" | "reading">;
+export type ResponsesCore = Pick<ServiceCore, "access" | "oversized"> & TransferCore;
 
 type Read = api.RangeRequest | api.TxnRequest;
 type ResponseTo<Request extends Read> = Request extends api.TxnRequest ? api.TxnResponse : api.RangeResponse;
 
-/** Ends the first attempt of a read. */
+export interface EncodedRead {
+  readonly response: api.EncodedRange;
+  /** Where the range continues after its limit. */
+  readonly nextKey: KeyString | undefined;
+}
+
+/** What a read must wait for, because the pool had no space. */
+class Need {
+  readonly kind: WorkKind;
+  readonly bytes: number;
+
+  constructor(kind: WorkKind, bytes: number) {
+    this.kind = kind;
+    this.bytes = bytes;
+  }
+}
+
+/** One try of a read. `granted` has the bytes that an earlier try needed, and it must not need more. */
+type Attempt<Result> = (store: MvccStore, options: ReadOptions, granted: Hold | undefined) => Promise<Result | Need>;
+
+/** Ends the first try of a read that takes its bytes as it goes. */
 class PoolIsFull extends Error {}
 
 export class LargeResponses {
@@ -34,108 +57,152 @@ export class LargeResponses {
   }
 
   /**
-   * Serves a read from the caches. Undefined if it needs `read`. With `encoded`, both may return an
-   * `EncodedRange`.
+   * Serves a small read from the caches. Undefined if it needs `range` or `txn`. With `encoded`, it
+   * may return an `EncodedRange`.
    */
   readNow<Request extends Read>(request: Request, context: CallContext, encoded: boolean): ResponseTo<Request> | undefined {
     const { flow } = context;
     if (flow === undefined || (!("compare" in request) && request.rangeEnd.length === 0)) return this.#cached(request, context, encoded);
     const { scheduler, state } = this.#core;
-    if (!scheduler.mayReadNow(() => state.store.scannedKeys(request))) return undefined;
+    if (!scheduler.mayReadNow(() => state.store.scanCost(request))) return undefined;
     const mark = scheduler.mark();
     const response = this.#cached(request, context, encoded);
     scheduler.chargeSince(flow, mark);
     return response;
   }
 
-  read<Request extends Read>(request: Request, context: CallContext, encoded: boolean): Promise<ResponseTo<Request>> {
+  /** The response in the cheapest form that the caller takes. */
+  async range(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
+    return context.takesWire === true && isEncodable(request)
+      ? (await this.encoded(request, context)).response
+      : this.objects(request, context);
+  }
+
+  async objects(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
+    const response = await this.#asObjects(request, context, (store, options) => store.range(request, options));
+    return context.isEncoded === true ? response : inSlices(plainRange(response), this.#core.scheduler.slicer(context));
+  }
+
+  txn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
+    return this.#asObjects(request, context, (store, options) => store.readOnlyTxn(request, options));
+  }
+
+  /** For a request that `isEncodable`. `count` is the number of keys in its range, if known. */
+  encoded(request: api.RangeRequest, context: CallContext, count?: number): Promise<EncodedRead> {
     const core = this.#core;
-    const { scheduler, pool } = core;
+    const isStreamed = context.takesPieces === true;
+    return this.#scan(request, context, async (store, options, granted): Promise<EncodedRead | Need> => {
+      const cursor = await store.openRange(request, { ...options, isStreamed, count });
+      const { nextKey } = cursor;
+      const hasRest = isStreamed && cursor.bytes > cursor.pieceBytes;
+      const need = hasRest ? new Need("piece", cursor.pieceBytes) : this.#wholeNeed(request, cursor.bytes > SMALL_BYTES ? cursor.bytes : 0);
+      const hold = granted ?? core.pool.tryTake(need.kind, need.bytes, context.flow);
+      hold?.resize(need.bytes);
+      if (hold !== undefined && hasRest) {
+        const transfer = new RangeTransfer(core, store, cursor, hold, context);
+        context.carry?.(transfer);
+        return { response: cursor.streamed(transfer), nextKey };
+      }
+      try {
+        if (hold === undefined) return need;
+        return { response: await holding(hold, context, () => cursor.readAll(core.scheduler.slicer(context))), nextKey };
+      } finally {
+        cursor.close();
+      }
+    });
+  }
+
+  /** Objects cannot be measured as cheaply as they are built, so the first try measures nothing. */
+  #asObjects<Response>(
+    request: Read,
+    context: CallContext,
+    read: (store: MvccStore, options: ReadOptions) => Promise<Response>,
+  ): Promise<Response> {
+    const { pool, scheduler } = this.#core;
+    return this.#scan(request, context, async (store, options, granted): Promise<Response | Need> => {
+      const hold = granted ?? pool.open(kindOf(request), context.flow);
+      let usedBytes = 0;
+      const meter = (bytes: number): void => {
+        if (bytes <= Math.max(usedBytes, SMALL_BYTES)) return;
+        usedBytes = bytes;
+        if (granted === undefined && !hold.tryGrow(bytes)) throw new PoolIsFull();
+        // The data may have grown during the wait.
+        if (bytes > hold.bytes) hold.resize(bytes);
+      };
+      try {
+        return await holding(hold, context, async () => {
+          const response = await read(store, { ...options, meter });
+          hold.resize(usedBytes);
+          return response;
+        });
+      } catch (error) {
+        if (!(error instanceof PoolIsFull)) throw error;
+        return this.#wholeNeed(request, await inSlices(store.responseMemory(request), scheduler.slicer(context)));
+      }
+    });
+  }
+
+  async #scan<Result>(request: Read, context: CallContext, attempt: Attempt<Result>): Promise<Result> {
+    const core = this.#core;
+    const { scheduler } = core;
     const hadAuth = core.access.enabled;
     const signal = endingOf(context);
     const nextSlice = (): Promise<void> => scheduler.nextSlice(context);
-    const attempt = (meter: MemoryMeter): Promise<ResponseTo<Request>> =>
-      core.reading<api.TxnResponse | api.RangeResponse>(signal, ({ store }) => {
+    const run = (granted?: Hold): Promise<Result | Need> =>
+      core.reading(signal, ({ store }) => {
         if (core.access.enabled && !hadAuth) throw rpcError("auth-old-revision");
-        const options = { signal, encoded, meter, nextSlice };
-        return "compare" in request ? store.readOnlyTxn(request, options) : store.range(request, options);
-      }) as Promise<ResponseTo<Request>>;
-
-    const readOrMeasure = async (): Promise<ResponseTo<Request> | number> => {
-      const hold = pool.open(kindOf(request), context.flow);
-      try {
-        return await holding(hold, context, () =>
-          attempt((bytes) => {
-            if (bytes > SMALL_BYTES && !hold.tryGrow(bytes)) throw new PoolIsFull();
-          }),
-        );
-      } catch (error) {
-        if (!(error instanceof PoolIsFull)) throw error;
-        return core.reading(signal, ({ store }) => inSlices(store.responseMemory(request, encoded), scheduler.slicer(context)));
-      }
-    };
-
-    const keys = core.state.store.scannedKeys(request);
-    return scheduler.scan(context, keys, readOrMeasure).then(async (first) => {
-      if (typeof first !== "number") return first;
-      const hold = await this.#take(request, first, context);
-      return holding(hold, context, async () => {
-        await nextSlice();
-        let usedBytes = 0;
-        // The data may have changed during the wait.
-        const response = await attempt((bytes) => {
-          usedBytes = Math.max(usedBytes, bytes);
-          if (bytes > hold.bytes) hold.resize(bytes);
-        });
-        hold.resize(usedBytes);
-        return response;
+        return attempt(store, { signal, nextSlice }, granted);
       });
-    });
+    let granted: Hold | undefined;
+    try {
+      const first = await scheduler.scan(context, core.state.store.scanCost(request), run);
+      if (!(first instanceof Need)) return first;
+      granted = await this.#take(first, context);
+      await nextSlice();
+      return (await run(granted)) as Result;
+    } catch (error) {
+      granted?.release();
+      core.oversized.note(error, request, context);
+      throw error;
+    }
   }
 
   /** Calls `propose` once the pool has space for the key-values that the write may return. */
   async write<Response>(request: AnyRead, context: CallContext, propose: () => Promise<Response>): Promise<Response> {
     const core = this.#core;
     // Without a pause, a small write keeps its place among the caller's other writes.
-    const measured = inSteps(core.state.store.responseMemory(request, false), () => core.scheduler.pause(context));
+    const measured = inSteps(core.state.store.responseMemory(request), () => core.scheduler.pause(context));
     const bytes = typeof measured === "number" ? measured : await measured;
     if (bytes <= SMALL_BYTES) return propose();
-    return holding(
-      core.pool.tryTake(kindOf(request), bytes, context.flow) ?? (await this.#take(request, bytes, context)),
-      context,
-      propose,
-    );
+    const hold = core.pool.tryTake(kindOf(request), bytes, context.flow) ?? (await this.#take(this.#wholeNeed(request, bytes), context));
+    return holding(hold, context, propose).catch((error: unknown) => {
+      core.oversized.note(error, request, context);
+      throw error;
+    });
   }
 
+  /** A larger response costs most when it is sent, which only a scan's slice accounts for. */
   #cached<Request extends Read>(request: Request, context: CallContext, encoded: boolean): ResponseTo<Request> | undefined {
     const { store } = this.#core.state;
-    const response = ("compare" in request ? store.readOnlyTxnNow(request) : store.rangeNow(request, encoded)) as
-      | ResponseTo<Request>
-      | undefined;
     // A caller in this thread shares the caches' memory.
-    if (response === undefined || context.carry === undefined) return response;
-    const bytes = memoryOf(response);
-    if (bytes <= SMALL_BYTES) return response;
-    const hold = this.#core.pool.tryTake(this.#kindBySize(request, bytes), bytes, context.flow);
-    if (hold !== undefined) {
-      context.carry(hold);
-      return response;
-    }
-    if (response instanceof api.EncodedRange) response.release();
-    return undefined;
+    const bytesMax = context.carry === undefined ? Number.POSITIVE_INFINITY : SMALL_BYTES;
+    const response = "compare" in request ? store.readOnlyTxnNow(request, bytesMax) : store.rangeNow(request, encoded, bytesMax);
+    if (response === undefined || (context.carry !== undefined && bytesOf(response) > bytesMax)) return undefined;
+    return response as ResponseTo<Request>;
   }
 
-  async #take(request: AnyRead, bytes: number, context: CallContext): Promise<Hold> {
+  async #take({ kind, bytes }: Need, context: CallContext): Promise<Hold> {
     const { pool, clock } = this.#core;
     const startMs = clock.monotonicMs();
-    const hold = await pool.take(this.#kindBySize(request, bytes), bytes, endingOf(context), abortError, context.flow);
+    const hold = await pool.take(kind, bytes, endingOf(context), abortError, context.flow);
     context.onWaited?.(clock.monotonicMs() - startMs);
     return hold;
   }
 
-  #kindBySize(request: AnyRead, bytes: number): WorkKind {
-    if (bytes <= SHORT_BYTES || kindOf(request) === "value") return "value";
-    return bytes <= this.#core.pool.capacityBytes * PAGE_SHARE ? "page" : "list";
+  /** For a response that is in memory as a whole. */
+  #wholeNeed(request: AnyRead, bytes: number): Need {
+    if (bytes <= SHORT_BYTES || kindOf(request) === "value") return new Need("value", bytes);
+    return new Need(bytes <= this.#core.pool.capacityBytes * PAGE_SHARE ? "page" : "list", bytes);
   }
 }
 
@@ -160,14 +227,14 @@ async function holding<Response>(hold: Hold, context: CallContext, build: () => 
   }
 }
 
-function memoryOf(response: api.RangeResponse | api.TxnResponse): number {
+function bytesOf(response: api.RangeResponse | api.TxnResponse): number {
   if (response instanceof api.EncodedRange) return response.pairBytes;
   let bytes = 0;
   if ("responses" in response) {
-    for (const { responseRange } of response.responses) if (responseRange !== undefined) bytes += memoryOf(responseRange);
+    for (const { responseRange } of response.responses) if (responseRange !== undefined) bytes += bytesOf(responseRange);
     return bytes;
   }
   // Reading the key or the value of an encoded key-value would decode it.
   for (const kv of response.kvs) bytes += kv.wire?.length ?? kv.key.length + kv.value.length;
-  return bytes * OBJECT_COPIES;
+  return bytes;
 }

@@ -11,6 +11,7 @@ import { damageIn } from "../failures/damage.ts";
 import { isLearner, realWallMs } from "../member/parts.ts";
 import type { Access } from "../services/access.ts";
 import type { AdmitOptions, ServiceCore } from "../services/core.ts";
+import { OversizedResponses } from "../services/oversized-responses.ts";
 import type { Reads } from "../services/reads.ts";
 import type { Writes } from "../services/writes.ts";
 import { FORMAT_LEVEL } from "../state/format-level.ts";
@@ -29,6 +30,7 @@ export function createCore(
 ): ServiceCore {
   const { transport, observer } = member;
   const { driver, leadership, watchdog } = member.consensus;
+  const oversized = new OversizedResponses(member.deps.clock, member.deps.logger);
   // V8 keeps an object literal with getters as a hash table, in which every call would look up
   // all that it uses.
   class Getters {
@@ -52,6 +54,9 @@ export function createCore(
     }
     get leader() {
       return leadership.leader;
+    }
+    get isStopped() {
+      return assembled().shutdown.stopped !== undefined;
     }
     get isLeader() {
       return driver.isLeader;
@@ -87,6 +92,7 @@ export function createCore(
     space: member.background.space,
     pool: member.pool,
     scheduler: member.scheduler,
+    oversized,
     admission: member.admission,
     backup: member.backup,
     access,
@@ -107,6 +113,7 @@ export function createCore(
     vitals: async () => ({
       ...(await assembled().diagnostics?.vitals()),
       recovery: assembled().manager?.recoveryState?.(),
+      oversizedResponse: oversized.recent,
       lastRecovery: member.state.lastRecovery,
       keptWrites: await assembled().manager?.keptWrites?.(),
       // The core itself needs these two of its peers.

@@ -16,6 +16,8 @@ export interface Backend {
   getSync(key: Uint8Array): Uint8Array | undefined;
   /** Returns the values in the order of `keys`, each as of some moment during the call. */
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
+  /** Like `getMany` for rows of revisions, without a copy of each. Call it through `readRows`. */
+  readRows?(wanted: WantedRows): Promise<void>;
   /** The length of a row's value. A store of segments knows it without reading the row. */
   valueBytes(key: Uint8Array): number | undefined;
   /** Shows the key and length of each row in order, and yields after each slice of them. */
@@ -75,6 +77,18 @@ export type MergeThrottle = (busyMs: number, bytes: number) => Promise<void> | u
 
 /** The key is `bytes[from, to)`, and is valid only during the call. */
 export type RowVisitor = (bytes: Uint8Array, from: number, to: number, valueBytes: number) => void;
+
+/** The rows that `readRows` reads, and their receiver. */
+export interface WantedRows {
+  readonly length: number;
+  /** The result may be overwritten by the next call. */
+  keyAt(slot: number): Uint8Array;
+  /**
+   * Receives each row that exists, in any order. The value is `bytes[from, to)`, and is valid only
+   * during the call. It must not throw.
+   */
+  take(slot: number, bytes: Uint8Array, from: number, to: number): void;
+}
 
 export interface BackendIterator {
   /** The next rows, at most `limit` and about `bytesMax` bytes; an empty list means the end. */

@@ -23,6 +23,8 @@ const KEEPALIVES_MAX = 64;
  * while the call is {@link StreamingCall.full}.
  */
 export interface StreamCarrier {
+  /** True if it can send the `EncodedRange` of a RangeStreamResponse, with its rest. */
+  readonly takesPieces?: boolean;
   /**
    * Sends responses in order, and waits if the client is slow. Returns false if the client is gone.
    * The parts of a watch response, which come one per call, are sent as one message.
@@ -41,7 +43,7 @@ export interface StreamCarrier {
 }
 
 export abstract class StreamingCall extends RunningCall {
-  private readonly carrier: StreamCarrier;
+  protected readonly carrier: StreamCarrier;
   /** The pool's bytes for the response that is being sent. */
   outgoing: Carried | undefined;
 
@@ -197,6 +199,7 @@ class KeepAliveCall extends StreamingCall {
 /** One request, many responses. */
 class ServerStreamCall extends StreamingCall {
   readonly full = false;
+  readonly takesPieces = this.carrier.takesPieces === true;
 
   /** Handles the only request. */
   override request(message: object): void {

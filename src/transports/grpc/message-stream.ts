@@ -3,7 +3,7 @@
  * responses only as fast as it reads.
  */
 
-import { bytesAfter, rpcError, undecodableStreamMessage, WatchResponse } from "../../api/index.ts";
+import { bytesAfter, encodedRangeIn, rpcError, undecodableStreamMessage, WatchResponse } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Method } from "../calls/methods.ts";
 import { type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
@@ -36,12 +36,14 @@ export class MessageStream implements CallHandler, StreamCarrier {
   /** Some parts of a message have been sent, and more follow. */
   #isInMessage = false;
   readonly respondsImmediately = false;
+  readonly takesPieces: boolean;
 
   constructor(parts: GrpcParts, method: Method, transport: GrpcCall, head: RequestHead, gzip: boolean) {
     this.#parts = parts;
     this.#method = method;
     this.#transport = transport;
     this.#gzip = gzip;
+    this.takesPieces = !gzip;
     this.#reader = new MessageReader(parts.messageBytesMax, parts.budget);
     this.#call = streamingCall(parts, method, head, parts.tracer?.begin(head.path, head), this);
   }
@@ -88,7 +90,13 @@ export class MessageStream implements CallHandler, StreamCarrier {
   async send(responses: readonly object[]): Promise<boolean> {
     const { response: type } = this.#method.descriptor;
     let writable = true;
-    if (this.#isInMessage || bytesAfter(responses[0] as object) > 0) {
+    const range = encodedRangeIn(responses[0] as object);
+    if (range !== undefined) {
+      const bytes = await this.#parts.sendRange(this.#transport, range, true, () => this.#untilWritable(), this.#call);
+      if (this.#call.over) return false;
+      range.release();
+      this.#call.sent(1, bytes);
+    } else if (this.#isInMessage || bytesAfter(responses[0] as object) > 0) {
       writable = this.#sendPart(responses[0] as WatchResponse);
     } else if (this.#gzip) {
       for (const response of responses) {

@@ -17,6 +17,8 @@ const DETACH_BYTES = 1024 * 1024;
 const UNCUT_BYTES_MAX = 1024 * 1024;
 /** Larger ones are sent in batches of about this size. */
 const BATCH_BYTES = 128 * 1024;
+/** Field 1, a message. */
+const TAG_RANGE_RESPONSE = 0x0a;
 
 export class GrpcParts extends CallParts {
   /** The size limit of a received message. */
@@ -75,34 +77,52 @@ export class GrpcParts extends CallParts {
     running: RunningCall,
   ): Promise<number> {
     const { pieces } = await encodePieces(type, message, () => this.scheduler.pause(running));
-    return this.#sendAll(call, pieces, writable, running);
+    const bytes = prefixed(pieces);
+    await sendAll(call, pieces, writable, running);
+    return bytes;
   }
 
   /**
-   * Like `sendPieces`, for a pre-encoded message. It must not be released until it has been sent.
+   * Like `sendPieces`, for an encoded range, which must not be released before this resolves. With
+   * `isChunk`, the message is a RangeStreamResponse.
+   *
+   * The message's length goes first, so a failure midway leaves it incomplete. No client can take
+   * that for a shorter list.
    */
-  sendEncoded(call: GrpcCall, { lentPieces }: EncodedRange, writable: () => Promise<void>, running: RunningCall): Promise<number> {
-    return this.#sendAll(call, lentPieces, writable, running);
-  }
-
-  async #sendAll(call: GrpcCall, pieces: Uint8Array[], writable: () => Promise<void>, running: RunningCall): Promise<number> {
-    const bytes = prefixed(pieces);
-    for (let at = 0; at < pieces.length && !running.over; ) {
-      const from = at;
-      for (let some = 0; at < pieces.length && some < BATCH_BYTES; at += 1) some += (pieces[at] as Uint8Array).length;
-      if (!call.sendPieces(pieces.slice(from, at))) await writable();
+  async sendRange(
+    call: GrpcCall,
+    range: EncodedRange,
+    isChunk: boolean,
+    writable: () => Promise<void>,
+    running: RunningCall,
+  ): Promise<number> {
+    const { rest, lentPieces: pieces } = range;
+    const end = pieces.at(-1) as Uint8Array;
+    const restBytes = rest?.bytes ?? 0;
+    if (isChunk) pieces.unshift(chunkHead(lengthOf(pieces) + restBytes));
+    const bytes = prefixed(pieces, restBytes);
+    if (rest !== undefined) {
+      pieces.pop();
+      for (let piece = await rest.next(); piece !== undefined; piece = await rest.next()) {
+        await sendAll(call, [...pieces.splice(0), piece], writable, running);
+        // The piece may still be queued, so its memory must not be reused.
+        if (running.over) return bytes;
+      }
+      pieces.push(end);
     }
+    await sendAll(call, pieces, writable, running);
     return bytes;
   }
 
   /**
    * Sends a complete pre-encoded response and returns the message length. Returns undefined if it
-   * is so large that it needs `sendEncoded`.
+   * needs `sendRange`.
    * @throws TransportError when the message is too large.
    */
-  respondEncoded(call: GrpcCall, { lentPieces: pieces }: EncodedRange): number | undefined {
+  respondEncoded(call: GrpcCall, range: EncodedRange): number | undefined {
+    if (range.rest !== undefined || range.pairBytes > UNCUT_BYTES_MAX) return undefined;
+    const pieces = range.lentPieces;
     const bytes = prefixed(pieces);
-    if (bytes > UNCUT_BYTES_MAX) return undefined;
     call.sendPieces(pieces);
     call.finish(GrpcCode.OK, "");
     return bytes;
@@ -120,13 +140,34 @@ export class GrpcParts extends CallParts {
   }
 }
 
-/**
- * Prepends the gRPC prefix to a message's pieces, and returns the length without it. @throws
- * answer-too-large
- */
-function prefixed(pieces: Uint8Array[]): number {
+async function sendAll(call: GrpcCall, pieces: readonly Uint8Array[], writable: () => Promise<void>, running: RunningCall): Promise<void> {
+  for (let at = 0; at < pieces.length && !running.over; ) {
+    const from = at;
+    for (let some = 0; at < pieces.length && some < BATCH_BYTES; at += 1) some += (pieces[at] as Uint8Array).length;
+    if (!call.sendPieces(pieces.slice(from, at))) await writable();
+  }
+}
+
+function lengthOf(pieces: readonly Uint8Array[]): number {
   let bytes = 0;
   for (const piece of pieces) bytes += piece.length;
+  return bytes;
+}
+
+/** The tag and the length of the only field of a RangeStreamResponse. */
+function chunkHead(length: number): Uint8Array {
+  const head = new Writer(16);
+  head.varint32(length);
+  head.varint32(TAG_RANGE_RESPONSE);
+  return head.copy();
+}
+
+/**
+ * Prepends the gRPC prefix to a message's pieces, and returns the length without it. `moreBytes`
+ * follow later. @throws answer-too-large
+ */
+function prefixed(pieces: Uint8Array[], moreBytes = 0): number {
+  const bytes = lengthOf(pieces) + moreBytes;
   if (bytes > MESSAGE_BYTES_MAX) throw answerTooLarge(bytes, MESSAGE_BYTES_MAX);
   const prefix = new Uint8Array(PREFIX_BYTES);
   new DataView(prefix.buffer).setUint32(1, bytes);

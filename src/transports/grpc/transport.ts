@@ -56,8 +56,8 @@ export interface GrpcCall {
    */
   send(frame: Uint8Array, owned: boolean): boolean;
   /**
-   * Like {@link send}, for a message in pieces. The pieces must not change until {@link whenLeft}
-   * fires.
+   * Like {@link send}, for a message in pieces, which it does not copy. Their memory may be reused
+   * if it returns true, and otherwise after {@link CallHandler.drained} or {@link whenLeft}.
    */
   sendPieces(pieces: readonly Uint8Array[]): boolean;
   /**

@@ -50,6 +50,10 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
     return !this.gzip;
   }
 
+  get takesPieces(): boolean {
+    return !this.gzip;
+  }
+
   data(bytes: Uint8Array, from: number, to: number): void {
     if (this.complete || this.over) return;
     if (this.reader === undefined && to - from >= PREFIX_BYTES && bytes[from] === 0) {
@@ -244,7 +248,7 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
       const { response: type } = this.method.descriptor;
       const bytes =
         response instanceof EncodedRange
-          ? await this.parts.sendEncoded(this.call, response, writable, this)
+          ? await this.parts.sendRange(this.call, response, false, writable, this)
           : await this.parts.sendPieces(this.call, type, response, writable, this);
       if (this.over) return;
       this.sent(1, bytes);
@@ -252,6 +256,9 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
       this.call.finish(GrpcCode.OK, "");
     } catch (error) {
       this.fail(error);
+    } finally {
+      // A call that has expired must not keep its read open until the client takes the status.
+      if (response instanceof EncodedRange && response.rest !== undefined) this.outgoing?.release();
     }
   }
 

@@ -13,6 +13,7 @@ import {
 import { NO_LEASE } from "../../../src/base/ids.ts";
 import { MvccStore } from "../../../src/mvcc/index.ts";
 import { createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
+import { wholeRange } from "../../support/encoded-range.ts";
 
 const NO_LEASES = { exists: () => false, leaseOf: () => NO_LEASE };
 const KEYS = 12;
@@ -41,11 +42,11 @@ test("a write is weighed by the values that it returns", async () => {
 
 test.for([false, true])("a range that is too large is rejected before its values are read (encoded: %s)", async (encoded) => {
   const { store, rowsRead } = await filled();
-  await expect(store.range(RangeRequest.create(ALL), { encoded })).rejects.toMatchObject({ reason: "answer-too-large" });
+  await expect(wholeRange(store, RangeRequest.create(ALL), encoded)).rejects.toMatchObject({ reason: "answer-too-large" });
   const smallest = RangeRequest.create({ ...ALL, sortTarget: SortTarget.VALUE, sortOrder: SortOrder.ASCEND, limit: 1 });
-  await expect(store.range(smallest, { encoded })).rejects.toMatchObject({ reason: "answer-too-large" });
+  await expect(wholeRange(store, smallest, encoded)).rejects.toMatchObject({ reason: "answer-too-large" });
   expect(rowsRead()).toBe(0);
-  expect((await store.range(RangeRequest.create({ ...ALL, limit: 3 }), { encoded })).count).toBe(KEYS);
+  expect((await wholeRange(store, RangeRequest.create({ ...ALL, limit: 3 }), encoded)).count).toBe(KEYS);
 });
 
 test.for<[string, (key: Uint8Array) => Partial<RequestOp>]>([

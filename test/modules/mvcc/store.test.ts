@@ -5,6 +5,7 @@ import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { ExecutionFailedError, RowCorruptError } from "../../../src/mvcc/index.ts";
 import { createBatch } from "../../../src/storage/backend/index.ts";
+import { wholeRange } from "../../support/encoded-range.ts";
 import { FakeBackend } from "../../support/fake-backend.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
 import {
@@ -1214,7 +1215,7 @@ it.for([0, 64, 65, 300])("an encoded range with limit %i loads large values in s
     for (let n = loads.length; n < 400; n += 7) h.put(keyOf(n), "newer");
     return getMany.call(backend, keys);
   };
-  const response = await h.store.range(rangeOf("k", "l", { limit }), { encoded: true });
+  const response = await wholeRange(h.store, rangeOf("k", "l", { limit }), true);
   expect([response.count, response.more]).toEqual([400, limit > 0]);
   expect(pairs(response)).toEqual(pairs(expected));
   expect(loads.length).toBeGreaterThan(0);

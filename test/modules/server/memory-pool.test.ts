@@ -18,7 +18,9 @@ import { eventually } from "../../support/waiting.ts";
 
 const ITEMS = 1500;
 const PATIENT = { timeoutMs: 120_000, retry: "never" } as const;
-const LIST = api.RangeRequest.create({ key: Buffer.from("item/"), rangeEnd: Buffer.from("item0") });
+/** With a filter, a response is in memory as a whole. range-transfer.test.ts has the others. */
+const WHOLE = { prefix: true, minModRevision: 1, ...PATIENT } as const;
+const LIST = api.RangeRequest.create({ key: Buffer.from("item/"), rangeEnd: Buffer.from("item0"), minModRevision: 1 });
 let member: EtcdServer;
 let pool: BytePool;
 let url: string;
@@ -107,7 +109,7 @@ describe.each([
       }),
     );
     onTestFinished(() => spy.mockRestore());
-    const lists = await Promise.all(Array.from({ length: 8 }, () => clientOver(transport).range("item/", { prefix: true, ...PATIENT })));
+    const lists = await Promise.all(Array.from({ length: 8 }, () => clientOver(transport).range("item/", WHOLE)));
     expect(lists.map(({ kvs }) => kvs.length)).toEqual(new Array(8).fill(ITEMS));
     expect(mostBytes).toBeGreaterThan(ITEMS * 4000);
     expect(mostBytes).toBeLessThan(2 * pool.capacityBytes);
@@ -118,7 +120,7 @@ describe.each([
     const others = fillPool("list");
     const list = op.range("item/", { prefix: true });
     const waiting = [
-      client.range("item/", { prefix: true, ...PATIENT }),
+      client.range("item/", WHOLE),
       client.txn().do(list).commit(PATIENT),
       client
         .txn()
@@ -140,7 +142,7 @@ describe.each([
   test.each([50, transport === "gRPC" ? 400 : 150])("a page of %i keys does not wait for large lists", async (limit) => {
     const client = clientOver(transport);
     const others = fillPool("list");
-    const list = client.range("item/", { prefix: true, ...PATIENT });
+    const list = client.range("item/", WHOLE);
     await eventually("the list waits", () => pool.waiting === 1);
     const page = await client.range("item/", { prefix: true, limit, timeoutMs: 15_000 }).finally(() => others.release());
     expect([page.kvs.length, (await list).kvs.length]).toEqual([limit, ITEMS]);
@@ -158,7 +160,7 @@ describe.each([
   test("a list that gives up leaves the queue", async () => {
     fillPool("list");
     const caller = new AbortController();
-    const list = clientOver(transport).range("item/", { prefix: true, signal: caller.signal });
+    const list = clientOver(transport).range("item/", { ...WHOLE, signal: caller.signal });
     await eventually("the list waits", () => pool.waiting === 1);
     caller.abort();
     await expect(list).rejects.toThrow();
@@ -168,10 +170,20 @@ describe.each([
   test("a client that does not read gives way to the next list", async () => {
     await stall(transport);
     expect(pool.usedBytes).toBeGreaterThan(ITEMS * 4000);
-    expect((await clientOver(transport).range("item/", { prefix: true, ...PATIENT })).kvs.length).toBe(ITEMS);
+    expect((await clientOver(transport).range("item/", WHOLE)).kvs.length).toBe(ITEMS);
   });
 
   if (transport === "gRPC") {
+    test("a list that is sent in pieces waits for its buffer, and a stalled one gives way", async () => {
+      await unreadResponse(api.KvService.range.path, { ...LIST, minModRevision: 0 });
+      const others = fillPool("piece");
+      const list = clientOver(transport).range("item/", { prefix: true, ...PATIENT });
+      await eventually("the stalled list is evicted", () => pool.waiting === 1 && pool.usedBytes === pool.capacityBytes);
+      await eventually("no read pins a revision", () => member.server.store.readerCount === 0);
+      others.release();
+      expect((await list).kvs.length).toBe(ITEMS);
+    });
+
     test("a client that reads one message slowly keeps its call while others wait", async () => {
       for (let i = 0; i < 10; i++) await member.client.raw().put(`wide/${i}`, randomBytes(80_000));
       const request = api.RangeRequest.create({ key: Buffer.from("wide/"), rangeEnd: Buffer.from("wide0") });
@@ -252,7 +264,7 @@ describe("while authentication is being enabled", { timeout: 120_000 }, () => {
     const others = fillPool("list");
     const client = clientOver("gRPC");
     const lists = Promise.allSettled([
-      client.range("item/", { prefix: true, ...PATIENT }),
+      client.range("item/", WHOLE),
       client
         .txn()
         .do(op.range("item/", { prefix: true }))

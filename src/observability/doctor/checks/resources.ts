@@ -47,6 +47,14 @@ const memory = eachMember("memory", ({ memory: usage }, name) => {
   ];
 });
 
+const responseSize = eachMember("response-size", ({ oversizedResponse: failed }, name) => {
+  if (failed === undefined) return undefined;
+  return [
+    `${name} could not send ${failed.count === 1 ? "a response" : `${count(failed.count)} responses`} because of the size: ${failed.error}.`,
+    "The member's log names the client and the key. Read fewer keys at a time, or give the member more memory.",
+  ];
+});
+
 const eventLoop = eachMember("event-loop", ({ eventLoopBusy = 0 }, name) => {
   if (eventLoopBusy <= EVENT_LOOP_BUSY_MAX) return undefined;
   return [
@@ -63,4 +71,4 @@ const openFiles = eachMember("open-files", ({ openFiles: files }, name) => {
   ];
 });
 
-export const RESOURCE_CHECKS: readonly Check[] = [slowDisk, diskSpace, memory, eventLoop, openFiles];
+export const RESOURCE_CHECKS: readonly Check[] = [slowDisk, diskSpace, memory, responseSize, eventLoop, openFiles];

@@ -3,12 +3,12 @@
  *
  * A blocking read of a small block from the page cache takes a tenth of the time of a job in the
  * thread pool. Small blocks are therefore read on this thread, until such reads start to wait for
- * the disk. The values are copies, because the caller may keep one much longer than its block.
+ * the disk.
  */
-import { ByteArena } from "../../../base/bytes/byte-arena.ts";
+import type { WantedRows } from "../backend.ts";
 import type { BlockCodec } from "./codec.ts";
 import { type Segment, uncompressed } from "./segment.ts";
-import type { RowPlace } from "./segment-list.ts";
+import type { RowPlace, SegmentList } from "./segment-list.ts";
 
 const BLOCKING_BYTES_MAX = 32 << 10;
 /** A slower read is assumed to have waited for the disk. */
@@ -31,13 +31,12 @@ export interface RowReaderOptions {
 interface Wanted {
   readonly segment: Segment;
   readonly block: number;
-  /** Indexes into the caller's list. */
-  readonly slots: number[];
+  /** For each row, its slot in the caller's list and then its number in the segment. */
+  readonly rows: number[];
 }
 
 export class RowReader {
   readonly #options: RowReaderOptions;
-  readonly #arena = new ByteArena();
   readonly #buffer = new Uint8Array(BLOCKING_BYTES_MAX);
   /** A request that reads row by row often reads neighbours. */
   #last: { readonly segment: Segment; readonly block: number; readonly plain: Uint8Array } | undefined;
@@ -48,21 +47,24 @@ export class RowReader {
     this.#options = options;
   }
 
-  /** Blocks the thread. @throws BackendCorruptError */
+  /** Blocks the thread, and returns a view of the block. @throws BackendCorruptError */
   readNow({ segment, row }: RowPlace): Uint8Array {
     const block = segment.table.blockOf(row);
     if (this.#last?.segment !== segment || this.#last.block !== block)
       this.#last = { segment, block, plain: segment.plainNow(block, this.#buffer) };
-    return this.#copy(segment.table.valueIn(this.#last.plain, block, row));
+    return segment.table.valueIn(this.#last.plain, block, row);
   }
 
   /** Reads each block once. @throws BackendCorruptError */
-  async read(places: readonly (RowPlace | undefined)[]): Promise<(Uint8Array | undefined)[]> {
-    const values = new Array<Uint8Array | undefined>(places.length).fill(undefined);
-    const take = ({ segment, block, slots }: Wanted, plain: Uint8Array): void => {
-      for (const slot of slots) values[slot] = this.#copy(segment.table.valueIn(plain, block, (places[slot] as RowPlace).row));
+  async read(wanted: WantedRows, segments: SegmentList): Promise<void> {
+    const take = ({ segment: { table }, block, rows }: Wanted, plain: Uint8Array): void => {
+      const start = table.valueStart(table.firstRow(block));
+      for (let i = 0; i < rows.length; i += 2) {
+        const row = rows[i + 1] as number;
+        wanted.take(rows[i] as number, plain, table.valueStart(row) - start, table.valueStart(row + 1) - start);
+      }
     };
-    const all = blocksOf(places);
+    const all = blocksOf(wanted, segments);
     for (const { segment } of all) segment.hold();
     try {
       for (let from = 0, to = 0; from < all.length; from = to) {
@@ -73,7 +75,6 @@ export class RowReader {
     } finally {
       for (const { segment } of all) segment.release();
     }
-    return values;
   }
 
   async #step(blocks: readonly Wanted[], take: (wanted: Wanted, plain: Uint8Array) => void): Promise<void> {
@@ -114,30 +115,24 @@ export class RowReader {
     }
     return bytes;
   }
-
-  #copy(value: Uint8Array): Uint8Array {
-    const copy = this.#arena.take(value.length);
-    copy.set(value);
-    return copy;
-  }
 }
 
-function blocksOf(places: readonly (RowPlace | undefined)[]): Wanted[] {
+function blocksOf(wanted: WantedRows, segments: SegmentList): Wanted[] {
   const byPlace = new Map<Segment, Map<number, Wanted>>();
   const all: Wanted[] = [];
-  for (let slot = 0; slot < places.length; slot += 1) {
-    const place = places[slot];
+  for (let slot = 0; slot < wanted.length; slot += 1) {
+    const place = segments.find(wanted.keyAt(slot));
     if (place === undefined) continue;
     const { segment, row } = place;
     const block = segment.table.blockOf(row);
     const blocks = byPlace.get(segment) ?? new Map<number, Wanted>();
     byPlace.set(segment, blocks);
     const known = blocks.get(block);
-    if (known !== undefined) known.slots.push(slot);
+    if (known !== undefined) known.rows.push(slot, row);
     else {
-      const wanted = { segment, block, slots: [slot] };
-      blocks.set(block, wanted);
-      all.push(wanted);
+      const first = { segment, block, rows: [slot, row] };
+      blocks.set(block, first);
+      all.push(first);
     }
   }
   return all;

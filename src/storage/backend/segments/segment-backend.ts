@@ -20,14 +20,24 @@
  *    store fail, and the member could no longer copy it from the open files.
  */
 import { assert } from "../../../base/assert.ts";
+import { Serializer } from "../../../base/async/serializer.ts";
+import { ByteArena } from "../../../base/bytes/byte-arena.ts";
 import { bytesOfKey, compareBytes, copyBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
 import { compareBytes as compareShort } from "../../../base/bytes/bytes-portable.ts";
-import type { Backend, BackendBatch, BackendIterator, BackendOperation, BackendRange, MergeThrottle, RowVisitor } from "../backend.ts";
+import type {
+  Backend,
+  BackendBatch,
+  BackendIterator,
+  BackendOperation,
+  BackendRange,
+  MergeThrottle,
+  RowVisitor,
+  WantedRows,
+} from "../backend.ts";
 import { createBatch } from "../batch.ts";
 import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError, isReadFault } from "../errors.ts";
 import { MemoryBackend } from "../memory.ts";
 import { isSegmentKey, SEGMENT_KEYS } from "../row-spaces.ts";
-import { Serializer } from "../serializer.ts";
 import { concatenated } from "../slices.ts";
 import { type CatalogHead, encodeChanges, loadCatalog } from "./catalog.ts";
 import type { Frame } from "./frame.ts";
@@ -72,6 +82,7 @@ export class SegmentBackend implements Backend {
   readonly #segments = new SegmentList();
   readonly #otherRows: MemoryBackend;
   readonly #reader: RowReader;
+  readonly #arena = new ByteArena();
   /** Everything that changes the active segment or the catalog. */
   readonly #changes = new Serializer();
   readonly #merges = new Serializer();
@@ -143,16 +154,34 @@ export class SegmentBackend implements Backend {
     if (!isSegmentKey(key)) return this.#otherRows.getSync(key);
     const place = this.#segments.find(key);
     try {
-      return place === undefined ? undefined : this.#reader.readNow(place);
+      return place === undefined ? undefined : this.#copy(this.#reader.readNow(place));
     } catch (error) {
       throw this.#readError(error);
     }
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
-    const values = await this.#read(() => this.#reader.read(keys.map((key) => this.#segments.find(key))));
-    this.#assertUsable();
+    const values = new Array<Uint8Array | undefined>(keys.length).fill(undefined);
+    await this.readRows({
+      length: keys.length,
+      keyAt: (slot) => keys[slot] as Uint8Array,
+      take: (slot, bytes, from, to) => {
+        values[slot] = this.#copy(bytes.subarray(from, to));
+      },
+    });
     return values.map((value, i) => value ?? this.#otherRows.getSync(keys[i] as Uint8Array));
+  }
+
+  async readRows(wanted: WantedRows): Promise<void> {
+    await this.#read(() => this.#reader.read(wanted, this.#segments));
+    this.#assertUsable();
+  }
+
+  /** The caller may keep a value much longer than its block. */
+  #copy(value: Uint8Array): Uint8Array {
+    const copy = this.#arena.take(value.length);
+    copy.set(value);
+    return copy;
   }
 
   valueBytes(key: Uint8Array): number | undefined {

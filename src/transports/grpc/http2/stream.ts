@@ -64,8 +64,8 @@ export class Stream implements GrpcCall {
   queuedBytes = 0;
   /** The status to send after the data. */
   private ending: Ending | undefined;
-  /** The handler has received backpressure and waits for `drained`. */
-  private blocked = false;
+  /** While the handler waits for `drained`: the unsent bytes at which it gets that. Otherwise -1. */
+  private drainedAt = -1;
   private left: (() => void) | undefined;
   /**
    * Links in the sender's circular list of streams with data to send. Undefined while the stream is
@@ -125,7 +125,7 @@ export class Stream implements GrpcCall {
     const rest = frame.subarray(sent);
     this.queue ??= [];
     this.queue.push(owned ? rest : copyBytes(rest));
-    return this.queued(rest.length);
+    return this.queued(rest.length, QUEUE_BYTES_MAX);
   }
 
   /**
@@ -158,7 +158,7 @@ export class Stream implements GrpcCall {
       this.queue.push(piece);
       bytes += piece.length;
     }
-    return this.queued(bytes);
+    return this.queued(bytes, 0);
   }
 
   whenLeft(fn: () => void): void {
@@ -166,14 +166,14 @@ export class Stream implements GrpcCall {
     else this.left = fn;
   }
 
-  /** Accounts for newly queued bytes. Returns false if the caller should wait. */
-  private queued(bytes: number): boolean {
+  /** Accounts for newly queued bytes. Returns false if more than `queuedMax` remain unsent. */
+  private queued(bytes: number, queuedMax: number): boolean {
     const { sender } = this;
     this.queuedBytes += bytes;
     sender.queuedBytes += bytes;
     sender.enqueue(this);
-    this.blocked = this.queuedBytes > QUEUE_BYTES_MAX;
-    return !this.blocked;
+    this.drainedAt = this.queuedBytes > queuedMax ? queuedMax / 2 : -1;
+    return this.drainedAt < 0;
   }
 
   /** Whether `bytes` can be sent immediately in one frame. If so, deducts them from the windows. */
@@ -330,8 +330,8 @@ export class Stream implements GrpcCall {
     }
     if (this.queuedBytes === 0 && this.ending !== undefined) {
       this.close(this.ending);
-    } else if (this.blocked && this.queuedBytes <= QUEUE_BYTES_MAX / 2) {
-      this.blocked = false;
+    } else if (this.queuedBytes <= this.drainedAt) {
+      this.drainedAt = -1;
       this.handler?.drained();
     }
   }

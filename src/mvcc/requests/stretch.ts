@@ -1,0 +1,206 @@
+/**
+ * Encodes a stretch of a range: consecutive key-values, as the `kvs` fields of a RangeResponse.
+ * `plan` finds them and their exact size without reading a row, and `write` copies them. Both work
+ * on typed arrays, so a range allocates no object per key-value.
+ *
+ * All reads of a store share one instance. A plan is valid only until the next await.
+ */
+import type { KeyString } from "../../base/bytes/bytes.ts";
+import { undoubled } from "../../base/collections/undoubled.ts";
+import type { HistoryParts } from "../history/history.ts";
+import { visibleChange } from "../key-index/key-changes.ts";
+import { QUAD } from "../key-index/key-index.ts";
+import { beginAt, CREATE, endAt, type Leaf, MAIN, ownKeyAt, PLACE, SUB, VERSION } from "../key-index/tree-node.ts";
+import { walkLeaves } from "../key-index/tree-walks.ts";
+import { keyOnlyBytes, writeKeyOnly } from "../rows/row.ts";
+import { Gaps } from "../rows/rows.ts";
+import { frameBytes, writeFrameHead } from "../rows/wire-slab.ts";
+
+/** Key-values between two clock checks: about 0.2 ms of work. */
+export const STRETCH_PAIRS_MAX = 1024;
+/** Any number of keys may be invisible at the revision, so the leaves have their own limit. */
+const STRETCH_LEAVES_MAX = 64;
+/**
+ * Small cached key-values that are scattered over runs of fewer entries than this are cached again
+ * side by side. The next read then copies them in one step.
+ */
+const SCATTERED = { runPairs: 8, runBytes: 1024, runsMin: 8 };
+
+/** The key-values of [from, to) that are visible at a revision. */
+export interface RangeAt {
+  readonly to: KeyString | undefined;
+  readonly revision: number;
+  readonly keysOnly: boolean;
+}
+
+export class Stretch {
+  length = 0;
+  /** The size of the largest field. */
+  largestBytes = 0;
+  /** Where the next stretch begins. Undefined at the end of the range. */
+  next: KeyString | undefined;
+  /** True if the next key-value exceeds the plan's `bytesMax`. */
+  isFull = false;
+
+  readonly #parts: HistoryParts;
+  #range: RangeAt = { to: undefined, revision: 0, keysOnly: false };
+  #lengthMax = 0;
+  #bytesMax = 0;
+  /** Where each field starts, followed by the end of the last. */
+  readonly #starts = new Uint32Array(STRETCH_PAIRS_MAX + 1);
+  /** The length of each message. It is not set for an entry of the range cache. */
+  readonly #messageBytes = new Uint32Array(STRETCH_PAIRS_MAX);
+  readonly #mains = new Float64Array(STRETCH_PAIRS_MAX);
+  readonly #subs = new Uint32Array(STRETCH_PAIRS_MAX);
+  /** The place in the range cache, or 0. */
+  readonly #places = new Float64Array(STRETCH_PAIRS_MAX);
+  /** Only for keys without values. */
+  readonly #creates = new Float64Array(STRETCH_PAIRS_MAX);
+  readonly #versions = new Float64Array(STRETCH_PAIRS_MAX);
+  /** Where the index has each key. */
+  readonly #leaves: Leaf[] = [];
+  readonly #slots = new Uint8Array(STRETCH_PAIRS_MAX);
+
+  constructor(parts: HistoryParts) {
+    this.#parts = parts;
+  }
+
+  get bytes(): number {
+    return this.#starts[this.length] as number;
+  }
+
+  /** Finds the key-values from `from` on, within both limits. It may find none before the end. */
+  plan(from: KeyString, range: RangeAt, lengthMax: number, bytesMax: number): void {
+    this.#range = range;
+    this.#lengthMax = Math.min(lengthMax, STRETCH_PAIRS_MAX);
+    this.#bytesMax = bytesMax;
+    this.length = 0;
+    this.largestBytes = 0;
+    this.isFull = false;
+    this.next = undefined;
+    const unvisited = walkLeaves(this.#parts.index.root, from, range.to, STRETCH_LEAVES_MAX, this.#planLeaf);
+    this.next ??= unvisited;
+  }
+
+  /** Writes the planned fields at `at`. The caller must load the messages that it returns. */
+  write(target: Uint8Array, at: number): Gaps | undefined {
+    if (!this.#range.keysOnly) return this.#writeValues(target, at);
+    for (let i = 0; i < this.length; i += 1) {
+      const leaf = this.#leaves[i] as Leaf;
+      const slot = this.#slots[i] as number;
+      const start = writeFrameHead(target, at + (this.#starts[i] as number), this.#messageBytes[i] as number);
+      const create = this.#creates[i] as number;
+      const version = this.#versions[i] as number;
+      writeKeyOnly(target, start, leaf.keys, beginAt(leaf, slot), endAt(leaf, slot), create, this.#mains[i] as number, version);
+    }
+    return undefined;
+  }
+
+  /** Returns true when the plan is complete. */
+  readonly #planLeaf = (leaf: Leaf, begin: number, end: number): boolean => {
+    const { columns, base } = leaf;
+    const { revision } = this.#range;
+    for (let slot = begin; slot < end; slot += 1) {
+      const at = base + slot * QUAD;
+      const main = columns[at + MAIN] as number;
+      let isAdded = true;
+      if (main > revision) {
+        const change = visibleChange(leaf, slot, revision);
+        if (change !== undefined) isAdded = this.#add(leaf, slot, change.main, change.sub, change.create, change.version, 0);
+      } else if ((columns[at + VERSION] as number) > 0) {
+        const place = columns[base + PLACE + slot] as number;
+        isAdded = this.#add(
+          leaf,
+          slot,
+          main,
+          columns[at + SUB] as number,
+          columns[at + CREATE] as number,
+          columns[at + VERSION] as number,
+          place,
+        );
+      }
+      if (isAdded) continue;
+      this.next = ownKeyAt(leaf, slot);
+      return true;
+    }
+    return false;
+  };
+
+  /** Returns false if the key-value does not fit. */
+  #add(leaf: Leaf, slot: number, main: number, sub: number, create: number, version: number, place: number): boolean {
+    const i = this.length;
+    if (i === this.#lengthMax) return false;
+    const { rows } = this.#parts;
+    const { keysOnly } = this.#range;
+    const isCached = !keysOnly && place >= rows.wire.floor;
+    let bytes: number;
+    if (isCached) bytes = rows.wire.entryBytes(place, main);
+    else {
+      const length = keysOnly
+        ? keyOnlyBytes(endAt(leaf, slot) - beginAt(leaf, slot), create, main, version)
+        : rows.bytesAt(undoubled(main), undoubled(sub));
+      this.#messageBytes[i] = length;
+      this.#subs[i] = sub;
+      this.#creates[i] = create;
+      this.#versions[i] = version;
+      bytes = frameBytes(length);
+    }
+    const end = (this.#starts[i] as number) + bytes;
+    if (end > this.#bytesMax) {
+      this.isFull = true;
+      return false;
+    }
+    if (bytes > this.largestBytes) this.largestBytes = bytes;
+    this.#starts[i + 1] = end;
+    this.#mains[i] = main;
+    this.#places[i] = isCached ? place : 0;
+    this.#leaves[i] = leaf;
+    this.#slots[i] = slot;
+    this.length = i + 1;
+    return true;
+  }
+
+  #writeValues(target: Uint8Array, at: number): Gaps | undefined {
+    const { rows } = this.#parts;
+    const { length } = this;
+    const places = this.#places;
+    let gaps: Gaps | undefined;
+    let runs = 0;
+    let cached = 0;
+    for (let i = 0; i < length; ) {
+      const place = places[i] as number;
+      const from = at + (this.#starts[i] as number);
+      if (place !== 0) {
+        let count = 1;
+        while (i + count < length && places[i + count] === place + count) count += 1;
+        rows.wire.copyRun(place, count, target, from);
+        runs += 1;
+        cached += count;
+        i += count;
+        continue;
+      }
+      const main = undoubled(this.#mains[i] as number);
+      const sub = this.#subs[i] as number;
+      const start = writeFrameHead(target, from, this.#messageBytes[i] as number);
+      const pair = rows.peek(main, sub);
+      i += 1;
+      if (pair !== undefined) target.set(pair.wireBytes, start);
+      else {
+        gaps ??= new Gaps();
+        gaps.add(main, sub, start, at + (this.#starts[i] as number));
+      }
+    }
+    const isScattered = runs > SCATTERED.runsMin && length < runs * SCATTERED.runPairs && this.bytes < runs * SCATTERED.runBytes;
+    if (isScattered && cached === length) this.#gather(target.subarray(at, at + this.bytes));
+    return gaps;
+  }
+
+  #gather(written: Uint8Array): void {
+    const first = this.#parts.rows.wire.addRun(written, this.#starts, this.#mains, this.length);
+    if (first === 0) return;
+    for (let i = 0; i < this.length; i += 1) {
+      const { columns, base } = this.#leaves[i] as Leaf;
+      columns[base + PLACE + (this.#slots[i] as number)] = first + i;
+    }
+  }
+}
