@@ -19,6 +19,10 @@ const { args, options } = chooseProgram("bench", {
     about: "large stores and large values",
     args: typescript("test/bench/large/main.ts", ...server),
   },
+  documents: {
+    about: "lists, gets, updates, watches and backups on a store of Kubernetes size",
+    args: typescript("test/bench/documents/main.ts", ...server),
+  },
   overload: {
     about: "a quiet client beside one that overloads the leader",
     args: typescript("test/bench/overload/main.ts", ...server),

@@ -31,7 +31,7 @@ export const manyKeys: Scenario = {
     record(`${name}: fill, keys/s`, keys / fillSeconds, atLeast(1.5, "etcd"));
     await server.idle();
     record(`${name}: CPU time of the fill, s`, server.processorMs() / 1000);
-    record(`${name}: peak anonymous memory, GB`, server.takePeakMemory() / GB);
+    record(`${name}: peak anonymous memory, GB`, server.takePeakMemory().anonymous / GB);
     if (wants("compaction")) {
       const before = server.processorMs();
       await compact(server.connection, revision);
@@ -66,7 +66,7 @@ export const mediumValues: Scenario = {
     await inFlight(count, WRITERS, async (n) => void (await put(server.connection, scattered(n, count), MEDIUM_VALUE_BYTES)));
     await server.idle();
     record(`${name}: bytes written per byte stored`, (server.writtenBytes() - before) / stored, atMost(2.2));
-    record(`${name}: peak anonymous memory, GB`, server.takePeakMemory() / GB);
+    record(`${name}: peak anonymous memory, GB`, server.takePeakMemory().anonymous / GB);
     if (wants("hash")) record(`${name}: HashKV, CPU s per GiB`, (await server.hashCpuSeconds()) / (stored / 2 ** 30), atMost(4));
     if (!wants("backup")) return;
     const seconds = await server.backupSeconds(count * MEDIUM_VALUE_BYTES);

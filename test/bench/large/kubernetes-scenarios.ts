@@ -122,7 +122,7 @@ export const manyBytes: Scenario = {
     const after = await p99During(run, registry, "after the compaction", () => sleep(seconds * 1000));
     record(`${name}: write p99 in the next ${seconds} s / usual`, after / usual, atMost(2));
     record(`${name}: disk after that, GB`, server.diskBytes() / GB);
-    record(`${name}: peak anonymous memory, GB`, server.takePeakMemory() / GB, atMost(2));
+    record(`${name}: peak anonymous memory, GB`, server.takePeakMemory().anonymous / GB, atMost(2));
   },
 };
 

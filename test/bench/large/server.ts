@@ -23,10 +23,16 @@ export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
   return (performance.now() - startMs) / 1000;
 }
 
+/** In bytes. Resident memory includes the pages of mapped files. */
+export interface PeakMemory {
+  readonly anonymous: number;
+  readonly resident: number;
+}
+
 /** The methods measure the first member. */
 export class Server extends Target {
   #connection: Connection | undefined;
-  #peakBytes = 0;
+  #peak: PeakMemory = { anonymous: 0, resident: 0 };
   readonly #sampler = setInterval(() => this.#sampleMemory(), MEMORY_SAMPLE_MS);
 
   constructor(kind: ServerKind, size: number, portBase: number, secure = false) {
@@ -47,14 +53,17 @@ export class Server extends Target {
   }
 
   #sampleMemory(): void {
-    this.#peakBytes = Math.max(this.#peakBytes, residentBytes(this.#pid, "RssAnon"));
+    this.#peak = {
+      anonymous: Math.max(this.#peak.anonymous, residentBytes(this.#pid, "RssAnon")),
+      resident: Math.max(this.#peak.resident, residentBytes(this.#pid)),
+    };
   }
 
-  /** The most anonymous memory since the previous call, in bytes. */
-  takePeakMemory(): number {
+  /** The highest samples since the previous call. */
+  takePeakMemory(): PeakMemory {
     this.#sampleMemory();
-    const peak = this.#peakBytes;
-    this.#peakBytes = 0;
+    const peak = this.#peak;
+    this.#peak = { anonymous: 0, resident: 0 };
     return peak;
   }
 
@@ -71,10 +80,11 @@ export class Server extends Target {
     return Number(readFileSync(path, "latin1").trim().split(/\s+/)[WRITTEN_SECTORS_FIELD]) * SECTOR_BYTES;
   }
 
-  /** The allocated size of the data directory, including the WAL. */
-  diskBytes(): number {
+  /** The allocated size of the data directory. */
+  diskBytes({ withWal } = { withWal: true }): number {
     // du fails if the server removes a file meanwhile, but still prints the total.
-    return Number.parseInt(execFileSync("sh", ["-c", 'du -sB1 "$0" 2>/dev/null; true', this.first.spec.dataDir], { encoding: "utf8" }), 10);
+    const command = `du -sB1 ${withWal ? "" : "--exclude=wal"} "$0" 2>/dev/null; true`;
+    return Number.parseInt(execFileSync("sh", ["-c", command, this.first.spec.dataDir], { encoding: "utf8" }), 10);
   }
 
   /** Streams a backup to a client that discards it. */

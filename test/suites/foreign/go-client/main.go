@@ -39,6 +39,15 @@ func main() {
 		size := flags.Int("size", 256, "bytes of a value")
 		_ = flags.Parse(os.Args[2:])
 		bench(strings.Split(*endpoints, ","), *op, *clients, *conns, time.Duration(*warm)*time.Second, time.Duration(*seconds)*time.Second, *size, *keys)
+	case "documents":
+		var set documentSet
+		flags.IntVar(&set.count, "count", 60000, "documents")
+		flags.IntVar(&set.bytes, "bytes", 8000, "size of a document")
+		flags.IntVar(&set.namespaces, "namespaces", 200, "namespaces")
+		updates := flags.Int("updates", 15000, "documents that are updated")
+		seconds := flags.Float64("seconds", 2, "how long a read is repeated")
+		_ = flags.Parse(os.Args[2:])
+		documents(strings.Split(*endpoints, ","), set, *updates, time.Duration(*seconds*float64(time.Second)))
 	case "failover":
 		writers := flags.Int("writers", 8, "concurrent writers")
 		_ = flags.Parse(os.Args[2:])
@@ -52,7 +61,7 @@ func main() {
 }
 
 func usage() {
-	fmt.Fprintln(os.Stderr, "usage: go-client check|bench|failover|rounds -endpoints host:port[,...]")
+	fmt.Fprintln(os.Stderr, "usage: go-client check|bench|documents|failover|rounds -endpoints host:port[,...]")
 	os.Exit(2)
 }
 
