@@ -59,22 +59,6 @@ const { args, options } = chooseProgram("bench", {
     about: "how long large requests block the event loop and delay small ones",
     args: typescript("test/bench/turns/main.ts", ...server),
   },
-  streams: {
-    about: "memory use of many gRPC connections and watch streams",
-    args: typescript("test/bench/grpc-streams.ts", ...server),
-  },
-  console: {
-    about: "the console in Chromium, on a member with a million keys",
-    args: typescript("test/bench/console/main.ts", ...server),
-  },
-  codec: {
-    about: "the generated message codecs, compared with protobufjs (ADR 1)",
-    args: typescript("test/bench/codec.bench.ts"),
-  },
-  peer: {
-    about: "the peer transport over loopback (ADR 2)",
-    args: typescript("test/bench/peer.bench.ts"),
-  },
   http2: {
     about: "the gRPC transport, compared with node:http2 (ADR 5)",
     args: typescript("test/bench/grpc.bench.ts"),

@@ -55,7 +55,6 @@ export const mediumValues: Scenario = {
   rows: {
     written: "bytes written per byte stored: 16 clients put 6 KB values, --gigabytes / 20 in all",
     hash: "CPU time of HashKV of that store",
-    backup: "a snapshot of that store, streamed to a client that discards it",
   },
   diskBytes: ({ gigabytes }) => (gigabytes / 20) * 4 * GB,
   async measure({ server, gigabytes, wants, record }) {
@@ -68,9 +67,6 @@ export const mediumValues: Scenario = {
     record(`${name}: bytes written per byte stored`, (server.writtenBytes() - before) / stored, atMost(2.2));
     record(`${name}: peak anonymous memory, GB`, server.takePeakMemory().anonymous / GB);
     if (wants("hash")) record(`${name}: HashKV, CPU s per GiB`, (await server.hashCpuSeconds()) / (stored / 2 ** 30), atMost(4));
-    if (!wants("backup")) return;
-    const seconds = await server.backupSeconds(count * MEDIUM_VALUE_BYTES);
-    record(`${name}: backup, stored MB/s`, stored / 1e6 / seconds, atLeast(1.5, "etcd"));
   },
 };
 

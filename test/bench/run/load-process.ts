@@ -17,11 +17,6 @@ export interface FillJob {
   readonly credentials?: Credentials | undefined;
   readonly from: number;
   readonly upTo: number;
-  /**
-   * From one key to the next that is written; it has no factor in common with their number. Default
-   * 1.
-   */
-  readonly stride?: number;
   readonly valueBytes: number;
 }
 
@@ -33,17 +28,10 @@ export interface LoadJob {
   /** By TLS. */
   readonly credentials?: Credentials | undefined;
   readonly callers: number;
-  /**
-   * Calls a second, of all callers together. Default: each calls again as soon as it has its
-   * answer.
-   */
-  readonly perSecond?: number;
   readonly keys: number;
   readonly valueBytes: number;
   readonly warmUpMs: number;
   readonly durationMs: number;
-  /** For percentiles of several runs together. */
-  readonly tellsLatencies?: boolean;
 }
 
 /**
@@ -64,7 +52,7 @@ const NOTHING: LoadResult = { operations: 0, failures: 0, elapsedMs: 0, p50Ms: 0
 
 async function fill(job: FillJob): Promise<LoadResult> {
   const { json: protocol } = PROTOCOLS;
-  const calls = loadCalls(job.from, job.upTo, job.valueBytes, job.stride);
+  const calls = loadCalls(job.from, job.upTo, job.valueBytes);
   const worker = async (at: number): Promise<void> => {
     const url = new URL(job.urls[at % job.urls.length] ?? "");
     const connection = await protocol.open(url.hostname, Number(url.port), url.host, "txn", job.credentials);
@@ -97,11 +85,8 @@ async function run(job: LoadJob): Promise<LoadResult> {
   let failures = 0;
   let running = job.callers;
   const ended = new Promise<void>((resolve) => {
-    const everyMs = job.perSecond === undefined ? 0 : (job.callers * 1000) / job.perSecond;
-    const caller = (connection: Connection, n: number): void => {
+    const caller = (connection: Connection): void => {
       let calledAt = 0;
-      let wasLate = false;
-      let dueAt = performance.now() + (everyMs * n) / job.callers;
       const send = (): void => {
         if (over) {
           running -= 1;
@@ -109,9 +94,7 @@ async function run(job: LoadJob): Promise<LoadResult> {
           return;
         }
         const next = Math.floor(Math.random() * requests.length);
-        const now = performance.now();
-        // Who had to wait for the last answer is late with this call, and that counts.
-        calledAt = everyMs > 0 && wasLate ? dueAt : now;
+        calledAt = performance.now();
         connection.send(requests[next] as Buffer, answered);
       };
       const answered = (succeeded: boolean): void => {
@@ -119,16 +102,11 @@ async function run(job: LoadJob): Promise<LoadResult> {
           if (succeeded) latencies.add(performance.now() - calledAt);
           else failures += 1;
         }
-        dueAt += everyMs;
-        const pauseMs = everyMs === 0 ? 0 : dueAt - performance.now();
-        wasLate = pauseMs < 0;
-        if (pauseMs > 0) setTimeout(send, pauseMs);
-        else send();
+        send();
       };
-      if (everyMs === 0) send();
-      else setTimeout(send, dueAt - performance.now());
+      send();
     };
-    for (let n = 0; n < job.callers; n += 1) caller(connections[Math.floor(n / protocol.callersPerConnection)] as Connection, n);
+    for (let n = 0; n < job.callers; n += 1) caller(connections[Math.floor(n / protocol.callersPerConnection)] as Connection);
   });
   await sleep(job.warmUpMs);
   tell({ kind: "measuring" });
@@ -143,7 +121,7 @@ async function run(job: LoadJob): Promise<LoadResult> {
   await Promise.race([ended, sleep(2000)]);
   for (const connection of connections) connection.close();
   const [p50Ms = 0, p99Ms = 0] = latencies.percentiles(50, 99);
-  return { operations: latencies.count, failures, elapsedMs, p50Ms, p99Ms, ...(job.tellsLatencies && { latenciesMs: latencies.values }) };
+  return { operations: latencies.count, failures, elapsedMs, p50Ms, p99Ms };
 }
 
 process.on("disconnect", () => process.exit());

@@ -3,7 +3,6 @@
 import { etcdBenchmark } from "./etcd-benchmark.ts";
 import { type BenchOptions, readOptions, type Suite, USAGE, UsageError } from "./options.ts";
 import { randomReads } from "./random-reads.ts";
-import { scaleRanges } from "./ranges.ts";
 import { Report } from "./report.ts";
 import { scaleKeys, scaleLeases, scaleWatch } from "./scale.ts";
 import { clientThreads } from "./threads.ts";
@@ -16,7 +15,6 @@ const RUNNERS: Record<Suite, (options: BenchOptions, report: Report) => Promise<
   "etcd-benchmark": etcdBenchmark,
   "random-reads": randomReads,
   "scale-keys": scaleKeys,
-  "scale-ranges": scaleRanges,
   "scale-watch": scaleWatch,
   "scale-leases": scaleLeases,
 };

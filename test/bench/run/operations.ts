@@ -67,13 +67,13 @@ export function makeCalls(name: OperationName, shape: DataShape): Call[] {
  * Transactions that write keys `from` to `upTo - 1`, as many per transaction as a server allows by
  * default.
  */
-export function* loadCalls(from: number, upTo: number, valueBytes: number, stride = 1): Generator<Call> {
+export function* loadCalls(from: number, upTo: number, valueBytes: number): Generator<Call> {
   const perTxn = 128;
   for (let at = from; at < upTo; at += perTxn) {
     const success: api.RequestOp[] = [];
     for (let index = at; index < Math.min(upTo, at + perTxn); index += 1) {
       const requestPut = api.PutRequest.create({
-        key: keyOf(from + (((index - from) * stride) % (upTo - from))),
+        key: keyOf(index),
         value: contentOf(index, valueBytes),
       });
       success.push(api.RequestOp.create({ requestPut }));

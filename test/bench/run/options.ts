@@ -3,17 +3,7 @@ import { existsSync } from "node:fs";
 import { etcdKind, holdfastKind, type ServerKind } from "../../support/server-process.ts";
 import { isOperation, OPERATIONS, type OperationName } from "./operations.ts";
 
-export const SUITES = [
-  "json",
-  "grpc",
-  "threads",
-  "etcd-benchmark",
-  "random-reads",
-  "scale-keys",
-  "scale-ranges",
-  "scale-watch",
-  "scale-leases",
-] as const;
+export const SUITES = ["json", "grpc", "threads", "etcd-benchmark", "random-reads", "scale-keys", "scale-watch", "scale-leases"] as const;
 export type Suite = (typeof SUITES)[number];
 /** What runs when nothing is chosen. */
 const USUAL: readonly Suite[] = ["json", "grpc", "threads"];

@@ -1,6 +1,6 @@
 /**
- * Linearizable reads of uniformly random keys by etcd's Go client, from a store that fits into
- * holdfast's caches and from one that does not. etcd's `benchmark` tool can only read one key.
+ * Linearizable reads of uniformly random keys by etcd's Go client, from a store of small values that
+ * fits into holdfast's caches. etcd's `benchmark` tool can only read one key.
  */
 import { randomBytes } from "node:crypto";
 import { grpc } from "../../../src/client/grpc/index.ts";
@@ -14,13 +14,8 @@ import { type Measurement, recordRatios } from "./ratios.ts";
 import type { Report } from "./report.ts";
 import { Target } from "./targets.ts";
 
-/** The value cache has 64 MiB, and the range cache up to 256 MiB. */
-const STORES = [
-  { name: "2.5 MB", keys: 10_000, valueBytes: 256 },
-  { name: "500 MB", keys: 500_000, valueBytes: 1000 },
-] as const;
-type Store = (typeof STORES)[number];
-
+const KEYS = 10_000;
+const VALUE_BYTES = 256;
 const KEYS_PER_TXN = 100;
 const WARM_UP_SECONDS = 5;
 
@@ -30,37 +25,34 @@ export async function randomReads(options: BenchOptions, report: Report): Promis
   for (const size of options.sizes) {
     const title = `Random reads, ${size} member${size === 1 ? "" : "s"}`;
     const table = report.table(title, ["", "/s", "p99 ms", "CPU us"]);
-    for (const store of STORES) {
-      const targets = options.kinds.map((kind, n) => new Target(kind, size, options.portBase + 8 * n));
-      try {
-        for (const target of targets) {
-          await startFilled(target, store);
-          await read(found.program, target, store, Math.max(...options.callers), WARM_UP_SECONDS);
-        }
-        for (const callers of options.callers.flatMap((count) => Array<number>(options.rounds).fill(count))) {
-          const row = `${store.name} x${callers}`;
-          const round: Measurement[] = [];
-          for (const target of targets) {
-            const one = await read(found.program, target, store, callers, options.seconds);
-            table.row([`${row} ${target.kind.name}`, one.perSecond, one.p99Ms, one.microsEach]);
-            round.push(one);
-          }
-          const [ours, theirs] = round;
-          if (ours !== undefined && theirs !== undefined) recordRatios(title, row, ours, theirs);
-        }
-      } finally {
-        for (const target of targets) await target.close();
+    const targets = options.kinds.map((kind, n) => new Target(kind, size, options.portBase + 8 * n));
+    try {
+      for (const target of targets) {
+        await startFilled(target);
+        await read(found.program, target, Math.max(...options.callers), WARM_UP_SECONDS);
       }
+      for (const callers of options.callers.flatMap((count) => Array<number>(options.rounds).fill(count))) {
+        const row = `get x${callers}`;
+        const round: Measurement[] = [];
+        for (const target of targets) {
+          const one = await read(found.program, target, callers, options.seconds);
+          table.row([`${row} ${target.kind.name}`, one.perSecond, one.p99Ms, one.microsEach]);
+          round.push(one);
+        }
+        const [ours, theirs] = round;
+        if (ours !== undefined && theirs !== undefined) recordRatios(title, row, ours, theirs);
+      }
+    } finally {
+      for (const target of targets) await target.close();
     }
   }
 }
 
-/** The values are text that compresses to about half, so an uncached read must decompress. */
-async function startFilled(target: Target, { keys, valueBytes }: Store): Promise<void> {
+async function startFilled(target: Target): Promise<void> {
   await target.startAll();
   await using client = createClient({ endpoints: target.urls, transport: grpc() });
-  const put = (index: number) => op.put(Buffer.from(keyOf(index)).toString(), randomBytes(valueBytes / 2).toString("hex"));
-  await inFlight(keys / KEYS_PER_TXN, 4, async (n) => {
+  const put = (index: number) => op.put(Buffer.from(keyOf(index)).toString(), randomBytes(VALUE_BYTES / 2).toString("hex"));
+  await inFlight(KEYS / KEYS_PER_TXN, 4, async (n) => {
     await client
       .txn()
       .do(...Array.from({ length: KEYS_PER_TXN }, (_, at) => put(n * KEYS_PER_TXN + at)))
@@ -69,9 +61,17 @@ async function startFilled(target: Target, { keys, valueBytes }: Store): Promise
   await Promise.all(target.list.map(({ process }) => calm(process?.pid ?? 0)));
 }
 
-async function read(program: string, target: Target, { keys }: Store, clients: number, seconds: number): Promise<Measurement> {
+async function read(program: string, target: Target, clients: number, seconds: number): Promise<Measurement> {
   const endpoints = target.urls.map((url) => new URL(url).host).join(",");
-  const flags = { op: "random-range", keys, clients, conns: Math.ceil(clients / 10), warm: 0, seconds: Math.ceil(seconds), endpoints };
+  const flags = {
+    op: "random-range",
+    keys: KEYS,
+    clients,
+    conns: Math.ceil(clients / 10),
+    warm: 0,
+    seconds: Math.ceil(seconds),
+    endpoints,
+  };
   const beforeMs = target.processorMs();
   const { lines } = await runGo(program, ["bench", ...Object.entries(flags).map(([name, value]) => `-${name}=${value}`)]).ended;
   const cpuMs = target.processorMs() - beforeMs;

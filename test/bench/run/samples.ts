@@ -46,6 +46,4 @@ export interface LoadResult {
   readonly elapsedMs: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** Of each call, if the job has asked for them. */
-  readonly latenciesMs?: Float64Array;
 }

@@ -13,7 +13,7 @@ const SCALE_PROCESS = fileURLToPath(new URL("scale-process.ts", import.meta.url)
 const MILLION = 1_000_000;
 const EVERYTHING = { key: "AA==", range_end: "AA==" };
 /** More than any suite stores. */
-export const QUOTA = ["--quota-backend-bytes", "8000000000"];
+const QUOTA = ["--quota-backend-bytes", "8000000000"];
 
 class ScaleClient {
   readonly #child: ChildProcess = fork(SCALE_PROCESS, [], { execArgv: ["--import", "tsx"] });

@@ -14,7 +14,6 @@ export class Target extends ProcessCluster {
   }
 }
 
-const LARGE_PRIME = 15_485_863;
 const LOAD_PROCESS = fileURLToPath(new URL("load-process.ts", import.meta.url));
 
 /** The load generator. */
@@ -24,14 +23,6 @@ export class Loader {
   /** Writes the keys `from` to `upTo - 1`. */
   async load(urls: readonly string[], from: number, upTo: number, valueBytes: number, credentials?: Credentials): Promise<void> {
     await this.#ask({ kind: "fill", urls, credentials, from, upTo, valueBytes }, 60_000 + (upTo - from), () => 0);
-  }
-
-  /**
-   * Writes so many keys, neighbours at times far apart, as in a store that has been in use for
-   * long.
-   */
-  async scatter(urls: readonly string[], keys: number, valueBytes: number): Promise<void> {
-    await this.#ask({ kind: "fill", urls, from: 0, upTo: keys, valueBytes, stride: LARGE_PRIME }, 60_000 + keys, () => 0);
   }
 
   /** Runs one job; `cpu` is read at both ends of the measured time. */
