@@ -12,6 +12,7 @@ export * from "./rpc-errors.ts";
 export { type MethodKind, methodKind, SERVICE_METHODS } from "./service-methods.ts";
 export * from "./versions.ts";
 export { bytesAfter, type WatchResponsePart } from "./watch-part.ts";
+export { hasLargeEvents, watchPieces } from "./watch-pieces.ts";
 export { ProtoDecodeError, type ProtoDecodeReason } from "./wire/decode-error.ts";
 export type { EnumDescriptor, FieldDescriptor, FieldKind, MessageType, MethodDescriptor } from "./wire/message-type.ts";
 export { MESSAGE_DEPTH_MAX } from "./wire/reader.ts";

@@ -345,7 +345,8 @@ export class MvccStore {
       const rows = await this.#rows.tryLoadMany(
         some.map((position) => position.main),
         some.map((position) => position.sub),
-        true,
+        // History is rarely read twice, and would evict the values that are.
+        false,
       );
       some.forEach(({ main, sub }, i) => {
         result.push(this.#unlessCompacted(rows[i], main, sub));

@@ -9,13 +9,11 @@ import type { Method } from "../calls/methods.ts";
 import { type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
 import { compress, decompress } from "./compression.ts";
 import { framed, MessageReader, PREFIX_BYTES } from "./message-reader.ts";
-import type { GrpcParts } from "./parts.ts";
+import { type GrpcParts, needsPieces } from "./parts.ts";
 import type { CallHandler, GrpcCall, RequestHead } from "./transport.ts";
 
 /** The number of requests between two clock checks. */
 const REQUESTS_PER_CLOCK_CHECK = 16;
-/** More events than this are encoded in pieces: one revision can have a million. */
-const EVENTS_UNSLICED_MAX = 2000;
 
 export class MessageStream implements CallHandler, StreamCarrier {
   readonly #parts: GrpcParts;
@@ -106,7 +104,7 @@ export class MessageStream implements CallHandler, StreamCarrier {
         this.#call.sent(1, message.byteLength);
         writable = this.#transport.send(frame, true);
       }
-    } else if (responses.some(hasManyEvents)) {
+    } else if (responses.some(needsPieces)) {
       for (const response of responses) {
         const bytes = await this.#parts.sendPieces(this.#transport, type, response, () => this.#untilWritable(), this.#call);
         if (this.#call.over) return false;
@@ -254,8 +252,4 @@ export class MessageStream implements CallHandler, StreamCarrier {
       this.#broken(error);
     }
   }
-}
-
-function hasManyEvents(response: object): boolean {
-  return "events" in response && (response as WatchResponse).events.length > EVENTS_UNSLICED_MAX;
 }

@@ -1,5 +1,5 @@
 /** The dependencies and response encoding shared by all calls of one gRPC server. */
-import { answerTooLarge, type EncodedRange, encodePieces, type MessageType, Writer } from "../../api/index.ts";
+import { answerTooLarge, type EncodedRange, encodePieces, hasLargeEvents, type MessageType, type WatchResponse, Writer, watchPieces } from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
 import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
 import { CallParts, type CallPartsOptions } from "../calls/call-parts.ts";
@@ -76,7 +76,9 @@ export class GrpcParts extends CallParts {
     writable: () => Promise<void>,
     running: RunningCall,
   ): Promise<number> {
-    const { pieces } = await encodePieces(type, message, () => this.scheduler.pause(running));
+    const pieces = isLargeWatchResponse(message)
+      ? watchPieces(message)
+      : (await encodePieces(type, message, () => this.scheduler.pause(running))).pieces;
     const bytes = prefixed(pieces);
     await sendAll(call, pieces, writable, running);
     return bytes;
@@ -138,6 +140,19 @@ export class GrpcParts extends CallParts {
     writer.byte(0);
     return length;
   }
+}
+
+/** More events than this are encoded in slices: one revision can have a million. */
+const EVENTS_UNSLICED_MAX = 2000;
+
+/** True if a stream's message needs `sendPieces`. */
+export function needsPieces(message: object): boolean {
+  return "events" in message && ((message as WatchResponse).events.length > EVENTS_UNSLICED_MAX || isLargeWatchResponse(message));
+}
+
+function isLargeWatchResponse(message: object): message is WatchResponse {
+  const response = message as WatchResponse;
+  return "events" in message && response.events.length <= EVENTS_UNSLICED_MAX && hasLargeEvents(response);
 }
 
 async function sendAll(call: GrpcCall, pieces: readonly Uint8Array[], writable: () => Promise<void>, running: RunningCall): Promise<void> {
