@@ -7,7 +7,7 @@ import type { Revision } from "../base/ids.ts";
 import type { HistoryLimits, MvccEvent } from "../mvcc/index.ts";
 import { type Portion, portionOf } from "./backpressure.ts";
 import { HistoryBatch, previousMissing, type RecentRevisions } from "./catch-up.ts";
-import { CatchUpThrottle } from "./catch-up-throttle.ts";
+import { CatchUpSize } from "./catch-up-size.ts";
 import type { HubState, WatchHubOptions } from "./hub.contract.ts";
 import type { LargeRevisions } from "./large-revisions.ts";
 import type { PreviousValues } from "./previous-values.ts";
@@ -18,11 +18,8 @@ import type { WatcherSet } from "./watcher-set.ts";
 
 /** Reads of the store in one call of `catchUp`. */
 const READS_PER_ROUND = 16;
-/**
- * A throttled read blocks the event loop for about a millisecond at a time, and counts as a
- * fraction of a read.
- */
-const THROTTLED = { revisionsMax: 100, bytesMax: 256 * 1024, reads: 1 / 16 };
+/** A small read blocks the event loop for about a millisecond at a time. */
+const SMALL_READ = { revisionsMax: 100, bytesMax: 256 * 1024 };
 /**
  * The approximate size of one read from the store. With less, long histories would arrive in
  * smaller responses than etcd's.
@@ -55,7 +52,7 @@ export interface CatchUpParts {
 }
 
 export class CatchUpRounds {
-  readonly #throttle = new CatchUpThrottle();
+  readonly #size = new CatchUpSize();
   readonly #options: WatchHubOptions;
   readonly #state: HubState;
   readonly #watchers: WatcherSet;
@@ -77,8 +74,7 @@ export class CatchUpRounds {
 
   /** Runs one round. Calls must not overlap. */
   async run(): Promise<void> {
-    const { yieldNow, pause } = this.#options;
-    for (let reads = 0; reads < READS_PER_ROUND; ) {
+    for (let reads = 0; reads < READS_PER_ROUND; reads += 1) {
       const generation = this.#state.generation;
       // Serve watchers from the cache first. They need no read and should not wait for those far
       // behind.
@@ -88,20 +84,14 @@ export class CatchUpRounds {
       }
       const head = this.#nextInTurn();
       if (head === undefined) {
-        this.#throttle.onIdle();
+        this.#size.onIdle();
         return;
       }
-      let paused: Promise<void> | undefined;
       if (!this.#recent.covers(head.next)) {
-        const isThrottled = pause !== undefined && this.#throttle.throttles(this.#state.notified, this.#watchers.lagging.size);
-        // The pause runs alongside the read, which leaves the event loop free while it waits.
-        if (isThrottled) paused = pause();
-        await this.#serveFromStore(head, isThrottled);
+        await this.#serveFromStore(head);
         if (this.#state.generation !== generation) return;
       }
-      reads += paused === undefined ? 1 : THROTTLED.reads;
-      await paused;
-      await yieldNow();
+      await this.#options.yieldNow();
     }
   }
 
@@ -131,20 +121,21 @@ export class CatchUpRounds {
   }
 
   /** Reads the next batch of `head`, and serves all watchers that it covers. */
-  async #serveFromStore(head: Watcher, isThrottled: boolean): Promise<void> {
+  async #serveFromStore(head: Watcher): Promise<void> {
     const { generation, notified } = this.#state;
     const from = head.next;
+    const isSmall = this.#size.isSmall(notified, this.#watchers.lagging.size);
     const batch = await this.#read(head, notified, {
-      revisionsMax: Math.min(this.#options.catchUpRevisionsMax, isThrottled ? THROTTLED.revisionsMax : Number.POSITIVE_INFINITY),
+      revisionsMax: Math.min(this.#options.catchUpRevisionsMax, isSmall ? SMALL_READ.revisionsMax : Number.POSITIVE_INFINITY),
       bytesMax: Math.min(
-        isThrottled ? THROTTLED.bytesMax : HISTORY_BYTES,
+        isSmall ? SMALL_READ.bytesMax : HISTORY_BYTES,
         Math.max(HISTORY_BYTES_MIN, HISTORY_BYTES_PER_ROOM * head.stream.roomBytes),
       ),
     });
     if (batch === undefined || this.#state.generation !== generation) return;
     if (batch === "large") await this.#large.serve(from, this.#watchers.lagging);
     else {
-      this.#throttle.onRead(batch.next - batch.from);
+      this.#size.onRead(batch.next - batch.from);
       await this.#serve(batch, generation, false);
     }
   }

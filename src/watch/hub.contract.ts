@@ -52,8 +52,6 @@ export interface WatchHubOptions {
   readonly yieldNow: () => Promise<void>;
   /** Like `yieldNow`, for work that the applier does not wait for. Default: `yieldNow`. */
   readonly nextCatchUpSlice?: (() => Promise<void>) | undefined;
-  /** Resolves after a few milliseconds. Without it, catching up is never throttled. */
-  readonly pause?: (() => Promise<void>) | undefined;
   /**
    * Called from inside the hub when `lagging` becomes true. It must schedule `catchUp`, not call
    * it.

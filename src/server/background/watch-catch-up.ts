@@ -1,10 +1,8 @@
-/** Serves lagging (unsynced) watchers from history, in rounds with pauses. */
+/** Serves lagging (unsynced) watchers from history, in rounds. The scheduler limits their time. */
 import type { Timers } from "../../base/async/timers.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
 import type { WatchHub } from "../../watch/index.ts";
 
-/** Leaves time to writes. A round during which none was applied is followed only by `GATHER_MS`. */
-const PAUSE_MS = 100;
 /**
  * Watchers that start lagging this soon after a round are batched into the next one. Watches on
  * past revisions often arrive by the thousand, and each response costs a write.
@@ -42,13 +40,12 @@ export class WatchCatchUp {
     this.#running = true;
     const hub = this.#options.hub();
     const source = this.#options.store();
-    const { revision } = source;
     hub.catchUp().then(
       () => {
         this.#running = false;
         if (!this.#options.mayRun()) return;
+        this.#awaited = hub.lagging;
         this.#gather();
-        if (hub.lagging) this.#options.timers.after(source.revision === revision ? GATHER_MS : PAUSE_MS, () => this.kick());
       },
       (error: unknown) => {
         this.#running = false;

@@ -10,8 +10,6 @@ const WATCHERS_PER_STREAM_MAX = 1_000_000;
 const CATCH_UP_REVISIONS_MAX = 1000;
 /** About 8,000 small events, and more than a request of the default size can put. */
 const REVISION_BYTES_MAX = 4 * 1024 * 1024;
-/** From the start of one throttled read of history to the next, at least. */
-const CATCH_UP_PAUSE_MS = 3;
 
 export function createWatches(member: Parts<"shutdown" | "installer">): Watches {
   const { config, deps } = member;
@@ -28,7 +26,6 @@ export function createWatches(member: Parts<"shutdown" | "installer">): Watches 
     batching: new BatchingThreshold(deps.clock, limits.unbatchedResponsesPerSecond),
     yieldNow: () => new Promise<void>((resolve) => deps.defer(resolve)),
     nextCatchUpSlice: member.scheduler.nextBackgroundSlice,
-    pause: () => new Promise<void>((resolve) => member.timers.after(CATCH_UP_PAUSE_MS, resolve)),
     second: () => new Promise<void>((resolve) => member.timers.after(1000, resolve)),
     onFailure: (error) => catchUp.fail(error),
     onLagging: () => deps.defer(() => catchUp.kick()),

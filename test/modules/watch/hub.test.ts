@@ -284,11 +284,10 @@ describe("history", () => {
 
   it.each([
     ["without writes, history is read in full batches", 0, false],
-    ["between a few writes, history is read in small batches with pauses", 1, true],
-    ["throttling gives way when writes would outrun the watcher", 150, false],
-  ])("%s", async (_what, writesPerRead, isMostlyThrottled) => {
-    let pauses = 0;
-    const t = new HubHarness({ pause: async () => void pauses++ });
+    ["between a few writes, history is read in small batches", 1, true],
+    ["small batches give way when writes would outrun the watcher", 150, false],
+  ])("%s", async (_what, writesPerRead, isMostlySmall) => {
+    const t = new HubHarness();
     const s = t.open();
     for (let n = 0; n < 5000; n += 1) t.put("k", `${n}`);
     s.create({ key: "k", from: 2 });
@@ -301,9 +300,8 @@ describe("history", () => {
     while (t.hub.lagging) await t.hub.catchUp();
     s.drain();
     const large = s.taken.filter(({ events }) => events.length > 100).length;
-    if (isMostlyThrottled) expect([large, pauses >= 40]).toEqual([1, true]);
+    if (isMostlySmall) expect([large, reads >= 40]).toEqual([1, true]);
     else expect(large).toBeGreaterThanOrEqual(4);
-    if (writesPerRead === 0) expect(pauses).toBe(0);
     expect(t.check(t.history.revision)).toEqual([]);
   });
 

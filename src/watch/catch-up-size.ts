@@ -1,9 +1,9 @@
 /**
- * Keeps a watcher that reads a long history from delaying writes. While writes arrive, history is
- * read in small batches a few milliseconds apart, so a write rarely waits behind one.
+ * Keeps a watcher that reads a long history from delaying writes. A write waits for a step of the
+ * catch-up in each of several event-loop iterations, so the reads are small while writes arrive.
  *
- * Invariant: throttling never keeps a watcher from catching up. It applies only while every lagging
- * watcher can advance at least GAIN times as fast as the store.
+ * Invariant: small reads never keep a watcher from catching up. They are used only while every
+ * lagging watcher can advance at least GAIN times as fast as the store.
  */
 import type { Revision } from "../base/ids.ts";
 
@@ -13,15 +13,15 @@ const QUIET_READS = 64;
 /** Limits how long earlier reads and writes count, in revisions. */
 const BALANCE_MAX = 4000;
 
-export class CatchUpThrottle {
+export class CatchUpSize {
   /** Revisions read, less those that the writes called for. */
   #balance = 0;
   #quietReads = QUIET_READS;
   /** The store's revision at the last read. Undefined if no watcher could be served since. */
   #revision: Revision | undefined;
 
-  /** Call before each read. True if it should be small and rate limited. */
-  throttles(revision: Revision, laggingWatchers: number): boolean {
+  /** Call before each read. True if it should be small. */
+  isSmall(revision: Revision, laggingWatchers: number): boolean {
     const written = Math.max(0, revision - (this.#revision ?? revision));
     this.#revision = revision;
     this.#quietReads = written > 0 ? 0 : this.#quietReads + 1;
