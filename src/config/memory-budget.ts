@@ -29,6 +29,8 @@ export function memoryBudget(memory: number): MemoryBudget {
       recentEventsBytesMax: share(32, 8),
       watcherBytesMax: share(4, 2048),
       responseBytesMax: Math.min(MESSAGE_BYTES_MAX, share(2, 2048)),
+      // A power of two, like the buffers that hold the pieces.
+      responsePieceBytes: Math.max(MIB / 4, 2 ** Math.floor(Math.log2(share(512, 1)))),
     },
   };
 }

@@ -101,7 +101,7 @@ export type Attachment = readonly [KeyString, LeaseId];
 export interface MvccOptions {
   /** Approximate size limit of one response. Default: the gRPC message limit. */
   readonly answerBytesMax?: number | undefined;
-  /** For tests: the size of a `RangeCursor`'s pieces. */
+  /** The size of a `RangeCursor`'s pieces. Default: 256 KiB. */
   readonly pieceBytes?: number | undefined;
   readonly backend: Backend;
   /** Bytes of recently used values kept in memory. */

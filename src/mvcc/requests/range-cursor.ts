@@ -22,7 +22,6 @@ import { endOf, hasFilters, responseHeader } from "./range.ts";
 import type { ResponseBuffers } from "./response-buffers.ts";
 import { type RangeAt, STRETCH_PAIRS_MAX, type Stretch } from "./stretch.ts";
 
-/** As much as a connection writes to its socket in one event-loop iteration. */
 const PIECE_BYTES = 256 << 10;
 /** Leaves per step of a sliced count. */
 const COUNT_LEAVES = 64;

@@ -12,7 +12,7 @@ import { visibleChange } from "../key-index/key-changes.ts";
 import { QUAD } from "../key-index/key-index.ts";
 import { beginAt, CREATE, endAt, type Leaf, MAIN, ownKeyAt, PLACE, SUB, VERSION } from "../key-index/tree-node.ts";
 import { walkLeaves } from "../key-index/tree-walks.ts";
-import { keyOnlyBytes, writeKeyOnly } from "../rows/row.ts";
+import { keyOnlyBytes, writeKeyHead, writeRevisions } from "../rows/row.ts";
 import { Gaps } from "../rows/rows.ts";
 import { frameBytes, writeFrameHead } from "../rows/wire-slab.ts";
 
@@ -57,8 +57,9 @@ export class Stretch {
   /** Only for keys without values. */
   readonly #creates = new Float64Array(STRETCH_PAIRS_MAX);
   readonly #versions = new Float64Array(STRETCH_PAIRS_MAX);
-  /** Where the index has each key. */
-  readonly #leaves: Leaf[] = [];
+  /** Where the index has the keys: the leaves, the plan's length after each, and the slots. */
+  #leaves: Leaf[] = [];
+  #leafEnds: number[] = [];
   readonly #slots = new Uint8Array(STRETCH_PAIRS_MAX);
 
   constructor(parts: HistoryParts) {
@@ -76,6 +77,8 @@ export class Stretch {
     this.#bytesMax = bytesMax;
     this.length = 0;
     this.largestBytes = 0;
+    this.#leaves = [];
+    this.#leafEnds = [];
     this.isFull = false;
     this.next = undefined;
     const unvisited = walkLeaves(this.#parts.index.root, from, range.to, STRETCH_LEAVES_MAX, this.#planLeaf);
@@ -85,80 +88,84 @@ export class Stretch {
   /** Writes the planned fields at `at`. The caller must load the messages that it returns. */
   write(target: Uint8Array, at: number): Gaps | undefined {
     if (!this.#range.keysOnly) return this.#writeValues(target, at);
-    for (let i = 0; i < this.length; i += 1) {
-      const leaf = this.#leaves[i] as Leaf;
-      const slot = this.#slots[i] as number;
-      const start = writeFrameHead(target, at + (this.#starts[i] as number), this.#messageBytes[i] as number);
-      const create = this.#creates[i] as number;
-      const version = this.#versions[i] as number;
-      writeKeyOnly(target, start, leaf.keys, beginAt(leaf, slot), endAt(leaf, slot), create, this.#mains[i] as number, version);
-    }
+    const targetView = viewOf(target);
+    this.#forEachLeaf((leaf, first, last) => this.#writeKeys(leaf, first, last, target, targetView, at));
     return undefined;
   }
 
-  /** Returns true when the plan is complete. */
+  /** Shows each leaf with the key-values [first, last) of the plan that it holds. */
+  #forEachLeaf(visit: (leaf: Leaf, first: number, last: number) => void): void {
+    for (const [n, leaf] of this.#leaves.entries()) visit(leaf, n === 0 ? 0 : (this.#leafEnds[n - 1] as number), this.#leafEnds[n] as number);
+  }
+
+  #writeKeys(leaf: Leaf, first: number, last: number, target: Uint8Array, targetView: DataView, at: number): void {
+    const { keys } = leaf;
+    const keysView = viewOf(keys);
+    for (let i = first; i < last; i += 1) {
+      const slot = this.#slots[i] as number;
+      let from = beginAt(leaf, slot);
+      const end = endAt(leaf, slot);
+      let to = writeKeyHead(target, writeFrameHead(target, at + (this.#starts[i] as number), this.#messageBytes[i] as number), end - from);
+      // A view for each key would cost several times as much as these loops.
+      for (; from + 4 <= end; from += 4, to += 4) targetView.setInt32(to, keysView.getInt32(from, true), true);
+      for (; from < end; from += 1, to += 1) target[to] = keys[from] as number;
+      writeRevisions(target, to, this.#creates[i] as number, this.#mains[i] as number, this.#versions[i] as number);
+    }
+  }
+
+  /** Returns true when the plan is complete. This is the hot loop of every list. */
   readonly #planLeaf = (leaf: Leaf, begin: number, end: number): boolean => {
     const { columns, base } = leaf;
-    const { revision } = this.#range;
-    for (let slot = begin; slot < end; slot += 1) {
+    const { revision, keysOnly } = this.#range;
+    const { rows } = this.#parts;
+    const floor = keysOnly ? Number.POSITIVE_INFINITY : rows.wire.floor;
+    const starts = this.#starts;
+    let i = this.length;
+    let slot = begin;
+    for (; slot < end; slot += 1) {
       const at = base + slot * QUAD;
-      const main = columns[at + MAIN] as number;
-      let isAdded = true;
+      let main = columns[at + MAIN] as number;
+      let sub = columns[at + SUB] as number;
+      let create = columns[at + CREATE] as number;
+      let version = columns[at + VERSION] as number;
+      let place = columns[base + PLACE + slot] as number;
       if (main > revision) {
         const change = visibleChange(leaf, slot, revision);
-        if (change !== undefined) isAdded = this.#add(leaf, slot, change.main, change.sub, change.create, change.version, 0);
-      } else if ((columns[at + VERSION] as number) > 0) {
-        const place = columns[base + PLACE + slot] as number;
-        isAdded = this.#add(
-          leaf,
-          slot,
-          main,
-          columns[at + SUB] as number,
-          columns[at + CREATE] as number,
-          columns[at + VERSION] as number,
-          place,
-        );
+        if (change === undefined) continue;
+        ({ main, sub, create, version } = change);
+        place = 0;
+      } else if (version <= 0) continue;
+      if (i === this.#lengthMax) break;
+      let bytes: number;
+      if (place >= floor) bytes = rows.wire.entryBytes(place, main);
+      else {
+        const length = keysOnly
+          ? keyOnlyBytes(endAt(leaf, slot) - beginAt(leaf, slot), create, main, version)
+          : rows.bytesAt(undoubled(main), undoubled(sub));
+        this.#messageBytes[i] = length;
+        this.#subs[i] = sub;
+        this.#creates[i] = create;
+        this.#versions[i] = version;
+        bytes = frameBytes(length);
+        place = 0;
       }
-      if (isAdded) continue;
-      this.next = ownKeyAt(leaf, slot);
-      return true;
+      if ((starts[i] as number) + bytes > this.#bytesMax) {
+        this.isFull = true;
+        break;
+      }
+      if (bytes > this.largestBytes) this.largestBytes = bytes;
+      starts[i + 1] = (starts[i] as number) + bytes;
+      this.#mains[i] = main;
+      this.#places[i] = place;
+      this.#slots[i] = slot;
+      i += 1;
     }
-    return false;
+    this.length = i;
+    this.#leaves.push(leaf);
+    this.#leafEnds.push(i);
+    if (slot < end) this.next = ownKeyAt(leaf, slot);
+    return slot < end;
   };
-
-  /** Returns false if the key-value does not fit. */
-  #add(leaf: Leaf, slot: number, main: number, sub: number, create: number, version: number, place: number): boolean {
-    const i = this.length;
-    if (i === this.#lengthMax) return false;
-    const { rows } = this.#parts;
-    const { keysOnly } = this.#range;
-    const isCached = !keysOnly && place >= rows.wire.floor;
-    let bytes: number;
-    if (isCached) bytes = rows.wire.entryBytes(place, main);
-    else {
-      const length = keysOnly
-        ? keyOnlyBytes(endAt(leaf, slot) - beginAt(leaf, slot), create, main, version)
-        : rows.bytesAt(undoubled(main), undoubled(sub));
-      this.#messageBytes[i] = length;
-      this.#subs[i] = sub;
-      this.#creates[i] = create;
-      this.#versions[i] = version;
-      bytes = frameBytes(length);
-    }
-    const end = (this.#starts[i] as number) + bytes;
-    if (end > this.#bytesMax) {
-      this.isFull = true;
-      return false;
-    }
-    if (bytes > this.largestBytes) this.largestBytes = bytes;
-    this.#starts[i + 1] = end;
-    this.#mains[i] = main;
-    this.#places[i] = isCached ? place : 0;
-    this.#leaves[i] = leaf;
-    this.#slots[i] = slot;
-    this.length = i + 1;
-    return true;
-  }
 
   #writeValues(target: Uint8Array, at: number): Gaps | undefined {
     const { rows } = this.#parts;
@@ -198,9 +205,12 @@ export class Stretch {
   #gather(written: Uint8Array): void {
     const first = this.#parts.rows.wire.addRun(written, this.#starts, this.#mains, this.length);
     if (first === 0) return;
-    for (let i = 0; i < this.length; i += 1) {
-      const { columns, base } = this.#leaves[i] as Leaf;
-      columns[base + PLACE + (this.#slots[i] as number)] = first + i;
-    }
+    this.#forEachLeaf(({ columns, base }, from, to) => {
+      for (let i = from; i < to; i += 1) columns[base + PLACE + (this.#slots[i] as number)] = first + i;
+    });
   }
+}
+
+function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
+  return new DataView(buffer, byteOffset, length);
 }

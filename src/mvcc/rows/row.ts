@@ -24,9 +24,6 @@ const TAG_VERSION = 32;
 const TAG_VALUE = 42;
 const TAG_LEASE = 48;
 
-/** Up to this length, a loop copies faster than a view can be created. */
-const LOOP_COPY_BYTES_MAX = 64;
-
 const TWO_7 = 128;
 const TWO_28 = 268435456;
 const TWO_32 = 0x100000000;
@@ -242,16 +239,9 @@ export function encodePut(
   arena.reserve(size);
   const { bytes, offset } = arena;
   const start = offset + CHECKSUM_BYTES;
-  bytes[start] = TAG_KEY;
-  const keyAt = writeNumber(bytes, start + 1, keyLength);
+  const keyAt = writeKeyHead(bytes, start, keyLength);
   bytes.set(key, keyAt);
-  let at = keyAt + keyLength;
-  bytes[at] = TAG_CREATE;
-  at = writeNumber(bytes, at + 1, createRevision);
-  bytes[at] = TAG_MOD;
-  at = writeNumber(bytes, at + 1, main);
-  bytes[at] = TAG_VERSION;
-  at = writeNumber(bytes, at + 1, version);
+  let at = writeRevisions(bytes, keyAt + keyLength, createRevision, main, version);
   if (valueLength > 0) {
     bytes[at] = TAG_VALUE;
     at = writeNumber(bytes, at + 1, valueLength);
@@ -284,33 +274,26 @@ export function encodePut(
   };
 }
 
-/** The length of the message that `writeKeyOnly` writes. */
+/** The length of a KeyValue without a value and a lease. */
 export function keyOnlyBytes(keyLength: number, create: number, main: number, version: number): number {
   return 4 + sizeOfNumber(keyLength) + keyLength + sizeOfNumber(create) + sizeOfNumber(main) + sizeOfNumber(version);
 }
 
-/** Writes a KeyValue without a value and a lease. Its key is `keys[keyFrom, keyTo)`. */
-export function writeKeyOnly(
-  bytes: Uint8Array,
-  start: number,
-  keys: Uint8Array,
-  keyFrom: number,
-  keyTo: number,
-  create: number,
-  main: number,
-  version: number,
-): void {
+/** Writes the start of a KeyValue, and returns where its key belongs. */
+export function writeKeyHead(bytes: Uint8Array, start: number, keyLength: number): number {
   bytes[start] = TAG_KEY;
-  let at = writeNumber(bytes, start + 1, keyTo - keyFrom);
-  if (keyTo - keyFrom > LOOP_COPY_BYTES_MAX) bytes.set(keys.subarray(keyFrom, keyTo), at);
-  else for (let i = keyFrom; i < keyTo; i += 1) bytes[at + i - keyFrom] = keys[i] as number;
-  at += keyTo - keyFrom;
+  return writeNumber(bytes, start + 1, keyLength);
+}
+
+/** Writes the fields between the key and the value, and returns where they end. */
+export function writeRevisions(bytes: Uint8Array, keyEnd: number, create: number, main: number, version: number): number {
+  let at = keyEnd;
   bytes[at] = TAG_CREATE;
   at = writeNumber(bytes, at + 1, create);
   bytes[at] = TAG_MOD;
   at = writeNumber(bytes, at + 1, main);
   bytes[at] = TAG_VERSION;
-  writeNumber(bytes, at + 1, version);
+  return writeNumber(bytes, at + 1, version);
 }
 
 /** Builds a row from an already encoded message. Copies it into the arena without validating it. */

@@ -138,6 +138,8 @@ export interface ServerLimits {
   /** All watchers together, without their events. */
   readonly watcherBytesMax: number;
   readonly responseBytesMax: number;
+  /** The buffer of a range that is sent while it is read. */
+  readonly responsePieceBytes: number;
 }
 
 /** The member's injected dependencies. */

@@ -26,6 +26,9 @@ const HOLD_UP_SECONDS_MAX = WAIT_MS_MAX / 1000;
 /** A rest that is too large for the pool is given up earlier if its client stops reading. */
 const STALL_SECONDS_MAX = 5;
 
+/** Shared, because nearly every transfer ends with it unseen, and a stack trace is costly. */
+const RELEASED = rpcError("canceled");
+
 export type TransferCore = Pick<ServiceCore, "pool" | "scheduler" | "clock" | "state" | "reading" | "config" | "isStopped">;
 
 export class RangeTransfer implements RangeRest, Carried {
@@ -86,7 +89,7 @@ export class RangeTransfer implements RangeRest, Carried {
   }
 
   release(): void {
-    this.#fail(rpcError("canceled"));
+    this.#fail(RELEASED);
     this.#hold.release();
   }
 

@@ -55,6 +55,7 @@ export interface StateOptions {
   readonly backend: Backend;
   readonly valueCacheBytes: number;
   readonly responseBytesMax?: number | undefined;
+  readonly responsePieceBytes?: number | undefined;
   readonly rangeCacheBytes?: number | undefined;
   /** The location of the saved key index. Without it, every row is read. */
   readonly indexPlace?: IndexPlace | undefined;
@@ -361,6 +362,7 @@ async function readStore(
       attachments = all;
     },
     answerBytesMax: options.responseBytesMax,
+    pieceBytes: options.responsePieceBytes,
     cacheBytesMax: options.valueCacheBytes,
     rangeCacheBytesMax: options.rangeCacheBytes,
     yieldNow: options.yieldNow,

@@ -28,6 +28,7 @@ export function stateOptionsOf(
     hashedBytesMax: config.compactHashCheckMs > 0 ? Number.POSITIVE_INFINITY : undefined,
     learnersMax: config.maxLearners,
     responseBytesMax: config.limits?.responseBytesMax,
+    responsePieceBytes: config.limits?.responsePieceBytes,
     pendingBytesMax: config.limits?.pendingBytesMax,
     yieldNow: () => new Promise<void>((resolve) => deps.defer(resolve)),
     nextBackgroundSlice: deps.scheduler?.nextBackgroundSlice,
