@@ -5,10 +5,12 @@ function mutant(name: string, breaks: string, file: string, from: string, to: st
 }
 
 export const SCHEDULER_MUTANTS: readonly Mutant[] = [
-  mutant("no-budget", "an iteration ends after its budget", "scheduler", "this.#spentMs >= BUDGET_MS || ", ""),
+  mutant("no-budget", "an iteration ends after its budget", "scheduler", "this.#spentMs >= this.#budgetMs || ", ""),
+  mutant("fixed-budget", "clients keep a share of a busy application's time", "scheduler", "this.#otherMs) / 2", "0)"),
+  mutant("stall-raises-budget", "one long iteration does not cause another", "scheduler", "Math.min(otherMs, this.#otherMs)", "otherMs"),
   mutant("direct-work-unlimited", "work waits in a long iteration", "scheduler", "this.#iterationMs + BUDGET_MS, ", ""),
   mutant("one-slice-only", "a scan gets the budget of a long iteration", "scheduler", "otherMs > BUDGET_MS", "false"),
-  mutant("cached-reads-pass", "new pages do not starve waiting ones", "scheduler", " && gate.waiting === 0", ""),
+  mutant("cached-reads-pass", "a long iteration admits only the cheapest reads", "scheduler", "cost() < SCAN_COST_MIN", "true"),
   mutant("clients-not-charged", "clients get equal time", "usage-ledger", "this.of(client).usedMs += ms;", ""),
   mutant("flows-not-charged", "a client's connections get equal time", "usage-ledger", "flow.usedMs += ms;", ""),
   mutant("usage-never-decays", "only recent use counts", "scheduler", "this.ledger.decay(nowMs);", ""),
@@ -16,7 +18,7 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   mutant("no-rotation", "nothing starves", "fair-queue", "line.choices += 1;", "line.choices = 1;"),
   mutant("background-starves", "background work keeps a share", "scheduler", "!this.#hasRunBackground || ", ""),
   mutant("background-takes-all", "clients keep a share", "scheduler", "Math.min(ms, SLICE_MS)", "ms"),
-  mutant("accepts-wait-for-slices", "a busy member accepts connections", "scheduler", "isAccepting ? BUDGET_MS : 0", "0"),
+  mutant("accepts-wait-for-slices", "a busy member accepts connections", "scheduler", "isAccepting ? this.#budgetMs : 0", "0"),
   mutant("accepts-starve-slices", "a flood of connections stops no work", "scheduler", " && nowMs - this.#sliceEndedMs < BUDGET_MS", ""),
   mutant("encodings-unlimited", "a scan keeps its place while it encodes", "scheduler", "this.#pausedCalls.add(call);", ""),
   mutant("slow-client-keeps-place", "a scan that is being sent has no place", "scheduler", "this.#pausedCalls.delete(call);", ""),

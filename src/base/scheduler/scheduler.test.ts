@@ -33,6 +33,20 @@ const CASES: [title: string, mutant: string, run: (loop: ManualLoop) => Promise<
       for (let n = 0; n < 20; n++) expect(await loop.iterate()).toBe(BUDGET_MS);
     },
   ],
+  ...["fixed-budget", "stall-raises-budget"].map((mutant): (typeof CASES)[number] => [
+    "the budget grows with other work that lasts, up to a limit",
+    mutant,
+    async (loop) => {
+      times(100, () => loop.spin(loop.flow("a"), 2));
+      await loop.run(100);
+      const budgets: number[] = [];
+      for (const otherMs of [39, 39, 39, 500, 500, 0]) {
+        loop.clock.advance(otherMs);
+        budgets.push(await loop.iterate());
+      }
+      expect(budgets).toEqual([BUDGET_MS, 20, 20, 20, 30, BUDGET_MS]);
+    },
+  ]),
   [
     "work runs immediately only until the iteration is long",
     "direct-work-unlimited",
@@ -90,11 +104,13 @@ const CASES: [title: string, mutant: string, run: (loop: ManualLoop) => Promise<
     },
   ],
   [
-    "a new read does not pass the waiting scans of its size",
+    "in a long iteration, only reads that cost as much as their request skip the queue",
     "cached-reads-pass",
     async (loop) => {
-      times(10, () => loop.list(loop.flow("a"), { keys: 500 }));
-      expect([1, 50, 500].map((keys) => loop.scheduler.mayReadNow(() => keys))).toEqual([true, true, false]);
+      const mayRead = (): boolean[] => [1, 50].map((cost) => loop.scheduler.mayReadNow(() => cost));
+      expect(mayRead()).toEqual([true, true]);
+      loop.clock.advance(BUDGET_MS);
+      expect(mayRead()).toEqual([true, false]);
     },
   ],
   [

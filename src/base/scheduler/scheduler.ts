@@ -5,7 +5,8 @@
  * every further slice of long work, waits in a fair queue. Raft, apply and timers never come here.
  *
  * Invariants:
- * 1. In one iteration, queued work starts only until it has used `BUDGET_MS`.
+ * 1. In one iteration, queued work starts only until it has used its budget. That is `BUDGET_MS`,
+ *    or half of the time that other work has taken in each of the last two iterations.
  * 2. Background work gets the first slice of an iteration, and clients get at least the second.
  * 3. A scan keeps its place while it reads and encodes, and never while it waits for its client.
  *
@@ -21,6 +22,8 @@ import { Gate, type GateParts, type QueueObserver } from "./gate.ts";
 import { UsageLedger } from "./usage-ledger.ts";
 
 export const BUDGET_MS = 6;
+/** Inside a busy application, a fixed budget would be a small share of the time. */
+const BUDGET_MS_MAX = 30;
 /** Tracking every iteration would add a tenth to the cost of a sequential client's request. */
 const UNTRACKED_MS = 2;
 const SLICES_MAX = 256;
@@ -73,6 +76,9 @@ export class Scheduler implements GateParts {
   #deferred: number | undefined;
   #iterationMs = Number.NEGATIVE_INFINITY;
   #spentMs = 0;
+  #budgetMs = BUDGET_MS;
+  /** The time of the last iteration without its slices. 0 if no slice was waiting. */
+  #otherMs = 0;
   #hasRunBackground = false;
   #hasAccepted = false;
   #sliceEndedMs = 0;
@@ -136,12 +142,9 @@ export class Scheduler implements GateParts {
       this.#arm();
     });
 
-  /** Whether a read may skip `scan`. If it passed the waiting scans of its size, they could starve. */
+  /** Whether a small read from the caches may skip `scan`. */
   mayReadNow(cost: () => number): boolean {
-    const hasTime = this.hasTime();
-    if (hasTime && this.#scanGates.every(({ waiting }) => waiting === 0)) return true;
-    const gate = this.#gateFor(cost());
-    return gate === undefined || (hasTime && gate.waiting === 0);
+    return this.hasTime() || cost() < SCAN_COST_MIN;
   }
 
   /** Runs `read` when few other scans of about this cost run. It may wait only for the disk. */
@@ -241,9 +244,11 @@ export class Scheduler implements GateParts {
     const otherMs = nowMs - this.#iterationMs - this.#spentMs;
     this.#hasAccepted = false;
     this.#deferred = undefined;
-    this.#spentMs = isAccepting ? BUDGET_MS : 0;
+    this.#budgetMs = Math.min(BUDGET_MS_MAX, Math.max(BUDGET_MS, Math.min(otherMs, this.#otherMs) / 2));
+    this.#spentMs = isAccepting ? this.#budgetMs : 0;
     this.#hasRunBackground = false;
     this.#leaveGates();
+    this.#otherMs = this.#waiting === 0 ? 0 : otherMs;
     if (this.#waiting === 0) return;
     this.#iterationMs = nowMs;
     // One slice each keeps iterations short. If they are long anyway, it would be too small a
@@ -255,7 +260,7 @@ export class Scheduler implements GateParts {
   };
 
   readonly #beginSlice = (): void => {
-    if (this.#spentMs >= BUDGET_MS || this.#waiting === 0) return;
+    if (this.#spentMs >= this.#budgetMs || this.#waiting === 0) return;
     const isBackground = this.#background.length > 0 && (!this.#hasRunBackground || this.#slices.size === 0);
     const slice = isBackground ? undefined : this.#slices.take();
     const startMs = this.clock.monotonicMs();

@@ -39,7 +39,10 @@ function loadedBytes(parts: HistoryParts, request: AnyRead | undefined): number 
   const sample = new PositionList();
   index.collectSlice(from, endOf(request.rangeEnd, from), revision, sample, Math.min(limit, SAMPLED_KEYS), SAMPLED_KEYS);
   let bytes = 0;
-  for (let i = 0; i < sample.length; i += 1) bytes += rows.bytesAt(sample.mainAt(i), sample.subAt(i));
+  for (let i = 0; i < sample.length; i += 1) {
+    const place = sample.placeAt(i);
+    bytes += place >= rows.wire.floor ? rows.wire.entryBytes(place, sample.mainAt(i)) : rows.bytesAt(sample.mainAt(i), sample.subAt(i));
+  }
   return bytes === 0 ? 0 : bytes * Math.max(1, Math.min(limit, keysIn(index, request)) / sample.length);
 }
 

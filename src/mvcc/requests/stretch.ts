@@ -95,7 +95,8 @@ export class Stretch {
 
   /** Shows each leaf with the key-values [first, last) of the plan that it holds. */
   #forEachLeaf(visit: (leaf: Leaf, first: number, last: number) => void): void {
-    for (const [n, leaf] of this.#leaves.entries()) visit(leaf, n === 0 ? 0 : (this.#leafEnds[n - 1] as number), this.#leafEnds[n] as number);
+    for (const [n, leaf] of this.#leaves.entries())
+      visit(leaf, n === 0 ? 0 : (this.#leafEnds[n - 1] as number), this.#leafEnds[n] as number);
   }
 
   #writeKeys(leaf: Leaf, first: number, last: number, target: Uint8Array, targetView: DataView, at: number): void {

@@ -32,6 +32,13 @@ export interface EncodedRead {
   readonly nextKey: KeyString | undefined;
 }
 
+/** What the previous chunk of a RangeStream says about the next. */
+export interface Forecast {
+  /** The number of keys from the chunk's first to the end of the range. */
+  readonly count: number;
+  readonly cost: number;
+}
+
 /** What a read must wait for, because the pool had no space. */
 class Need {
   readonly kind: WorkKind;
@@ -87,12 +94,13 @@ export class LargeResponses {
     return this.#asObjects(request, context, (store, options) => store.readOnlyTxn(request, options));
   }
 
-  /** For a request that `isEncodable`. `count` is the number of keys in its range, if known. */
-  encoded(request: api.RangeRequest, context: CallContext, count?: number): Promise<EncodedRead> {
+  /** For a request that `isEncodable`. */
+  encoded(request: api.RangeRequest, context: CallContext, forecast?: Forecast): Promise<EncodedRead> {
     const core = this.#core;
     const isStreamed = context.takesPieces === true;
-    return this.#scan(request, context, async (store, options, granted): Promise<EncodedRead | Need> => {
-      const cursor = await store.openRange(request, { ...options, isStreamed, count });
+    const cost = forecast?.cost ?? core.state.store.scanCost(request);
+    return this.#scan(request, context, cost, async (store, options, granted): Promise<EncodedRead | Need> => {
+      const cursor = await store.openRange(request, { ...options, isStreamed, count: forecast?.count });
       const { nextKey } = cursor;
       const hasRest = isStreamed && cursor.bytes > cursor.pieceBytes;
       const need = hasRest ? new Need("piece", cursor.pieceBytes) : this.#wholeNeed(request, cursor.bytes > SMALL_BYTES ? cursor.bytes : 0);
@@ -118,8 +126,8 @@ export class LargeResponses {
     context: CallContext,
     read: (store: MvccStore, options: ReadOptions) => Promise<Response>,
   ): Promise<Response> {
-    const { pool, scheduler } = this.#core;
-    return this.#scan(request, context, async (store, options, granted): Promise<Response | Need> => {
+    const { pool, scheduler, state } = this.#core;
+    return this.#scan(request, context, state.store.scanCost(request), async (store, options, granted): Promise<Response | Need> => {
       const hold = granted ?? pool.open(kindOf(request), context.flow);
       let usedBytes = 0;
       const meter = (bytes: number): void => {
@@ -142,7 +150,7 @@ export class LargeResponses {
     });
   }
 
-  async #scan<Result>(request: Read, context: CallContext, attempt: Attempt<Result>): Promise<Result> {
+  async #scan<Result>(request: Read, context: CallContext, cost: number, attempt: Attempt<Result>): Promise<Result> {
     const core = this.#core;
     const { scheduler } = core;
     const hadAuth = core.access.enabled;
@@ -155,7 +163,7 @@ export class LargeResponses {
       });
     let granted: Hold | undefined;
     try {
-      const first = await scheduler.scan(context, core.state.store.scanCost(request), run);
+      const first = await scheduler.scan(context, cost, run);
       if (!(first instanceof Need)) return first;
       granted = await this.#take(first, context);
       await nextSlice();

@@ -3,10 +3,10 @@ import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import type { Identity } from "../../auth/index.ts";
 import { bytesOfKey } from "../../base/bytes/bytes.ts";
-import { isEncodable } from "../../mvcc/index.ts";
+import { costOf, isEncodable } from "../../mvcc/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
-import type { LargeResponses } from "./large-responses.ts";
+import type { Forecast, LargeResponses } from "./large-responses.ts";
 
 const FIRST_CHUNK_KEYS = 10;
 
@@ -45,17 +45,17 @@ export async function* streamRange(
   let remaining = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
   let { key, revision } = request;
   let first: { readonly revision: number; readonly count: number } | undefined;
-  for (let sent = 0; ; ) {
+  let forecast: Forecast | undefined;
+  for (;;) {
     const limit = Math.min(keysLimit, remaining);
     const part = { ...request, key, revision, limit };
     const isSorted = request.sortTarget !== api.SortTarget.KEY && limit < remaining && !request.countOnly;
     const { response, length, nextKey } = await (isSorted
       ? readSortedChunk(responses, part, context)
-      : readChunk(responses, part, context, first && first.count - sent));
+      : readChunk(responses, part, context, forecast));
     core.access.confirm(caller);
     first ??= { revision: response.header?.revision ?? core.state.store.revision, count: response.count };
     if (revision <= 0) revision = first.revision;
-    sent += length;
     remaining -= length;
     const isLast = nextKey === undefined || remaining <= 0;
     response.header = isLast ? core.header(first.revision) : undefined;
@@ -66,15 +66,20 @@ export async function* streamRange(
     yield api.RangeStreamResponse.create({ rangeResponse: response });
     if (isLast) return;
     key = nextKey;
+    forecast = { count: (forecast ?? first).count - length, cost: costOf(length, bytes) };
     if (bytes < targetBytes / 2) keysLimit *= 2;
     else if (bytes > targetBytes * 2) keysLimit = Math.max(1, Math.floor(keysLimit / 2));
   }
 }
 
-/** `count` is the number of keys from the request's first on, which saves counting them again. */
-async function readChunk(responses: LargeResponses, request: api.RangeRequest, context: CallContext, count?: number): Promise<Chunk> {
+async function readChunk(
+  responses: LargeResponses,
+  request: api.RangeRequest,
+  context: CallContext,
+  forecast: Forecast | undefined,
+): Promise<Chunk> {
   if (context.takesPieces === true && isEncodable(request)) {
-    const { response, nextKey } = await responses.encoded(request, context, count);
+    const { response, nextKey } = await responses.encoded(request, context, forecast);
     return { response, length: response.length, nextKey: nextKey === undefined ? undefined : bytesOfKey(nextKey) };
   }
   const response = await responses.objects(request, context);

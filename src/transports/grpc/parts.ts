@@ -1,5 +1,14 @@
 /** The dependencies and response encoding shared by all calls of one gRPC server. */
-import { answerTooLarge, type EncodedRange, encodePieces, hasLargeEvents, type MessageType, type WatchResponse, Writer, watchPieces } from "../../api/index.ts";
+import {
+  answerTooLarge,
+  type EncodedRange,
+  encodePieces,
+  hasLargeEvents,
+  type MessageType,
+  type WatchResponse,
+  Writer,
+  watchPieces,
+} from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
 import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
 import { CallParts, type CallPartsOptions } from "../calls/call-parts.ts";
