@@ -1,17 +1,21 @@
 /** Built checkouts of releases, for the tests that run them beside this build. */
 import { NEWEST_RELEASE } from "./releases.ts";
 
-/** The last release without a cluster record and a format level. */
-export const RELEASE_0_4 = "e1b1365a";
+const CHECKOUTS = {
+  newest: { variable: "HOLDFAST_RELEASED", commit: NEWEST_RELEASE },
+  /** The last release that cannot finish a migration from etcd, and lists no in-sync replicas. */
+  "0.5": { variable: "HOLDFAST_RELEASED_0_5", commit: "fc63867c" },
+  /** The last release without a cluster record and a format level. */
+  "0.4": { variable: "HOLDFAST_RELEASED_0_4", commit: "e1b1365a" },
+} as const;
 
-const VARIABLES = { newest: "HOLDFAST_RELEASED", "0.4": "HOLDFAST_RELEASED_0_4" } as const;
-
-export type Checkout = keyof typeof VARIABLES;
+export type Checkout = keyof typeof CHECKOUTS;
 
 export function checkoutOf(release: Checkout): string | undefined {
-  return process.env[VARIABLES[release]];
+  return process.env[CHECKOUTS[release].variable];
 }
 
 export function missingCheckout(release: Checkout): string {
-  return `${VARIABLES[release]} does not name a built checkout of ${release === "newest" ? NEWEST_RELEASE : RELEASE_0_4}`;
+  const { variable, commit } = CHECKOUTS[release];
+  return `${variable} does not name a built checkout of ${commit}`;
 }

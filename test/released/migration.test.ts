@@ -40,9 +40,9 @@ test.for(ETCD_VERSIONS)(
   "C8: a migration from etcd %s is finished, and can be rolled back",
   { timeout: TEST_MS },
   async (version, context) => {
-    const [etcd, checkout] = [etcdOf(version), checkoutOf("newest")];
+    const [etcd, checkout] = [etcdOf(version), checkoutOf("0.5")];
     if (etcd === undefined) return context.skip(ETCD_VERSIONS_MISSING);
-    if (checkout === undefined) return context.skip(missingCheckout("newest"));
+    if (checkout === undefined) return context.skip(missingCheckout("0.5"));
     const released = holdfastKind(join(checkout, relative(ROOT, SERVER)));
     await using cluster = new ProcessCluster({ kind: etcd, size: 3, portBase: await freePorts(6), flags: ["--bcrypt-cost", "4"] });
     await cluster.startAll();

@@ -40,3 +40,8 @@ export function failoverConfig(directory: string, replica: number): JoinConfig {
   const backupUrl = pathToFileURL(join(directory, "bucket")).href;
   return { ...replicaConfig(directory, replica), backupUrl, backupRestore: "auto", failover: true, failoverLease: "10s" };
 }
+
+/** With this setting, the list of in-sync replicas decides which replicas may serve. */
+export function inSyncConfig(directory: string, replica: number): JoinConfig {
+  return { ...failoverConfig(directory, replica), pauseWithoutBucket: false };
+}

@@ -3,7 +3,7 @@
  * application's work continues. The replicas are used only through the public API.
  */
 import { once } from "node:events";
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { RateLimiter, type ScheduledRun, schedule, WorkQueue } from "../../src/client/concurrency/index.ts";
@@ -13,7 +13,7 @@ import { eventually } from "../support/waiting.ts";
 import { Members, observed } from "./members.ts";
 import type { PackedFiles } from "./packed-files.ts";
 import { releasesFrom } from "./releases.ts";
-import { BASE_PORT, clockAt, FOUNDERS, failoverConfig, HOURLY, LEFT, LOGINS, replicaConfig } from "./replica-config.ts";
+import { BASE_PORT, clockAt, FOUNDERS, failoverConfig, HOURLY, inSyncConfig, LEFT, LOGINS, replicaConfig } from "./replica-config.ts";
 import { sampleOf } from "./samples.ts";
 
 /** Two hours after the recording. */
@@ -137,5 +137,87 @@ describe.each(releasesFrom("fc63867c"))("a service of %s after a failover", (rel
     for (const { client } of replicas) expect(await valuesOf(client, "generation/")).toEqual(written);
     const { generation } = await recordIn(`${directory}/bucket`);
     expect([generation?.number, generation?.replaces.length]).toEqual([3, 2]);
+  });
+});
+
+describe.each(releasesFrom("f2ac547e"))("a service of %s with two of three replicas in sync", (release) => {
+  const { sample, holds } = sampleOf("in-sync", release);
+  const written = ["replicas/2 on the listed volumes", "replicas/3 on all volumes"];
+
+  it("serves from those two without its bucket, and lists the third when both return", async () => {
+    const directory = await unpack(sample);
+    const bucket = `${directory}/bucket`;
+    renameSync(bucket, `${bucket}-away`);
+    writeFileSync(bucket, "");
+    const [first, second] = await Promise.all([start(inSyncConfig(directory, 1)), start(inSyncConfig(directory, 2))]);
+    expect([first.id, second.id].sort()).toEqual(holds.inSync);
+    for (const replica of [first, second]) expect(await observed(replica, holds.data)).toEqual(holds.data);
+    await first.client.put("without the bucket", "1", { timeoutMs: 60_000 });
+
+    rmSync(bucket);
+    renameSync(`${bucket}-away`, bucket);
+    const third = await start(inSyncConfig(directory, 3));
+    await eventually("the record lists the third replica", async () => (await recordIn(bucket)).inSync?.includes(third.id));
+    expect(await valuesOf(third.client, "replicas/")).toEqual(written);
+  });
+
+  it("fails over from a listed volume with all writes", async () => {
+    const directory = await unpack(sample);
+    for (const replica of [1, 3]) rmSync(`${directory}/${replica}`, { recursive: true });
+    const replicas = await Promise.all(FOUNDERS.map((replica) => start(inSyncConfig(directory, replica))));
+    for (const { client } of replicas) expect(await valuesOf(client, "replicas/")).toEqual(written);
+    expect((await recordIn(`${directory}/bucket`)).generation?.number).toBe(2);
+  });
+
+  it("does not fail over from the volume that is not listed", async () => {
+    const config = inSyncConfig(await unpack(sample), 3);
+    const ending = new AbortController();
+    const statuses: string[] = [];
+    const starting = start(config, { signal: ending.signal, onStatus: (status) => void statuses.push(status) });
+    const outcome = starting.then(
+      () => "serves",
+      () => "never served",
+    );
+    try {
+      await eventually("the replica waits", () => statuses.some((status) => status.includes("no in-sync replica responds, and those may")));
+    } finally {
+      ending.abort();
+    }
+    expect(await outcome).toBe("never served");
+  });
+});
+
+describe.each(releasesFrom("f2ac547e"))("jobs with keys of %s", (release) => {
+  it("keep their states, and continue in the order of each key after a crash", async () => {
+    const { sample, holds } = sampleOf("keyed-jobs", release);
+    const replica = await start({ dataDir: await unpack(sample), listenClientUrls: ["http://127.0.0.1:0"] });
+    expect(await observed(replica, holds.data)).toEqual(holds.data);
+    const { client } = replica;
+    const bills = new WorkQueue(client, "bills", { onError: () => undefined });
+    expect(await bills.counts()).toMatchObject({ waiting: 4, delayed: 1, active: 1, dead: 1 });
+    expect(await bills.deadLetters()).toMatchObject([
+      { id: "dead", key: "ann", error: "NonRetryableError: no such account", stack: expect.stringContaining("at bill (app.js:7:3)") },
+    ]);
+    expect(await bills.retry("dead")).toBe(true);
+
+    const started: Record<string, string[]> = {};
+    await using _worker = bills.work(
+      async ({ key = "", value, attempt }) => {
+        started[key] = [...(started[key] ?? []), `${value}, attempt ${attempt}`];
+      },
+      { concurrency: 4 },
+    );
+    const untilFinished = async (...ids: string[]): Promise<void> => {
+      for (const id of ids) await eventually(`the job ${id} has finished`, async () => (await bills.get(id)) === undefined);
+    };
+    await untilFinished("dead", "failed", "delayed");
+    const others = { ann: ["to dead, attempt 1"], bob: ["to failed, attempt 2"], eve: ["to delayed, attempt 1"] };
+    // The crashed worker holds the remaining key until its lease ends.
+    expect(started).toEqual(others);
+    for (const { id } of holds.data.leases) await client.leases.revoke(id);
+    await untilFinished("last");
+    expect(started).toEqual({ ...others, "shop/joe doe": ["to running, attempt 2", "to next, attempt 1", "to last, attempt 1"] });
+    expect(await bills.cancel("tomorrow")).toBe(true);
+    expect(await bills.counts()).toMatchObject({ waiting: 0, delayed: 0, active: 0, dead: 0 });
   });
 });

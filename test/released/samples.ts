@@ -39,6 +39,11 @@ export interface RecoveredHolds extends DataHolds {
   readonly jobId: string;
 }
 
+export interface InSyncHolds extends DataHolds {
+  /** The member IDs that the cluster record lists. */
+  readonly inSync: readonly string[];
+}
+
 export interface ExemptHolds {
   readonly keys: number;
   readonly exemptReserve: { readonly heapBytes: number; readonly bufferBytes: number };
@@ -104,6 +109,10 @@ export interface Samples {
   // From fc63867c on.
   /** `bucket` with the cluster record, `1` and `2` of generation 2, and `3` of generation 1. */
   readonly recovered: [PackedFiles, RecoveredHolds];
+  // From f2ac547e on.
+  readonly "keyed-jobs": [PackedFiles, DataHolds];
+  /** `bucket` with the cluster record, the listed replicas `1` and `2`, and `3`, which lags. */
+  readonly "in-sync": [PackedFiles, InSyncHolds];
 }
 
 export type SampleName = keyof Samples;

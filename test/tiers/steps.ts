@@ -30,6 +30,7 @@ const AGED = { excusedPercentMax: 15, needs: ["etcd 3.5 to 3.7"] } as const;
 const RELEASED = { excusedPercentMax: 15, countsAsOne: true };
 const FAST_TESTS = { env: { HOLDFAST_TESTS: "fast" }, countsAsOne: true };
 const WITH_THREAD = { env: { ETCD_THREADS: "1" }, countsAsOne: true };
+const FROM_0_5 = { env: { HOLDFAST_RELEASED: "$HOLDFAST_RELEASED_0_5" } };
 const FROM_0_4 = { env: { HOLDFAST_RELEASED: "$HOLDFAST_RELEASED_0_4" } };
 const IN_GUEST = { needs: ["QEMU"], countsAsOne: true } as const;
 
@@ -141,6 +142,7 @@ const EXTENDED: Steps = {
   soak: { run: `suite soak ${EXECUTABLE}`, seconds: 3400 },
   rollouts: { run: "suite rollouts", seconds: 1500 },
   "rollouts-from-0.4": { run: "suite rollouts --only upgrade", seconds: 900, ...FROM_0_4 },
+  "upgrade-from-0.5": { run: "chaos --long --only rolling-upgrade", seconds: 300, ...FROM_0_5 },
   "upgrade-from-0.4": { run: "chaos --long --only rolling-upgrade", seconds: 300, ...FROM_0_4 },
   disasters: { run: "suite disasters", seconds: 2400 },
   helm: { run: "suite helm", seconds: 900 },

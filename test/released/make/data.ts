@@ -27,6 +27,8 @@ import { makeContinuousBackup, makeRestoredTimeline } from "./continuous-backup.
 import { makeDeadlineLeases } from "./deadlines.ts";
 import { makeInterruptedFounder } from "./founder.ts";
 import { makeFormerMixedMember, makeTakeovers } from "./from-etcd.ts";
+import { makeInSyncService } from "./in-sync.ts";
+import { makeKeyedJobs } from "./keyed-jobs.ts";
 import { makeMemberWithLogDirectory } from "./log-directory.ts";
 import { makeLoneMember } from "./lone-member.ts";
 import { checkKinds } from "./record-kinds.ts";
@@ -55,6 +57,8 @@ export async function makeData(released: Released, scratch: string): Promise<voi
   write("secret", ...(await makeSecuredMember(released, place("secret"))));
   write("deadlines", ...(await makeDeadlineLeases(released, place("deadlines"))));
   write("recovered", ...(await makeRecoveredService(released, place("recovered"))));
+  write("keyed-jobs", ...(await makeKeyedJobs(released, place("keyed-jobs"))));
+  write("in-sync", ...(await makeInSyncService(released, place("in-sync"))));
 
   const oldestTime = await makeMemberWithSavedFiles(released, place("indexed"));
   await makeDirectory(released, "indexed", place("indexed"), "indexed", [""], { holds: { oldestTime } });

@@ -7,6 +7,7 @@ import { type PackedFiles, packFiles } from "../packed-files.ts";
 import { clockAt, FOUNDERS, HOUR_MS, HOURLY, LEFT, LOGINS, replicaConfig } from "../replica-config.ts";
 import type { DataHolds } from "../samples.ts";
 import type { Released } from "./released.ts";
+import { withoutPaths } from "./without-paths.ts";
 
 export function makeReplicas(released: Released, directory: string): Promise<[PackedFiles, DataHolds]> {
   const configs = FOUNDERS.map((replica) => replicaConfig(directory, replica));
@@ -57,7 +58,7 @@ async function runApplication(released: Released, client: Holdfast.EtcdClient, s
   const failOnce = async (id: string, attempts: number, state: "dead" | "delayed"): Promise<void> => {
     const queue = new WorkQueue(client, "mails", { attempts, backoffMs: HOUR_MS, onError: () => undefined });
     await queue.add(`to ${id}`, { id });
-    const worker = queue.work(() => Promise.reject(new Error("no such mailbox")));
+    const worker = queue.work(() => Promise.reject(withoutPaths(new Error("no such mailbox"))));
     await eventually(`the job is ${state}`, async () => (await queue.counts())[state] === 1);
     await worker.close();
   };

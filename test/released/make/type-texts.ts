@@ -6,6 +6,7 @@ import {
   type ClassDeclaration,
   isClassDeclaration,
   isExpressionWithTypeArguments,
+  isFunctionDeclaration,
   isGetAccessorDeclaration,
   isIndexedAccessTypeNode,
   isInterfaceDeclaration,
@@ -200,6 +201,8 @@ export class TypeTexts {
   }
 
   #constant(name: string, nodes: readonly Node[]): string {
+    const overloads = nodes.filter(isFunctionDeclaration).map((one) => this.signature(one as unknown as Callable));
+    if (overloads.length > 0) return `export declare const ${name}: ${intersection(overloads)};`;
     const type = nodes.find(isVariableDeclaration)?.type;
     if (type === undefined) throw new Error(`${name} is no constant with a type`);
     return `export declare const ${name}: ${this.of(type)};`;
@@ -238,6 +241,9 @@ export class TypeTexts {
   #member(owner: string, member: Member): [name: string, type: string] | undefined {
     const own = member.getText().replace(/^(?:\/\*\*[\s\S]*?\*\/\s*)+/, "");
     if (/^(?:#|private |protected |static |constructor\()/.test(own)) return undefined;
+    // The compiler cannot compare two copies of the recursive types in the overload of `commit` for
+    // operations with codecs. programs/codecs.ts calls it instead.
+    if (own.startsWith("commit(this:")) return undefined;
     const isMethod = isMethodDeclaration(member) || isMethodSignatureDeclaration(member);
     if (!isMethod && !isGetAccessorDeclaration(member) && !isPropertyDeclaration(member) && !isPropertySignatureDeclaration(member)) {
       throw new Error(`what kind of member is ${owner}: ${own}?`);

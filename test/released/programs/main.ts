@@ -6,6 +6,7 @@ import { createClient } from "holdfast/client";
 import { grpc } from "holdfast/grpc";
 import * as additions from "./additions.ts";
 import * as administration from "./administration.ts";
+import * as codecs from "./codecs.ts";
 import { ended, started } from "./embedding.ts";
 import * as jobs from "./jobs.ts";
 import * as keys from "./keys.ts";
@@ -26,7 +27,8 @@ async function run(name: string, program: () => Promise<void>): Promise<void> {
   console.log(name);
 }
 
-for (const programs of [keys, together]) for (const [name, program] of Object.entries(programs)) await run(name, () => program(client));
+for (const programs of [keys, together, codecs])
+  for (const [name, program] of Object.entries(programs)) await run(name, () => program(client));
 const overGrpc = createClient({ endpoints: server.clientUrls, transport: grpc() });
 for (const [name, program] of Object.entries(additions)) await run(name, () => program(overGrpc));
 overGrpc.close();

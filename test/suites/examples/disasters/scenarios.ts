@@ -117,15 +117,15 @@ async function upgrade(app: Deployment, released: string): Promise<void> {
   }
 }
 
-/** From the last release and back to it, on volumes, with a failover after each deploy. */
-async function roundTrip(app: Deployment, released: string): Promise<void> {
+/** From a release and back to it, on volumes, with a failover after each deploy. */
+async function roundTrip(app: Deployment, released: string, releasePauses = true): Promise<void> {
   for (const at of OLD) await app.stop([at]).then(() => app.deploy([at]));
   await until("all are listed", async () => (await app.bucket.record())?.inSync?.length === 3);
   await app.check("upgraded");
   await twoOfThree(app);
   await app.check("failed over");
   for (const at of [2, 3, 4]) await app.stop([at]).then(() => app.deploy([at], released));
-  await app.untilRecorded({ size: 3, failover: true });
+  await app.untilRecorded({ size: 3, failover: releasePauses });
   await app.check("rolled back");
   await app.crash([2, 3], [4]);
   await app.start([5, 6], released);
@@ -144,6 +144,15 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   "scale-up": { failover: false, generation: 1, run: (app) => app.start([3, 4, 5, 6, 7, 8, 9, 10, 11]) },
   upgrade: { failover: true, release: "0.4", run: upgrade },
   "round-trip-pause": { failover: true, release: "newest", generation: 3, run: roundTrip },
-  "round-trip-promises": { failover: true, pauses: false, release: "newest", generation: 3, run: roundTrip },
+  "round-trip-promises": {
+    failover: true,
+    pauses: false,
+    release: "newest",
+    generation: 3,
+    run: (app, released) => roundTrip(app, released, false),
+  },
+  "round-trip-0.5-pause": { failover: true, release: "0.5", generation: 3, run: roundTrip },
+  // 0.5.0 ignores `pauseWithoutBucket`, so it pauses after the rollback.
+  "round-trip-0.5-promises": { failover: true, pauses: false, release: "0.5", generation: 3, run: roundTrip },
   ...ORDINARY_FAULTS,
 };
