@@ -1,19 +1,21 @@
 /** A release's files from git, with the build under test in place of the release's own code. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { appendFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { ROOT } from "../../support/built.ts";
 import type { Release } from "../releases.ts";
 
 /**
  * Tests inject faults between a client and a member with these internal modules. Method descriptors
- * and error classes are compared by identity, so they must be the build's.
+ * and error classes are compared by identity, so they must be the build's. So must a class on which
+ * a test spies.
  */
 const SHARED = {
   "src/api/index.ts": "dist/api/index.js",
   "src/api/rpc-errors.ts": "dist/api/rpc-errors.js",
   "src/base/errors.ts": "dist/base/errors.js",
   "src/client/client.ts": "dist/client/client.js",
+  "src/client/concurrency/jobs/line-heads.ts": "dist/client/concurrency/jobs/line-heads.js",
   "src/client/in-process.ts": "dist/client/in-process.js",
 };
 
@@ -42,7 +44,8 @@ export function checkOut(release: Release, build: string, directory: string): st
     if (built === undefined) throw new Error(`the build lacks the entry point ${name} of ${release}`);
     entries[file.replace(/^\.\/dist(.*)\.js$/, "src$1.ts")] = built;
   }
-  for (const [source, built] of Object.entries({ ...entries, ...SHARED })) {
+  const shared = Object.entries(SHARED).filter(([source]) => existsSync(join(directory, source)));
+  for (const [source, built] of [...Object.entries(entries), ...shared]) {
     writeFileSync(join(directory, source), `export * from "${posix.relative(posix.dirname(source), built)}";\n`);
   }
   const commands = {
