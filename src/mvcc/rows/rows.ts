@@ -5,8 +5,8 @@
 
 import { readUint32 } from "../../base/bytes/big-endian.ts";
 import { ByteArena } from "../../base/bytes/byte-arena.ts";
-import type { Backend } from "../../storage/backend/backend.ts";
-import { readRows } from "../../storage/backend/read-rows.ts";
+import { copyBytes } from "../../base/bytes/bytes.ts";
+import type { Backend, WantedRows } from "../../storage/backend/backend.ts";
 import type { AnswerBudget } from "../answer-budget.ts";
 import { RowCorruptError } from "../errors.ts";
 import type { ChangeEvent } from "./change-event.ts";
@@ -256,6 +256,12 @@ export class Rows {
     this.reader.read(row, main, sub, false);
     return this.reader.pair(row, main);
   }
+}
+
+async function readRows(backend: Backend, wanted: WantedRows): Promise<void> {
+  if (backend.readRows !== undefined) return backend.readRows(wanted);
+  const values = await backend.getMany(Array.from({ length: wanted.length }, (_, slot) => copyBytes(wanted.keyAt(slot))));
+  for (const [slot, value] of values.entries()) if (value !== undefined) wanted.take(slot, value, 0, value.length);
 }
 
 export function missing(main: number, sub: number): never {

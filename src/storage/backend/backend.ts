@@ -16,7 +16,7 @@ export interface Backend {
   getSync(key: Uint8Array): Uint8Array | undefined;
   /** Returns the values in the order of `keys`, each as of some moment during the call. */
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
-  /** Like `getMany` for rows of revisions, without a copy of each. Call it through `readRows`. */
+  /** Like `getMany` for revisions, without a copy of each. Left out where that saves nothing. */
   readRows?(wanted: WantedRows): Promise<void>;
   /** The length of a row's value. A store of segments knows it without reading the row. */
   valueBytes(key: Uint8Array): number | undefined;

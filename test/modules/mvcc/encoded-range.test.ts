@@ -6,7 +6,7 @@ import { importFaulty } from "../../support/faulty-code.ts";
 
 const STEPS = 1200;
 
-test("the encoded path gives the bytes of the general one during writes, compactions and merges", { timeout: 300_000 }, async () => {
+test("K7: the encoded path equals the general one during writes, compactions and merges", { timeout: 300_000 }, async () => {
   const totals = { now: 0, whole: 0, streamed: 0, heldUp: 0, merges: 0 };
   for (const seed of seeds(60)) {
     const counts = await new EncodedTwin(seed).run(STEPS);

@@ -101,7 +101,7 @@ function expectItems({ status, kvs }: Received, count: number): void {
 /** Replaces two items, and resolves when a compaction has removed their former rows. */
 async function replaceAndCompact(): Promise<void> {
   const client = member.client.raw();
-  for (const n of [9, 99]) await client.put(keyOf(n), "newer");
+  for (const n of [9, 99]) await client.put(keyOf(n), Buffer.from("newer"));
   const { rowCount, revision } = member.server.store;
   await member.services.kv.compact({ revision, physical: true }, {});
   expect(member.server.store.rowCount).toBeLessThan(rowCount);
@@ -125,7 +125,7 @@ describe.each([0, 1])("with %i client threads", { timeout: 120_000 }, (threads) 
     for (const stream of stalled) expectItems(await receive(method, stream), 100);
   });
 
-  test("a compaction passes a stalled reader, which then still gets its revision", async () => {
+  test("K7: a compaction passes a stalled reader, which then still gets its revision", async () => {
     const stream = await begin(RANGE, firstItems(100));
     await replaceAndCompact();
     expectItems(await receive(RANGE, stream), 100);
