@@ -248,13 +248,13 @@ export class MvccStore {
   /**
    * The response, if it is small and all in memory. Otherwise undefined: use `range`. The header
    * has only `revision`. With `encoded`, the response may be an `EncodedRange`. `bytesMax` limits
-   * the key-values that are copied for it. @throws FutureRevisionError, CompactedError
+   * the key-values of any other response. @throws FutureRevisionError, CompactedError
    */
   rangeNow(request: RangeRequest, encoded = false, bytesMax = Number.POSITIVE_INFINITY): RangeResponse | undefined {
     const revision = this.#readRevision(request.revision);
     if (request.rangeEnd.length === 0) return rangeSingle(this.#index, this.#rows, request, revision, this.#revision, false, encoded);
     const isNewest = this.#isNewest(revision);
-    if (encoded && isEncodable(request)) return isNewest ? encodeNow(this.#cursorParts, request, revision, bytesMax) : undefined;
+    if (encoded && isEncodable(request)) return isNewest ? encodeNow(this.#cursorParts, request, revision) : undefined;
     return new RangeRead(this.#index, this.#rows, request, revision).peek(this.#revision, isNewest, bytesMax);
   }
 

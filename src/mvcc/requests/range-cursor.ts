@@ -46,15 +46,15 @@ export function isEncodable(request: RangeRequest): boolean {
   );
 }
 
-/** The response at the newest revision, if it is in memory and is one stretch of `bytesMax`. */
-export function encodeNow(parts: CursorParts, request: RangeRequest, revision: number, bytesMax: number): EncodedRange | undefined {
+/** The response at the newest revision, if it is in memory and has at most 256 KiB. */
+export function encodeNow(parts: CursorParts, request: RangeRequest, revision: number): EncodedRange | undefined {
   const { index, stretch, buffers } = parts;
   const from = keyStringOf(request.key);
   const to = endOf(request.rangeEnd, from);
   const count = index.count(from, to);
   const length = Math.min(count, limitOf(request));
   if (length > STRETCH_PAIRS_MAX) return undefined;
-  stretch.plan(from, { to, revision, keysOnly: request.keysOnly }, length, Math.min(bytesMax, PIECE_BYTES));
+  stretch.plan(from, { to, revision, keysOnly: request.keysOnly }, length, PIECE_BYTES);
   if (stretch.length < length) return undefined;
   const buffer = buffers.take(stretch.bytes);
   if (stretch.write(buffer, 0) === undefined) {

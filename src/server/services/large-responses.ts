@@ -189,14 +189,25 @@ export class LargeResponses {
     });
   }
 
-  /** A larger response costs most when it is sent, which only a scan's slice accounts for. */
+  /**
+   * Objects cost most when they are encoded and sent, which only a scan's slice accounts for. An
+   * encoded range is copied here, so the time budget limits those of up to a short page.
+   */
   #cached<Request extends Read>(request: Request, context: CallContext, encoded: boolean): ResponseTo<Request> | undefined {
-    const { store } = this.#core.state;
+    const { state, pool } = this.#core;
     // A caller in this thread shares the caches' memory.
     const bytesMax = context.carry === undefined ? Number.POSITIVE_INFINITY : SMALL_BYTES;
-    const response = "compare" in request ? store.readOnlyTxnNow(request, bytesMax) : store.rangeNow(request, encoded, bytesMax);
-    if (response === undefined || (context.carry !== undefined && bytesOf(response) > bytesMax)) return undefined;
-    return response as ResponseTo<Request>;
+    const response = (
+      "compare" in request ? state.store.readOnlyTxnNow(request, bytesMax) : state.store.rangeNow(request, encoded, bytesMax)
+    ) as ResponseTo<Request> | undefined;
+    if (response === undefined || context.carry === undefined) return response;
+    const bytes = bytesOf(response);
+    if (bytes <= SMALL_BYTES) return response;
+    if (!(response instanceof api.EncodedRange)) return undefined;
+    const hold = pool.tryTake("value", bytes, context.flow);
+    if (hold === undefined) response.release();
+    else context.carry(hold);
+    return hold && response;
   }
 
   async #take({ kind, bytes }: Need, context: CallContext): Promise<Hold> {
