@@ -458,7 +458,9 @@ describe("sources", () => {
     const outside = code.filter((path) => !path.startsWith("src/server/directory/"));
     expect(uses(outside, /\b(?:(?:write|remove)(?:HealMarker|Spared)|await setAside|removeEarlierReplaced|rememberDamage)\(/g)).toEqual([]);
     // The replica record and the command's mailbox are single files with one owner each.
-    const callers = outside.filter((path) => /^src\/(server\/(start|healing|wiring)|add-ons\/(joining|autopilot|recovery))\//.test(path));
+    const callers = outside.filter((path) =>
+      /^src\/(server\/(start|healing|wiring|background)|add-ons\/(joining|autopilot|recovery))\//.test(path),
+    );
     const others = callers.filter((path) => !/\/(replica-record|mailbox|tools\/recover)\.ts$/.test(path));
     expect(uses(others, /disk\.(?:rename|remove|removeTree|makeDirectory|syncDirectory)\(/g)).toEqual([]);
   });

@@ -11,15 +11,17 @@
  * 2. The open files may be the only copy. The member therefore restarts only with a whole WAL, and
  *    once it has disk space and can create a store. Until then it keeps serving, and reports itself
  *    as unhealthy. If the copy fails nevertheless, the files stay open for further attempts.
+ * 3. The repair removes only its own copy of the store. Files that this member did not write may be
+ *    a restore, so nothing is repaired while they are in place, and the next start uses them.
  */
 
 import { pause } from "../../base/async/waiting.ts";
 import type { Timer } from "../../base/clock.ts";
-import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Backend } from "../../storage/backend/index.ts";
 import { copyAllRows } from "../../storage/backend/index.ts";
-import { backendDirectory, memberDirectory, snapshotDirectory } from "../config/directories.ts";
+import { backendDirectory, memberDirectory } from "../config/directories.ts";
+import { adoptStoreCopy, beginStoreCopy, unusedStorePath } from "../directory/transitions.ts";
 import { DataDamagedError } from "../failures/bootstrap-error.ts";
 import { damageIn } from "../failures/damage.ts";
 import type { MemberBase } from "../member/parts.ts";
@@ -45,6 +47,7 @@ export class DeletedFiles {
   /** Never rejects. */
   #checking: Promise<void> | undefined;
   #mustCopyStore = false;
+  #copyPath: string | undefined;
 
   constructor(member: MemberBase, steps: RepairSteps) {
     this.#member = member;
@@ -76,33 +79,30 @@ export class DeletedFiles {
 
   /** Replaces the store if it lacks a file. Call it when nothing else uses the state. */
   async closeState(): Promise<void> {
-    const { config, deps, state, observer } = this.#member;
+    const { booted, config, deps, state, observer } = this.#member;
     if (!this.#mustCopyStore) return state.close();
-    const { disk, logger } = deps;
-    const [snap, path] = [snapshotDirectory(config), backendDirectory(config)];
+    const { logger } = deps;
+    const path = backendDirectory(config);
     logger.error({ path }, "the store was deleted; keep this process running while it is copied from its open files");
     observer.onSavingStore?.(true);
     try {
       await state.writer.atBoundary(() => this.#copyStore()).finally(() => state.close());
-      await disk.removeTree(path);
-      await disk.rename(this.#copyPath, path);
-      await disk.syncDirectory(snap);
-      logger.warn({ path }, "restored the deleted store from its open files");
+      const copy = this.#copyPath as string;
+      const foreign = await booted.ownFiles.findForeign();
+      if (foreign === undefined) {
+        await adoptStoreCopy(this.#member, copy);
+        logger.warn({ path }, "restored the deleted store from its open files");
+      } else logger.warn({ foreign, copy }, "other data files arrived during the copy; they stay in place, and the copy is not used");
     } catch (error) {
       logger.error({ path, error: String(error) }, "failed to restore the deleted store from its open files");
     }
     observer.onSavingStore?.(false);
   }
 
-  get #copyPath(): string {
-    return `${backendDirectory(this.#member.config)}.copy`;
-  }
-
   async #createCopy(): Promise<Backend> {
-    const { config, deps } = this.#member;
-    await makeDurableDirectories(deps.disk, [snapshotDirectory(config)]);
-    await deps.disk.removeTree(this.#copyPath);
-    return deps.openBackend(this.#copyPath);
+    this.#copyPath ??= await unusedStorePath(this.#member, "copy");
+    await beginStoreCopy(this.#member, this.#copyPath);
+    return this.#member.deps.openBackend(this.#copyPath);
   }
 
   async #copyStore(): Promise<void> {
@@ -126,8 +126,11 @@ export class DeletedFiles {
       // Without the lock, the directories may belong to another process.
       booted.lock.confirm();
       const file = await this.#member.state.backend.deletedFile?.();
-      this.#mustCopyStore = file !== undefined;
-      if (!(await this.#repairWal())) return;
+      const lacksWal = (await booted.wal.lacksSegment?.()) === true;
+      const foreign = file !== undefined || lacksWal ? await booted.ownFiles.findForeign() : undefined;
+      this.#mustCopyStore = file !== undefined && foreign === undefined;
+      if (foreign !== undefined) return this.#reportForeign(foreign);
+      if (lacksWal && !(await this.#repairWal())) return;
       if (file === undefined) this.#problem = undefined;
       else await this.#restartForCopy(`the store's file ${file} was deleted`);
     } catch (error) {
@@ -143,7 +146,7 @@ export class DeletedFiles {
     if (index === undefined) return true;
     this.#report("a WAL file was deleted");
     await this.#steps.checkpointAt(index);
-    if ((await booted.wal.skipDeleted?.()) !== undefined) return false;
+    if ((await booted.wal.lacksSegment?.()) === true) return false;
     deps.logger.warn({}, "replaced the deleted WAL files; no data was lost");
     return true;
   }
@@ -163,10 +166,18 @@ export class DeletedFiles {
     this.#steps.restart(new DataDamagedError(finding));
   }
 
-  #report(problem: string): void {
+  #reportForeign(path: string): void {
+    this.#report(
+      `data files were deleted, and this member did not write ${path}: restart the member to use the new files ` +
+        "and discard its current data, or move them away to keep its current data",
+      "the data files were replaced while the member was running; they are not repaired",
+    );
+  }
+
+  #report(problem: string, message = "a data file was deleted; keep this member running until it is replaced"): void {
     const { deps, observer } = this.#member;
     if (this.#problem === undefined) observer.onDamage?.();
-    if (this.#problem !== problem) deps.logger.error({ problem }, "a data file was deleted; keep this member running until it is replaced");
+    if (this.#problem !== problem) deps.logger.error({ problem }, message);
     this.#problem = problem;
   }
 }

@@ -3,6 +3,7 @@ import { ModelDisk } from "../../../test/support/model-disk.ts";
 import { DirectoryLostError } from "../../storage/backend/index.ts";
 import type { ServerDependencies } from "../config/config.ts";
 import { lockGuarded } from "./lock-guarded-io.ts";
+import { OwnFiles } from "./own-files.ts";
 
 /** A file whose lock was lost right after it was confirmed, at the time 0. */
 async function withLostLock(graceMs: number) {
@@ -12,7 +13,11 @@ async function withLostLock(graceMs: number) {
     if (isLost) throw new DirectoryLostError("data", "it was deleted");
   };
   const deps = { disk: new ModelDisk(), clock: { monotonicMs: () => time.ms } } as unknown as ServerDependencies;
-  const { disk } = lockGuarded(deps, { confirm, graceMs, close: async () => undefined });
+  const { disk } = lockGuarded(
+    deps,
+    { confirm, graceMs, close: async () => undefined },
+    new OwnFiles(deps.disk, { dataDirectory: "data", walDirectory: "wal" }),
+  );
   await disk.makeDirectory("data");
   const file = await disk.open("data/log", { create: true });
   isLost = true;

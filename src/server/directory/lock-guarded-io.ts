@@ -3,22 +3,25 @@
  * directories are moved or the lock file is deleted, another process can take over. From then on
  * this member changes nothing and no fsync succeeds, so nothing more is acknowledged. If the lock
  * has a grace period, inline fsyncs succeed until it ends.
+ *
+ * The wrapper also records which files the member has written (own-files.ts).
  */
 
 import type { Clock } from "../../base/clock.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import type { Backend, DirectoryLock } from "../../storage/backend/index.ts";
 import type { ServerDependencies } from "../config/config.ts";
+import type { OwnFiles } from "./own-files.ts";
 
-export function lockGuarded(deps: ServerDependencies, lock: DirectoryLock): ServerDependencies {
+export function lockGuarded(deps: ServerDependencies, lock: DirectoryLock, own: OwnFiles): ServerDependencies {
   const hold = recentlyConfirmed(lock, deps.clock);
   return {
     ...deps,
-    disk: heldDisk(deps.disk, hold),
+    disk: heldDisk(deps.disk, hold, own),
     openBackend: async (directory) => {
       // Opening creates the store if it is missing.
       hold.confirm();
-      return heldBackend(await deps.openBackend(directory, (disk) => heldDisk(disk, hold)), hold);
+      return heldBackend(await own.record(directory, () => deps.openBackend(directory, (disk) => heldDisk(disk, hold, own))), hold);
     },
   };
 }
@@ -46,7 +49,7 @@ function recentlyConfirmed(lock: DirectoryLock, clock: Clock): Hold {
   return { confirm, confirmLately };
 }
 
-function heldDisk(disk: Disk, lock: Hold): Disk {
+function heldDisk(disk: Disk, lock: Hold, own: OwnFiles): Disk {
   const ifHeld =
     <Words extends unknown[], Result>(act: (...words: Words) => Promise<Result>) =>
     async (...words: Words): Promise<Result> => {
@@ -61,11 +64,11 @@ function heldDisk(disk: Disk, lock: Hold): Disk {
     exists: (path) => disk.exists(path),
     open: async (path, options) => {
       if (options?.create === true) lock.confirm();
-      return heldFile(await disk.open(path, options), lock);
+      return heldFile(await own.record(path, () => disk.open(path, options)), lock);
     },
     makeDirectory: ifHeld((path) => disk.makeDirectory(path)),
-    rename: ifHeld((from, to) => disk.rename(from, to)),
-    remove: ifHeld((path) => disk.remove(path)),
+    rename: ifHeld((from, to) => own.record(to, () => disk.rename(from, to))),
+    remove: ifHeld((path) => own.remove(path, () => disk.remove(path))),
     removeTree: ifHeld((path) => disk.removeTree(path)),
     syncDirectory: ifHeld((path) => disk.syncDirectory(path)),
   };
@@ -104,7 +107,7 @@ function heldFile(file: DiskFile, lock: Hold): DiskFile {
   };
 }
 
-/** The catalog's LevelDB makes and deletes files by their paths, past the guarded disk. */
+/** The catalog's LevelDB creates and deletes files by path, and bypasses the guarded disk. */
 function heldBackend(backend: Backend, lock: Hold): Backend {
   return {
     get: (key) => backend.get(key),

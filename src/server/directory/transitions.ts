@@ -21,6 +21,7 @@ import {
   memberDirectory,
   recoveryDirectory,
   recoverySnapshotPath,
+  snapshotDirectory,
 } from "../config/directories.ts";
 import { rememberDamage } from "./damage-marker.ts";
 import { admissionMarker, type HealMarker, removeHealMarker, writeHealMarker } from "./heal-marker.ts";
@@ -94,6 +95,38 @@ export function markStoreDamaged({ config, deps }: DirectorySite, damage: EtcdEr
 /** Only for a WAL that is complete from index 1. The creation of the next store makes it durable. */
 export function discardStore({ config, deps }: DirectorySite): Promise<void> {
   return deps.disk.removeTree(backendDirectory(config));
+}
+
+// -- repair of a deleted store (background/deleted-files.ts) --
+
+/** A path beside the store at which nothing exists, not even an operator's own `db.copy`. */
+export async function unusedStorePath({ config, deps }: DirectorySite, suffix: "copy" | "damaged"): Promise<string> {
+  const base = `${backendDirectory(config)}.${suffix}`;
+  let path = base;
+  for (let number = 2; await deps.disk.exists(path); number += 1) path = `${base}-${number}`;
+  return path;
+}
+
+/** Removes an earlier attempt at `path`, which must come from {@link unusedStorePath}. Not durable. */
+export async function beginStoreCopy({ config, deps: { disk } }: DirectorySite, path: string): Promise<void> {
+  await makeDurableDirectories(disk, [snapshotDirectory(config)]);
+  await disk.removeTree(path);
+}
+
+/**
+ * Makes the closed copy at `path` the store. The remains of the former store are kept, because an
+ * operator's files may be among them. After a crash, an operator renames the copy.
+ */
+export async function adoptStoreCopy(site: DirectorySite, path: string): Promise<void> {
+  const { disk, logger } = site.deps;
+  const store = backendDirectory(site.config);
+  if (await disk.exists(store)) {
+    const place = await unusedStorePath(site, "damaged");
+    await disk.rename(store, place);
+    logger.warn({ places: [place] }, "moved the remains of the deleted store aside; remove them to free disk space");
+  }
+  await disk.rename(path, store);
+  await disk.syncDirectory(snapshotDirectory(site.config));
 }
 
 // -- restore (restore-marker.ts) --

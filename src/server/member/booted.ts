@@ -7,6 +7,7 @@ import type { WriteAheadLog } from "../../storage/wal/index.ts";
 import type { ServerDependencies } from "../config/config.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";
 import type { IdentityFile } from "../directory/identity-file.ts";
+import type { OwnFiles } from "../directory/own-files.ts";
 import type { HistoryIdentity } from "../history-identity/history-identity.ts";
 import type { State } from "../state/state.ts";
 
@@ -39,6 +40,7 @@ export interface MemberData {
 export interface Booted extends MemberData {
   /** Close this last. */
   readonly lock: DirectoryLock;
+  readonly ownFiles: OwnFiles;
   /** The dependencies to use from now on. Their writes fail if the directory lock is lost. */
   readonly deps: ServerDependencies;
 }

@@ -7,6 +7,7 @@
 import type { DirectoryLock } from "../../storage/backend/index.ts";
 import { indexPlace } from "../config/directories.ts";
 import { lockGuarded } from "../directory/lock-guarded-io.ts";
+import { OwnFiles } from "../directory/own-files.ts";
 import { createDirectories } from "../directory/transitions.ts";
 import type { Booted, MemberData } from "../member/booted.ts";
 import { DataFiles } from "./data-files.ts";
@@ -24,15 +25,17 @@ export async function bootstrap(options: BootstrapOptions): Promise<Booted> {
   const { config, deps } = options;
   // Lock before reading, creating or repairing anything, so that a second process stops here.
   const lock = config.inMemory ? NO_LOCK : await deps.lockDirectories({ data: config.dataDirectory, log: config.walDirectory });
-  const held = config.inMemory ? deps : lockGuarded(deps, lock);
+  const ownFiles = new OwnFiles(deps.disk, config);
+  const held = config.inMemory ? deps : lockGuarded(deps, lock, ownFiles);
   try {
-    // A log is made only in directories that are durable by then.
+    // The directories must be durable before a WAL is created in them.
     if (!config.inMemory) await createDirectories({ config, deps: held });
+    if (!config.inMemory) await ownFiles.adoptAll();
     const locked = { ...options, deps: held, stateOptions: { ...options.stateOptions, indexPlace: indexPlace(config, held) } };
     for (;;) {
       const outcome = await attempt(locked);
       if (outcome === "take-over") break;
-      if (outcome !== "inspect-again") return { ...outcome, lock, deps: held };
+      if (outcome !== "inspect-again") return { ...outcome, lock, ownFiles, deps: held };
     }
   } catch (error) {
     await lock.close();

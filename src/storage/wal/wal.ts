@@ -102,6 +102,8 @@ export interface WriteAheadLog {
    * after a purge. Undefined if none is missing. Left out where there are no files.
    */
   skipDeleted?(): Promise<LogIndex | undefined>;
+  /** True if `skipDeleted` would find a deleted segment. Changes nothing. */
+  lacksSegment?(): Promise<boolean>;
   /** Flushes what is queued, then closes. Idempotent. */
   close(): Promise<void>;
   /** Bytes written since open, for metrics. */
@@ -406,16 +408,25 @@ export class Wal implements WriteAheadLog {
   }
 
   async skipDeleted(): Promise<LogIndex | undefined> {
+    const deleted = await this.#findDeleted();
+    if (typeof deleted !== "object") return deleted;
+    deleted.isDeleted = true;
+    await new Promise<void>((resolve, reject) => {
+      this.append({ entries: [], mustSync: true }, (error) => (error === undefined ? resolve() : reject(error)));
+    });
+    return this.#active.segment.lastIndexBefore;
+  }
+
+  async lacksSegment(): Promise<boolean> {
+    return (await this.#findDeleted()) !== undefined;
+  }
+
+  /** The active segment if it is deleted, else the last index of a deleted one that a start needs. */
+  async #findDeleted(): Promise<Active | LogIndex | undefined> {
     // A segment that is created during the listing may be absent from it.
     const [active, known] = [this.#active, [...this.#segments]];
     const names = new Set(await this.#disk.list(this.#directory));
-    if (!names.has(active.segment.name)) {
-      active.isDeleted = true;
-      await new Promise<void>((resolve, reject) => {
-        this.append({ entries: [], mustSync: true }, (error) => (error === undefined ? resolve() : reject(error)));
-      });
-      return this.#active.segment.lastIndexBefore;
-    }
+    if (!names.has(active.segment.name)) return active;
     const gap = known.findLastIndex(({ name }) => !names.has(name));
     const index = gap < 0 ? 0 : (known[gap + 1] as SegmentName).lastIndexBefore;
     return index > this.#durableSnapshotIndex ? index : undefined;

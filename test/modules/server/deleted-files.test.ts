@@ -1,9 +1,13 @@
-/** A running member replaces its deleted files, and the next start has every acknowledged write. */
-import { randomBytes } from "node:crypto";
-import { readdirSync, rmSync } from "node:fs";
+/**
+ * A running member replaces its deleted files, and the next start has every acknowledged write. It
+ * never removes or changes files that an operator has put in their place.
+ */
+import { createHash, randomBytes } from "node:crypto";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { Clock } from "../../../src/base/clock.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { systemDisk } from "../../../src/base/system/disk.ts";
 import type { EtcdConfig } from "../../../src/config/config.ts";
@@ -108,4 +112,114 @@ test("a copy that fails before or during the restart is repeated from the open f
   await eventually("it serves again", () => member.server !== before && member.status === "ready");
   expect(failures).toEqual([]);
   await expectAfterRestart(cluster, KEYS);
+});
+
+/** The contents of the WAL and store files in `member` that match. */
+function filesIn(member: string, pattern: RegExp): Map<string, string> {
+  const paths = readdirSync(member, { recursive: true, encoding: "utf8" }).filter((path) => pattern.test(path));
+  const files = paths.filter((path) => statSync(join(member, path)).isFile());
+  return new Map(
+    files.map((path) => [
+      path,
+      createHash("sha256")
+        .update(readFileSync(join(member, path)))
+        .digest("hex"),
+    ]),
+  );
+}
+
+/** Returns the member directory of a stopped single node, in which `state` is "restored". */
+async function otherMember(): Promise<string> {
+  const other = await startCluster(["a"]);
+  onTestFinished(() => other.close());
+  await put(other.member("a"), "state", "restored");
+  await other.stop("a");
+  return join(other.directory("a"), "member");
+}
+
+function copyIn(source: string, cluster: TestCluster, pattern: RegExp): void {
+  for (const path of filesIn(source, pattern).keys()) cpSync(join(source, path), join(cluster.directory("a"), "member", path));
+}
+
+/** Fills the first WAL segment, so that the member's file names differ from a new member's. */
+async function grown(config: EtcdConfig = {}): Promise<TestCluster> {
+  const cluster = await filled(["a"], { snapshotCount: 10_000, ...config });
+  for (let i = 0; i < 5; i++) await cluster.member("a").client.put("large", randomBytes(1 << 20));
+  // The store must not be starting a file when it is deleted.
+  await cluster.member("a").client.maintenance.defragment();
+  return cluster;
+}
+
+const reportsForeignFile = (cluster: TestCluster): Promise<boolean> =>
+  eventually("a report", async () => /did not write/.test((await cluster.member("a").client.maintenance.status()).errors.join()));
+
+test.for([
+  { deleted: /\.wal$|^snap$/, copied: /\.wal$|^snap/ },
+  { deleted: /\.wal$|^snap$/, copied: /^snap/ },
+  { deleted: /\.wal$|^snap$/, copied: /\.wal$/ },
+  { deleted: /\.wal$/, copied: /\.wal$/ },
+  { deleted: /\.seg$/, copied: /\.seg$/ },
+  { deleted: /^snap$/, copied: /catalog/ },
+])("nothing is repaired when $deleted is deleted and an operator copies in $copied", async ({ deleted, copied }) => {
+  const [source, cluster] = await Promise.all([otherMember(), grown()]);
+  remove(cluster, deleted);
+  copyIn(source, cluster, copied);
+  await reportsForeignFile(cluster);
+  await cluster.stop("a");
+  expect(filesIn(join(cluster.directory("a"), "member"), copied)).toEqual(filesIn(source, copied));
+});
+
+test("a graceful shutdown leaves restored files in place, and the next start serves them", async () => {
+  const [source, cluster] = await Promise.all([otherMember(), grown({ clock: system })]);
+  remove(cluster, /\.wal$|^snap$|^identity$/);
+  copyIn(source, cluster, /\.wal$|^snap/);
+  await cluster.stop("a");
+  const member = await cluster.start("a");
+  await member.ready;
+  expect(await get(member, "state")).toBe("restored");
+});
+
+test("a store that arrives during the copy stays in place", async () => {
+  const source = await otherMember();
+  const onLog = (_: unknown, message: string): void => {
+    if (message.includes("while it is copied")) copyIn(source, cluster, /^snap/);
+  };
+  const cluster = await filled(["a"], {
+    clock: system,
+    logger: { ...silentLogger, error: onLog, child: () => ({ ...silentLogger, error: onLog }) },
+  });
+  remove(cluster, /^snap$/);
+  await cluster.stop("a");
+  expect(filesIn(join(cluster.directory("a"), "member"), /^snap.db\b(?!\.)/)).toEqual(filesIn(source, /^snap/));
+});
+
+test("the repair continues once the foreign file is moved away", async () => {
+  const [source, cluster] = await Promise.all([otherMember(), filled(["a"])]);
+  const before = cluster.member("a").server;
+  remove(cluster, /^snap$/);
+  copyIn(source, cluster, /^snap/);
+  await reportsForeignFile(cluster);
+  remove(cluster, /^snap$/);
+  await eventually("it serves again", () => cluster.member("a").server !== before && cluster.member("a").status === "ready");
+  await expectAfterRestart(cluster, KEYS);
+});
+
+test("the repair keeps an operator's files in and beside the store", async () => {
+  const cluster = await filled(["a"], { clock: system });
+  const member = join(cluster.directory("a"), "member");
+  mkdirSync(join(member, "snap/db.copy"));
+  for (const directory of ["db", "db.copy"]) writeFileSync(join(member, "snap", directory, "notes"), directory);
+  remove(cluster, /1\.seg$/);
+  await expectAfterRestart(cluster, KEYS);
+  expect(filesIn(member, /notes$/).size).toBe(2);
+});
+
+test("a purge of the WAL keeps a file that has taken the name of a deleted segment", async () => {
+  const [source, cluster] = await Promise.all([otherMember(), grown({ snapshotCount: 10, maxWals: 1 })]);
+  const first = /0{16}-0{16}\.wal$/;
+  rmSync(join(cluster.directory("a"), "member/wal", `${"0".repeat(16)}-${"0".repeat(16)}.wal`), { force: true });
+  copyIn(source, cluster, first);
+  for (const key of KEYS) await put(cluster.member("a"), key, key);
+  await cluster.stop("a");
+  expect(filesIn(join(cluster.directory("a"), "member"), first)).toEqual(filesIn(source, first));
 });
