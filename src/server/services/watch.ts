@@ -11,7 +11,10 @@ import type { CallContext, WatchService, WatchSession } from "../calls/services.
 import type { ServiceCore } from "./core.ts";
 
 /** The parts of the member that this service uses. */
-export type WatchCore = Pick<ServiceCore, "config" | "clock" | "hub" | "pool" | "scheduler" | "access" | "leader" | "admit" | "header">;
+export type WatchCore = Pick<
+  ServiceCore,
+  "config" | "clock" | "hub" | "pool" | "scheduler" | "access" | "leader" | "admit" | "header" | "byEtcdRules"
+>;
 
 /**
  * Leaderless checks in a row, one per election timeout, after which a stream that requires a leader
@@ -22,7 +25,7 @@ const LEADERLESS_CHECKS = 3;
 const HELD_MAX = 1024;
 /** The CPU time for reading one event. Watchers share those reads, so it is not measured. */
 const HISTORY_EVENT_MS = 0.004;
-/** The first key: a watcher without one starts here. */
+/** A watcher without a key starts at this one, the lowest possible. */
 const FIRST_KEY = new Uint8Array(1);
 
 /** The Watch service: sessions over the hub. Rules: docs/reference/semantics.md, "Watches". */
@@ -47,6 +50,7 @@ class Session implements WatchSession {
   readonly #context: CallContext;
   readonly #stream: WatchStream;
   readonly #progressMs: number;
+  readonly #beganDuringMigration: boolean;
   #progressTimer: Timer | undefined;
   #leaderTimer: Timer | undefined;
   #leaderless = 0;
@@ -62,13 +66,14 @@ class Session implements WatchSession {
     this.#onEnd = onEnd;
     this.#core = core;
     this.#context = context;
+    this.#beganDuringMigration = core.byEtcdRules;
     const takesParts = context.takesParts === true;
     // Any other caller is a client on this machine, which collects a revision's events as objects.
     const objectBytesMax = takesParts ? undefined : core.config.limits?.responseBytesMax;
     const onHistoryRead = (events: number): void =>
       core.scheduler.charge(context.flow ?? core.scheduler.ownFlow, events * HISTORY_EVENT_MS);
     this.#stream = core.hub.openStream(() => this.#reader.wake(), { takesParts, objectBytesMax, pool: core.pool, onHistoryRead });
-    // In the same process a response costs next to nothing.
+    // Responses within the process are cheap, so only encoded ones are throttled.
     this.#reader = new WatchReader(this.#stream, (revision) => core.header(revision), context.isEncoded === true ? core.clock : undefined);
     // Add up to 10 % jitter, fixed per stream, so that streams do not all report together.
     this.#progressMs = core.config.watchProgressNotifyMs * (1 + jitter / 10);
@@ -140,8 +145,12 @@ class Session implements WatchSession {
   }
 
   #reject(error: unknown): void {
-    const { grpcCode, message } = asEtcdError(error);
-    this.#stream.refuse(`rpc error: code = ${codeName(grpcCode)} desc = ${message}`);
+    const { grpcCode, message, reason } = asEtcdError(error);
+    // The end of a migration voids all tokens, and etcd's Go client logs in only for a new stream.
+    if (reason === "invalid-auth-token" && this.#beganDuringMigration && !this.#core.byEtcdRules) {
+      const text = "holdfast: finishing the migration has invalidated this stream's auth token; log in and reconnect";
+      this.end(new EtcdError("migration-finished", GrpcCode.Unavailable, text));
+    } else this.#stream.refuse(`rpc error: code = ${codeName(grpcCode)} desc = ${message}`);
   }
 
   next(bytesMax?: number): Promise<readonly api.WatchResponse[] | undefined> {

@@ -129,6 +129,26 @@ test("C8: no token in the log is valid after the end, and a login in flight gets
   }
 });
 
+test("C8: after the end, a new watch ends a stream that has an earlier token, so that its client logs in again", async () => {
+  const { leader, follower, following } = await migrated();
+  const token = await enableAuth(follower);
+  const create = api.WatchRequest.create({ createRequest: api.WatchCreateRequest.create({ key: text("key") }) });
+  const stream = follower.services.watch.watch({ token });
+  stream.send(create);
+  expect(await stream.next()).toMatchObject([{ created: true, canceled: false }]);
+  await enable(leader, "3.7", token);
+  expect(await following()).toBe(0);
+
+  await write(leader, await logIn(leader));
+  expect((await stream.next())?.[0]?.events).toHaveLength(1);
+  stream.send(create);
+  await expect(stream.next()).rejects.toMatchObject({ grpcCode: 14 });
+  // A client that reconnects without a login must not reconnect forever.
+  const again = follower.services.watch.watch({ token });
+  again.send(create);
+  expect(await again.next()).toMatchObject([{ canceled: true, cancelReason: expect.stringContaining("invalid auth token") }]);
+});
+
 test("C8: a member that learns of the end from a snapshot rejects the tokens in the log", async () => {
   const { network, wire, leader, follower, following } = await migrated({ snapshotCount: 5, snapshotCatchupEntries: 1 });
   const before = await enableAuth(follower);
