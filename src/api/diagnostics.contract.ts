@@ -17,6 +17,8 @@ export interface ClusterReport {
   readonly alarms: readonly { readonly member: Id; readonly alarm: string }[];
   /** The version and level that an unfinished migration from etcd needs for its end. */
   readonly migration?: { readonly version: string; readonly formatLevel: number } | undefined;
+  /** The URLs in the collecting member's `--initial-cluster` at which a separate cluster runs. */
+  readonly separatePeers?: readonly { readonly url: string; readonly clusterId: Id }[] | undefined;
   /** The caller is not root, so key prefixes, client addresses and error details are left out. */
   readonly isRestricted?: boolean | undefined;
   /** The outcome of a linearizable read, if one was tried. */

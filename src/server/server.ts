@@ -86,7 +86,7 @@ export class Server {
       },
     });
     options.onIdentity?.({ memberId: booted.memberId, clusterId: booted.clusterId });
-    member = assemble({ config, transport, observer, addOns, joining }, booted, stateOptions);
+    member = assemble({ config, transport, observer, addOns, joining, fetchMembers: options.fetchMembers }, booted, stateOptions);
     const server = new Server(member);
     try {
       await member.startup.run();

@@ -53,12 +53,31 @@ export class Reporter {
     const member = this.#member;
     const { clock } = member.deps;
     const deadline = new CallDeadline(clock, RESPONSE_TIMEOUT_MS, undefined);
-    const members = await Promise.all(member.state.membership.list().map((record) => this.#describe(record, deadline))).finally(() =>
-      deadline.done(),
-    );
+    const described = Promise.all(member.state.membership.list().map((record) => this.#describe(record, deadline)));
+    const [members, separatePeers] = await Promise.all([described.finally(() => deadline.done()), this.#separatePeers()]);
     const alarms = member.state.alarms.list().map(({ memberId, alarm }) => ({ member: String(memberId), alarm: alarmName(alarm) }));
     const migration = member.state.etcdRules ? { version: CLUSTER_VERSION, formatLevel: END_OF_ETCD_RULES } : undefined;
-    return { clusterId: String(member.clusterId), now: clock.wallMs(), members, alarms, migration };
+    return { clusterId: String(member.clusterId), now: clock.wallMs(), members, alarms, migration, separatePeers };
+  }
+
+  /**
+   * A member with data ignores `--initial-cluster`, so it never contacts the peers that only the flag
+   * names. Restored copies have the same IDs, but each publishes its own name and client URLs.
+   */
+  async #separatePeers(): Promise<ClusterReport["separatePeers"]> {
+    const member = this.#member;
+    const { config, state, memberId } = member;
+    const own = state.membership.get(memberId);
+    const known = new Set(state.membership.list().flatMap(({ peerUrls }) => peerUrls));
+    const urls = config.initialCluster.flatMap((peer) => (peer.name === config.name ? [] : peer.urls)).filter((url) => !known.has(url));
+    if (own === undefined || urls.length === 0) return undefined;
+    const isThis = ({ id, name, clientUrls }: MemberRecord): boolean =>
+      id === memberId && name === own.name && clientUrls.join() === own.clientUrls.join();
+    const clusters = await Promise.all(urls.map((url) => member.clusterAt(url)));
+    return urls.flatMap((url, at) => {
+      const cluster = clusters[at];
+      return cluster === undefined || cluster.members.some(isThis) ? [] : { url, clusterId: String(cluster.clusterId) };
+    });
   }
 
   async #describe({ id, name, peerUrls, clientUrls, isLearner }: MemberRecord, deadline: CallDeadline): Promise<MemberReport> {

@@ -18,12 +18,13 @@ import { SETUP_CHECKS } from "./checks/setup.ts";
 import { backupOf, quotaOf, STORAGE_CHECKS } from "./checks/storage.ts";
 import { costliestClients } from "./costliest-clients.ts";
 import { notChecked } from "./not-checked.ts";
-import { secondCluster, splitOff } from "./split.ts";
+import { secondCluster, separatePeers, splitOff } from "./split.ts";
 import { isInCrashLoop, nameOf, ownErrors, type Subject } from "./subject.ts";
 
 const CHECKS = [
   secondCluster,
   splitOff,
+  separatePeers,
   ...AVAILABILITY_CHECKS,
   ...STORAGE_CHECKS,
   ...RECOVERY_CHECKS,

@@ -29,6 +29,16 @@ export function splitOff({ members }: ClusterReport): Finding[] {
   });
 }
 
+/** With another cluster ID, a removed member's machine may simply have been reused. */
+export function separatePeers({ clusterId, separatePeers: peers = [] }: ClusterReport): Finding[] {
+  if (peers.length === 0) return [];
+  const urls = [...new Set(peers.map(({ url }) => url))].join(", ");
+  const summary = `--initial-cluster names ${urls}, where members of a separate cluster run.`;
+  const advice = `If that is intended, remove them from the flag. Otherwise the cluster is split. ${ADVICE}`;
+  const hasSameId = peers.some((peer) => peer.clusterId === clusterId);
+  return [hasSameId ? finding("split-brain", "critical", [], summary, advice) : finding("cluster-id", "warning", [], summary, advice)];
+}
+
 /**
  * Clusters with the same ID, as restores and `--force-new-cluster` can create them. `views` are by
  * endpoint, and were collected concurrently.

@@ -1,5 +1,6 @@
 /** The parts of a member, from which each component names those that it uses. */
 
+import type { MemberRecord } from "../../api/member-change.ts";
 import type { BytePool } from "../../base/async/byte-pool.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { EtcdError } from "../../base/errors.ts";
@@ -50,6 +51,8 @@ export interface MemberBase {
   readonly autopilotActions: AutopilotActions;
   /** See `ClusterManager.whyFenced`. */
   whyFenced(): string | undefined;
+  /** The cluster that responds at a peer URL within a second, if it has ever had a quorum. */
+  clusterAt(url: string): Promise<{ readonly clusterId: ClusterId; readonly members: readonly MemberRecord[] } | undefined>;
 }
 
 export interface Consensus {

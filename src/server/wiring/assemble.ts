@@ -13,6 +13,7 @@ import type { Booted } from "../member/booted.ts";
 import type { ServerObserver } from "../member/observer.ts";
 import type { MemberBase } from "../member/parts.ts";
 import { Peers } from "../member/peers.ts";
+import { type FetchMembers, runningCluster } from "../start/running-members.ts";
 import type { StateOptions } from "../state/state.ts";
 import type { AddOns, Joining } from "./add-ons.ts";
 import { createApplyLoop } from "./apply.ts";
@@ -33,6 +34,7 @@ interface Assembly {
   readonly observer: ServerObserver;
   readonly addOns: AddOns;
   readonly joining: Joining | undefined;
+  readonly fetchMembers: FetchMembers;
 }
 
 export type WholeMember = Member & { readonly startup: Startup; readonly shutdown: Shutdown };
@@ -45,7 +47,7 @@ function add<Earlier extends object, More>(member: Earlier, more: More): asserts
 
 /** A component that is built before one that it needs does not compile. */
 export function assemble(
-  { config, transport, observer, addOns, joining }: Assembly,
+  { config, transport, observer, addOns, joining, fetchMembers }: Assembly,
   booted: Booted,
   stateOptions: Omit<StateOptions, "backend">,
 ): WholeMember {
@@ -68,6 +70,7 @@ export function assemble(
     state: booted.state,
     autopilotActions: new AutopilotActions({ ...deps, onAction: (kind) => observer.onAutopilotAction?.(kind) }),
     whyFenced: () => whole.manager?.whyFenced?.(),
+    clusterAt: (url) => runningCluster({ deps, fetchMembers }, [url]),
   };
   add(member, { startup: new Startup(assembled), shutdown: new Shutdown(assembled) });
   add(member, { installer: new SnapshotInstaller(assembled, { ...stateOptions, indexPlace: indexPlace(config, deps) }) });

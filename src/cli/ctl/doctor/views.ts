@@ -64,7 +64,8 @@ export function merge(views: readonly ClusterReport[]): ClusterReport {
     const vitals = best.vitals && (best === rows[0] ? best.vitals : { ...best.vitals, clockOffsetMs: undefined });
     return { ...best, name, peerUrls, clientUrls, isLearner, isThis, vitals, runs: best.runs ?? rows.find(({ runs }) => runs)?.runs };
   });
-  return { ...main, members, isRestricted: views.some(({ isRestricted }) => isRestricted) };
+  const separatePeers = views.flatMap((view) => view.separatePeers ?? []);
+  return { ...main, members, separatePeers, isRestricted: views.some(({ isRestricted }) => isRestricted) };
 }
 
 function detailOf({ isUp, status, vitals, problem }: MemberReport): number {

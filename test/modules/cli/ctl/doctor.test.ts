@@ -159,6 +159,32 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
     await until([], endpoints("c"));
   });
 
+  it.each([
+    { founders: "a", check: "cluster-id" },
+    { founders: "abc", check: "split-brain" },
+  ])("reports $check through one endpoint if a peer in --initial-cluster runs a separate cluster", async ({ founders, check }) => {
+    const { cluster, endpoints } = await startFounders(founders);
+    const urlOf = (name: string): string =>
+      endpoints(name)
+        .join()
+        .replace(/\d+$/, (port) => String(Number(port) - 3));
+    const initialCluster = [..."abc"].map((name) => `${name}=${urlOf(name)}`).join();
+    for (const name of founders) await cluster.stop(name);
+    await (await cluster.start("a", { initialCluster, forceNewCluster: true })).ready;
+    await until([], endpoints("a"));
+    await (await cluster.start("b", { initialCluster: `b=${urlOf("b")}`, forceNewCluster: true })).ready;
+    const { findings } = await until([check], endpoints("a"));
+    expect(findings.find((one) => one.check === check)?.summary).toContain(urlOf("b"));
+  });
+
+  it("does not take another name of a member in --initial-cluster for a separate cluster", async () => {
+    const { cluster, endpoints } = await startFounders("ab");
+    const [a, b] = cluster.member("a").server.config.initialCluster.map(({ name, urls }) => `${name}=${urls[0]}`);
+    await cluster.stop("a");
+    await (await cluster.start("a", { initialCluster: `${a},${b?.replace("127.0.0.1", "localhost")}` })).ready;
+    await until([], endpoints("a"));
+  });
+
   it("reports a second cluster that holds data, until the first one's member joins it", async () => {
     const { cluster, endpoints } = await startFounders("a");
     await cluster.stop("a");
