@@ -6,6 +6,7 @@ import { ConfigError } from "../../config/config-error.ts";
 import type { RecordConfig } from "../../config/recovery-settings.ts";
 import type { BackupRestorer, FoundingSite } from "../../server/member/add-ons.contract.ts";
 import type { ConditionalBucket } from "../continuous-backup/bucket/bucket.ts";
+import { warnIfRegional } from "../continuous-backup/bucket/endpoint.ts";
 import { openBucket } from "../continuous-backup/bucket/open-bucket.ts";
 import { TimedBucket } from "../continuous-backup/bucket/timed-bucket.ts";
 import { ArchiveError } from "../continuous-backup/errors.ts";
@@ -61,6 +62,7 @@ function createRecovery(options: RecoveryOptions, site: ReplicaSite, bucket: Con
   const leaseMs = failoverMs ?? LEASE_MS;
   const store = settings && bucket && new RecordStore(bucket, settings.address.url, site.deps, signal, leaseMs);
   const record = settings && store && { ...settings, store, keyProblem, leaseMs };
+  if (settings !== undefined) warnIfRegional(settings.address, site.deps.logger);
   const policy = {
     failover: failoverMs !== undefined,
     bootstrap,

@@ -2,10 +2,12 @@
 import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { ConditionalBucket } from "../../../src/add-ons/continuous-backup/bucket/bucket.ts";
+import { warnIfRegional } from "../../../src/add-ons/continuous-backup/bucket/endpoint.ts";
 import { signedForGoogle } from "../../../src/add-ons/continuous-backup/bucket/google-signature.ts";
 import { openBucket } from "../../../src/add-ons/continuous-backup/bucket/open-bucket.ts";
 import type { ClusterRecord } from "../../../src/add-ons/recovery/protocol/record.ts";
 import { RecordStore } from "../../../src/add-ons/recovery/replica/record-store.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { systemRandom } from "../../../src/base/system/random.ts";
 import { parseBucketUrl } from "../../../src/config/backup-settings.ts";
@@ -135,6 +137,41 @@ it.each<[string, boolean, Record<string, string>]>([
   await store.isSupported();
   await store.swap(await store.read(), RECORD);
   expect(bucket.keepsVersions).toBe(keepsVersions);
+});
+
+it("requests global consistency in every request to a custom endpoint", async () => {
+  using stub = await ConditionalStub.start({});
+  const { store, bucket } = await connect(stub);
+  await store.swap(await store.read(), RECORD);
+  await bucket.list("", signal);
+  expect(stub.requests.map(({ method, headers }) => `${method} ${headers["x-tigris-consistent"]}`)).toEqual([
+    "GET true",
+    "PUT true",
+    "LIST true",
+  ]);
+});
+
+it.each([
+  ["s3://b?endpoint=https://fly.storage.tigris.dev", "", true],
+  ["s3://b", "https://t3.storage.dev", true],
+  ["s3://b?endpoint=https://minio.example.com", "https://t3.storage.dev", false],
+  ["s3://b", "", false],
+  ["file:///b", "https://t3.storage.dev", false],
+])("%s with the endpoint variable %j causes a warning about regions: %s", (url, variable, isRegional) => {
+  vi.stubEnv("AWS_ENDPOINT_URL_S3", variable);
+  const warn = vi.fn();
+  warnIfRegional(parseBucketUrl(url), { ...silentLogger, warn });
+  expect(warn).toHaveBeenCalledTimes(Number(isRegional));
+});
+
+it.each(["GET", "PUT", "LIST"])("retries a %s after status 408", async (failing) => {
+  vi.stubEnv("AWS_MAX_ATTEMPTS", "2");
+  using stub = await ConditionalStub.start({ isGoogle: true });
+  const { store, bucket } = await connect(stub);
+  let left = 1;
+  stub.intercept = ({ method }) => (method === failing && left-- > 0 ? [408, "Timeout"] : undefined);
+  expect(await store.swap(await store.read(), RECORD)).toBeDefined();
+  expect(await bucket.list("", signal)).toEqual(["cluster-record"]);
 });
 
 it("never sends an empty condition", async () => {

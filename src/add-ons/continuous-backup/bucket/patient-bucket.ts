@@ -14,7 +14,7 @@ export function patientBucket(bucket: Bucket, clock: Clock, onRetry: (status: st
   function isPassing({ cause }: BucketError): boolean {
     const status = httpStatusOf(cause) ?? 0;
     const { code, name } = (cause ?? {}) as NodeJS.ErrnoException;
-    return status >= 500 || status === 429 || (hasResponded && NETWORK_ERROR.test(code ?? name));
+    return status >= 500 || status === 408 || status === 429 || (hasResponded && NETWORK_ERROR.test(code ?? name));
   }
 
   async function beforeRetry(error: unknown, sinceMs: number, signal: AbortSignal): Promise<void> {

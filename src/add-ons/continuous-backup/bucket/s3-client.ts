@@ -6,8 +6,9 @@ import { homedir } from "node:os";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { getProxyForUrl } from "proxy-from-env";
 import type { BucketAddress } from "../../../config/backup-settings.ts";
-import { ArchiveError } from "../errors.ts";
+import { ArchiveError, httpStatusOf } from "../errors.ts";
 import { defaultProvider, S3Client } from "./aws-sdk.ts";
+import { customEndpointOf } from "./endpoint.ts";
 
 export type S3Address = Extract<BucketAddress, { kind: "s3" }>;
 
@@ -24,8 +25,8 @@ const POOL = { keepAlive: true, maxSockets: 50 };
 
 export async function s3Clients(address: S3Address): Promise<S3Clients> {
   ensureHomeDirectory();
-  const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, AWS_REGION, AWS_REQUEST_CHECKSUM_CALCULATION } = process.env;
-  const custom = address.endpoint ?? (AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL || undefined);
+  const { AWS_REGION, AWS_REQUEST_CHECKSUM_CALCULATION } = process.env;
+  const custom = customEndpointOf(address);
   // A custom server has no use for the region of an EC2 instance.
   const region = address.region ?? (custom === undefined ? await configuredRegion() : AWS_REGION || DEFAULT_REGION);
   const [httpAgent, httpsAgent] = [new HttpAgent(POOL), agentFor(custom ?? `https://${address.bucket}.s3.${region}.amazonaws.com`)];
@@ -45,6 +46,8 @@ export async function s3Clients(address: S3Address): Promise<S3Clients> {
         requestHandler: { httpAgent, httpsAgent, connectionTimeout: 5000, socketTimeout: 60_000 },
       });
       if (usesMd5 && getFips() === 0) addContentMd5(client);
+      if (custom !== undefined) requestGlobalConsistency(client);
+      retryTimeouts(client);
       return client;
     },
     close() {
@@ -78,6 +81,31 @@ function agentFor(endpoint: string): HttpsAgent {
   // The library reads `host:port` as an https URL. For curl and Go it is an http one.
   const isBare = (process.env.https_proxy || process.env.HTTPS_PROXY)?.includes("://") === false;
   return new HttpsProxyAgent(isBare ? proxy.replace("https:", "http:") : proxy, POOL);
+}
+
+/**
+ * By default, Tigris evaluates a request on the copy in the caller's region. This header asks for the
+ * authoritative copy. Other servers ignore it, and Tigris may be behind any host name.
+ */
+function requestGlobalConsistency(client: S3Client): void {
+  client.middlewareStack.add(
+    (next) => (args) => {
+      (args.request as { headers: Record<string, string> }).headers["x-tigris-consistent"] = "true";
+      return next(args);
+    },
+    { step: "build" },
+  );
+}
+
+/** Google Cloud Storage reports a stalled request with status 408, which the SDK does not retry. */
+function retryTimeouts(client: S3Client): void {
+  client.middlewareStack.add(
+    (next) => (args) =>
+      next(args).catch((error: unknown) => {
+        throw httpStatusOf(error) === 408 ? Object.assign(error as Error, { $retryable: {} }) : error;
+      }),
+    { step: "finalizeRequest", priority: "low" },
+  );
 }
 
 /** A middleware reaches the parts of a multipart upload too. */
