@@ -63,6 +63,7 @@ export class BackupTrial {
         objectBytes: dice.pick([1, 2 ** 24]),
         changedBytesMin: dice.pick([5000, 2 ** 28]),
         recheckMs: dice.pick([1000, 60_000]),
+        objectsMin: dice.pick([20, 1000]),
       },
     };
   }

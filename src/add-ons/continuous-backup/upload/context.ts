@@ -15,6 +15,8 @@ export interface UploadLimits {
   readonly objectBytes: number;
   /** Changes cause a snapshot when they exceed this, and twice the size of the store. */
   readonly changedBytesMin: number;
+  /** So many objects of changes may follow a snapshot of any size. A larger store allows more. */
+  readonly objectsMin: number;
   /** How long an uploader relies on its last look at the bucket. */
   readonly recheckMs: number;
 }
@@ -23,6 +25,7 @@ export const DEFAULT_LIMITS: UploadLimits = {
   journalBytes: 64 * 2 ** 20,
   objectBytes: 16 * 2 ** 20,
   changedBytesMin: 256 * 2 ** 20,
+  objectsMin: 1000,
   recheckMs: 60_000,
 };
 

@@ -37,6 +37,11 @@ type Facts = Pick<Header, "cluster" | "recipients">;
 
 /** Up to this, a step back in time is hidden, as the difference between two members' clocks. */
 const CLOCK_SKEW_MS = 2000;
+/**
+ * A restore takes about a millisecond for each object, however small. A snapshot saves that time,
+ * and may use this much space in the bucket for each object that it saves, before compression.
+ */
+const SNAPSHOT_BYTES_PER_OBJECT = 8192;
 
 export class TimelineWriter {
   uploadedBytes = 0;
@@ -77,7 +82,9 @@ export class TimelineWriter {
     if (tail === undefined || snapshot === undefined) return tail !== undefined;
     const { config, limits, member } = this.#context;
     const bytesMax = Math.max(limits.changedBytesMin, 2 * member.state.sizeInUse);
-    return Math.abs(tail.timeMs - snapshot.timeMs) >= config.snapshotIntervalMs || (this.#chain as Chain).changedBytes > bytesMax;
+    const objectsMax = Math.max(limits.objectsMin, member.state.sizeInUse / SNAPSHOT_BYTES_PER_OBJECT);
+    const isLong = (this.#chain as Chain).changedBytes > bytesMax || tail.sequence - snapshot.sequence > objectsMax;
+    return isLong || Math.abs(tail.timeMs - snapshot.timeMs) >= config.snapshotIntervalMs;
   }
 
   /** True if the timeline needs a new point even without changes. */
