@@ -10,7 +10,8 @@ import { createHmac } from "node:crypto";
 import { hexId, type Revision } from "../../../base/ids.ts";
 import { rowKey, tombstoneKey } from "../../../mvcc/rows/revision.ts";
 import { entryAt, fingerprintOf, historyIdentityText, sameFingerprint } from "../../../server/history-identity/history-identity.ts";
-import { clusterDigest, type Point, shortDigest } from "../format/names.ts";
+import type { Summary } from "../format/lineage.ts";
+import { clusterDigest, historyIdentityOfTimeline, type Point, shortDigest } from "../format/names.ts";
 import type { Header } from "../format/object.ts";
 import type { UploaderParts } from "./context.ts";
 
@@ -23,36 +24,51 @@ function identityOf({ clusterId, consensus }: UploaderParts): string {
   return `${hexId(clusterId)}/${historyIdentityText(consensus.guard.historyIdentity)}`;
 }
 
+/** True if this cluster wrote the timeline's last point before it had a history identity. */
+export async function precedesIdentity(member: UploaderParts, { name, newest, header }: Summary): Promise<boolean> {
+  const identity = `${hexId(member.clusterId)}/${historyIdentityText(undefined)}`;
+  return historyIdentityOfTimeline(name) === shortDigest(identity) && (await judge(member, newest, header ?? {}, identity)) === "own";
+}
+
 /** The part of a timeline's name that stands for the cluster id and the history identity. */
 export function historyIdentityDigest(member: UploaderParts): string {
   return shortDigest(identityOf(member));
 }
 
-/** Tells a later founder where this cluster would respond if it still ran. */
+/** A later founder contacts these URLs, to find out whether this cluster still runs. */
 export function clusterOf({ clusterId, state }: UploaderParts): Header["cluster"] {
   const voters = state.membership.list().filter(({ isLearner }) => !isLearner);
   return { digest: clusterDigest(clusterId), peerUrls: voters.flatMap(({ peerUrls }) => peerUrls).sort() };
 }
 
 /** For a point that the member has applied. */
-export async function evidenceOf(member: UploaderParts, { index, revision }: Pick<Point, "index" | "revision">): Promise<Evidence> {
+export async function evidenceOf(
+  member: UploaderParts,
+  { index, revision }: Pick<Point, "index" | "revision">,
+  identity: string = identityOf(member),
+): Promise<Evidence> {
   const entry = entryAt(member.consensus.log, index);
-  return { entry: entry === undefined ? undefined : fingerprintOf(entry), row: await rowDigest(member, index, revision) };
+  return { entry: entry === undefined ? undefined : fingerprintOf(entry), row: await rowDigest(member, index, revision, identity) };
 }
 
-async function rowDigest(member: UploaderParts, index: number, revision: Revision): Promise<string | undefined> {
+async function rowDigest(member: UploaderParts, index: number, revision: Revision, identity: string): Promise<string | undefined> {
   const { writer, backend } = member.state;
   await writer.reached(index);
   const row = (await backend.get(rowKey(revision, 0))) ?? (await backend.get(tombstoneKey(revision, 0)));
   // The identity is not in the archive, so a reader of the bucket cannot test guesses at the value.
-  return row === undefined ? undefined : createHmac("sha256", identityOf(member)).update(row).digest("hex").slice(0, 16);
+  return row === undefined ? undefined : createHmac("sha256", identity).update(row).digest("hex").slice(0, 16);
 }
 
 /** The member must have applied everything that was committed when the point was listed. */
-export async function judge(member: UploaderParts, point: Point, recorded: Evidence): Promise<Verdict> {
+export async function judge(
+  member: UploaderParts,
+  point: Point,
+  recorded: Evidence,
+  identity: string = identityOf(member),
+): Promise<Verdict> {
   const { appliedIndex, store } = member.state;
   if (point.index > appliedIndex || point.revision > store.revision) return "foreign";
-  const { entry, row } = await evidenceOf(member, point);
+  const { entry, row } = await evidenceOf(member, point, identity);
   const term = member.consensus.log.term(point.index);
   if (term !== undefined && recorded.entry !== undefined && term !== recorded.entry.term) return "foreign";
   if (row !== undefined && recorded.row !== undefined && row !== recorded.row) return "foreign";

@@ -9,7 +9,7 @@ import { historyIdentityOfTimeline } from "../format/names.ts";
 import type { Origin } from "../format/object.ts";
 import { parseRestoredFrom } from "../format/restored-from.ts";
 import type { UploaderParts } from "./context.ts";
-import { historyIdentityDigest } from "./evidence.ts";
+import { historyIdentityDigest, precedesIdentity } from "./evidence.ts";
 
 export async function originOf(member: UploaderParts, timelines: readonly Summary[]): Promise<Origin> {
   const row = await member.state.backend.get(RESTORED_FROM_KEY);
@@ -19,7 +19,7 @@ export async function originOf(member: UploaderParts, timelines: readonly Summar
   const fork = timelines.findLast(
     ({ name }) => historyIdentity !== undefined && historyIdentityOfTimeline(name) === historyIdentityDigest(member),
   );
-  const continued = timelines.findLast((timeline) => hasLastEntry(member, timeline));
+  const continued = timelines.findLast((timeline) => hasLastEntry(member, timeline)) ?? (await beforeIdentity(member, timelines));
   // The row outlives the restore. A forced history begins at index 0.
   const isFirst = fork === undefined && continued === undefined && historyIdentity?.first?.index !== 0;
   const parent = isFirst ? timelines.find(({ name }) => name === restoredFrom) : continued;
@@ -45,6 +45,16 @@ export async function originOf(member: UploaderParts, timelines: readonly Summar
 function hasLastEntry({ consensus: { log } }: UploaderParts, { header }: Summary): boolean {
   const entry = header?.entry && entryAt(log, header.entry.index);
   return entry !== undefined && header?.entry?.nonce !== "0" && sameFingerprint(fingerprintOf(entry), header?.entry);
+}
+
+/**
+ * After a migration from etcd, the log may lack the last archived entry, so the store is compared.
+ * An identity that a leader has made up begins at index 0, unlike that of a restore.
+ */
+async function beforeIdentity(member: UploaderParts, timelines: readonly Summary[]): Promise<Summary | undefined> {
+  const last = timelines.at(-1);
+  const isMadeUp = member.consensus.guard.historyIdentity?.first?.index === 0;
+  return last !== undefined && isMadeUp && (await precedesIdentity(member, last)) ? last : undefined;
 }
 
 /** A snapshot file does not name its timeline, but `backup restore --output` advises this bump. */

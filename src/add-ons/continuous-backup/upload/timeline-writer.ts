@@ -11,7 +11,17 @@ import { assert } from "../../../base/assert.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { StateCopy } from "../../../server/snapshots/state-copy.ts";
 import { readSummaries } from "../format/lineage.ts";
-import { type ArchiveObject, NO_PARENT, objectAt, originPath, shortDigest, timelineName, timelineOf, uploaderOf } from "../format/names.ts";
+import {
+  type ArchiveObject,
+  historyIdentityOfTimeline,
+  NO_PARENT,
+  objectAt,
+  originPath,
+  shortDigest,
+  timelineName,
+  timelineOf,
+  uploaderOf,
+} from "../format/names.ts";
 import { type Blocks, encodeObject, type Header } from "../format/object.ts";
 import type { Mark } from "../format/records.ts";
 import { bridgeBlocks, snapshotBlocks } from "./contents.ts";
@@ -65,6 +75,15 @@ export class TimelineWriter {
   /** Undefined until the writer has a point that is known to be a past state of this member. */
   get tail(): ArchiveObject | undefined {
     return this.#chain?.isOwn === true ? this.#chain.tail : undefined;
+  }
+
+  /**
+   * True once the cluster has got its first history identity. Other members no longer look at the
+   * tail's timeline then, and one of them would start a second timeline beside it.
+   */
+  get hasOutdatedName(): boolean {
+    const tail = this.#chain?.tail;
+    return tail !== undefined && historyIdentityOfTimeline(timelineOf(tail)) !== historyIdentityDigest(this.#context.member);
   }
 
   /** The newest snapshot from which the tail can be restored. */

@@ -257,7 +257,7 @@ export class Uploader implements ContinuousBackup {
     const { config, limits } = this.#context;
     const untilRecheckMs = (): number => this.#locatedMs + limits.recheckMs - this.#clock.monotonicMs();
     if (!this.#uploading) await this.#beginUploading();
-    if (untilRecheckMs() <= 0 && !(await this.#locate())) return;
+    if ((untilRecheckMs() <= 0 || this.#writer.hasOutdatedName) && !(await this.#locate())) return;
     const before = this.#writer.uploadedBytes;
     try {
       await this.#writer.append();
