@@ -25,6 +25,16 @@ it.each<[string, readonly number[], number, number, number]>([
   expect(expiry.expired(times.map((timeMs) => ({ timeMs })))).toHaveLength(count);
 });
 
+it.each([
+  [175, 2],
+  [9000, 2],
+  [150, 0],
+])("just after a start at %i, no time counts that an earlier process has not seen", (wallMs, count) => {
+  const expiry = new Expiry({ wallMs: () => wallMs, monotonicMs: () => 0 } as Clock, { retentionMs: 60, snapshotIntervalMs: 10 });
+  const snapshots = [...SNAPSHOTS, wallMs].map((timeMs) => ({ timeMs }));
+  expect(expiry.expired(snapshots, 170)).toHaveLength(count);
+});
+
 it.each<[readonly number[], number, number]>([
   [[10, 20, 9000, 30, 40, 50], 35, 4],
   [[10, 20, 9000, 30, 40, 50], 15, 1],

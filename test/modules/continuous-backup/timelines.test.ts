@@ -3,14 +3,18 @@ import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { encodeObject } from "../../../src/add-ons/continuous-backup/format/object.ts";
+import { systemClock } from "../../../src/base/system/clock.ts";
 import { runTool } from "../../../src/cli/cobra/command.ts";
 import { utlTool } from "../../../src/cli/utl/tool.ts";
 import type { EtcdConfig } from "../../../src/config/index.ts";
+import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { threadedCodec } from "../../../src/storage/backend/segments/codec.ts";
 import { put } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
 import { archived, backup, Site, stateOfMember, timelinesOf } from "./support.ts";
+
+const HOUR_MS = 3_600_000;
 
 /** Writes two keys. Returns the timeline, and the flags that restore only the first key. */
 async function run(site: Site, name: string, config: EtcdConfig = {}): Promise<{ timeline: string; early: string[] }> {
@@ -55,6 +59,8 @@ it("backup delete protects the unrelated timeline that was written last, and del
 });
 
 describe("the retention", { timeout: 60_000 }, () => {
+  const running: EtcdServer[] = [];
+
   it("keeps the timeline with the writes after a restored point, until the operator deletes it", async () => {
     await using site = new Site();
     const { timeline, early } = await run(site, "old");
@@ -83,6 +89,54 @@ describe("the retention", { timeout: 60_000 }, () => {
     expect(await statesOf(site)).toEqual(["expiring", "kept", "expiring", "current"]);
     await outlastRetention(site, "d");
     expect(readdirSync(site.bucket).sort()).toEqual([b.timeline, d.timeline]);
+  });
+
+  /** A run of a few moments, at that hour of a simulated calendar. */
+  async function runAt(site: Site, hour: number, isRestored = true): Promise<string> {
+    const name = isRestored ? `at-${hour}` : "volume";
+    if (isRestored && hour > 0) await restore(site, name);
+    const clock = { ...systemClock(), wallMs: () => Date.now() + hour * HOUR_MS };
+    const member = await site.start(name, { clock, backupRetention: 24 * HOUR_MS });
+    await put(member, name, "");
+    await archived(member);
+    await eventually("a snapshot", () => (member.server.backupStatus?.lastSnapshotMs ?? 0) > clock.wallMs() - HOUR_MS / 2);
+    running.push(member);
+    return (await timelinesOf(site.url)).at(-1)?.timeline as string;
+  }
+
+  /** Each run closes the one before it, so that the last one can finish its deletions. */
+  async function runsAt(site: Site, hours: readonly number[], isRestored = true): Promise<string[]> {
+    const timelines: string[] = [];
+    for (const hour of hours) {
+      await running.pop()?.close();
+      timelines.push(await runAt(site, hour, isRestored));
+    }
+    return timelines;
+  }
+
+  it("deletes expired timelines although every run is short, and keeps the one in which the retention begins", async () => {
+    await using site = new Site();
+    const timelines = await runsAt(site, [0, 1, 12, 23, 34, 35]);
+    await eventually("the first timeline is deleted", () => !readdirSync(site.bucket).includes(timelines[0] as string));
+    await running.pop()?.close();
+    expect(readdirSync(site.bucket).sort()).toEqual(timelines.slice(1));
+    expect((await site.restored(["--to-time", new Date(Date.now() + 11 * HOUR_MS).toISOString()])).contents).toMatch(/^2 keys/);
+  });
+
+  it("prunes one timeline although every run is short", async () => {
+    await using site = new Site();
+    await runsAt(site, [0, 11, 22, 33, 44, 55], false);
+    await eventually("a marker", () => site.objects().some((path) => path.endsWith(".oldest")));
+  });
+
+  it("finishes a deletion that an earlier cluster has begun", async () => {
+    await using site = new Site();
+    const [first = ""] = await runsAt(site, [0, 1]);
+    const snapshots = join(site.bucket, first, "snapshots");
+    const marker = (readdirSync(snapshots)[0] as string).replace(/^\d+/, "9".repeat(12)).replace(".snapshot", ".oldest");
+    writeFileSync(join(snapshots, marker), "");
+    await runsAt(site, [2]);
+    await eventually("the first timeline is deleted", () => !readdirSync(site.bucket).includes(first));
   });
 
   it("keeps a timeline whose only later change is a user", async () => {

@@ -1,6 +1,6 @@
 /** Deletes objects of an archive. A marker hides them first, so an interruption breaks no range. */
 import type { Bucket } from "../bucket/bucket.ts";
-import { listChangesFolders } from "./listing.ts";
+import { listChangesFolders, listSnapshots } from "./listing.ts";
 import { type ArchiveObject, changesFolder, objectAt, originPath, snapshotsFolder, timelineOf } from "./names.ts";
 import { type Coding, encodeObject } from "./object.ts";
 
@@ -32,6 +32,11 @@ export async function deleteTimeline(place: Place, name: string, newest: Archive
   if (newest !== undefined) await hideBefore(place, { ...newest, sequence: SEQUENCE_MAX });
   await place.bucket.remove(originPath(name), place.signal);
   return (await deleteHidden(place, name, SEQUENCE_MAX)) + (await deleteBefore(place, snapshotsFolder(name), SEQUENCE_MAX + 1));
+}
+
+/** True if {@link deleteTimeline} was interrupted. */
+export async function isBeingDeleted({ bucket, signal }: Place, name: string): Promise<boolean> {
+  return (await listSnapshots(bucket, name, signal)).prunedUpTo === SEQUENCE_MAX;
 }
 
 /** Includes the temporary files that a crash has left. */

@@ -26,11 +26,14 @@ export class Expiry {
     return retentionMs > 0 && this.#clock.monotonicMs() - this.#last.monotonicMs >= Math.min(retentionMs / 10, PERIOD_MS_MAX);
   }
 
-  /** The first of `snapshots`, which are in their order. Begins the next period. */
-  expired<P extends Pick<Point, "timeMs">>(snapshots: readonly P[]): P[] {
+  /**
+   * The expired ones of `snapshots`, which are oldest first. Begins the next period. Before a period
+   * has passed, the second reading is `earlierMs`, a time that another process has recorded.
+   */
+  expired<P extends Pick<Point, "timeMs">>(snapshots: readonly P[], earlierMs: number = Number.NEGATIVE_INFINITY): P[] {
     const { retentionMs, snapshotIntervalMs } = this.#settings;
     const [monotonicMs, wallMs] = [this.#clock.monotonicMs(), this.#clock.wallMs()];
-    const nowMs = Math.min(wallMs, this.#last.wallMs + monotonicMs - this.#last.monotonicMs);
+    const nowMs = Math.min(wallMs, this.isDue ? this.#last.wallMs + monotonicMs - this.#last.monotonicMs : earlierMs);
     this.#last = { monotonicMs, wallMs };
     // A time in the future, or before its predecessor's, comes from a wrong clock.
     let latestMs = Number.NEGATIVE_INFINITY;

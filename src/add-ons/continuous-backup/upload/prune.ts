@@ -4,12 +4,13 @@
  * Invariant: every point within the retention stays restorable. The new oldest snapshot is older
  * than the retention, is an ancestor of the tail, and has passed its checksum. A marker then hides
  * everything before it in one step, so an interrupted deletion leaves no broken range. Another
- * timeline is deleted only if this one has all its changes, and covers the whole retention.
+ * timeline is deleted only if this one has all its changes, and so does a successor that has a
+ * snapshot older than the retention.
  */
-import { deleteHidden, deleteTimeline, hideBefore } from "../format/deletion.ts";
-import { absorbs, readSummaries } from "../format/lineage.ts";
+import { deleteHidden, deleteTimeline, hideBefore, isBeingDeleted } from "../format/deletion.ts";
+import { absorbs, readSummaries, type Summary } from "../format/lineage.ts";
 import { listObjects, listSnapshots, listTimelines } from "../format/listing.ts";
-import { type ArchiveObject, changesFolder, timelineOf } from "../format/names.ts";
+import { type ArchiveObject, changesFolder, timelineOf, uploaderOf } from "../format/names.ts";
 import type { UploadContext } from "./context.ts";
 import type { Expiry } from "./expiry.ts";
 import { readHeader } from "./locate.ts";
@@ -19,7 +20,30 @@ export async function prune(context: UploadContext, tail: ArchiveObject, expiry:
   const { bucket, signal } = context;
   const timeline = timelineOf(tail);
   const { snapshots, prunedUpTo } = await listSnapshots(bucket, timeline, signal);
-  const expired = expiry.expired(snapshots);
+  const names = await listTimelines(bucket, signal);
+  const all = names.length === 1 ? [] : await readSummaries(bucket, signal);
+  const own = all.find(({ name }) => name === timeline);
+  const ancestors = all.filter((one) => own !== undefined && absorbs(own, one));
+  // A cluster may be restored more often than its retention, so its ancestors' time counts too.
+  const lineage = [...ancestors.flatMap((one) => one.snapshots), ...snapshots];
+  const expired = expiry.expired(lineage, lineage.findLast((one) => uploaderOf(one) !== uploaderOf(tail))?.timeMs);
+  const expiredIn = (name: string): ArchiveObject[] => expired.filter((one) => timelineOf(one) === name);
+  const covering = [...ancestors, own].findLast((one) => one !== undefined && expiredIn(one.name).length > 0);
+  const unneeded = ancestors.filter((one) => covering !== undefined && absorbs(covering, one));
+  const unreadable = names.filter((name) => name !== timeline && !all.some((one) => one.name === name));
+  return (
+    (await pruneTimeline(context, tail, expiredIn(timeline), prunedUpTo)) +
+    (await finishDeletions(context, unreadable)) +
+    (await deleteAncestors(context, unneeded, snapshots.at(-1)))
+  );
+}
+
+async function pruneTimeline(
+  context: UploadContext,
+  tail: ArchiveObject,
+  expired: readonly ArchiveObject[],
+  prunedUpTo: number,
+): Promise<number> {
   let upTo = prunedUpTo;
   const oldest = expired.length < 2 ? undefined : await newestAncestor(context, tail, expired.slice(1));
   if (oldest !== undefined && (await readHeader(context, oldest)) !== undefined) {
@@ -27,8 +51,7 @@ export async function prune(context: UploadContext, tail: ArchiveObject, expiry:
     await hideBefore(context, oldest);
     upTo = oldest.sequence;
   }
-  const deleted = upTo < 0 ? 0 : await deleteHidden(context, timeline, upTo);
-  return deleted + (expired.length === 0 ? 0 : await deleteAncestors(context, snapshots.at(-1) as ArchiveObject));
+  return upTo < 0 ? 0 : deleteHidden(context, timelineOf(tail), upTo);
 }
 
 /** A member that is cut off from the cluster may have an outdated tail. */
@@ -36,21 +59,24 @@ async function confirmQuorum({ member, signal }: UploadContext): Promise<void> {
   await member.consensus.barrier.wait(signal);
 }
 
-async function deleteAncestors(context: UploadContext, snapshot: ArchiveObject): Promise<number> {
-  const { bucket, signal } = context;
-  const names = await listTimelines(bucket, signal);
-  const all = names.length === 1 ? [] : await readSummaries(bucket, signal);
-  const own = all.find(({ name }) => name === timelineOf(snapshot));
-  if (own?.origin === undefined) return 0;
+/** A cluster may stop during a deletion, and its successors do not know the half-deleted timeline. */
+async function finishDeletions(context: UploadContext, names: readonly string[]): Promise<number> {
   let deleted = 0;
-  for (const name of own.origin.ancestors.filter((ancestor) => names.includes(ancestor))) {
-    // It has no summary if an earlier deletion was interrupted.
-    const ancestor = all.find((one) => one.name === name);
-    if (ancestor !== undefined) {
-      if (!absorbs(own, ancestor) || (await readHeader(context, snapshot)) === undefined) continue;
-      await confirmQuorum(context);
-    }
-    deleted += await deleteTimeline(context, name, ancestor?.newest);
+  for (const name of names) if (await isBeingDeleted(context, name)) deleted += await deleteTimeline(context, name, undefined);
+  return deleted;
+}
+
+/** `snapshot` is the newest one of the uploader's own timeline, which must be intact. */
+async function deleteAncestors(
+  context: UploadContext,
+  ancestors: readonly Summary[],
+  snapshot: ArchiveObject | undefined,
+): Promise<number> {
+  if (ancestors.length === 0 || snapshot === undefined || (await readHeader(context, snapshot)) === undefined) return 0;
+  let deleted = 0;
+  for (const { name, newest } of ancestors) {
+    await confirmQuorum(context);
+    deleted += await deleteTimeline(context, name, newest);
   }
   return deleted;
 }

@@ -55,6 +55,7 @@ export class Uploader implements ContinuousBackup {
   /** When the uploader last looked for the tail, in monotonic ms. */
   #locatedMs = Number.NEGATIVE_INFINITY;
   #isCheckDue = false;
+  #hasPruned = false;
   /** When the next upload may start, in monotonic ms. */
   #nextUploadMs = Number.NEGATIVE_INFINITY;
   #flushes = 0;
@@ -368,12 +369,17 @@ export class Uploader implements ContinuousBackup {
     });
   }
 
-  /** Only after an upload, so that an idle cluster changes nothing in the bucket. */
+  /**
+   * Only after an upload, so that an idle cluster changes nothing in the bucket. The first time needs
+   * no period to pass, because a service that scales to zero may never run that long.
+   */
   #pruneIfDue(uploadedBefore: number): void {
-    const { address } = this.#context.config;
+    const { address, retentionMs } = this.#context.config;
     const { tail, snapshot, uploadedBytes } = this.#writer;
-    if (tail === undefined || snapshot === undefined || uploadedBytes === uploadedBefore || this.#running.has("retention")) return;
-    if (!this.#expiry.isDue || this.#failures.waitMs("retention") > 0) return;
+    if (tail === undefined || snapshot === undefined || this.#running.has("retention") || this.#failures.waitMs("retention") > 0) return;
+    const isFirst = !this.#hasPruned && retentionMs > 0 && this.#writer.wrote(tail) && !this.#isDraining;
+    if (!isFirst && !(this.#expiry.isDue && uploadedBytes > uploadedBefore)) return;
+    this.#hasPruned = true;
     this.#startBeside("retention", async () => {
       const objects = await prune(this.#context, tail, this.#expiry);
       if (objects > 0) this.#member.deps.logger.info({ url: address.url, objects }, "deleted expired objects from the backup");
