@@ -14,6 +14,8 @@ it.each<[string, readonly number[], number, number, number]>([
   ["a clock that has just jumped ahead", [...SNAPSHOTS, 9000], 170, 9000, 2],
   ["a clock that was ahead at the start", SNAPSHOTS, 9000, 175, 2],
   ["a clock that stays ahead", [...SNAPSHOTS, 9000], 9000, 9005, 4],
+  ["a correct clock and several long pauses", [10, 50, 90, 130, 170], 170, 175, 3],
+  ["a clock that stays ahead, after a long pause", [100, 120, 150, 9000], 9000, 9005, 1],
   ["an old snapshot from the future", [9000, ...SNAPSHOTS], 170, 175, 3],
   ["a new snapshot from the past", [...SNAPSHOTS, 1], 170, 175, 2],
 ])("limits what expires with %s", (_, times, startMs, nowMs, count) => {

@@ -42,14 +42,14 @@ export class Expiry {
       latestMs = timeMs;
       return timeMs;
     });
-    // A long pause may be the jump of a clock that has stayed wrong, so only part of it counts.
+    // The longest pause may be the jump of a clock that has stayed wrong, so only part of it counts.
     const pauseMsMax = Math.min(2 * snapshotIntervalMs, retentionMs / 2);
-    let [ageMs, laterMs, limitMs] = [0, nowMs, Math.max(pauseMsMax, monotonicMs - this.#startedMs)];
+    let [doubtfulMs, laterMs, limitMs] = [0, nowMs, Math.max(pauseMsMax, monotonicMs - this.#startedMs)];
     for (let at = times.length - 1; at >= 0; at--) {
       const timeMs = times[at];
       if (timeMs === undefined) continue;
-      ageMs += Math.min(laterMs - timeMs, limitMs);
-      if (ageMs >= retentionMs) return snapshots.slice(0, at + 1);
+      doubtfulMs = Math.max(doubtfulMs, laterMs - timeMs - limitMs);
+      if (nowMs - timeMs - doubtfulMs >= retentionMs) return snapshots.slice(0, at + 1);
       [laterMs, limitMs] = [timeMs, pauseMsMax];
     }
     return [];
