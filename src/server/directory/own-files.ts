@@ -45,11 +45,15 @@ export class OwnFiles {
     this.#ids.delete(path);
   }
 
+  /** True if the store's directory is not the one that this member opened. */
+  isStoreReplaced(): Promise<boolean> {
+    return this.#isReplaced(this.#store);
+  }
+
   /** The path of a segment or a store that this member did not write, if there is one. */
   async findForeign(): Promise<string | undefined> {
     // An empty directory is no store. etcd's store is a file, for which the listing fails.
-    if ((await this.#isReplaced(this.#store)) && (await this.#disk.list(this.#store).catch(() => undefined))?.length !== 0)
-      return this.#store;
+    if ((await this.isStoreReplaced()) && (await this.#disk.list(this.#store).catch(() => undefined))?.length !== 0) return this.#store;
     for (const path of await this.#segments(this.#directories)) {
       if (this.#ids.has(path) ? await this.#isReplaced(path) : await this.#disk.exists(path)) return path;
     }

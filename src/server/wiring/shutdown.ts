@@ -76,7 +76,11 @@ export class Shutdown {
     const member = this.#member();
     const { logger } = member.deps;
     member.observer.onDamage?.();
-    const marking = markStoreDamaged(member, damage).catch((error: unknown) => {
+    // The store in place may be an operator's restore, about which the damage says nothing.
+    const mark = async (): Promise<void> => {
+      if (!(await member.booted.ownFiles.isStoreReplaced())) await markStoreDamaged(member, damage);
+    };
+    const marking = mark().catch((error: unknown) => {
       // The next start checks the store anyway.
       logger.warn({ error: String(error) }, "failed to mark the store as damaged");
     });

@@ -11,6 +11,7 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { systemDisk } from "../../../src/base/system/disk.ts";
 import type { EtcdConfig } from "../../../src/config/config.ts";
+import { BackendCorruptError } from "../../../src/storage/backend/index.ts";
 import { Wal } from "../../../src/storage/wal/index.ts";
 import { get, put, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
@@ -141,13 +142,17 @@ function copyIn(source: string, cluster: TestCluster, pattern: RegExp): void {
   for (const path of filesIn(source, pattern).keys()) cpSync(join(source, path), join(cluster.directory("a"), "member", path));
 }
 
+/** A store fails if it is deleted while it starts or merges a file, so this ends such work. */
+async function settled(cluster: TestCluster): Promise<TestCluster> {
+  await cluster.member("a").client.maintenance.defragment();
+  return cluster;
+}
+
 /** Fills the first WAL segment, so that the member's file names differ from a new member's. */
 async function grown(config: EtcdConfig = {}): Promise<TestCluster> {
   const cluster = await filled(["a"], { snapshotCount: 10_000, ...config });
   for (let i = 0; i < 5; i++) await cluster.member("a").client.put("large", randomBytes(1 << 20));
-  // The store must not be starting a file when it is deleted.
-  await cluster.member("a").client.maintenance.defragment();
-  return cluster;
+  return settled(cluster);
 }
 
 const reportsForeignFile = (cluster: TestCluster): Promise<boolean> =>
@@ -179,6 +184,15 @@ test("a graceful shutdown leaves restored files in place, and the next start ser
   expect(await get(member, "state")).toBe("restored");
 });
 
+test("a failure of the replaced store does not mark the restored one as damaged", async () => {
+  const [source, cluster] = await Promise.all([otherMember(), grown({ clock: system })]);
+  remove(cluster, /^snap$/);
+  copyIn(source, cluster, /^snap/);
+  cluster.member("a").server.fail(new BackendCorruptError(new Error("a table is missing")));
+  await cluster.stop("a");
+  expect(filesIn(join(cluster.directory("a"), "member"), /^snap/)).toEqual(filesIn(source, /^snap/));
+});
+
 test("a store that arrives during the copy stays in place", async () => {
   const source = await otherMember();
   const onLog = (_: unknown, message: string): void => {
@@ -187,14 +201,14 @@ test("a store that arrives during the copy stays in place", async () => {
   const cluster = await filled(["a"], {
     clock: system,
     logger: { ...silentLogger, error: onLog, child: () => ({ ...silentLogger, error: onLog }) },
-  });
+  }).then(settled);
   remove(cluster, /^snap$/);
   await cluster.stop("a");
   expect(filesIn(join(cluster.directory("a"), "member"), /^snap.db\b(?!\.)/)).toEqual(filesIn(source, /^snap/));
 });
 
 test("the repair continues once the foreign file is moved away", async () => {
-  const [source, cluster] = await Promise.all([otherMember(), filled(["a"])]);
+  const [source, cluster] = await Promise.all([otherMember(), filled(["a"]).then(settled)]);
   const before = cluster.member("a").server;
   remove(cluster, /^snap$/);
   copyIn(source, cluster, /^snap/);
@@ -205,11 +219,11 @@ test("the repair continues once the foreign file is moved away", async () => {
 });
 
 test("the repair keeps an operator's files in and beside the store", async () => {
-  const cluster = await filled(["a"], { clock: system });
+  const cluster = await filled(["a"], { clock: system }).then(settled);
   const member = join(cluster.directory("a"), "member");
   mkdirSync(join(member, "snap/db.copy"));
   for (const directory of ["db", "db.copy"]) writeFileSync(join(member, "snap", directory, "notes"), directory);
-  remove(cluster, /1\.seg$/);
+  remove(cluster, /\.seg$/);
   await expectAfterRestart(cluster, KEYS);
   expect(filesIn(member, /notes$/).size).toBe(2);
 });
