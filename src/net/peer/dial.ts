@@ -98,12 +98,7 @@ function upgrade(endpoint: PeerEndpoint, options: DialOptions, open: typeof open
       let bytes = 0;
       const refuse = (): void => {
         const text = Buffer.concat(pieces).subarray(0, REFUSAL_TEXT_BYTES_MAX).toString("utf8").trim();
-        const clusterId = response.headers["x-etcd-cluster-id"];
-        const named = typeof clusterId === "string" ? clusterId : undefined;
-        fail(
-          remoteTlsError(response.statusCode, text) ??
-            new PeerRefusedError(response.statusCode ?? 0, text, named, senderOf(response.headers).stamp),
-        );
+        fail(remoteTlsError(response.statusCode, text) ?? new PeerRefusedError(response.statusCode ?? 0, text, response.headers));
       };
       response.on("data", (piece: Buffer) => {
         pieces.push(piece);

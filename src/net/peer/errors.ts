@@ -1,5 +1,7 @@
+import type { IncomingHttpHeaders } from "node:http";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
+import { RAFT_PATH, senderOf } from "./handshake.ts";
 
 /** A peer sent a malformed frame. The frame has no effect, and its connection is closed. */
 export class PeerFrameError extends EtcdError {
@@ -32,20 +34,26 @@ export class PeerRefusedError extends EtcdError {
   readonly clusterId: string | undefined;
   /** The history stamp of a member of another cluster. */
   readonly stamp: string | undefined;
+  /** The target of a redirect. */
+  readonly location: string | undefined;
 
-  constructor(status: number, text: string, clusterId: string | undefined, stamp?: string) {
+  constructor(status: number, text: string, headers: IncomingHttpHeaders) {
     super("peer-refused", GrpcCode.FailedPrecondition, `peer refused the connection: ${status} ${text}`);
     this.name = "PeerRefusedError";
     this.status = status;
     this.text = text;
-    this.clusterId = clusterId;
-    this.stamp = stamp;
+    const clusterId = headers["x-etcd-cluster-id"];
+    this.clusterId = typeof clusterId === "string" ? clusterId : undefined;
+    this.stamp = senderOf(headers).stamp;
+    this.location = headers.location;
   }
 }
 
-/** etcd responds to holdfast's stream path with a redirect, because it is a directory there. */
+/** etcd redirects holdfast's stream path to a directory of that name. A proxy redirects elsewhere. */
 export function isOfEtcd(error: unknown): boolean {
-  return error instanceof PeerRefusedError && error.status >= 300 && error.status < 400;
+  return (
+    error instanceof PeerRefusedError && error.status >= 300 && error.status < 400 && error.location?.endsWith(`${RAFT_PATH}/`) === true
+  );
 }
 
 /** One snapshot is already in flight to (or from) that peer. */

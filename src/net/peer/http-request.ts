@@ -4,7 +4,7 @@ import { concatBytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { TlsIdentity } from "../tls/index.ts";
 import { PeerRefusedError } from "./errors.ts";
-import { type PeerEndpoint, senderOf } from "./handshake.ts";
+import type { PeerEndpoint } from "./handshake.ts";
 import { openRequest, withEndpoint } from "./open-request.ts";
 import { responseTimer } from "./response-timer.ts";
 
@@ -82,13 +82,7 @@ export async function readAnswer(response: http.IncomingMessage, bytesMax: numbe
 /** Builds the error for a rejected request. */
 export async function refusedBy(response: http.IncomingMessage): Promise<PeerRefusedError> {
   const text = utf8Text(await readAnswer(response, REFUSAL_BYTES_MAX)).trim();
-  const clusterId = response.headers["x-etcd-cluster-id"];
-  return new PeerRefusedError(
-    response.statusCode ?? 0,
-    text,
-    typeof clusterId === "string" ? clusterId : undefined,
-    senderOf(response.headers).stamp,
-  );
+  return new PeerRefusedError(response.statusCode ?? 0, text, response.headers);
 }
 
 /** True for ECONNREFUSED: nothing listens at the address. */

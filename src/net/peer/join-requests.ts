@@ -62,7 +62,9 @@ export async function postJson(url: string, path: string, json: string, options:
     const { status, text } = await (pool?.request({ url, hedgeMs, signal: deadline.signal, send }) ?? send(undefined, deadline.signal));
     if (status === 404) return undefined;
     if (status === 200) return text;
-    throw remoteTlsError(status, text) ?? new Error(status === 503 ? "it is starting" : `status ${status}`);
+    // A proxy sends 503 for a dead peer too. Every release sends this text while it starts.
+    const isStarting = status === 503 && text.trim() === "starting";
+    throw remoteTlsError(status, text) ?? new Error(isStarting ? "it is starting" : `status ${status}`);
   } finally {
     deadline.done();
   }

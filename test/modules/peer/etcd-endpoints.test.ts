@@ -472,8 +472,12 @@ describe("small requests", () => {
     expect(etcd.posted.at(-1)).toMatchObject({ path: "/members/promote/8", headers: { authorization: "root.1" } });
     const hashed = await request("hash-kv", api.HashKVRequest.encode(api.HashKVRequest.create({ revision: 3 })));
     expect(api.HashKVResponse.decode(hashed)).toMatchObject({ hash: 7, header: { revision: 3 } });
-    etcd.answer = () => ({ status: 404 });
     const lease = api.LeaseKeepAliveRequest.encode(api.LeaseKeepAliveRequest.create({ id: 5n }));
+    // A proxy without a route must not make a client give its lease up.
+    etcd.answer = () => ({ status: 404, body: "404 page not found\n" });
+    for (const kind of ["lease-renew", "lease-time-to-live"] as const)
+      await expect(request(kind, lease)).rejects.toMatchObject({ reason: "peer-unavailable" });
+    etcd.answer = () => ({ status: 404, body: "lease not found\n" });
     // As our own members answer: a client keeps its other leases.
     expect(api.LeaseKeepAliveResponse.decode(await request("lease-renew", lease))).toMatchObject({ id: 5n, ttl: 0 });
     expect(api.LeaseTimeToLiveResponse.decode(await request("lease-time-to-live", lease))).toMatchObject({ id: 5n, ttl: -1 });

@@ -63,14 +63,14 @@ export async function askEtcd(
   switch (kind) {
     case "lease-renew": {
       const answer = await ask({ method: "POST", path: "/leases", headers: PROTOBUF, body });
-      if (answer.status !== 404) return expectDone(target, answer);
+      if (!lacksLease(answer)) return expectDone(target, answer);
       // Respond with TTL 0, because an error makes a client abandon all its leases.
       const { id } = api.LeaseKeepAliveRequest.decode(body);
       return api.LeaseKeepAliveResponse.encode(api.LeaseKeepAliveResponse.create({ id, ttl: 0 }));
     }
     case "lease-time-to-live": {
       const answer = await ask({ method: "POST", path: "/leases/internal", headers: PROTOBUF, body: wrapped(body) });
-      if (answer.status !== 404) return unwrapped(expectDone(target, answer));
+      if (!lacksLease(answer)) return unwrapped(expectDone(target, answer));
       const { id } = api.LeaseTimeToLiveRequest.decode(body);
       return api.LeaseTimeToLiveResponse.encode(api.LeaseTimeToLiveResponse.create({ id, ttl: -1 }));
     }
@@ -102,6 +102,11 @@ interface Answer {
 
 function statusOf({ statusCode }: IncomingMessage): number {
   return statusCode ?? 0;
+}
+
+/** A proxy without a route sends 404 too, which must not end a lease. */
+function lacksLease({ status, body }: Answer): boolean {
+  return status === 404 && utf8Text(body).includes("lease not found");
 }
 
 /**
