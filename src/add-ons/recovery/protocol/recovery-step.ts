@@ -5,8 +5,9 @@
  * Invariants (docs/internals/adr/0019-generations.md):
  * - Only a record that has not changed for its whole lease is replaced.
  * - A responding quorum vetoes a recovery, whatever the record says.
- * - While data of the current generation survives, only failover or an operator recovers.
+ * - Without failover, only an operator recovers while data of the current generation survives.
  * - If members rely on promises, a failover needs an in-sync replica that has withdrawn its own.
+ *   Other survivors recover only if the replicas without data could restore by themselves.
  * - The source is the newest state, by generation and then by log position.
  */
 import type { LogIndex, Revision, Term } from "../../../base/ids.ts";
@@ -51,6 +52,7 @@ export interface BackupPoint {
 
 /** How long a restore waits for replicas that are expected, but do not respond. */
 export const ABSENT_MS = 30_000;
+const NONE_LISTED = "no in-sync replica responds, and those may be serving without the bucket";
 
 /** The replicas know better than a record that was rolled back. */
 export function currentGeneration(recorded: Generation, { replicas }: Survey): Generation {
@@ -84,7 +86,10 @@ export function whyNotRecover(record: ClusterRecord, staleMs: number, survey: Su
   const survivors = all.filter(({ generation }) => isSameCluster(generation.cluster, current.cluster));
   if (areQuorum(survivors)) return "a quorum of the voters responds, and has not elected a leader yet";
   const obstacle = whyNoFailover(record, survey, survivors, policy);
-  if (survivors.length > 0 && obstacle !== undefined) return `${policy.failover ? `${obstacle}; ` : ""}${quorumLossAdvice(policy)}`;
+  // An unlisted survivor must neither block a restore nor count towards one.
+  const restores = obstacle === NONE_LISTED && whyNotRestore(record, staleMs, survey, policy, countEmpty(survey)) === undefined;
+  if (survivors.length > 0 && obstacle !== undefined && !restores)
+    return `${policy.failover ? `${obstacle}; ` : ""}${quorumLossAdvice(policy)}`;
   const failsOver = obstacle === undefined && all.length > 0;
   const hasWithdrawn = listedSurvivors(record, survey).some(
     ({ withdrawnFor }) => withdrawnFor !== undefined && withdrawnFor === record.nonce,
@@ -99,7 +104,7 @@ export function whyNotRecover(record: ClusterRecord, staleMs: number, survey: Su
     const risk = failsOver ? whyAwaitVolumes(record, survey, all) : undefined;
     if (risk !== undefined) return `${risk}, so ${waits} the other volumes; ${advice}`;
   }
-  return failsOver ? undefined : whyNotRestore(record, staleMs, survey, policy);
+  return failsOver ? undefined : whyNotRestore(record, staleMs, survey, policy, survey.replicas.length);
 }
 
 /** The data of the responding replicas that the record lists as in sync. */
@@ -111,20 +116,24 @@ function whyNoFailover(record: ClusterRecord, survey: Survey, [newest]: readonly
   const isRecorded = record.failover || record.inSync !== undefined;
   if (!policy.failover || !isRecorded || newest?.data.hasEarlierRelease === true) return "failover is not active";
   const mayServe = reliesOnPromises(record) && listedSurvivors(record, survey).length === 0;
-  return mayServe ? "no in-sync replica responds, and those may be serving without the bucket" : undefined;
+  return mayServe ? NONE_LISTED : undefined;
 }
 
-/** The missing volumes may have more, and may just be slow to start. Replacements show otherwise. */
+/** The missing volumes may have more writes and just start slowly, unless they were replaced. */
 function whyAwaitVolumes(record: ClusterRecord, survey: Survey, survivors: readonly Survivor[]): string | undefined {
   const listed = listedSurvivors(record, survey);
   if (record.inSync === undefined || listed.some(({ sawQuorumLoss }) => sawQuorumLoss === true)) return undefined;
-  const replacements = survey.replicas.filter(({ data }) => data === undefined).length;
+  const replacements = countEmpty(survey);
   if (replacements > 0 && areQuorum(survivors, replacements)) return undefined;
   return listed.length === 0 ? "no in-sync replica responds" : "no in-sync replica was running when the quorum was lost";
 }
 
 export function quorumLossAdvice({ command }: Pick<RecoveryPolicy, "command">): string {
   return `if the missing replicas are gone for good, run: ${command}`;
+}
+
+function countEmpty({ replicas }: Survey): number {
+  return replicas.filter(({ data }) => data === undefined).length;
 }
 
 function areQuorum(survivors: readonly Survivor[], replacements = 0): boolean {
@@ -143,18 +152,26 @@ function mayLackLastWrites({ stop, term, index }: ClusterRecord, survivors: read
 
 /**
  * A few new replicas that are cut off must not replace a cluster whose credentials have expired.
+ * `counted` is the number of responding replicas that count towards the restore.
  */
-function whyNotRestore(record: ClusterRecord, staleMs: number, { replicas, silent }: Survey, policy: RecoveryPolicy): string | undefined {
+function whyNotRestore(
+  record: ClusterRecord,
+  staleMs: number,
+  survey: Survey,
+  policy: RecoveryPolicy,
+  counted: number,
+): string | undefined {
+  const { replicas, silent } = survey;
   if (!policy.bootstrap) return `no member of a cluster responds, and bootstrap is disabled; ${quorumLossAdvice(policy)}`;
   const needed = Math.floor(Math.min(policy.expect, record.size) / 2) + 1;
-  if (replicas.length < needed) return `a restore needs ${needed} replicas, and ${replicas.length} respond; ${quorumLossAdvice(policy)}`;
+  if (counted < needed) return `a restore needs ${needed} replicas, and ${counted} respond; ${quorumLossAdvice(policy)}`;
   if (staleMs >= ABSENT_MS || (silent.length === 0 && replicas.length >= policy.expect)) return undefined;
   return `a restore waits up to ${ABSENT_MS / 1000} s for ${silent.join(", ") || "more replicas"}`;
 }
 
 /** The survivor with the newest state. Undefined if there is none, or the backup is newer. */
 export function newestSurvivor(current: Generation, survey: Survey, backup: BackupPoint | undefined): Survivor | undefined {
-  // One that cannot found a generation yields, if the backup has all that it has applied.
+  // A survivor without disk space yields to a backup that has all its applied revisions.
   const yields = ({ generation, data }: Survivor): boolean =>
     data.lacksSpace === true &&
     backup !== undefined &&
