@@ -9,6 +9,7 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { IS_FULL } from "../support/amounts.ts";
@@ -79,7 +80,11 @@ describe("the tutorial", { timeout: 180_000 }, () => {
       await sendNext(1);
     }
 
-    for (const ended of await Promise.all(replicas.map(({ stop }) => stop("SIGINT")))) expect(ended).toMatchObject({ code: 0 });
+    // A reader needs a few seconds to reach the last terminal, and that replica loses its leader.
+    for (const [at, { stop }] of replicas.entries()) {
+      if (IS_FULL && at === 2) await setTimeout(4000);
+      expect(await stop("SIGINT")).toMatchObject({ code: 0 });
+    }
     expect(readdirSync(join(project, ".backup"))).not.toEqual([]);
     if (!IS_FULL) return;
 
@@ -87,7 +92,7 @@ describe("the tutorial", { timeout: 180_000 }, () => {
     const restored = await startAll();
     await sendNext(1);
     const ends = await Promise.all(restored.map(({ stop }) => stop("SIGKILL")));
-    expect(ends.map(({ stderr }) => stderr).join("")).toContain("HOLDFAST_RECOVERED");
+    expect(ends.map(({ stderr }) => stderr).join("")).toMatch(/HOLDFAST_RECOVERED.*had stopped cleanly/);
     expect(requests).toEqual([]);
   });
 });

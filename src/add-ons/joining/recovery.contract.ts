@@ -62,6 +62,6 @@ export interface MemberRecovery extends Required<Pick<ClusterManager, Hook>> {
   onProbe(from: MemberId, body: Uint8Array): unknown;
   /** The leader has let it close. `isSaved` is defined if it is the last replica. */
   onConsent(isSaved: boolean | undefined): Promise<void>;
-  /** It closes without a leader, and has failed to upload some changes. */
-  onUnsavedClose(): Promise<void>;
+  /** It closes without a leader. `isSaved` says whether the backup has all its changes. */
+  onLeaderlessClose(isSaved: boolean): Promise<void>;
 }

@@ -74,6 +74,15 @@ it("a leader records no stop if the backup is complete", LONG, async () => {
   await expectStop(records, undefined);
 });
 
+it.each([false, true])("the last replica records a clean stop if the others closed one by one (failover: %s)", LONG, async (failover) => {
+  const { records, leader, followers } = await startThree({ shrinkOnClose: false, backupFlushTimeout: "1m", failover });
+  await followers[0].close();
+  await leader.close();
+  await eventually("the last replica has no leader", () => followers[1].status === "waiting");
+  await followers[1].close();
+  await expectStop(records, "saved");
+});
+
 it("a former leader records no stop if it cannot check a backup that it completed", LONG, async () => {
   const { deployment, records, leader, followers } = await startWithUnsavedWrite({ backupFlushTimeout: "15s" });
   await crash(...followers);

@@ -182,7 +182,8 @@ export class JoinLoop {
     // Without a leader, each replica may be the last one.
     const isSaved = (consent === undefined ? !this.hasLeader : consent.isLast) === true ? await backup?.drain(startedMs) : undefined;
     if (consent !== undefined) await this.recovery?.onConsent(isSaved);
-    else if (isSaved === false && backup?.isBehind === true) await this.recovery?.onUnsavedClose();
+    // If the upload's result and the uploader's state disagree, neither shows what the backup has.
+    else if (isSaved !== undefined && isSaved !== backup?.isBehind) await this.recovery?.onLeaderlessClose(isSaved);
     return false;
   }
 

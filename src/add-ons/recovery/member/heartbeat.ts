@@ -26,8 +26,8 @@ import { SharingProof } from "./sharing-proof.ts";
 
 export interface Stop {
   readonly isSaved: boolean;
-  /** The term that it led until it lost its quorum, which may still serve. Absent at a full stop. */
-  readonly ledTerm?: number;
+  /** The term in which it closes without a quorum, which may serve elsewhere. Absent at a full stop. */
+  readonly leaderlessTerm?: number;
 }
 
 const INTERVAL_MS = 5000;
@@ -150,13 +150,13 @@ export class Heartbeat {
   }
 
   /** After a full stop, a restore need not wait for the lease, unless members rely on it. */
-  async writeStop({ isSaved, ledTerm }: Stop): Promise<void> {
+  async writeStop({ isSaved, leaderlessTerm }: Stop): Promise<void> {
     const view = await readRecord(this.#context, this.#access);
     const { record } = view;
     if (record === undefined || !isSameCluster(record.generation.cluster, this.#generation.cluster)) return;
-    const term = ledTerm ?? this.#member.consensus.driver.term;
+    const term = leaderlessTerm ?? this.#member.consensus.driver.term;
     if (record.term > term || !(await this.#access.store.isSupported())) return;
-    const isReliedOn = record.failover || record.inSync !== undefined || this.failsOver || ledTerm !== undefined;
+    const isReliedOn = record.failover || record.inSync !== undefined || this.failsOver || leaderlessTerm !== undefined;
     const stop = { term, leaseMs: isReliedOn ? record.leaseMs : 0, stop: isSaved ? "saved" : "unsaved", isReleased: undefined } as const;
     this.#ownView = await this.#access.store.swap(view, { ...record, ...this.#contents.position(record), ...stop });
   }
@@ -182,8 +182,8 @@ export class Heartbeat {
     if (!this.failsOver) return beat?.inSync !== undefined;
     const { state, consensus } = this.#member;
     // A leader of 0.5.0, or one without failover, has no reason to remove the list soon.
-    const ofLeader = this.reports.of(consensus.driver.leader);
-    if (beat?.inSync !== undefined && ofLeader !== undefined && ofLeader.failsOver !== true) return true;
+    const leaderReport = this.reports.of(consensus.driver.leader);
+    if (beat?.inSync !== undefined && leaderReport !== undefined && leaderReport.failsOver !== true) return true;
     return this.#awaitsUnlisted && state.inSync?.awaited !== undefined && !this.permit.synced.isWithin(REMOVE_AFTER_MS);
   }
 
@@ -259,7 +259,7 @@ export class Heartbeat {
     const [facts, since] = [isCaughtUp ? this.#contents.urgentFacts(beat.id) : undefined, new Stopwatch(this.#member)];
     const next = { ...owner, ...beat, ...this.#contents.members(), ...this.#contents.position(previous), generation: step.generation };
     assertSafeHeartbeat(view, next);
-    // Members take a falling index for another record. That of a claim is of the replaced cluster.
+    // Members take a falling index for another record. A claim's index belongs to the replaced cluster.
     const index = Math.max(next.index, previous?.stop === undefined ? (previous?.index ?? 0) : 0, this.#proof.heardIndex);
     const written = await store.swap(view, { ...next, index });
     if (written === undefined) return CONFLICT;

@@ -132,13 +132,13 @@ export class RecoveringMember implements MemberRecovery {
 
   async onStopped(): Promise<void> {
     const { heartbeat } = this.#fence;
-    if (heartbeat?.failsOver !== true) return;
+    if (heartbeat === undefined) return;
     const { state, consensus, backup } = this.#member;
     this.#lastBeat.abort();
     heartbeat.permit.wake();
     await this.#stoppedPeers.announce();
     const isSaved = state.appliedIndex >= consensus.driver.commit && backup?.isBehind === false;
-    if (!this.#stoppedPeers.areAll || !isSaved || this.#ledTerm !== consensus.driver.term) return;
+    if (!heartbeat.failsOver || !this.#stoppedPeers.areAll || !isSaved || this.#ledTerm !== consensus.driver.term) return;
     // The context's signal is aborted by now.
     const abandon = new AbortController();
     await this.#awaitNote(heartbeat.release(abandon.signal));
@@ -159,10 +159,11 @@ export class RecoveringMember implements MemberRecovery {
     if (isSaved === true && policy.failover) await this.#stoppedPeers.waitForConnected();
   }
 
-  async onUnsavedClose(): Promise<void> {
-    const ledTerm = this.#ledTerm;
-    // Only the last leader is sure to have all acknowledged writes.
-    if (ledTerm === this.#member.consensus.driver.term) await this.#awaitNote(this.#writeStop({ isSaved: false, ledTerm }));
+  async onLeaderlessClose(isSaved: boolean): Promise<void> {
+    const { term } = this.#member.consensus.driver;
+    // The last leader has all acknowledged writes, unless the others have continued without it.
+    const isKnown = isSaved ? this.#stoppedPeers.leftNoLaterWrites : this.#ledTerm === term;
+    if (isKnown) await this.#awaitNote(this.#writeStop({ isSaved, leaderlessTerm: term }));
   }
 
   async #writeStop(stop: Stop): Promise<void> {

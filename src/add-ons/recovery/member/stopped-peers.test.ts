@@ -6,6 +6,11 @@ import { StoppedPeers } from "./stopped-peers.ts";
 
 const PEER = { id: 2n as MemberId, name: "b" };
 
+function stoppedPeers(): StoppedPeers {
+  const state = { appliedIndex: 10, membership: { list: () => [PEER], get: () => PEER } };
+  return new StoppedPeers({ memberId: 1n, state, consensus: { driver: { term: 5 } } } as unknown as ServingMember);
+}
+
 // This member is in term 5, and the peer's start is the entry after index 10.
 it.each<[string, string[], boolean]>([
   ["after its notice", ["start", "stopped 5 11"], true],
@@ -15,11 +20,20 @@ it.each<[string, string[], boolean]>([
   ["not by the late notice of an earlier process", ["start", "stopped 5 10"], false],
   ["not by a notice from a later term", ["stopped 6 11"], false],
 ])("a peer counts as stopped %s", (_, events, expected) => {
-  const state = { appliedIndex: 10, membership: { list: () => [PEER], get: () => PEER } };
-  const peers = new StoppedPeers({ memberId: 1n, state, consensus: { driver: { term: 5 } } } as unknown as ServingMember);
+  const peers = stoppedPeers();
   for (const event of events) {
     if (event === "start") peers.onStarted(PEER.id);
     else peers.onProbe(PEER.id, utf8Bytes(event));
   }
   expect(peers.areAll).toBe(expected);
+});
+
+it.each([
+  ["", false],
+  ["stopped 5 10", true],
+  ["stopped 5 11", false],
+])("after the probe '%s', a member at index 10 knows that it has all writes: %s", (body, expected) => {
+  const peers = stoppedPeers();
+  peers.onProbe(PEER.id, utf8Bytes(body));
+  expect(peers.leftNoLaterWrites).toBe(expected);
 });

@@ -17,7 +17,8 @@ const POLL_MS = 20;
 
 export class StoppedPeers {
   readonly #member: ServingMember;
-  readonly #stopped = new Set<MemberId>();
+  /** With the index that each had applied. */
+  readonly #stopped = new Map<MemberId, LogIndex>();
   readonly #startedAfter = new Map<MemberId, LogIndex>();
 
   constructor(member: ServingMember) {
@@ -28,12 +29,20 @@ export class StoppedPeers {
     return this.#others.length === 0;
   }
 
+  /**
+   * All others have stopped, and none had applied more than this member. A member acknowledges a
+   * write only after applying it, so this member has every acknowledged write.
+   */
+  get leftNoLaterWrites(): boolean {
+    return this.areAll && [...this.#stopped.values()].every((index) => index <= this.#member.state.appliedIndex);
+  }
+
   onProbe(from: MemberId, body: Uint8Array): void {
     const [word, term, appliedIndex] = utf8Text(body).split(" ");
     // This member would not know of the starts in a later term. A notice may arrive after a
     // restart.
     const isCurrent = Number(term) <= this.#member.consensus.driver.term && Number(appliedIndex) > (this.#startedAfter.get(from) ?? 0);
-    if (word === STOPPED && isCurrent) this.#stopped.add(from);
+    if (word === STOPPED && isCurrent) this.#stopped.set(from, Number(appliedIndex));
     else this.#stopped.delete(from);
   }
 
@@ -62,7 +71,7 @@ export class StoppedPeers {
     deadline.done();
   }
 
-  /** Those that may hold a lease. A member without a name has never started. */
+  /** The peers that may hold a lease. A member without a name has never started. */
   get #others(): MemberId[] {
     const { state, memberId } = this.#member;
     return state.membership.list().flatMap(({ id, name }) => (id === memberId || name === "" || this.#stopped.has(id) ? [] : id));
