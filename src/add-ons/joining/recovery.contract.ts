@@ -56,8 +56,8 @@ export interface MemberRecovery extends Required<Pick<ClusterManager, Hook>> {
   readonly advice: string | undefined;
   /** Other addresses at which a successor may run. */
   readonly leads: readonly string[];
-  /** A deploy may kill the old replicas once this one is ready, so it should be able to fail over. */
-  awaitsListing(): boolean;
+  /** Why a deploy must not stop the old replicas yet, which it does once this one is ready. */
+  whyUnready(): string | undefined;
   /** Returns the field `lease` of the response. */
   onProbe(from: MemberId, body: Uint8Array): unknown;
   /** The leader has let it close. `isSaved` is defined if it is the last replica. */

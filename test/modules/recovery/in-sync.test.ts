@@ -39,7 +39,8 @@ async function deployed(more: JoinConfig = {}) {
   await deployment.untilVoters(started[0] as Replica, ALL);
   await Promise.all(started.map((replica) => untilFailoverIs("active", replica)));
   const replicas = started.toSorted((a, b) => Number(b.isLeader) - Number(a.isLeader)) as [Replica, Replica, Replica];
-  return { deployment, replicas, restart: (replica: Replica) => start(started.indexOf(replica)) };
+  const placeOf = (replica: Replica): number => started.indexOf(replica);
+  return { deployment, replicas, placeOf, restart: (replica: Replica) => start(placeOf(replica)) };
 }
 
 it("stops writes, but not reads, logins or keep-alives, while it cannot remove a dead replica from the record", LONG, async () => {
@@ -68,6 +69,32 @@ it("with pauseWithoutBucket: false, restarts without its bucket, and pauses only
   await first.client.put("k", "v", { timeoutMs: 60_000 });
   await crash(last);
   await untilWaiting(first, "no lease on the cluster record");
+});
+
+it("is not ready on a new disk during an outage of the bucket, so that a deploy stalls", LONG, async () => {
+  const { deployment, replicas } = await deployed({ pauseWithoutBucket: false });
+  setBucket(deployment, "down");
+  const reasons: string[] = [];
+  const config = { ...autoIn(deployment), ...FAILOVER, pauseWithoutBucket: false };
+  const starting = deployment.start(3, [...ALL, 3], config, { onStatus: (status) => reasons.push(status) });
+  const waiting = eventually(() => reasons.join().includes("must write to the bucket before it is ready (cannot read"));
+  expect(await Promise.race([waiting, starting.then(() => "ready")])).toBe(true);
+  await replicas[0].client.put("k", "v", { timeoutMs: 60_000 });
+  setBucket(deployment, "up");
+  await untilFailoverIs("active", await starting);
+});
+
+it("is not ready after a restart with a key that may only read", LONG, async () => {
+  for (const [name, value] of Object.entries(S3_ENVIRONMENT)) vi.stubEnv(name, value);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  using bucket = await ConditionalStub.start({});
+  using readOnly = await ConditionalStub.start({});
+  readOnly.intercept = ({ method }) => (method === "GET" ? undefined : [403, "AccessDenied"]);
+  const { deployment, replicas, placeOf } = await deployed({ backupRecordUrl: bucket.url });
+  await replicas[2].close();
+  for (const [key, object] of bucket.objects) readOnly.objects.set(key, object);
+  const config = { ...autoIn(deployment), ...FAILOVER, backupRecordUrl: readOnly.url };
+  expect(await deployment.reasonToWait(placeOf(replicas[2]), ALL, "AccessDenied", config)).toContain("must write to the bucket");
 });
 
 it("reports a failover, and a returning volume names a command that reads its lost writes", LONG, async () => {

@@ -63,7 +63,7 @@ export class JoinLoop {
   /** From the latest responses, because the known members may all have been replaced. */
   #learnedUrls: readonly string[] = [];
   #reason: string | undefined;
-  /** Why the leader has not let this learner serve yet. */
+  /** Why this replica may not serve yet, although it has caught up. */
   #unsettled: string | undefined;
   #rivals: string | undefined;
   /** The ID of the responding cluster that has replaced this one. */
@@ -153,8 +153,8 @@ export class JoinLoop {
     const isFenced = (): boolean => member.whyFenced() !== undefined;
     for (let pauseMs = POLL_MS; ; pauseMs = Math.min(POLL_MAX_MS, pauseMs * 1.2)) {
       if (!isFenced() && (await this.#mayResume(isConfirmed, wasLearner)) && !isFenced()) {
-        if (this.recovery?.awaitsListing() !== true) break;
-        this.#unsettled = "the cluster record does not list this replica as in sync yet";
+        this.#unsettled = this.recovery?.whyUnready();
+        if (this.#unsettled === undefined) break;
       }
       await pause(member.deps.clock, pauseMs, undefined);
       if (member.shutdown.stopped !== undefined) throw member.shutdown.stopped;

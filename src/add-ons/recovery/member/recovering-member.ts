@@ -5,7 +5,7 @@ import { rpcError } from "../../../api/index.ts";
 import { InvariantError } from "../../../base/assert.ts";
 import { addAbortListener } from "../../../base/async/abort-listeners.ts";
 import { pause, settlesWithin } from "../../../base/async/waiting.ts";
-import { hexId, type MemberId, type Term } from "../../../base/ids.ts";
+import type { MemberId, Term } from "../../../base/ids.ts";
 import type { CallContext } from "../../../server/calls/services.contract.ts";
 import { SupersededError } from "../../../server/failures/server-failed.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
@@ -20,6 +20,7 @@ import { CHECKING, Fence } from "./fence.ts";
 import type { Stop } from "./heartbeat.ts";
 import { keepInSync, stallOf } from "./in-sync.ts";
 import type { LeaseReport } from "./peer-reports.ts";
+import { Readiness } from "./readiness.ts";
 import type { Recoverer } from "./recoverer.ts";
 import { StoppedPeers } from "./stopped-peers.ts";
 
@@ -28,8 +29,6 @@ const TICK_MS = 1000;
 const STOP_MS = 1500;
 /** The same for a stop that can release the lease. The bucket has just worked, and may be slow. */
 const RELEASING_STOP_MS = 4000;
-/** How long a starting replica waits to be listed as in sync. It usually takes a second. */
-const LISTING_MS = 5000;
 /** In ticks. Most programs pass no logger, so a lasting problem becomes a process warning. */
 const WARN_AFTER = 60;
 
@@ -43,12 +42,12 @@ export class RecoveringMember implements MemberRecovery {
   readonly #view: MemberView;
   readonly #recoverer: Recoverer;
   readonly #fence: Fence;
+  readonly #readiness: Readiness | undefined;
   readonly #stoppedPeers: StoppedPeers;
   readonly #lastBeat = new AbortController();
   #beating: Promise<void> | undefined;
   #troubledTicks = 0;
   #isStalled = false;
-  #listingEndMs: number | undefined;
   /** The last term in which this member was the leader. */
   #ledTerm: Term | undefined;
 
@@ -58,6 +57,7 @@ export class RecoveringMember implements MemberRecovery {
     this.#view = view;
     this.#recoverer = recoverer;
     this.#fence = new Fence(context, member, view);
+    this.#readiness = context.record && new Readiness(context, context.record, member);
     this.#stoppedPeers = new StoppedPeers(member);
   }
 
@@ -96,12 +96,10 @@ export class RecoveringMember implements MemberRecovery {
     return this.#fence.whyClosed;
   }
 
-  awaitsListing(): boolean {
+  whyUnready(): string | undefined {
     const { heartbeat } = this.#fence;
-    const nowMs = this.#member.deps.clock.monotonicMs();
-    this.#listingEndMs ??= nowMs + LISTING_MS;
-    if (heartbeat?.failsOver !== true || this.#member.state.membership.size === 1 || nowMs >= this.#listingEndMs) return false;
-    return heartbeat.lease.beat?.inSync?.includes(hexId(this.#member.memberId)) === false;
+    if (heartbeat?.failsOver !== true || this.#member.state.membership.size === 1) return undefined;
+    return this.#readiness?.whyUnready(heartbeat.lease);
   }
 
   untilWritable(context: CallContext): Promise<boolean> | undefined {

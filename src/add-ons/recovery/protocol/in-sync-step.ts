@@ -1,9 +1,11 @@
 /**
- * How the leader changes the list of in-sync replicas. These are pure functions.
+ * How the leader changes the list of in-sync replicas, and when a starting replica is ready. These
+ * are pure functions.
  *
  * Invariants (docs/internals/adr/0020-in-sync-replicas.md):
  * - Every replica that the record lists, or that a write in flight may list, is awaited.
  * - A replica is listed only when it has the entry that made it awaited.
+ * - A new replica is ready only after it has written to the bucket.
  */
 import type { LogIndex } from "../../../base/ids.ts";
 import type { InSyncChange, InSyncList } from "../../../server/state/in-sync-list.ts";
@@ -13,6 +15,8 @@ import type { ClusterRecord } from "./record.ts";
 export const LOSS_BOUND_MS = 3000;
 /** How long members rely on a promise. It is no setting, so that all members agree on it. */
 export const PROMISE_MS = 10_000;
+/** How long a starting replica waits to be listed. It usually takes a second. */
+const LISTING_MS = 5000;
 
 export interface ReplicaProgress {
   readonly id: string;
@@ -61,6 +65,30 @@ export function reliesOnPromises({ inSync, failover }: Pick<ClusterRecord, "inSy
 /** Whether a survivor may stop promising, which lets a failover begin. */
 export function mayWithdraw(record: ClusterRecord, staleMs: number, sincePromiseMs: number): boolean {
   return reliesOnPromises(record) && staleMs >= record.leaseMs && Math.min(staleMs, sincePromiseMs) >= PROMISE_MS;
+}
+
+export interface StartFacts {
+  /** No earlier process on its data directory has read the cluster record. */
+  readonly isNew: boolean;
+  /** The result of its last test write. "denied" means that the bucket rejects its settings. */
+  readonly bucket: "pending" | "works" | "denied" | "unavailable";
+  /** Some member has written a heartbeat within the lease. */
+  readonly hasLease: boolean;
+  /** The record has a list, which lacks this replica. */
+  readonly isUnlisted: boolean;
+  readonly waitedMs: number;
+}
+
+/**
+ * What a starting replica still waits for. A deploy stops an old replica once this one is ready, and
+ * writes then wait until some member has recorded that. Without the bucket, the deploy must stall.
+ * A replica that returns with its data waits only if its own settings are at fault.
+ */
+export function startObstacle({ isNew, bucket, hasLease, isUnlisted, waitedMs }: StartFacts): "bucket" | "listing" | undefined {
+  const isEarly = waitedMs < LISTING_MS;
+  const mayBeDenied = hasLease && (bucket === "denied" || (bucket === "pending" && isEarly));
+  if (isNew ? bucket !== "works" : mayBeDenied) return "bucket";
+  return isUnlisted && isEarly ? "listing" : undefined;
 }
 
 function idsOf(replicas: readonly ReplicaProgress[]): string[] {
