@@ -81,6 +81,26 @@ export const IN_SYNC_MUTANTS: readonly Mutant[] = [
     edits: [{ file: LIST, from: "staleMs >= record.leaseMs", to: "false" }],
   },
   {
+    name: "in-sync-unlisted-blocks-restore",
+    breaks: "an unlisted survivor does not block a restore",
+    edits: [{ file: RECOVERY, from: " && !restores", to: "" }],
+  },
+  {
+    name: "in-sync-unlisted-counts",
+    breaks: "an unlisted survivor does not count towards a restore",
+    edits: [{ file: RECOVERY, from: "policy, countEmpty(survey))", to: "policy, survey.replicas.length)" }],
+  },
+  {
+    name: "in-sync-ready-without-bucket",
+    breaks: "a deploy stalls during an outage of the bucket",
+    edits: [{ file: LIST, from: 'isNew ? bucket !== "works" : mayBeDenied', to: "mayBeDenied" }],
+  },
+  {
+    name: "in-sync-never-ready",
+    breaks: "a deploy continues when the bucket works",
+    edits: [{ file: LIST, from: "isUnlisted && isEarly", to: "isUnlisted" }],
+  },
+  {
     name: "in-sync-stop-releases",
     breaks: "only a release ends the lease early",
     edits: [{ file: RECOVERY, from: "leaseLeftMs(record, staleMs) > 0", to: 'record.stop !== "saved"' }],

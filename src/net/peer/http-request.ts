@@ -11,7 +11,7 @@ import { responseTimer } from "./response-timer.ts";
 const REFUSAL_BYTES_MAX = 4096;
 
 export interface PeerHttpRequest {
-  /** Of the peer, without a path. */
+  /** The peer's URL, without a path. */
   readonly url: string;
   readonly method: "GET" | "POST";
   readonly path: string;

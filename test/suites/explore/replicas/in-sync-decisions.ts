@@ -1,6 +1,6 @@
 /** Passes a state of the model in in-sync.ts to the production code. */
 import { nextVote, whyNeeded } from "../../../../src/add-ons/joining/leader/votes.ts";
-import { inSyncStep, mayWithdraw, PROMISE_MS, syncedIndex } from "../../../../src/add-ons/recovery/protocol/in-sync-step.ts";
+import { inSyncStep, mayWithdraw, PROMISE_MS, startObstacle, syncedIndex } from "../../../../src/add-ons/recovery/protocol/in-sync-step.ts";
 import type { ClusterRecord } from "../../../../src/add-ons/recovery/protocol/record.ts";
 import { newestSurvivor, whyNotRecover } from "../../../../src/add-ons/recovery/protocol/recovery-step.ts";
 import type { ReplicaData, ReplicaStatus } from "../../../../src/add-ons/recovery/protocol/status.ts";
@@ -35,6 +35,12 @@ export function syncedLeftIn(state: State): number {
 
 export function withdraws(state: State, bounds: InSyncBounds, { sincePromise }: Replica): boolean {
   return mayWithdraw(recordOf(state, bounds), state.recordAge * TICK_MS, sincePromise * TICK_MS);
+}
+
+/** For a new replica that has waited long enough to be listed. */
+export function becomesReady({ newcomer, leaseLeft }: State): boolean {
+  const bucket = newcomer === "tested" ? "works" : "unavailable";
+  return startObstacle({ isNew: true, bucket, hasLease: leaseLeft > 0, isUnlisted: true, waitedMs: Infinity }) === undefined;
 }
 
 /** The survivor that claims after this survey, if any. */

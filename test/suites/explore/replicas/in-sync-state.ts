@@ -24,6 +24,8 @@ export interface InSyncBounds {
   readonly empty?: number;
   /** Omits the rule that a replica promises nothing while it may have withdrawn. */
   readonly trustsNotes?: boolean;
+  /** The last replica is new, and the others close only once it is ready. */
+  readonly isDeploy?: boolean;
 }
 
 export interface Replica {
@@ -57,6 +59,8 @@ export interface State {
   readonly writes: readonly Write[];
   readonly claim: "sent" | "won" | undefined;
   readonly hasBucket: boolean;
+  /** In a deploy: whether the new replica has written to the bucket, and whether it is ready. */
+  readonly newcomer: "starting" | "tested" | "ready" | "ready untested" | undefined;
   /** Members copy these three from each other, so the model keeps the greatest of each. */
   readonly leaseLeft: number;
   readonly syncedLeft: number;
@@ -96,6 +100,20 @@ export function breachOfClaim(state: State, heard: readonly Replica[], empty: nu
   if (listed.length > 0 && exceedsBound(source)) return "a failover loses more than the loss bound";
   const mayBegin = listed.some(({ isWitness }) => isWitness) || state.recordAge >= VOLUME_TIMEOUT || isQuorum(state, heard, empty);
   return mayBegin ? undefined : "a failover without a listed witness does not wait";
+}
+
+/** Invariant 8, for survivors of which none is listed, while members rely on promises. */
+export function breachOfRestore(
+  state: State,
+  lease: number,
+  heard: readonly Replica[],
+  empty: number,
+  source?: Replica,
+): string | undefined {
+  // The record has three replicas.
+  const emptyOnesRestore = empty >= 2 && state.recordAge >= lease;
+  if (source === undefined) return emptyOnesRestore && !isQuorum(state, heard) ? "an unlisted survivor blocks a restore" : undefined;
+  return emptyOnesRestore ? undefined : "an unlisted survivor recovers where the empty replicas could not";
 }
 
 function exceedsBound({ lacks }: Replica): boolean {

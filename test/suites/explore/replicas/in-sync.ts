@@ -1,13 +1,14 @@
 /**
- * A cluster with a list of in-sync replicas, checked against invariants 1 to 4 of ADR 20.
+ * A cluster with a list of in-sync replicas, checked against invariants 1 to 4, 8 and 9 of ADR 20.
  *
  * Time may pass between any two steps. Log positions and times are relative, so the states are
  * finite without a budget of faults. The model allows more than the product: a survivor knows the
  * record's full age, a survey may miss any replica, and the old cluster never learns of a claim.
  */
-import { claimant, handoverSteps, nextList, syncedLeftIn, withdraws } from "./in-sync-decisions.ts";
+import { becomesReady, claimant, handoverSteps, nextList, syncedLeftIn, withdraws } from "./in-sync-decisions.ts";
 import {
   breachOfClaim,
+  breachOfRestore,
   breachOfState,
   hasLeader,
   type InSyncBounds,
@@ -48,17 +49,20 @@ export class InSync implements Model<State> {
       replicas: bounds.faultsOf.map((_, at) => ({ id: String(at), role: at < 3 ? "voter" : "learner", ...replica })),
       ...{ leader: "0", list: undefined, proposal: undefined, isRecorded: false, inSync: NONE, recordAge: 0, writes: NONE },
       ...{ claim: undefined, hasBucket: true, leaseLeft: bounds.lease ?? 1, syncedLeft: 0, promisedLeft: 0 },
+      newcomer: bounds.isDeploy ? "starting" : undefined,
     };
   }
 
   keyOf(state: State): string {
     const { replicas, list = NONE, proposal = NONE, inSync, writes, leader, isRecorded, recordAge, claim, hasBucket } = state;
     const parts = [...replicas, list, proposal, inSync, writes].map(this.#numberOf);
-    return [...parts, leader, isRecorded, recordAge, claim, hasBucket, state.leaseLeft, state.syncedLeft, state.promisedLeft].join();
+    const { newcomer, leaseLeft, syncedLeft, promisedLeft } = state;
+    return [...parts, leader, isRecorded, recordAge, claim, hasBucket, newcomer, leaseLeft, syncedLeft, promisedLeft].join();
   }
 
   transitions(state: State): Transition<State>[] {
     const moves = [...this.#leader(state), ...this.#heartbeats(state), ...this.#failover(state), ...this.#surroundings(state)];
+    moves.push(...deploy(state));
     // Liveness needs time only for a failover. With a leader, heartbeats would never end.
     moves.push(["time passes", this.#tick(state), state.leader === undefined]);
     return moves.map(([label, moved, isFair = false, breach]) => {
@@ -68,14 +72,15 @@ export class InSync implements Model<State> {
   }
 
   whyUnfinished(state: State): string | undefined {
-    const { replicas, leader, inSync, hasBucket, claim } = state;
+    const { replicas, leader, inSync, hasBucket, claim, newcomer } = state;
     if (claim === "won") return undefined;
     if (leader === undefined) {
       const stranded = strandedIn(state);
       const hasSource = stranded.some(({ id, isNoteUnseen }) => !this.#bounds.promises || (inSync.includes(id) && !isNoteUnseen));
       return this.#has("failover") && hasSource && !isQuorum(state, stranded) ? "the survivors never fail over" : undefined;
     }
-    if (!hasBucket) return undefined;
+    if (!hasBucket) return newcomer === "ready untested" && !mayWrite(state) ? "a deploy during an outage stops the writes" : undefined;
+    if (newcomer === "starting" || newcomer === "tested") return "the deploy stalls although the bucket works";
     if (this.#has("client write") && !mayWrite(state)) return "writes never resume";
     return replicas.every(({ id, link }) => inSync.includes(id) === (link === "connected"))
       ? undefined
@@ -120,7 +125,7 @@ export class InSync implements Model<State> {
       ];
   }
 
-  /** Of any member. Its two reads are one step: a new version between them fails the swap. */
+  /** Any member may send one. Its two reads are one step: a version between them fails the swap. */
   *#heartbeats(state: State): Iterable<Move> {
     const { list, inSync, writes, leader, isRecorded, leaseLeft } = state;
     const swap = ({ listed }: Write): State =>
@@ -159,7 +164,10 @@ export class InSync implements Model<State> {
       for (let empty = 0; empty <= emptyMax; empty += 1) {
         const source = claimant(state, this.#bounds, heard, empty);
         const label = `a survey finds [${heard.map(({ id }) => id)}] and ${empty} empty replicas`;
-        if (source !== undefined)
+        // Such a restore may overlap the old cluster, so the search does not follow it.
+        if (promises && !heard.some(({ id }) => state.inSync.includes(id)))
+          yield [label, state, false, breachOfRestore(state, lease, heard, empty, source)];
+        else if (source !== undefined)
           yield [
             `${label}, and ${source.id} claims`,
             { ...state, claim: "sent" },
@@ -180,6 +188,7 @@ export class InSync implements Model<State> {
         "a write is acknowledged",
         each(state, ({ link, lacks: { age } = { age: 0 } }) => link !== "connected" && { lacks: { age, span: age } }),
       ];
+    const mayClose = state.newcomer?.startsWith("ready") ?? true;
     for (const { id, link, intent, withdrawn, isWitness } of state.replicas.filter(({ role }) => role !== "removed")) {
       const event = (label: string, changes: Partial<Replica>): Move => [`${id} ${label}`, change(state, id, changes)];
       if (link !== "connected" && this.#bounds.isPermanent !== true) yield event("is connected", { link: "connected" });
@@ -188,7 +197,7 @@ export class InSync implements Model<State> {
         if (fault === "slow" || fault === "cut off") yield event(`is ${fault}`, { link: fault });
         if (fault === "down") yield event("crashes", STOPPED);
         if (fault === "down" && isWitness) yield event("crashes before it has noted the lost quorum", { ...STOPPED, isWitness: false });
-        if ((fault === "close" || fault === "leave") && link === "connected" && !intent)
+        if ((fault === "close" || fault === "leave") && link === "connected" && !intent && mayClose)
           yield event(`begins to ${fault}`, { intent: fault });
         if (fault === "lost note" && withdrawn)
           yield event("crashes, and loses its notes", {
@@ -229,6 +238,13 @@ export class InSync implements Model<State> {
   #has(event: InSyncBounds["events"][number]): boolean {
     return this.#bounds.events.includes(event);
   }
+}
+
+function* deploy(state: State): Iterable<Move> {
+  const { newcomer, hasBucket } = state;
+  if (newcomer === "starting" && hasBucket) yield ["the new replica writes to the bucket", { ...state, newcomer: "tested" }, true];
+  if ((newcomer === "starting" || newcomer === "tested") && becomesReady(state))
+    yield ["the new replica is ready", { ...state, newcomer: newcomer === "tested" ? "ready" : "ready untested" }, true];
 }
 
 function mayLead({ role, link }: Replica): boolean {
