@@ -330,6 +330,18 @@ describe("a peer that runs etcd", () => {
     await eventually("its streams are dialled", () => etcdAgain.dialled.size === 2);
   });
 
+  test("is not taken for holdfast when a proxy responds in its place", async () => {
+    const { here, etcd } = await withEtcd();
+    const paths: string[] = [];
+    etcd.server.removeAllListeners("request").on("request", (request, response) => {
+      paths.push(request.url ?? "");
+      response.writeHead(404).end("404 page not found\n");
+    });
+    etcd.server.removeAllListeners("upgrade").closeAllConnections();
+    await eventually("it is dialled again", () => paths.filter((path) => path.startsWith("/raft/stream")).length > 4);
+    expect(here.transport.kindOf?.(memberId(2))).toBe("etcd");
+  });
+
   test("loses only its stream when it sends malformed data", async () => {
     const { here, etcd } = await withEtcd();
     const first = etcd.dialled.get("msgapp");

@@ -199,8 +199,9 @@ export class EtcdLink implements MemberLink {
     const { identity } = this.#context;
     if (error instanceof PeerRefusedError) {
       const { status, text, clusterId } = error;
-      // holdfast members do not serve etcd's streams to each other.
-      if (status === 426 || (status === 404 && text === "404 page not found")) this.#context.found(this.id, "holdfast");
+      // holdfast members do not serve etcd's streams to each other. A proxy's 404 names no cluster.
+      const lacksPath = status === 404 && text === "404 page not found" && clusterId !== undefined;
+      if (status === 426 || lacksPath) this.#context.found(this.id, "holdfast");
       else if (clusterId === hexId(identity.clusterId) && (status === 410 || (status === 403 && text.includes("removed member")))) {
         this.#context.removed(this.id);
       }
