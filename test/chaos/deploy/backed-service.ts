@@ -19,13 +19,15 @@ const TIMEOUT_MS = 3000;
 /** The two surveys before a claim take less. */
 const SURVEYS_MS = 15_000;
 
+export type Outage = "rejected" | "denied" | "hung";
+
 export class BackedService {
   readonly service: Service;
   readonly world: World;
   readonly checks: GenerationChecks;
   readonly bucket: FaultyBucket;
   /** How the bucket fails for a machine. */
-  outage: (host: Host) => "rejected" | "hung" | undefined = () => undefined;
+  outage: (host: Host) => Outage | undefined = () => undefined;
   /** The bucket fails at random, loses responses and applies requests late. */
   isFlaky = false;
   losesResponses = true;
@@ -67,10 +69,10 @@ export class BackedService {
   }
 
   /** For so long, each pod must acknowledge every write. */
-  async expectService(durationMs: number, circumstance: string, pods: readonly Pod[] = this.service.pods): Promise<void> {
+  async expectService(durationMs: number, circumstance: string, pods: readonly Pod[] = this.service.pods, check = "D24"): Promise<void> {
     for (const endMs = this.world.now + durationMs; this.world.now < endMs; await this.world.sleep(1000)) {
       const pod = this.world.dice.pick(pods);
-      const fail = (error: unknown): void => this.world.violate("D24", `${pod.name} fails while ${circumstance}: ${error}`);
+      const fail = (error: unknown): void => this.world.violate(check, `${pod.name} fails while ${circumstance}: ${error}`);
       await this.runIn(pod, () => this.write(pod.replica?.client as EtcdClient, pod).catch(fail));
     }
   }

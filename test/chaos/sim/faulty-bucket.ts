@@ -18,7 +18,7 @@ export interface StoredObject {
   readonly byOutsider: boolean;
 }
 
-type Fate = "done" | "rejected" | "hung" | "response-lost" | "late";
+type Fate = "done" | "rejected" | "denied" | "hung" | "response-lost" | "late";
 
 export class FaultyBucket {
   readonly objects = new Map<string, StoredObject>();
@@ -110,7 +110,8 @@ export class FaultyBucket {
       const respond = (settle: () => void): void => void world.scheduler.after(dice.between(1, 20), settle, life, Phase.input);
       const fail = (): void => respond(() => reject(new Error("the bucket is unavailable")));
       if (fate === "rejected" || fate === "late") fail();
-      if (fate === "rejected" || fate === "hung") return;
+      if (fate === "denied") respond(() => reject(Object.assign(new Error("the key is wrong"), { $metadata: { httpStatusCode: 403 } })));
+      if (fate === "rejected" || fate === "denied" || fate === "hung") return;
       world.scheduler.after(fate === "late" ? dice.between(100, 15_000) : this.latencyMs + dice.between(1, 20), () => {
         const result = effect();
         if (fate === "done") respond(() => resolve(result));

@@ -7,13 +7,23 @@ import { DATA } from "../../sim/machine.ts";
 import { BackedService, RECORD } from "../backed-service.ts";
 import type { Pod } from "../pod.ts";
 import { Service } from "../service.ts";
+import { deployWithoutBucket, loseAfterStall } from "./combined.ts";
 import { DEATHS } from "./faults.ts";
 import { secondService } from "./identity.ts";
 import { type Disasters, LONG_MS, WITH_FAILOVER } from "./in-sync.ts";
 
 const DISASTERS_PER_DEPLOY = 10;
 
+const PROXY_STATUSES = [503, 503, 503, 502, 404, 302];
+
+/** Every run begins with these. */
+const COMBINED: Disasters = {
+  "loss after a stall": [15, loseAfterStall],
+  "deploy without the bucket": [10, deployWithoutBucket],
+};
+
 const DISASTERS: Disasters = {
+  ...COMBINED,
   "lost machines": [30, loseMachines],
   "lost founder": [10, loseFounder],
   "returning volumes": [15, returnVolumes],
@@ -41,9 +51,12 @@ async function run(main: Service, hasFailover: boolean): Promise<void> {
   const site = new BackedService(secondService(main, { hasVolumes: false, founders, options }));
   await site.service.launch(site.service.createMany(founders));
   await site.settle();
-  for (let left = DISASTERS_PER_DEPLOY; left > 0; left--) {
-    const name = dice.weighted(Object.fromEntries(Object.entries(disasters).map(([key, [weight]]) => [key, weight])));
-    world.trace("orchestrator", `== disaster: ${name} ${JSON.stringify(site.service.config)}`);
+  const weights = Object.fromEntries(Object.entries(disasters).map(([key, [weight]]) => [key, weight]));
+  for (let number = 0; number < DISASTERS_PER_DEPLOY; number++) {
+    const name = Object.keys(COMBINED)[number] ?? dice.weighted(weights);
+    const proxyStatus = dice.percent(35) ? dice.pick(PROXY_STATUSES) : undefined;
+    world.network.proxyStatus = proxyStatus;
+    world.trace("orchestrator", `== disaster: ${name} ${JSON.stringify({ ...site.service.config, proxyStatus })}`);
     world.deploy = { ...world.deploy, scenario: name };
     await disasters[name]?.[1](site);
     await site.settle();
@@ -52,6 +65,7 @@ async function run(main: Service, hasFailover: boolean): Promise<void> {
     await world.sleep(dice.below(6000));
   }
   await returnToPoint(site);
+  world.network.proxyStatus = undefined;
   site.service.delete();
 }
 

@@ -4,6 +4,7 @@
  */
 import { EventEmitter } from "node:events";
 import { isIPv4 } from "node:net";
+import { TUNNEL_HEADER } from "../../../../src/net/peer/tunnel.ts";
 import { currentContainer } from "./current.ts";
 import { ModelSocket, systemError } from "./network.ts";
 
@@ -131,7 +132,12 @@ class ClientRequest extends EventEmitter {
     const { network } = this.#owner.world;
     const host = network.route(this.#owner.host, address);
     const server = host?.listener;
-    if (host === undefined) this.#owner.after(SYN_RETRY_MS, () => this.#connect(address, body));
+    // The model cannot stream a response, so its proxy passes no tunnel.
+    const isTunnel = Object.keys(this.#options.headers).some((name) => name.toLowerCase() === TUNNEL_HEADER);
+    if (isTunnel || (server === undefined && network.proxyStatus !== undefined)) {
+      this.#onResponse(Buffer.from(`HTTP/1.1 ${network.proxyStatus ?? 502}\r\nLocation: /maintenance\r\n\r\nno healthy upstream`));
+      this.#socket.destroy();
+    } else if (host === undefined) this.#owner.after(SYN_RETRY_MS, () => this.#connect(address, body));
     else if (server === undefined) this.#fail("ECONNREFUSED");
     else {
       const accepted = this.#socket.connectTo(server.owner);
@@ -145,7 +151,8 @@ class ClientRequest extends EventEmitter {
     const headEnd = bytes.indexOf("\r\n\r\n");
     const [status = "", ...lines] = bytes.toString("latin1", 0, headEnd).split("\r\n");
     const headers = lines.map((line) => line.split(": "));
-    const response = Object.assign(new IncomingMessage(headers, bytes.subarray(headEnd + 4)), { statusCode: Number(status.split(" ")[1]) });
+    const fields = { statusCode: Number(status.split(" ")[1]), socket: this.#socket };
+    const response = Object.assign(new IncomingMessage(headers, bytes.subarray(headEnd + 4)), fields);
     if (response.statusCode === 101) {
       // The socket's new owner listens only after a promise has resolved.
       this.#socket.pause();

@@ -8,6 +8,8 @@ const RETRANSMIT_MS = 200;
 export class Network {
   /** The chance that a new host gets the address that was released last. */
   reusePercent = 0;
+  /** With a proxy in front of the peers: its response if it cannot connect to one. */
+  proxyStatus: number | undefined;
   readonly #dice: Dice;
   readonly #hosts = new Map<string, Host>();
   /** In the order of their release. */
