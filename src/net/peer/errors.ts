@@ -49,7 +49,7 @@ export class PeerRefusedError extends EtcdError {
   }
 }
 
-/** etcd redirects holdfast's stream path to a directory of that name. A proxy redirects elsewhere. */
+/** etcd redirects the stream path to its directory of that name. A proxy redirects elsewhere. */
 export function isOfEtcd(error: unknown): boolean {
   return (
     error instanceof PeerRefusedError && error.status >= 300 && error.status < 400 && error.location?.endsWith(`${RAFT_PATH}/`) === true

@@ -26,7 +26,7 @@ import { SharingProof } from "./sharing-proof.ts";
 
 export interface Stop {
   readonly isSaved: boolean;
-  /** The term in which it closes without a quorum, which may serve elsewhere. Absent at a full stop. */
+  /** Its term, if it closes without a quorum. That quorum may still serve elsewhere. */
   readonly leaderlessTerm?: number;
 }
 
@@ -259,7 +259,7 @@ export class Heartbeat {
     const [facts, since] = [isCaughtUp ? this.#contents.urgentFacts(beat.id) : undefined, new Stopwatch(this.#member)];
     const next = { ...owner, ...beat, ...this.#contents.members(), ...this.#contents.position(previous), generation: step.generation };
     assertSafeHeartbeat(view, next);
-    // Members take a falling index for another record. A claim's index belongs to the replaced cluster.
+    // A falling index would look like another record. A claim has the replaced cluster's index.
     const index = Math.max(next.index, previous?.stop === undefined ? (previous?.index ?? 0) : 0, this.#proof.heardIndex);
     const written = await store.swap(view, { ...next, index });
     if (written === undefined) return CONFLICT;

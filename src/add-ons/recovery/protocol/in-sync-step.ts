@@ -80,9 +80,9 @@ export interface StartFacts {
 }
 
 /**
- * What a starting replica still waits for. A deploy stops an old replica once this one is ready, and
- * writes then wait until some member has recorded that. Without the bucket, the deploy must stall.
- * A replica that returns with its data waits only if its own settings are at fault.
+ * What a starting replica still waits for. A deploy stops an old replica once this one is ready,
+ * and writes then wait until some member has recorded that. Without the bucket, the deploy must
+ * stall. A replica that returns with its data waits only if its own settings are at fault.
  */
 export function startObstacle({ isNew, bucket, hasLease, isUnlisted, waitedMs }: StartFacts): "bucket" | "listing" | undefined {
   const isEarly = waitedMs < LISTING_MS;

@@ -1,9 +1,9 @@
-/** Disasters that draw several faults together, and are judged only by what the settings promise. */
+/** Disasters that draw several faults together, and are judged by what the settings promise. */
 import type { BackedService, Outage } from "../backed-service.ts";
 import type { Pod } from "../pod.ts";
 import { DEATHS } from "./faults.ts";
 
-/** A restore after the loss of all replicas takes less: the lease, and the wait for dead addresses. */
+/** A restore after the loss of all replicas takes less, even with dead addresses. */
 const RESTORE_MS = 60_000;
 /** A deploy stalls if a new pod is not ready by then. */
 const READY_MS = 20_000;
@@ -43,7 +43,7 @@ export async function loseAfterStall(site: BackedService): Promise<void> {
   world.violate("D26", [`losing ${lost.length} of ${pods.length} replicas is worse than losing all`, ...states].join("\n  "));
 }
 
-/** D27. The bucket is down, or rejects the key of the new pods. The deploy may stall with failover. */
+/** D27. The bucket is down, or rejects the new pods' key. With failover, the deploy may stall. */
 export async function deployWithoutBucket(site: BackedService): Promise<void> {
   const { world, service } = site;
   const { dice } = world;
