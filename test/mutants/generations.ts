@@ -46,7 +46,7 @@ export const GENERATIONS_MUTANTS: readonly Mutant[] = [
   {
     name: "generations-minority-restores",
     breaks: "a restore needs more than half of the replicas",
-    edits: [{ file: RECOVERY, from: "replicas.length < needed", to: "false" }],
+    edits: [{ file: RECOVERY, from: "counted < needed", to: "false" }],
   },
   {
     name: "generations-ignores-bootstrap",
