@@ -1,5 +1,6 @@
 /** The multi-version key-value store. */
 
+export { OBJECT_COPIES } from "./answer-budget.ts";
 export { ExecutionFailedError, RowCorruptError } from "./errors.ts";
 export { compactionMarks, EtcdRows, parseRevisionKey, REVISION_ROWS, revisionKey } from "./history/etcd-form.ts";
 export type { HistoryLimits, HistoryPage } from "./history/history.ts";

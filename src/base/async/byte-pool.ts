@@ -24,9 +24,9 @@ import { Holdings, type Owner } from "./holdings.ts";
 export { type Carried, type Hold, SMALL_BYTES, type WorkKind } from "./byte-pool.contract.ts";
 
 /** Work up to this size, such as a short list, does not queue behind larger work. */
-export const SHORT_BYTES = 1024 * 1024;
+const SHORT_BYTES = 1024 * 1024;
 /** Nor does a response of up to this share of the pool. */
-export const PAGE_SHARE = 0.25;
+const PAGE_SHARE = 0.25;
 const FLOW_SHARE = 0.5;
 const CLIENT_SHARE = 0.75;
 /** A flow's first hold of these kinds starts while the kind stays within this share. */
@@ -96,6 +96,12 @@ export class BytePool implements PoolAccount {
 
   heldBytes(kind: WorkKind): number {
     return (this.#lanes.get(kind) as Lane).heldBytes;
+  }
+
+  /** The kind of a list that is in memory as a whole. */
+  listKind(bytes: number): WorkKind {
+    if (bytes <= SHORT_BYTES) return "value";
+    return bytes <= this.capacityBytes * PAGE_SHARE ? "page" : "list";
   }
 
   open(kind: WorkKind, flow?: Flow): Hold {

@@ -147,6 +147,15 @@ export class Scheduler implements GateParts {
     return this.hasTime() || cost() < SCAN_COST_MIN;
   }
 
+  /** Takes a scan's place for a response that exists already, until it is encoded. */
+  tryEncode(call: ScheduledCall, cost: number): boolean {
+    const gate = this.#gateFor(cost);
+    if (gate === undefined) return true;
+    if (!this.hasTime() || !gate.tryEnter(call.flow ?? this.ownFlow)) return false;
+    this.#keepWhileEncoding(call, gate);
+    return true;
+  }
+
   /** Runs `read` when few other scans of about this cost run. It may wait only for the disk. */
   async scan<Result>(call: ScheduledCall, cost: number, read: () => Promise<Result>): Promise<Result> {
     const gate = this.#gateFor(cost);
@@ -180,9 +189,13 @@ export class Scheduler implements GateParts {
       await this.nextSlice(call);
       return await read();
     } finally {
-      this.#encoding.push({ call, gate });
-      this.#arm();
+      this.#keepWhileEncoding(call, gate);
     }
+  }
+
+  #keepWhileEncoding(call: ScheduledCall, gate: Gate): void {
+    this.#encoding.push({ call, gate });
+    this.#arm();
   }
 
   /** Keeps a scan's place while a client thread encodes it. Call the result when that has ended. */

@@ -12,10 +12,11 @@
 import * as api from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
-import { type Hold, PAGE_SHARE, SHORT_BYTES, SMALL_BYTES, type WorkKind } from "../../base/async/byte-pool.ts";
+import { type Hold, SMALL_BYTES, type WorkKind } from "../../base/async/byte-pool.ts";
 import { inSlices, inSteps } from "../../base/async/steps.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
-import { type AnyRead, isEncodable, type MvccStore, type ReadOptions } from "../../mvcc/index.ts";
+import { EtcdError } from "../../base/errors.ts";
+import { type AnyRead, costOf, isEncodable, type MvccStore, OBJECT_COPIES, type ReadOptions } from "../../mvcc/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
 import { plainRange } from "./plain-key-values.ts";
@@ -70,8 +71,8 @@ export class LargeResponses {
   readNow<Request extends Read>(request: Request, context: CallContext, encoded: boolean): ResponseTo<Request> | undefined {
     const { flow } = context;
     if (flow === undefined || (!("compare" in request) && request.rangeEnd.length === 0)) return this.#cached(request, context, encoded);
-    const { scheduler, state } = this.#core;
-    if (!scheduler.mayReadNow(() => state.store.scanCost(request))) return undefined;
+    const { scheduler } = this.#core;
+    if (!scheduler.mayReadNow(() => this.#costOf(request))) return undefined;
     const mark = scheduler.mark();
     const response = this.#cached(request, context, encoded);
     scheduler.chargeSince(flow, mark);
@@ -98,7 +99,7 @@ export class LargeResponses {
   encoded(request: api.RangeRequest, context: CallContext, forecast?: Forecast): Promise<EncodedRead> {
     const core = this.#core;
     const isStreamed = context.takesPieces === true;
-    const cost = forecast?.cost ?? core.state.store.scanCost(request);
+    const cost = forecast?.cost ?? this.#costOf(request);
     return this.#scan(request, context, cost, async (store, options, granted): Promise<EncodedRead | Need> => {
       const cursor = await store.openRange(request, { ...options, isStreamed, count: forecast?.count });
       const { nextKey } = cursor;
@@ -126,8 +127,8 @@ export class LargeResponses {
     context: CallContext,
     read: (store: MvccStore, options: ReadOptions) => Promise<Response>,
   ): Promise<Response> {
-    const { pool, scheduler, state } = this.#core;
-    return this.#scan(request, context, state.store.scanCost(request), async (store, options, granted): Promise<Response | Need> => {
+    const { pool, scheduler } = this.#core;
+    return this.#scan(request, context, this.#costOf(request), async (store, options, granted): Promise<Response | Need> => {
       const hold = granted ?? pool.open(kindOf(request), context.flow);
       let usedBytes = 0;
       const meter = (bytes: number): void => {
@@ -190,24 +191,31 @@ export class LargeResponses {
   }
 
   /**
-   * Objects cost most when they are encoded and sent, which only a scan's slice accounts for. An
-   * encoded range is copied here, so the time budget limits those of up to a short page.
+   * Objects cost most later, when they are encoded, so large ones need a place at a gate. An encoded
+   * range is copied here, so the time budget limits those.
    */
   #cached<Request extends Read>(request: Request, context: CallContext, encoded: boolean): ResponseTo<Request> | undefined {
-    const { state, pool } = this.#core;
+    const { state, pool, scheduler } = this.#core;
     // A caller in this thread shares the caches' memory.
     const bytesMax = context.carry === undefined ? Number.POSITIVE_INFINITY : SMALL_BYTES;
-    const response = (
-      "compare" in request ? state.store.readOnlyTxnNow(request, bytesMax) : state.store.rangeNow(request, encoded, bytesMax)
+    const response = unlessClosed(() =>
+      "compare" in request ? state.store.readOnlyTxnNow(request, bytesMax) : state.store.rangeNow(request, encoded, bytesMax),
     ) as ResponseTo<Request> | undefined;
     if (response === undefined || context.carry === undefined) return response;
     const bytes = bytesOf(response);
     if (bytes <= SMALL_BYTES) return response;
-    if (!(response instanceof api.EncodedRange)) return undefined;
-    const hold = pool.tryTake("value", bytes, context.flow);
-    if (hold === undefined) response.release();
-    else context.carry(hold);
+    const isEncoded = response instanceof api.EncodedRange;
+    if (!isEncoded && !scheduler.tryEncode(context, costOf(0, bytes))) return undefined;
+    const need = this.#wholeNeed(request, isEncoded ? bytes : bytes * OBJECT_COPIES);
+    const hold = pool.tryTake(need.kind, need.bytes, context.flow);
+    if (hold !== undefined) context.carry(hold);
+    else if (isEncoded) response.release();
     return hold && response;
+  }
+
+  #costOf(request: Read): number {
+    const { store } = this.#core.state;
+    return unlessClosed(() => store.scanCost(request)) ?? store.scannedKeys(request);
   }
 
   async #take({ kind, bytes }: Need, context: CallContext): Promise<Hold> {
@@ -220,8 +228,17 @@ export class LargeResponses {
 
   /** For a response that is in memory as a whole. */
   #wholeNeed(request: AnyRead, bytes: number): Need {
-    if (bytes <= SHORT_BYTES || kindOf(request) === "value") return new Need("value", bytes);
-    return new Need(bytes <= this.#core.pool.capacityBytes * PAGE_SHARE ? "page" : "list", bytes);
+    return new Need(kindOf(request) === "value" ? "value" : this.#core.pool.listKind(bytes), bytes);
+  }
+}
+
+/** While a snapshot replaces the store, only `ServiceCore.reading` can wait for the new one. */
+function unlessClosed<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (EtcdError.is(error) && error.reason === "backend-closed") return undefined;
+    throw error;
   }
 }
 

@@ -145,7 +145,14 @@ export class RangeTransfer implements RangeRest, Carried {
     this.#isSaving = true;
     const cursor = this.#cursor;
     const pieceBytes = this.#hold.bytes;
-    const hold = await this.#core.pool.take("list", pieceBytes + cursor.unreadBytes, this.#end, abortError, this.#call.flow);
+    const { pool } = this.#core;
+    const hold = await pool.take(
+      pool.listKind(cursor.unreadBytes),
+      pieceBytes + cursor.unreadBytes,
+      this.#end,
+      abortError,
+      this.#call.flow,
+    );
     if (this.#end.aborted) return hold.release();
     this.#hold.release();
     this.#hold = hold;

@@ -10,13 +10,14 @@ import type { ClusterReport } from "../../../src/api/diagnostics.contract.ts";
 import * as api from "../../../src/api/index.ts";
 import { type Logger, silentLogger } from "../../../src/base/logger.ts";
 import { Flow } from "../../../src/base/scheduler/flow.ts";
+import { Scheduler } from "../../../src/base/scheduler/scheduler.ts";
 import { nextTurn } from "../../../src/base/system/next-turn.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient } from "../../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
 import { diagnose } from "../../../src/observability/doctor/index.ts";
 import type { CallContext } from "../../../src/server/index.ts";
-import type { Backend } from "../../../src/storage/backend/index.ts";
+import { type Backend, BackendClosedError } from "../../../src/storage/backend/index.ts";
 import { framed, lengthIn, PREFIX_BYTES } from "../../../src/transports/grpc/message-reader.ts";
 import { prepareBuild } from "../../support/built.ts";
 import { eventually } from "../../support/waiting.ts";
@@ -131,6 +132,15 @@ describe.each([0, 1])("with %i client threads", { timeout: 120_000 }, (threads) 
     expectItems(await receive(RANGE, stream), 100);
   });
 
+  test("the rest of a page does not wait for the memory of long lists", async () => {
+    const lists = member.server.pool.open("list");
+    lists.resize(member.server.pool.capacityBytes / 2);
+    const stream = await begin(RANGE, firstItems(15));
+    lists.resize(member.server.pool.capacityBytes);
+    await replaceAndCompact().finally(() => lists.release());
+    expectItems(await receive(RANGE, stream), 15);
+  });
+
   test("a compaction passes a stalled RangeStream, which finishes its chunk and then fails as in etcd", async () => {
     const stream = await begin(RANGE_STREAM, firstItems(100));
     await replaceAndCompact();
@@ -201,16 +211,33 @@ describe("the scheduler", { timeout: 120_000 }, () => {
   beforeAll(() => start(0), 120_000);
 
   test.for([
-    ["lists of two large values", firstItems(2)],
+    ["lists of three large values", firstItems(3)],
     ["gets of one large value", api.RangeRequest.create({ key: Buffer.from(keyOf(0)) })],
   ] as const)("starts few %s at a time, although they are cached", async ([, request]) => {
     const context = (): CallContext => ({ flow: new Flow("a"), isEncoded: true, takesWire: true, carry: (bytes) => bytes.release() });
-    await member.client.raw().range("item/", { prefix: true, limit: 2 });
+    await member.client.raw().range("item/", { prefix: true, limit: 3 });
     await nextTurn();
     let done = 0;
     const reads = Array.from({ length: 100 }, () => member.services.kv.range(request, context()).then(() => (done += 1)));
     for (let n = 0; n < 100; n += 1) await undefined;
-    expect(done).toBe(0);
+    expect(done).toBeLessThanOrEqual(20);
     await Promise.all(reads);
   });
+
+  test.for([firstItems(100), api.RangeRequest.create({ key: Buffer.from(keyOf(250)) })])(
+    "a read does not fail before its scan while a snapshot replaces the store (%#)",
+    async (request) => {
+      const { scheduler, state } = member.server;
+      const closed = vi.spyOn(state.backend, "valueBytes").mockImplementation(() => {
+        throw new BackendClosedError();
+      });
+      const scan = vi.spyOn(scheduler, "scan").mockImplementation((...args) => {
+        closed.mockRestore();
+        return Scheduler.prototype.scan.apply(scheduler, args);
+      });
+      onTestFinished(() => [closed, scan].forEach((spy) => void spy.mockRestore()));
+      const { count } = await member.services.kv.range(request, { flow: new Flow("a"), isEncoded: true, takesWire: true });
+      expect(count).toBe(request.rangeEnd.length === 0 ? 1 : 100);
+    },
+  );
 });
