@@ -84,9 +84,29 @@ it("is not ready on a new disk during an outage of the bucket, so that a deploy 
   await untilFailoverIs("active", await starting);
 });
 
-it("is not ready after a restart with a key that may only read", LONG, async () => {
+function useS3Environment(): void {
   for (const [name, value] of Object.entries(S3_ENVIRONMENT)) vi.stubEnv(name, value);
   onTestFinished(() => void vi.unstubAllEnvs());
+}
+
+it("is not ready on a new disk if an outage begins after its first writes to the bucket", LONG, async () => {
+  useS3Environment();
+  using bucket = await ConditionalStub.start({});
+  const settings = { backupRecordUrl: bucket.url, pauseWithoutBucket: false };
+  const { deployment } = await deployed(settings);
+  // A probe writes three times.
+  let probeWrites = 0;
+  bucket.intercept = ({ method, key }) => {
+    if (probeWrites === 3) return [503, "ServiceUnavailable"];
+    if (method === "PUT" && key.includes("probe")) probeWrites += 1;
+    return undefined;
+  };
+  const config = { ...autoIn(deployment), ...FAILOVER, ...settings };
+  expect(await deployment.reasonToWait(3, [...ALL, 3], "before it is ready (cannot", config)).toContain("must write to the bucket");
+});
+
+it("is not ready after a restart with a key that may only read", LONG, async () => {
+  useS3Environment();
   using bucket = await ConditionalStub.start({});
   using readOnly = await ConditionalStub.start({});
   readOnly.intercept = ({ method }) => (method === "GET" ? undefined : [403, "AccessDenied"]);

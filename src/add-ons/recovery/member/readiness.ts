@@ -41,14 +41,15 @@ export class Readiness {
   async #testBucket(): Promise<void> {
     this.#nextTestMs = Number.POSITIVE_INFINITY;
     try {
-      await this.#access.store.isSupported();
+      await this.#access.store.checkAccess();
       // The leader could not list this replica while the bucket failed.
-      if (this.#bucket !== "pending") this.#sinceMs = undefined;
+      if (this.#bucket === "denied" || this.#bucket === "unavailable") this.#sinceMs = undefined;
       this.#bucket = "works";
     } catch (error) {
       this.#bucket = DENIALS.includes(httpStatusOf((error as Error).cause) ?? 0) ? "denied" : "unavailable";
       this.#problem = messageOf(error);
-      this.#nextTestMs = this.#member.deps.clock.monotonicMs() + RETRY_MS;
     }
+    // Also after a success, because an outage may begin while the replica waits to be listed.
+    this.#nextTestMs = this.#member.deps.clock.monotonicMs() + RETRY_MS;
   }
 }

@@ -89,11 +89,21 @@ export class RecordStore {
     return this.#probing;
   }
 
+  /** Resolves if this process has written to the bucket, and the bucket still responds. @throws BucketError */
+  async checkAccess(): Promise<void> {
+    await this.isSupported();
+    await this.#readProbe();
+  }
+
   #probe(): Promise<boolean> {
     return probeSwaps(this.#bucket, {
-      read: async () => (await this.#request("read", (signal) => this.#bucket.read(PROBE_PATH, signal)))?.version,
+      read: () => this.#readProbe(),
       swap: (expected) => this.#swap(PROBE_PATH, this.#nonce(), expected),
     });
+  }
+
+  async #readProbe(): Promise<string | undefined> {
+    return (await this.#request("read", (signal) => this.#bucket.read(PROBE_PATH, signal)))?.version;
   }
 
   #swap(path: string, text: string, expected: string | undefined, until?: AbortSignal): Promise<SwapResult> {
