@@ -32,7 +32,7 @@ export class OversizedResponses {
   }
 
   /** Ignores other errors. */
-  note(error: unknown, request: AnyRead, { flow }: CallContext): void {
+  note(error: unknown, request: AnyRead, context: CallContext): void {
     if (!EtcdError.is(error) || error.reason !== "answer-too-large") return;
     const atMs = this.#clock.monotonicMs();
     this.#count = (this.recent?.count ?? 0) + 1;
@@ -42,7 +42,7 @@ export class OversizedResponses {
     this.#logger.warn(
       {
         error: error.message,
-        client: flow?.client,
+        client: context.flow?.client,
         key: utf8Text(firstRangeKey(request)?.subarray(0, LOGGED_KEY_BYTES_MAX) ?? new Uint8Array()),
       },
       "a response is too large to send; read fewer keys at a time, or give the member more memory",
