@@ -89,7 +89,10 @@ export class RecordStore {
     return this.#probing;
   }
 
-  /** Resolves if this process has written to the bucket, and the bucket still responds. @throws BucketError */
+  /**
+   * Resolves if this process has written to the bucket, and the bucket still responds.
+   * @throws BucketError
+   */
   async checkAccess(): Promise<void> {
     await this.isSupported();
     await this.#readProbe();
