@@ -141,8 +141,10 @@ describe("the responses to requests of every kind", () => {
     const oracle = await OracleEtcd.start(ORACLE_PORT);
     try {
       const theirs: [string, Outcome][] = [];
-      for (const [name, send] of Object.entries(REQUESTS)) theirs.push([name, await ask(ORACLE_PORT, send)]);
-      if (process.env.UPDATE === "1") writeFileSync(GOLDEN, `${theirs.map((line) => JSON.stringify(line)).join("\n")}\n`);
+      const isUpdate = process.env.UPDATE === "1";
+      const golden = isUpdate ? undefined : recorded();
+      for (const [name, send] of Object.entries(REQUESTS)) theirs.push([name, await ask(ORACLE_PORT, send, golden?.get(name))]);
+      if (isUpdate) writeFileSync(GOLDEN, `${theirs.map((line) => JSON.stringify(line)).join("\n")}\n`);
       expect(theirs).toEqual([...recorded()]);
     } finally {
       await oracle.stop();
