@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { growingPercent, mayYoungGrow } from "./gc-tuning.ts";
+import { growingPercent, isQuietLoad, mayYoungGrow } from "./gc-tuning.ts";
 
 test("a small heap may grow by 64 MB between collections, and a large one uses V8's default", () => {
   const MB = 1024 * 1024;
@@ -13,6 +13,10 @@ test("a small heap may grow by 64 MB between collections, and a large one uses V
   expect([110, 1000].map((heap) => growingPercent(heap * MB, 8 * GB))).toEqual([0, 0]);
   // In a small container it is a sixteenth of the memory.
   expect([20, 40].map((heap) => growingPercent(heap * MB, 256 * MB))).toEqual([80, 0]);
+});
+
+test("a member that is starved of CPU does not count as quiet", () => {
+  expect([isQuietLoad(0.05, 0.1), isQuietLoad(0.05, 0.95), isQuietLoad(0.3, 0.3)]).toEqual([true, false, false]);
 });
 
 test("a burst grows only a small young generation, and a lasting load grows any", () => {

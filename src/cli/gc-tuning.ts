@@ -15,19 +15,16 @@ import { readResidentBytes, returnFreePages } from "../base/system/garbage-colle
 import { heapBytes as heapLimitBytes } from "../base/system/heap-size.ts";
 import { memoryBytes } from "../base/system/memory.ts";
 
-/**
- * The allowance between two collections: this many bytes, or 1/ROOM_SHARE of memory if that is
- * less.
- */
+/** The allowance between two collections is this many bytes, or at most 1/ROOM_SHARE of memory. */
 const ROOM_BYTES_MAX = 64 * 1024 * 1024;
 const ROOM_SHARE = 16;
-/** There is always as much in the heap. */
+/** The heap is never smaller than this. */
 const HEAP_BYTES_MIN = 8 * 1024 * 1024;
 /** Below this V8 needs no help: it lets a heap grow by about as much. */
 const PERCENT_MIN = 60;
 const LOOK_MS = 500;
 /** A member that uses less of a CPU can afford frequent collections, and stays smaller with them. */
-const QUIET = { cpuShare: 0.15, busyMsMax: 1500, percent: 10 };
+const QUIET = { cpuShare: 0.15, loopShare: 0.5, busyMsMax: 1500, percent: 10 };
 /** A young generation of more than `bytes` is enough, until a member has been busy for `busyMs`. */
 const YOUNG = { bytes: 3 * 1024 * 1024, busyMs: 15_000 };
 /**
@@ -37,6 +34,11 @@ const YOUNG = { bytes: 3 * 1024 * 1024, busyMs: 15_000 };
 const YOUNG_BYTES_MAX = 128 * 1024 * 1024;
 /** Returning free pages blocks the thread, but in so small a process only for milliseconds. */
 const TRIM = { quietMs: 60_000, residentBytesMax: 256 * 1024 * 1024 };
+
+/** A member that is starved of CPU uses little of it too, but its event loop is rarely idle. */
+export function isQuietLoad(cpuShare: number, loopShare: number): boolean {
+  return cpuShare < QUIET.cpuShare && loopShare < QUIET.loopShare;
+}
 
 export function mayYoungGrow(capacityBytes: number, busyMs: number, freeHeapBytes: number): boolean {
   return (busyMs >= YOUNG.busyMs && freeHeapBytes >= YOUNG_BYTES_MAX) || (busyMs > 0 && capacityBytes <= YOUNG.bytes);
@@ -65,12 +67,14 @@ export function tuneCollections(): void {
   const setYoungFactor = flagSetter(v8, "--semi-space-growth-factor", 2);
   const setOldPercent = flagSetter(v8, "--heap-growing-percent", 0);
   let cpu = process.cpuUsage();
+  let loop = performance.eventLoopUtilization();
   let busyMs = 0;
   let quietMs = 0;
   setInterval(() => {
     const { user, system } = process.cpuUsage(cpu);
     cpu = process.cpuUsage();
-    const isQuiet = (user + system) / 1000 < LOOK_MS * QUIET.cpuShare;
+    const isQuiet = isQuietLoad((user + system) / 1000 / LOOK_MS, performance.eventLoopUtilization(loop).utilization);
+    loop = performance.eventLoopUtilization();
     busyMs = isQuiet ? 0 : busyMs + LOOK_MS;
     const usedBytes = v8.getHeapStatistics().used_heap_size;
     setYoungFactor(mayYoungGrow(youngBytes(v8), busyMs, limitBytes - usedBytes) ? 2 : 1);
