@@ -99,6 +99,8 @@ export interface Vitals {
   readonly memory?: { readonly usedBytes: number; readonly limitBytes: number; readonly level: "ok" | "high" | "full" } | undefined;
   /** Absent if no response was too large in the last 15 minutes. */
   readonly oversizedResponse?: OversizedResponse | undefined;
+  /** The store's format, and the uncompressed size of the rows that are still slow to read. */
+  readonly store?: { readonly format: number; readonly brotliBytes: number } | undefined;
   /** Absent until enough samples exist. */
   readonly growth?: Growth | undefined;
   readonly autoCompaction?: AutoCompaction | undefined;

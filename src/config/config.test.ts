@@ -66,6 +66,7 @@ describe("defaults", () => {
       bcryptCost: 10,
       authTokenTtlMs: 300_000,
       clientCertAuth: false,
+      storeUpgrade: "ifNew",
       valueCacheBytes: 67_108_864,
       rangeCacheBytes: memoryBudget(memoryBytes()).rangeCacheBytes,
       limits: memoryBudget(memoryBytes()).limits,

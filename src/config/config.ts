@@ -363,6 +363,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         authTokenTtlMs: (values["auth-token-ttl"] === 0 ? AUTH_TOKEN_TTL_SECONDS_DEFAULT : values["auth-token-ttl"]) * 1000,
         clientCertAuth: values["client-cert-auth"],
         walInlineSyncMs,
+        storeUpgrade: values["upgrade-store"] ? "always" : "ifNew",
         valueCacheBytes: isGiven("value-cache-bytes") ? values["value-cache-bytes"] : memory.valueCacheBytes,
         rangeCacheBytes: values["range-cache-bytes"] === 0 ? memory.rangeCacheBytes : values["range-cache-bytes"],
         hasFixedCaches: isGiven("value-cache-bytes") || values["range-cache-bytes"] !== 0,

@@ -747,6 +747,13 @@ export const SETTINGS = {
     help: "Memory that the member may use, in bytes, at least 96 MiB (0: the least of the machine and its cgroups).",
   },
 
+  "upgrade-store": {
+    kind: "switch",
+    default: false,
+    section: "Holdfast's own",
+    help: "Convert the stores of all members to format 3, which is faster to read. Releases up to 0.6.0 cannot open it.",
+  },
+
   "value-cache-bytes": {
     kind: "integer",
     type: "uint",

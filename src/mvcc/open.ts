@@ -76,8 +76,10 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   const tree = saved === undefined ? undefined : await restoreIndex(saved.blocks, { list, removedUpTo }, slicer, onKeys, onLease);
   const index = new TreeIndex(tree);
   const wire = new WireCache(options.rangeCacheBytesMax ?? options.cacheBytesMax, index);
+  wire.keepsAll = options.hasSlowRows === true;
   const rows = new Rows({
     backend,
+    index,
     list,
     cache: new ValueCache(0),
     recent: new RecentChanges(0, { bytesMax: 0, revisionsMax: 0 }),
@@ -108,7 +110,7 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
         list.add(main, sub);
         const key = reader.keyString(value);
         const isLater = index.restore(key, main, sub, reader.create, reader.version);
-        if (!tombstone) index.placed(wire.add(value.subarray(CHECKSUM_BYTES), main));
+        if (!tombstone) index.placed(wire.replace(0, value.subarray(CHECKSUM_BYTES), main));
         // A finished compaction leaves only each key's newest change at or below its revision, and
         // no deletion below it.
         if (main <= compactFinished && (isLater || (tombstone && main < compactFinished))) isCompacted = false;

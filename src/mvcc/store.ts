@@ -78,6 +78,8 @@ const RECENT_SHARE = 8;
 /** The free buffers for responses take up to 1/BUFFERS_SHARE of the value cache's size. */
 const BUFFERS_SHARE = 16;
 const SHRUNK_CACHE_SHARE = 0.25;
+/** A cached value that is not used for this long is released. */
+const IDLE_CACHE_SECONDS = 30;
 /** Hashing this much takes a fraction of a second. */
 const HASHED_BYTES_MAX = 64 << 20;
 
@@ -108,6 +110,8 @@ export class MvccStore {
   readonly #hashedBytesMax: number;
   #appendedRows: number;
   #appendedBytes: number;
+  #cacheSeconds = 0;
+  #cachesAgedAtMs = 0;
 
   /**
    * Builds the index from all rows in revision order, or from `saved` and the rows written after
@@ -137,6 +141,7 @@ export class MvccStore {
     });
     this.#rows = new Rows({
       backend: options.backend,
+      index: opened.index,
       list: opened.list,
       cache: new ValueCache(options.cacheBytesMax),
       recent: this.#recent,
@@ -226,6 +231,22 @@ export class MvccStore {
     const share = isShrunk ? SHRUNK_CACHE_SHARE : 1;
     this.#rows.cache.limit(share);
     this.#rows.wire.limit(share);
+  }
+
+  /** Releases the memory of cached values that are no longer read. Call it about once a second or more. */
+  ageCaches(): void {
+    const { cache, wire } = this.#rows;
+    const nowMs = this.#nowMs();
+    if (nowMs - this.#cachesAgedAtMs < 1000) return;
+    this.#cachesAgedAtMs = nowMs;
+    this.#cacheSeconds += 1;
+    wire.age(IDLE_CACHE_SECONDS);
+    if (this.#cacheSeconds % IDLE_CACHE_SECONDS === 0 && !wire.keepsAll) cache.age();
+  }
+
+  /** Ends the option `hasSlowRows`. */
+  endSlowRows(): void {
+    this.#rows.wire.keepsAll = false;
   }
 
   /** The rows that `open` had to read, plus all that were written since. It only grows. */
@@ -330,9 +351,9 @@ export class MvccStore {
    * removal has come). @throws RowCorruptError
    */
   rowAt(position: RevisionPosition): KeyValue | undefined {
-    const { main, sub } = position;
+    const { main, sub, place } = position;
     this.#rows.keepsPrevious = true;
-    return this.#unlessCompacted(this.#rows.tryLoadNow(main, sub, 0, false), main, sub);
+    return this.#unlessCompacted(this.#rows.tryLoadNow(main, sub, place, false), main, sub);
   }
 
   /** The same for many, in their order, in slices. @throws RowCorruptError */
@@ -347,6 +368,7 @@ export class MvccStore {
         some.map((position) => position.sub),
         // History is rarely read twice, and would evict the values that are.
         false,
+        some.map((position) => position.place ?? 0),
       );
       some.forEach(({ main, sub }, i) => {
         result.push(this.#unlessCompacted(rows[i], main, sub));

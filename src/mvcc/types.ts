@@ -108,6 +108,8 @@ export interface MvccOptions {
   readonly cacheBytesMax: number;
   /** Bytes of the newest pairs kept in wire form; default: as many as of values. */
   readonly rangeCacheBytesMax?: number | undefined;
+  /** The backend compresses many rows together, so the caches also keep values that were not read. */
+  readonly hasSlowRows?: boolean | undefined;
   /** Resolves in a later event-loop iteration. Long scans use it to yield. */
   readonly yieldNow: () => Promise<void>;
   /** Like `yieldNow`, for work that no write waits for. Default: `yieldNow`. */

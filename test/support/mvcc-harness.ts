@@ -83,6 +83,9 @@ export interface HarnessOptions {
   readonly rangeCacheBytesMax?: number;
   readonly leases?: readonly bigint[];
   readonly answerBytesMax?: number;
+  readonly hasSlowRows?: boolean;
+  /** Default: a clock that advances by 3 ms whenever it is read. */
+  readonly nowMs?: () => number;
 }
 
 export class MvccHarness {
@@ -105,16 +108,18 @@ export class MvccHarness {
 
   static async #openStore(backend: FakeBackend, options: HarnessOptions): Promise<MvccStore> {
     let now = 0;
+    const running = (): number => {
+      now += 3;
+      return now;
+    };
     return await MvccStore.open({
       backend,
       cacheBytesMax: options.cacheBytesMax ?? 1_000_000,
       rangeCacheBytesMax: options.rangeCacheBytesMax,
       ...(options.answerBytesMax === undefined ? {} : { answerBytesMax: options.answerBytesMax }),
       yieldNow: () => new Promise((resolve) => setImmediate(resolve)),
-      nowMs: () => {
-        now += 3;
-        return now;
-      },
+      hasSlowRows: options.hasSlowRows,
+      nowMs: options.nowMs ?? running,
     });
   }
 

@@ -31,3 +31,11 @@ export function limitProcessMemory(bytes: number): void {
 export function usableBytes(memory: number): number {
   return Math.max(memory - RUNTIME_BYTES, RUNTIME_BYTES);
 }
+
+/**
+ * A worker thread and its garbage take up to 40 MB, which the memory gauge does not see and a forced
+ * collection does not free. A process of less than 384 MiB has no space for that.
+ */
+export function hasMemoryForWorker(): boolean {
+  return memoryBytes() >= 384 * 1024 ** 2;
+}

@@ -12,12 +12,14 @@ const READ_BYTES = 1 << 20;
 const SLICE_ROWS = 128;
 
 /**
- * Reads the rows up to `upTo`, or as many of the newest as the cache holds.
+ * Reads the rows up to `upTo`, or as many of the newest as the cache holds. Reads none if the cache
+ * would not keep a row of the average size.
  * @throws RowCorruptError if a row is altered or missing
  */
 export async function readUnread(parts: HistoryParts, upTo: Revision, bytesInUse: number, slicer: Slicer): Promise<void> {
   const { index, rows } = parts;
   const { reader, wire } = rows;
+  if (!wire.keepsUnread(bytesInUse / rows.list.size)) return;
   const from = Math.floor(upTo * Math.max(0, 1 - wire.bytesMax / Math.max(1, bytesInUse)));
   const walk = walkChanges(rows, { gte: rowKeyFrom(from), lt: rowKeyFrom(upTo + 1) });
   let count = 0;
@@ -31,8 +33,8 @@ export async function readUnread(parts: HistoryParts, upTo: Revision, bytesInUse
         const tombstone = isTombstoneKey(key);
         reader.read(value, main, sub, tombstone);
         count += 1;
-        if (!tombstone && wire.hasRoom && index.seek(reader.keyString(value), main, sub) && !index.isPlaced(wire.floor)) {
-          index.placed(wire.add(value.subarray(CHECKSUM_BYTES), main));
+        if (!tombstone && wire.hasRoom && index.seek(reader.keyString(value), main, sub) && index.placeFound < wire.floor) {
+          index.placed(wire.replace(index.placeFound, value.subarray(CHECKSUM_BYTES), main));
         }
         if (count % SLICE_ROWS === 0 && slicer.due) await slicer.pause();
       }

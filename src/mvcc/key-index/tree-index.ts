@@ -221,12 +221,10 @@ export class TreeIndex {
     leaf.columns[leaf.base + PLACE + this.#slotFound] = place;
   }
 
-  /**
-   * Call directly after a successful `seek`. True if the change has a place at or above `floor`.
-   */
-  isPlaced(floor: number): boolean {
+  /** The change's place in the range cache, directly after a successful `seek`. */
+  get placeFound(): number {
     const leaf = this.#shape.leafFound;
-    return (leaf.columns[leaf.base + PLACE + this.#slotFound] as number) >= floor;
+    return leaf.columns[leaf.base + PLACE + this.#slotFound] as number;
   }
 
   /**

@@ -87,7 +87,7 @@ export class RangeCursor {
   #unreadPairs = 0;
   #unreadBytes = 0;
   #buffer: Uint8Array | undefined;
-  /** Bytes that this read has added to the range cache. */
+  /** Bytes that this read has offered to the range cache. */
   #cachedBytes = 0;
 
   /** Pins `revision`. Call `measure` next. */
@@ -211,17 +211,15 @@ export class RangeCursor {
     return target.subarray(0, at);
   }
 
-  /** Also caches the loaded key-values that are still the newest version of their key. */
+  /** Also offers the loaded key-values to the range cache. */
   #load(target: Uint8Array, gaps: Gaps): Promise<void> {
-    const { index, rows } = this.#parts;
+    const { rows } = this.#parts;
     const { wire, reader } = rows;
     const keep = (slot: number): void => {
-      const main = gaps.mains[slot] as number;
-      const start = gaps.starts[slot] as number;
-      const end = gaps.ends[slot] as number;
-      if (!wire.takes(this.#cachedBytes) || !wire.keeps(end - start)) return;
-      this.#cachedBytes += end - start;
-      if (index.seek(reader.keyString(target), main, gaps.subs[slot] as number)) index.placed(wire.add(target.subarray(start, end), main));
+      if (!wire.takes(this.#cachedBytes)) return;
+      const message = target.subarray(gaps.starts[slot], gaps.ends[slot]);
+      if (rows.offer(reader.keyString(target), gaps.mains[slot] as number, gaps.subs[slot] as number, message))
+        this.#cachedBytes += message.length;
     };
     return rows.loadInto(target, gaps, wire.admits(gaps.mains.length, gaps.bytes) ? keep : undefined);
   }

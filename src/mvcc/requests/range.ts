@@ -55,7 +55,7 @@ function withoutValue({ key, createRevision, modRevision, version, lease }: KeyV
 }
 
 /**
- * Reads a single key, which needs no sort or limit. Undefined if the key-value is not in memory,
+ * Reads a single key, which needs no sort or limit. Undefined if that would wait for the disk,
  * unless `load` is set. `revision` is NEWEST inside a transaction.
  */
 export function rangeSingle(
@@ -75,7 +75,7 @@ export function rangeSingle(
   if (isFromIndex(request)) return { header, kvs: [pairWithoutValue(key, main, create, version)], more: false, count: 1 };
   const wire = encoded && !request.keysOnly ? rows.peekWire(main, place) : undefined;
   if (wire !== undefined) return { header, kvs: [new WirePair(wire)], more: false, count: 1 };
-  const pair = load ? rows.loadNow(main, sub, place) : rows.peek(main, sub, place);
+  const pair = load ? rows.loadNow(main, sub, place) : rows.loadQuickly(main, sub, place);
   if (pair === undefined) return undefined;
   return { header, kvs: [request.keysOnly ? withoutValue(pair.keyValue) : pair.keyValue], more: false, count: 1 };
 }

@@ -177,7 +177,7 @@ export class WriteTxn {
     const { row, wire, pair } = encodePut(arena, request.key, newCreate, main, sub, newVersion, value, lease);
     this.batch.put(rowKeyIn(arena, main, sub), row);
     this.bytes += rowBytes(ROW_KEY_BYTES, row.length);
-    index.placed(rows.wire.replace(place, wire, main));
+    index.placed(rows.wire.replace(place, wire, main, rows.keepsPrevious));
     this.report(new ChangeEvent(key, main, pair, previous));
     return { header: responseHeader(main), prevKv };
   }
@@ -306,8 +306,7 @@ export class WriteTxn {
     const { index, rows } = this.parts;
     if (index.main === main) return this.#visibleBefore(key, main);
     if (index.version === 0) return undefined;
-    rows.keepPrevious(index.main, index.sub, index.place);
-    return { main: index.main, sub: index.sub };
+    return rows.keepsPrevious ? { main: index.main, sub: index.sub, place: index.place } : { main: index.main, sub: index.sub };
   }
 
   #visibleBefore(key: KeyString, main: number): RevisionPosition | undefined {

@@ -18,6 +18,8 @@ import { RowSpace } from "../../storage/backend/row-spaces.ts";
 export interface RevisionPosition {
   readonly main: Revision;
   readonly sub: number;
+  /** Where the range cache may still have the key-value. */
+  readonly place?: number;
 }
 
 const TWO_32 = 0x100000000;

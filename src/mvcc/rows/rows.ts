@@ -5,10 +5,11 @@
 
 import { readUint32 } from "../../base/bytes/big-endian.ts";
 import { ByteArena } from "../../base/bytes/byte-arena.ts";
-import { copyBytes } from "../../base/bytes/bytes.ts";
+import { copyBytes, type KeyString } from "../../base/bytes/bytes.ts";
 import type { Backend, WantedRows } from "../../storage/backend/backend.ts";
 import type { AnswerBudget } from "../answer-budget.ts";
 import { RowCorruptError } from "../errors.ts";
+import type { TreeIndex } from "../key-index/tree-index.ts";
 import type { ChangeEvent } from "./change-event.ts";
 import type { RecentChanges } from "./recent-changes.ts";
 import { ROW_KEY_BYTES, rowKey, rowKeyIn, writePosition } from "./revision.ts";
@@ -22,14 +23,6 @@ import type { WireCache } from "./wire-cache.ts";
  * millisecond.
  */
 export const LOAD_CHUNK_ROWS = 512;
-
-/**
- * For `prev_kv`, values up to this size are in both caches, so that a stream of large values does
- * not evict them. Buffers that outlive two minor garbage collections cause a full one every 32 MB.
- */
-const KEPT_TWICE_BYTES_MAX = 2048;
-/** For the same reason, larger values are cached only once they are read, or for `prev_kv`. */
-const KEPT_UNREAD_BYTES_MAX = 32 << 10;
 
 /** Above the default request limit. With this much budget per row, sizes are not looked up. */
 const LARGE_ROW_BYTES = 2 << 20;
@@ -71,13 +64,15 @@ export class Rows {
   openMain = 0;
   /** True once a watcher has requested `prev_kv`. */
   keepsPrevious = false;
+  readonly #index: TreeIndex;
   readonly #pinned = new Set<PinnedRows>();
   /** For pairs out of the range cache. */
   readonly #arena = new ByteArena();
   readonly #keys = new ByteArena();
   readonly #key = this.#keys.take(ROW_KEY_BYTES);
 
-  constructor(options: { backend: Backend; list: RowList; cache: ValueCache; recent: RecentChanges; wire: WireCache }) {
+  constructor(options: { backend: Backend; index: TreeIndex; list: RowList; cache: ValueCache; recent: RecentChanges; wire: WireCache }) {
+    this.#index = options.index;
     this.backend = options.backend;
     this.list = options.list;
     this.cache = options.cache;
@@ -146,23 +141,21 @@ export class Rows {
     budget.expect(mains.reduce((sum, main, i) => sum + this.bytesAt(main, subs[i] as number), 0));
   }
 
-  /** Decides whether a pair that was just written goes into the value cache. */
-  keepNew(main: number, sub: number, pair: StoredPair): void {
-    const { wireLength } = pair;
-    const isKept = this.wire.keeps(wireLength)
-      ? this.keepsPrevious && wireLength <= KEPT_TWICE_BYTES_MAX
-      : this.keepsPrevious || wireLength <= KEPT_UNREAD_BYTES_MAX;
-    if (isKept) this.cache.add(main, sub, pair);
+  /** Offers a key-value that was read from the backend to the range cache. False if it cannot hold it. */
+  offer(key: KeyString, main: number, sub: number, message: Uint8Array): boolean {
+    const index = this.#index;
+    if (!this.wire.keeps(message.length) || !index.seek(key, main, sub)) return false;
+    index.placed(this.wire.read(index.placeFound, message, main));
+    return true;
   }
 
-  /**
-   * Keeps a pair that has just lost its `place`, until its successor is written. It must not call
-   * the index, because the caller has yet to read the index's registers.
-   */
-  keepPrevious(main: number, sub: number, place: number): void {
-    if (!this.keepsPrevious || place < this.wire.floor || this.#peek(main, sub) !== undefined) return;
-    const pair = this.peek(main, sub, place);
-    if (pair !== undefined) this.cache.borrow(main, sub, pair);
+  #keep(main: number, sub: number, pair: StoredPair): void {
+    if (!this.offer(pair.keyString, main, sub, pair.wireBytes)) this.cache.add(main, sub, pair);
+  }
+
+  /** While rows are slow to read, watchers with `prev_kv` need large values cached when written. */
+  keepNew(main: number, sub: number, pair: StoredPair): void {
+    if (this.keepsPrevious && this.wire.keepsAll && !this.wire.keeps(pair.wireLength)) this.cache.add(main, sub, pair);
   }
 
   #peek(main: number, sub: number): StoredPair | undefined {
@@ -187,7 +180,20 @@ export class Rows {
     const row = this.backend.getSync(rowKey(main, sub));
     if (row === undefined) return this.list.has(main, sub) ? missing(main, sub) : undefined;
     const pair = this.#decode(row, main, sub);
-    if (keep) this.cache.add(main, sub, pair);
+    if (keep) this.#keep(main, sub, pair);
+    return pair;
+  }
+
+  /**
+   * As `peek`, but it also reads the row if that takes only microseconds.
+   * @throws RowCorruptError
+   */
+  loadQuickly(main: number, sub: number, place: number): StoredPair | undefined {
+    const known = this.peek(main, sub, place);
+    const row = known === undefined ? this.backend.getQuickly?.(this.#keyOf(main, sub)) : undefined;
+    if (row === undefined) return known;
+    const pair = this.#decode(row, main, sub);
+    this.#keep(main, sub, pair);
     return pair;
   }
 
@@ -239,7 +245,7 @@ export class Rows {
       const row = rows[n];
       if (row === undefined) continue;
       const pair = this.#decode(row, mains[i] as number, subs[i] as number);
-      if (keep) this.cache.add(mains[i] as number, subs[i] as number, pair);
+      if (keep) this.#keep(mains[i] as number, subs[i] as number, pair);
       pairs[i] = pair;
     }
   }

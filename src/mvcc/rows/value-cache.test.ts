@@ -33,17 +33,15 @@ describe("ValueCache", () => {
     expect(nameOf(cache.get(15, 0))).toBe("key-15-0");
     cache.delete(15, 0);
     cache.delete(15, 0);
-    cache.borrow(16, 0, pair(16, 0));
-    cache.delete(16, 0);
     expect(cache.bytes).toBe(Array.from({ length: 15 }, (_, i) => pair(i + 1, 0).wireLength).reduce((a, b) => a + b));
   });
 
-  it.each(["add", "borrow"] as const)("counts the buffers of small key-values that arrive between large ones (%s)", (keep) => {
+  it("counts the buffers of small key-values that arrive between large ones", () => {
     const cache = new ValueCache(64 << 20);
     const mains = Array.from({ length: 200 }, (_, i) => i + 2);
     for (const main of mains) {
       cache.add(main, 0, pair(main, 0));
-      cache[keep](main, 1, pair(main, 1, 7000));
+      cache.add(main, 1, pair(main, 1, 7000));
       cache.delete(main, 1);
     }
     const slabs = new Set(mains.map((main) => cache.get(main, 0)?.wireBytes.buffer));

@@ -1,8 +1,10 @@
 /**
- * A cache of recently used key-values by row position, bounded by bytes. It has two generations.
- * New and reused entries go into the young one. When that holds half the bytes it becomes the old
- * one, and the previous old one is dropped. This needs no linked list, a lookup is one or two map
- * reads, and the most recently used half is always present.
+ * The recently read key-values that the range cache cannot hold: large ones, and older versions.
+ * They are found by their row's position.
+ *
+ * The cache has two generations. New and reused entries go into the young one. When that holds half
+ * the bytes it becomes the old one, and the previous old one is dropped. This needs no linked list,
+ * a lookup is one or two map reads, and the most recently used half is always present.
  *
  * Invariant: `bytes` covers the buffers that the entries keep alive. A view keeps its whole buffer
  * alive, so entries are copied into the cache's own slabs. The bytes of a deleted entry count until
@@ -51,8 +53,6 @@ export class ValueCache {
   readonly #shards: number;
   #young: Shard[];
   #old: Shard[];
-  /** The young entries that were not copied. */
-  readonly #borrowed = new Set<number | string>();
   #youngBytes = 0;
   #oldBytes = 0;
 
@@ -72,7 +72,7 @@ export class ValueCache {
   /** Limits the cache to a share of its size. */
   limit(share: number): void {
     this.#generationBytesMax = (this.#bytesMax * share) / 2;
-    while (this.bytes > 2 * this.#generationBytesMax) this.#age();
+    while (this.bytes > 2 * this.#generationBytesMax) this.age();
   }
 
   get(main: number, sub: number): StoredPair | undefined {
@@ -85,7 +85,7 @@ export class ValueCache {
     const again = old.get(key);
     if (again === undefined) return undefined;
     const copy = again.unslabbed(this.#arena);
-    this.#oldBytes -= forget(old, key, false);
+    this.#oldBytes -= forget(old, key);
     this.#add(shard, key, copy);
     return copy;
   }
@@ -97,21 +97,13 @@ export class ValueCache {
     if (this.#fits(pair) && !(this.#young[shard] as Shard).has(key)) this.#add(shard, key, pair.unslabbed(this.#arena));
   }
 
-  /** Keeps an uncached pair without copying it. The caller must `delete` it soon. */
-  borrow(main: number, sub: number, pair: StoredPair): void {
-    if (!this.#fits(pair)) return;
-    const key = cacheKey(main, sub);
-    this.#add(main & (this.#shards - 1), key, pair);
-    this.#borrowed.add(key);
-  }
-
   /** Evicts an entry that is unlikely to be read again. */
   delete(main: number, sub: number): void {
     if (this.bytes === 0) return;
     const key = cacheKey(main, sub);
     const shard = main & (this.#shards - 1);
-    this.#youngBytes -= forget(this.#young[shard] as Shard, key, this.#borrowed.delete(key));
-    this.#oldBytes -= forget(this.#old[shard] as Shard, key, false);
+    this.#youngBytes -= forget(this.#young[shard] as Shard, key);
+    this.#oldBytes -= forget(this.#old[shard] as Shard, key);
   }
 
   #fits(pair: StoredPair): boolean {
@@ -120,24 +112,24 @@ export class ValueCache {
 
   #add(shard: number, key: number | string, pair: StoredPair): void {
     const bytes = pair.wireLength + CACHED_PAIR_OVERHEAD_BYTES;
-    if (this.#youngBytes + bytes > this.#generationBytesMax) this.#age();
+    if (this.#youngBytes + bytes > this.#generationBytesMax) this.age();
     (this.#young[shard] as Shard).set(key, pair);
     this.#youngBytes += bytes;
   }
 
-  #age(): void {
+  /** Drops the entries that were not used since the previous call. */
+  age(): void {
     this.#old = this.#young;
     this.#oldBytes = this.#youngBytes;
     this.#young = shards(this.#shards);
     this.#youngBytes = 0;
-    this.#borrowed.clear();
   }
 }
 
 /** Returns how many bytes that frees. */
-function forget(shard: Shard, key: number | string, isBorrowed: boolean): number {
+function forget(shard: Shard, key: number | string): number {
   const pair = shard.get(key);
   if (pair === undefined) return 0;
   shard.delete(key);
-  return CACHED_PAIR_OVERHEAD_BYTES + (isBorrowed || pair.wireLength > SLAB_PIECE_MAX ? pair.wireLength : 0);
+  return CACHED_PAIR_OVERHEAD_BYTES + (pair.wireLength > SLAB_PIECE_MAX ? pair.wireLength : 0);
 }

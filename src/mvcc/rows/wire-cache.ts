@@ -11,8 +11,13 @@
  * Updates. A change of a key first removes its place from the index. A new entry of the same length
  * overwrites the old one, which keeps entries that were written in key order contiguous.
  *
- * Size. The cache follows the live data. While most entries are stale, it reuses its oldest slab
- * instead of growing, and it releases slabs after many keys were deleted.
+ * Admission. The kernel caches the store's files, and a row is cheap to read from there. So a
+ * key-value is cached only on its second read, unless it is small. A cached key stays so when it is
+ * written.
+ *
+ * Size. The cache releases a slab for each one that has not been used for a while. While most
+ * entries are stale, it reuses its oldest slab instead of growing, and it releases slabs after many
+ * keys were deleted.
  *
  * Invariant: each entry records its revision, and is read only if that matches the index.
  */
@@ -39,6 +44,14 @@ const LONG_STRETCH = { pairs: 64, bytes: 128 << 10 };
 const TRIES_MAX = 4;
 /** With this many entries per live key the cache stops growing, and with twice as many it shrinks. */
 const ENTRIES_PER_KEY_MAX = 3;
+/** Up to this size, the system call is most of the cost of reading a row. */
+const SMALL_PAIR_BYTES = 2048;
+/** The place of a key-value that has been read once, and is not cached. It is below every floor. */
+const READ_ONCE = 1;
+/** A cache of this size is not worth shrinking. */
+const KEPT_BYTES = 16 << 20;
+/** Releasing this many slabs takes a few milliseconds. */
+const RELEASED_SLABS_MAX = 32;
 
 /**
  * The entry number within the slab. Uses a mask because `%` on doubles is slow. The low bits are
@@ -73,6 +86,10 @@ export class WireCache {
   /** Register: the length of what `copyOne` copied. */
   copied = 0;
   #longStretches = 0;
+  /** The number of calls of `age`. */
+  #age = 0;
+  /** Set while rows are slow to read. Every key-value is then admitted, and none ages. */
+  keepsAll = false;
 
   /** Holds nothing if the cache is too small for any entry. */
   constructor(bytesMax: number, index: PlaceKeeper) {
@@ -89,7 +106,18 @@ export class WireCache {
   /** Limits the cache to a share of its size. */
   limit(share: number): void {
     this.#slabsMax = Math.ceil(this.#slabs.length * share);
-    while (this.#newest - this.#oldest + 1 > this.#slabsMax) this.#takeOldest();
+    while (this.#newest - this.#oldest + 1 > this.#slabsMax) this.#takeOldest().release();
+  }
+
+  /**
+   * Releases a slab for each one that was not used during the last `idleAge` calls. Only the oldest
+   * can go, so some entries that are in use are read and cached again.
+   */
+  age(idleAge: number): void {
+    this.#age += 1;
+    if (this.keepsAll || this.bytes <= KEPT_BYTES) return;
+    const idle = this.#slabs.filter((slab) => slab !== undefined && this.#age - slab.usedAt > idleAge).length;
+    for (let left = Math.min(idle, RELEASED_SLABS_MAX); left > 0 && this.bytes > KEPT_BYTES; left -= 1) this.#takeOldest().release();
   }
 
   /** Places below this are invalid. */
@@ -109,7 +137,7 @@ export class WireCache {
 
   /** Releases the oldest slabs if nearly all entries are stale. */
   trim(): void {
-    while (this.#exceeds(2 * ENTRIES_PER_KEY_MAX)) this.#takeOldest();
+    while (this.#exceeds(2 * ENTRIES_PER_KEY_MAX)) this.#takeOldest().release();
   }
 
   /**
@@ -130,7 +158,12 @@ export class WireCache {
     return this.#longStretches % ADMITTED_SHARE === 0;
   }
 
-  /** Whether a pair of that length is kept when it is put. */
+  /** Whether a key-value of that length is cached before it has been read. */
+  keepsUnread(pairBytes: number): boolean {
+    return pairBytes <= SMALL_PAIR_BYTES || this.keepsAll;
+  }
+
+  /** Whether a key-value of that length can be cached. */
   keeps(pairBytes: number): boolean {
     return (frameBytes(pairBytes) + NOTED_BYTES) * PAIRS_PER_SLAB_MIN <= this.#slabBytes;
   }
@@ -147,9 +180,19 @@ export class WireCache {
     return this.#newest * SLAB_PLACES + slab.count - 1;
   }
 
-  /** As `add`, but supersedes the key's previous entry at `place`, if any. */
-  replace(place: number, pair: Uint8Array, main: number): number {
-    if (place < this.#floor) return this.add(pair, main);
+  /** Reports a read of a key-value from the backend. Returns its place, which was `place`. */
+  read(place: number, pair: Uint8Array, main: number): number {
+    if (place >= this.#floor) return place;
+    return place === READ_ONCE || this.keepsUnread(pair.length) ? this.add(pair, main) : READ_ONCE;
+  }
+
+  /**
+   * Reports a put of a key whose previous version has that place. Returns the new place. With
+   * `keepsPrevious`, the previous entry is not overwritten.
+   */
+  replace(place: number, pair: Uint8Array, main: number, keepsPrevious = false): number {
+    if (place < this.#floor) return this.keepsUnread(pair.length) ? this.add(pair, main) : place === READ_ONCE ? place : 0;
+    if (keepsPrevious) return this.add(pair, main);
     const slab = this.#slabAt(place);
     const at = pairAt(place);
     const from = slab.starts[at] as number;
@@ -168,6 +211,7 @@ export class WireCache {
     const slab = this.#slabAt(place);
     const at = pairAt(place);
     if (slab.mains[at] !== main) return false;
+    slab.usedAt = this.#age;
     const from = messageFrom(slab.bytes, slab.starts[at] as number);
     const to = slab.starts[at + 1] as number;
     arena.reserve(to - from);
@@ -190,6 +234,7 @@ export class WireCache {
     const from = slab.starts[pairAt(place)] as number;
     const to = slab.starts[pairAt(place) + count] as number;
     slab.readBytes += to - from;
+    slab.usedAt = this.#age;
     target.set(slab.view(from, to), at);
   }
 
@@ -236,6 +281,7 @@ export class WireCache {
       if (former !== undefined && (isCleaning || 2 * former.readBytes >= former.end) && tries < TRIES_MAX) this.#keepGood(slab);
       else slab.clear();
     }
+    slab.usedAt = this.#age;
     return slab;
   }
 

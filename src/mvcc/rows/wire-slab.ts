@@ -1,4 +1,4 @@
-import { allocateBytes } from "../../base/bytes/bytes.ts";
+/** A piece of the range cache's memory, and the framing of its entries. */
 
 /** Field 2 of a RangeResponse, a message. */
 const TAG_KVS = 0x12;
@@ -9,21 +9,29 @@ export const NOTED_BYTES = Float64Array.BYTES_PER_ELEMENT + Uint32Array.BYTES_PE
 /** Stores entries back to back, with the start offset and revision of each. */
 export class WireSlab {
   readonly bytes: Uint8Array;
-  readonly #memory: ArrayBufferLike;
+  /** It is resizable only so that `release` needs no garbage collection. */
+  readonly #memory: ArrayBuffer;
   /** The number of entries. */
   count = 0;
   /** Where the next entry begins. */
   end = 0;
   /** How much was read from it since it was filled. */
   readBytes = 0;
+  /** The cache's age when an entry was last added or read. */
+  usedAt = 0;
   /** The revision of each pair. */
   mains = new Float64Array(ENTRIES_START);
   /** The start of each entry, followed by the end of the last. */
   starts = new Uint32Array(ENTRIES_START + 1);
 
   constructor(length: number) {
-    this.bytes = allocateBytes(length);
-    this.#memory = this.bytes.buffer;
+    this.#memory = new ArrayBuffer(length, { maxByteLength: length });
+    this.bytes = new Uint8Array(this.#memory, 0, length);
+  }
+
+  /** Returns the memory to the operating system. The slab and its views must not be used again. */
+  release(): void {
+    this.#memory.resize(0);
   }
 
   /** `bytes[from, to)`, in half the time of a `subarray`. */

@@ -32,6 +32,11 @@ export interface CompactionRunnerOptions {
 const SLICES_PER_BATCH = 4;
 const SLICE_ROWS_MIN = 250;
 
+function unconvertedBytes(backend: State["backend"]): number {
+  const status = backend.formatStatus?.();
+  return status?.format === 3 ? status.brotliBytes : 0;
+}
+
 /** Removes compacted rows slice by slice, with pauses, so that other work continues. */
 export class CompactionRunner {
   readonly #options: CompactionRunnerOptions;
@@ -43,6 +48,8 @@ export class CompactionRunner {
   #reclaiming: Promise<void> | undefined;
   #reclaimsAgain = false;
   #seenCheckpoint = 0;
+  /** The last state that was found to use store format 3. */
+  #upgradedState: State | undefined;
   /** The slice under way; never rejects. */
   #current: Promise<void> = Promise.resolve();
   #timer: Timer | undefined;
@@ -84,10 +91,28 @@ export class CompactionRunner {
    * ever causing a compaction. Called after applying entries.
    */
   considerReclaim(): void {
+    this.#considerConversion();
     const { checkpointSequence } = this.#options.state().writer;
     if (checkpointSequence === this.#seenCheckpoint || this.#running || this.#stopped || this.#paused) return;
     this.#seenCheckpoint = checkpointSequence;
     this.#reclaim();
+  }
+
+  /** Starts or resumes the conversion to store format 3, which each reclaim takes a step further. */
+  #considerConversion(): void {
+    const state = this.#options.state();
+    if (!state.usesFormat3 || state === this.#upgradedState) return;
+    this.#upgradedState = state;
+    state.writer.flushed().then(
+      () => {
+        const bytes = unconvertedBytes(state.backend);
+        if (bytes === 0 || this.#running || this.#stopped || this.#paused) return;
+        this.#options.logger.info({ bytes }, "converting the store to format 3");
+        this.#reclaim();
+      },
+      // The writer has already reported the failure.
+      () => undefined,
+    );
   }
 
   /** Resolves when nothing is left to remove and the removal is in the store. */
@@ -233,10 +258,18 @@ export class CompactionRunner {
     if (backend.reclaim === undefined) return;
     this.#reclaimsAgain = false;
     const throttle = new UpkeepThrottle();
+    const bytesBefore = unconvertedBytes(backend);
     this.#reclaiming = backend
       .reclaim((busyMs, bytes) => {
         const pauseMs = throttle.pauseMs(busyMs, bytes, store.appended.bytes);
         return pauseMs > 0 ? pause(this.#options.clock, pauseMs, undefined) : undefined;
+      })
+      .then(() => {
+        const leftBytes = unconvertedBytes(backend);
+        if (leftBytes >= bytesBefore) return;
+        if (leftBytes === 0) this.#options.logger.info({}, "converted the store to format 3");
+        // Otherwise the end of the compaction continues the conversion.
+        else if (!this.#running) this.#reclaimsAgain = true;
       })
       .catch((error: unknown) => {
         // A store that has failed reports that by itself.

@@ -14,6 +14,7 @@ import {
   FORMAT_LEVEL_FIELD,
   IN_SYNC_FIELD,
   LEADER_TERM_FIELD,
+  STORE_UPGRADE_FIELD,
 } from "../../storage/etcd-compat/raft/index.ts";
 
 interface Bodies {
@@ -86,16 +87,31 @@ export interface RaftRequestOf<Kind extends RaftRequestKind> {
   readonly deadlineMs: number;
   /** In a checkpoint, an `InSyncChange` as JSON. Otherwise empty. */
   readonly inSync: string;
+  /** In a member's attributes, a `StoreUpgrade`. Otherwise 0. See `state/store-format.ts`. */
+  readonly storeUpgrade: number;
 }
 
-type OwnFields = Partial<Pick<RaftRequest, "leaderTerm" | "endsEtcdRules" | "formatLevel" | "deadlineMs" | "inSync">>;
+type OwnFields = Partial<Pick<RaftRequest, "leaderTerm" | "endsEtcdRules" | "formatLevel" | "deadlineMs" | "inSync" | "storeUpgrade">>;
 
 export function raftRequest<Kind extends RaftRequestKind>(
   kind: Kind,
   body: Bodies[Kind],
-  { leaderTerm = 0, endsEtcdRules = false, formatLevel = 0, deadlineMs = 0, inSync = "" }: OwnFields = {},
+  { leaderTerm = 0, endsEtcdRules = false, formatLevel = 0, deadlineMs = 0, inSync = "", storeUpgrade = 0 }: OwnFields = {},
 ): RaftRequestOf<Kind> {
-  return { kind, body, id: 0n, username: "", authRevision: 0, leaderTerm, etcdMark: 0, endsEtcdRules, formatLevel, deadlineMs, inSync };
+  return {
+    kind,
+    body,
+    id: 0n,
+    username: "",
+    authRevision: 0,
+    leaderTerm,
+    etcdMark: 0,
+    endsEtcdRules,
+    formatLevel,
+    deadlineMs,
+    inSync,
+    storeUpgrade,
+  };
 }
 
 interface KindCodec {
@@ -158,6 +174,7 @@ export function encodeRaftRequest(request: RaftRequest): Uint8Array {
   if (request.formatLevel !== 0) scratch.number(FORMAT_LEVEL_FIELD * 8, request.formatLevel);
   if (request.deadlineMs !== 0) scratch.number(DEADLINE_FIELD * 8, request.deadlineMs);
   if (request.inSync !== "") scratch.string(IN_SYNC_FIELD * 8 + LENGTH_DELIMITED, request.inSync);
+  if (request.storeUpgrade !== 0) scratch.number(STORE_UPGRADE_FIELD * 8, request.storeUpgrade);
   const headerEnd = scratch.length;
   if (request.authRevision !== 0) scratch.number(3 * 8, request.authRevision);
   if (request.username !== "") scratch.string(2 * 8 + LENGTH_DELIMITED, request.username);
@@ -182,6 +199,7 @@ export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
   let formatLevel = 0;
   let deadlineMs = 0;
   let inSync = "";
+  let storeUpgrade = 0;
   let kind: RaftRequestKind | undefined;
   let body: object | undefined;
   while (reader.pos < end) {
@@ -208,12 +226,27 @@ export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
       deadlineMs = reader.counterUnsigned(end);
     } else if (tag === IN_SYNC_FIELD * 8 + LENGTH_DELIMITED) {
       inSync = reader.string(end);
+    } else if (tag === STORE_UPGRADE_FIELD * 8) {
+      storeUpgrade = reader.counterUnsigned(end);
     } else {
       reader.skip(tag, end);
     }
   }
   if (kind === undefined || body === undefined) throw new api.ProtoDecodeError("invalid-wire-format");
-  return { kind, body, id, username, authRevision, leaderTerm, etcdMark, endsEtcdRules, formatLevel, deadlineMs, inSync } as RaftRequest;
+  return {
+    kind,
+    body,
+    id,
+    username,
+    authRevision,
+    leaderTerm,
+    etcdMark,
+    endsEtcdRules,
+    formatLevel,
+    deadlineMs,
+    inSync,
+    storeUpgrade,
+  } as RaftRequest;
 }
 
 /** The lease that an encoded request grants or revokes. Skips the body of every other request. */

@@ -112,6 +112,7 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
   return {
     get: (key) => backend.get(key),
     getSync: (key) => backend.getSync(key),
+    getQuickly: (key) => backend.getQuickly?.(key),
     getMany: (keys) => backend.getMany(keys),
     ...(backend.readRows === undefined ? {} : { readRows: backend.readRows.bind(backend) }),
     valueBytes: (key) => backend.valueBytes(key),
@@ -133,6 +134,7 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
       lock.confirm();
       await backend.reclaim?.(afterStep);
     },
+    ...(backend.formatStatus === undefined ? {} : { formatStatus: backend.formatStatus.bind(backend) }),
     defragment: async () => {
       lock.confirm();
       await backend.defragment();

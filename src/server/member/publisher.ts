@@ -17,6 +17,7 @@ import { FOUNDING_TERM } from "../history-identity/history-identity.ts";
 import type { ApplyLoop } from "../state/apply-loop.ts";
 import { FORMAT_LEVEL } from "../state/format-level.ts";
 import type { State } from "../state/state.ts";
+import { StoreUpgrade } from "../state/store-format.ts";
 import type { Booted } from "./booted.ts";
 
 const PUBLISH_RETRY_MS = 500;
@@ -143,13 +144,17 @@ export class Publisher {
   }
 
   async #publish(): Promise<void> {
-    const { config, memberId, proposals, logger, timers } = this.#options;
+    const { config, booted, memberId, proposals, logger, timers } = this.#options;
+    // etcd's protocol drops `storeUpgrade`, so among etcd members each one chooses for itself.
+    if (this.#options.hasEtcdPeer() && (booted.fresh || config.storeUpgrade === "always")) this.#options.state().useFormat3();
     const memberAttributes = api.MemberAttributes.create({ name: config.name, clientUrls: [...config.advertiseClientUrls] });
     for (;;) {
       this.#throwIfStopped();
       const body = api.ClusterMemberAttrSetRequest.create({ memberId, memberAttributes });
       // etcd's protocol drops the level, and all members must apply the same one.
-      const request = raftRequest("member-attributes-set", body, { formatLevel: this.#options.hasEtcdPeer() ? 0 : FORMAT_LEVEL });
+      const formatLevel = this.#options.hasEtcdPeer() ? 0 : FORMAT_LEVEL;
+      const storeUpgrade = config.storeUpgrade === undefined ? 0 : StoreUpgrade[config.storeUpgrade];
+      const request = raftRequest("member-attributes-set", body, { formatLevel, storeUpgrade });
       try {
         const response = proposals.submit(request, {});
         if (request.id !== 0n) this.#requestIds.add(request.id);

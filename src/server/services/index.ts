@@ -1,5 +1,6 @@
 import { crc32, equalBytes } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
+import { FORMAT_3_KEY } from "../../storage/backend/index.ts";
 import type { Services } from "../calls/services.contract.ts";
 import { StateCopy } from "../snapshots/state-copy.ts";
 import { RECOVERY_KEY } from "../state/meta-rows.ts";
@@ -75,13 +76,14 @@ export function createServices(core: ServiceCore, deps: ServicesDependencies): S
   };
 }
 
-/** CRC over every row, in slices. */
+/** The CRC of all rows, except two that may differ among healthy members. */
 async function hashBackend(state: State): Promise<number> {
   const copy = await StateCopy.take(state);
   let sum = 0;
   try {
     for await (const slice of copy.slices({ verify: true }))
-      for (const [key, value] of slice) if (!equalBytes(key, RECOVERY_KEY)) sum = crc32(value, crc32(key, sum));
+      for (const [key, value] of slice)
+        if (!equalBytes(key, RECOVERY_KEY) && !equalBytes(key, FORMAT_3_KEY)) sum = crc32(value, crc32(key, sum));
   } finally {
     copy.close();
   }

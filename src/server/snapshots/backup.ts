@@ -3,11 +3,11 @@
  * index, followed by its SHA-256. etcd's tools can verify and restore it. The file is generated
  * while it is sent and is never stored. See docs/internals/etcd-formats.md, "Backup".
  */
-import { createHash } from "node:crypto";
 import { abortError } from "../../api/rpc-errors.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { allocateBytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
+import { type StreamHash, sha256Of } from "../../base/system/sha256.ts";
 import type { BoltWriter } from "../../storage/etcd-compat/bolt/writer.ts";
 import type { State } from "../state/state.ts";
 import { beginContents, type CopiedState, writeContents } from "./backup-contents.ts";
@@ -50,25 +50,30 @@ export async function* sendBackup(
   { clock, defer, signal }: BackupOptions,
 ): AsyncGenerator<{ blob: Uint8Array; remainingBytes: number }> {
   const watchdog = new SlowCopyWatchdog(clock, copy);
-  // A reader that abandons the generator never runs `finally`, and the watchdog's timer would then
-  // keep the process alive after the member has stopped.
+  // A reader that abandons the generator never runs `finally`, and the watchdog's timer and the
+  // hash's thread would then keep the process alive after the member has stopped.
+  let hash: StreamHash | undefined;
   const onAbort = (): void => {
+    hash?.close();
     watchdog.stop();
     copy.close(abortError(signal));
   };
   addAbortListener(signal, onAbort);
   try {
-    const digest = createHash("sha256");
+    hash = await sha256Of(writer.sizeBytes);
     let remainingBytes = writer.sizeBytes;
     for await (const blob of blobsOf(copy, writer, defer)) {
       if (signal.aborted) throw abortError(signal);
-      digest.update(blob);
+      await hash.update(blob);
       remainingBytes -= blob.length;
       yield { blob, remainingBytes };
       watchdog.moved(blob.length);
     }
-    yield { blob: digest.digest(), remainingBytes: 0 };
+    yield { blob: await hash.digest(), remainingBytes: 0 };
+  } catch (error) {
+    throw signal.aborted ? abortError(signal) : error;
   } finally {
+    hash?.close();
     removeAbortListener(signal, onAbort);
     watchdog.stop();
     copy.close();
@@ -87,9 +92,13 @@ export async function* blobsOf(
     for (const page of pages) {
       for (let at = 0; at < page.length; ) {
         const part = page.subarray(at, at + BLOB_BYTES - used);
+        at += part.length;
+        if (part.length === BLOB_BYTES) {
+          yield part;
+          continue;
+        }
         blob.set(part, used);
         used += part.length;
-        at += part.length;
         if (used < BLOB_BYTES) continue;
         yield blob;
         blob = allocateBytes(BLOB_BYTES);

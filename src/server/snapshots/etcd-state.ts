@@ -8,7 +8,9 @@ import type { Disk } from "../../base/disk.ts";
 import { hexId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { ConfState, SnapshotMetadata } from "../../raft/index.ts";
+import type { StoreFormat } from "../../storage/backend/index.ts";
 import { BoltFile, sourceOf } from "../../storage/etcd-compat/bolt/index.ts";
+import { sourceFormatOf } from "./backup-contents.ts";
 import { readContents } from "./database-contents.ts";
 import { SnapshotCorruptError } from "./errors.ts";
 import { readClusterMetadata, withMembers } from "./etcd-metadata.ts";
@@ -25,6 +27,8 @@ export interface EtcdStateOptions {
   readonly signal: AbortSignal;
   /** The members that the receiver knows, for records that the database lacks. */
   readonly knownMembers: readonly MemberRecord[];
+  /** Default: that of the sender. */
+  readonly storeFormat?: StoreFormat | undefined;
   readonly openStore: (index: number, sizeBytes: number) => Promise<IncomingStore>;
 }
 
@@ -59,11 +63,12 @@ export async function takeEtcdState(
       );
     const members = membersOf(expected.confState, [...metadata.members, ...options.knownMembers]);
     const contents = await readContents(database, options);
+    const { storeFormat = sourceFormatOf(database) } = options;
     const store = await openStore(index, contents.rowBytes);
     try {
       await fillStore(
         store.backend,
-        { file: database, contents, metadata: { ...withMembers(metadata, members), etcdRules: true } },
+        { file: database, contents, metadata: { ...withMembers(metadata, members), etcdRules: true, storeFormat } },
         options,
       );
       return { store, sizeBytes };

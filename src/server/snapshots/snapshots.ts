@@ -453,8 +453,10 @@ export class Snapshots {
     const { config, ports } = this.#options;
     if (config.inMemory) return Promise.reject(new SnapshotCorruptError("a member in memory takes no state of etcd"));
     const options = { ...ports, directory: snapshotDirectory(config), signal: this.#abort.signal, openStore: this.#openStore };
-    const knownMembers = this.#options.state().membership.list();
-    return this.#receiver.receiveOther(() => takeEtcdState(chunks, metadata, { ...options, knownMembers }));
+    const { membership, usesFormat3, appliedIndex } = this.#options.state();
+    // An earlier release may have run this member, unless it is new.
+    const storeFormat = usesFormat3 ? 3 : appliedIndex > 0 ? 2 : undefined;
+    return this.#receiver.receiveOther(() => takeEtcdState(chunks, metadata, { ...options, knownMembers: membership.list(), storeFormat }));
   }
 
   async #handToRaft(message: SnapshotRequest, received: ReceivedState): Promise<void> {

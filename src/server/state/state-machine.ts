@@ -3,6 +3,7 @@
  * Effects go to the open batch, events to the watch hub, and results to the waiters. The outcome is
  * deterministic on every member.
  */
+
 import * as api from "../../api/index.ts";
 import { decodeMemberChange, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
 import { RpcError, rpcError } from "../../api/rpc-errors.ts";
@@ -27,6 +28,7 @@ import { decodeRaftRequest, type RaftRequest } from "../consensus/raft-request.t
 import type { ActiveAlarm } from "./alarms.ts";
 import { type AuthSinks, applyAuth } from "./apply-auth.ts";
 import type { State } from "./state.ts";
+import { choosesFormat3 } from "./store-format.ts";
 
 /** A caller on this member that waits for a request. */
 export interface Waiter {
@@ -366,6 +368,7 @@ export class StateMachine {
         return undefined;
       case "member-attributes-set": {
         const { memberId, memberAttributes } = request.body;
+        if (choosesFormat3(request.storeUpgrade, state.membership, state.store.revision)) state.useFormat3();
         state.membership.setAttributes(
           memberId as MemberId,
           { name: memberAttributes?.name ?? "", clientUrls: memberAttributes?.clientUrls ?? [] },

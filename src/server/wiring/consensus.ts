@@ -182,6 +182,7 @@ function createDriver(member: Earlier, assembled: Assembled, raft: RawNode): Raf
         assembled().consensus.guard.tick();
         assembled().consensus.watchdog.tick();
         assembled().peers.tick();
+        member.state.store.ageCaches();
       },
     },
   });

@@ -114,6 +114,7 @@ export function createCore(
       ...(await assembled().diagnostics?.vitals()),
       recovery: assembled().manager?.recoveryState?.(),
       oversizedResponse: oversized.recent,
+      store: member.state.backend.formatStatus?.(),
       lastRecovery: member.state.lastRecovery,
       keptWrites: await assembled().manager?.keptWrites?.(),
       // The core itself needs these two of its peers.

@@ -14,6 +14,8 @@ export interface Backend {
    * Blocks the thread for a read from the disk. For a few keys on the synchronous apply path only.
    */
   getSync(key: Uint8Array): Uint8Array | undefined;
+  /** Like `getSync` for a revision, but undefined if the read may take more than microseconds. */
+  getQuickly?(key: Uint8Array): Uint8Array | undefined;
   /** Returns the values in the order of `keys`, each as of some moment during the call. */
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
   /** Like `getMany` for revisions, without a copy of each. Left out where that saves nothing. */
@@ -37,9 +39,12 @@ export interface Backend {
   checkpoint(): Promise<void>;
   /**
    * Returns the disk space of deleted rows where that is worth the copying. Reads and writes
-   * continue. Left out where the backend does this by itself.
+   * continue. Left out where the backend does this by itself. In store format 3, it also converts
+   * one segment of format 2.
    */
   reclaim?(afterStep?: MergeThrottle): Promise<void>;
+  /** Left out where there are no segments. */
+  formatStatus?(): FormatStatus;
   /** Rewrites the store compactly without changing its content. Reads and writes continue. */
   defragment(): Promise<void>;
   /**
@@ -64,6 +69,16 @@ export interface Backend {
   /** Estimated bytes on disk (or in memory). */
   sizeBytes(): Promise<number>;
   close(): Promise<void>;
+}
+
+/** See docs/internals/adr/0014-segment-store.md. Format 1 has no segments. */
+export type StoreFormat = 2 | 3;
+
+export interface FormatStatus {
+  /** The format of new rows. */
+  readonly format: StoreFormat;
+  /** The uncompressed size of the rows in segments that have Brotli blocks, and are slow to read. */
+  readonly brotliBytes: number;
 }
 
 export interface BackendRange {

@@ -1,4 +1,13 @@
-export type { Backend, BackendBatch, BackendIterator, BackendOperation, BackendRange, BackendRow, RowVisitor } from "./backend.ts";
+export type {
+  Backend,
+  BackendBatch,
+  BackendIterator,
+  BackendOperation,
+  BackendRange,
+  BackendRow,
+  RowVisitor,
+  StoreFormat,
+} from "./backend.ts";
 export { createBatch } from "./batch.ts";
 export { type DirectoryLock, lockDirectories, lockForReading, type MemberDirectories } from "./directory-lock.ts";
 export {
@@ -12,6 +21,6 @@ export {
 } from "./errors.ts";
 export { type FileLocks, systemFileLocks } from "./file-lock.ts";
 export { MemoryBackend, MemoryStorage } from "./memory.ts";
-export { isLinkKey, isWrittenOnce, linkKey, RowSpace, sequenceOfLink } from "./row-spaces.ts";
+export { FORMAT_3_KEY, isLinkKey, isWrittenOnce, linkKey, RowSpace, sequenceOfLink } from "./row-spaces.ts";
 export { copyAllRows, slicesOf } from "./slices.ts";
 export { downgradeStoreDirectory, openCopy, openScratchStore, openStoreDirectory, recoverCopy } from "./store-directory.ts";

@@ -4,7 +4,7 @@
  * see docs/internals/formats.md.
  */
 import { readUint64, writeUint32, writeUint64 } from "../../base/bytes/big-endian.ts";
-import { compareBytes } from "../../base/bytes/bytes-portable.ts";
+import { compareBytes, utf8Bytes } from "../../base/bytes/bytes-portable.ts";
 import type { Revision } from "../../base/ids.ts";
 
 export const RowSpace = {
@@ -35,6 +35,9 @@ export const SEGMENT_KEYS: { readonly gte: Uint8Array; readonly lt: Uint8Array }
   gte: Uint8Array.of(RowSpace.revision, 0, 0, 0, 0, 0, 0, 0, 1),
   lt: Uint8Array.of(RowSpace.revision + 1),
 };
+
+/** Once this row is written, the store uses format 3. Every copy of the rows therefore does too. */
+export const FORMAT_3_KEY: Uint8Array = utf8Bytes("Ms/store-format-3");
 
 export function isSegmentKey(key: Uint8Array): boolean {
   return key[0] === RowSpace.revision && compareBytes(key, SEGMENT_KEYS.gte) >= 0;

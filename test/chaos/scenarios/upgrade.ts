@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { type Checkout, checkoutOf, missingCheckout } from "../../released/checkouts.ts";
 import { NEWEST_RELEASE } from "../../released/releases.ts";
 import type { Member, ProcessCluster } from "../../support/process-cluster.ts";
+import { prose } from "../../support/segment-machine.ts";
 import { holdfastKind, type ServerKind } from "../../support/server-process.ts";
 import { eventually } from "../../support/waiting.ts";
 import { isLinearizable, now } from "../history.ts";
@@ -18,6 +19,9 @@ import { endure, QUICK_FAULTS } from "./partition.ts";
 const FLAGS = ["--snapshot-count", "200", "--snapshot-catchup-entries", "100"];
 const SNAPSHOT_WRITES = 400;
 const DEADLINE_MS = 60_000;
+/** Enough for a segment's dictionary. */
+const DOCUMENTS = { count: 60, bytes: 8000 };
+const CONVERTED = "converted the store to format 3";
 
 export function releasedKind(release: Checkout): ServerKind {
   const checkout = checkoutOf(release);
@@ -33,6 +37,7 @@ class MixedCluster {
   readonly #cluster: ProcessCluster;
   readonly #load: Load;
   readonly #leases: LeaseLoad;
+  #documents = 0;
 
   /** The cluster runs the release and is serving. */
   constructor(stage: Stage, cluster: ProcessCluster) {
@@ -41,7 +46,13 @@ class MixedCluster {
     this.#cluster = cluster;
     const founders = cluster.list;
     const endpoint = (client: number) => (founders[client % founders.length] as Member).endpoint;
-    this.#load = stage.load(cluster, { clients: 9, deadlineMs: 6000, endpoint, onEvent: (...event) => this.#leases.onEvent(...event) });
+    this.#load = stage.load(cluster, {
+      clients: 9,
+      deadlineMs: 6000,
+      endpoint,
+      others: ["document/"],
+      onEvent: (...event) => this.#leases.onEvent(...event),
+    });
     this.#leases = stage.leaseLoad({ holders: 6, history: this.#load.workload.history, endpoint });
   }
 
@@ -50,14 +61,28 @@ class MixedCluster {
   }
 
   /** Restarts one member on its data with the other version. */
-  async switchVersion(member: Member, kind: ServerKind): Promise<void> {
+  async switchVersion(member: Member, kind: ServerKind, flags: readonly string[] = []): Promise<void> {
+    await this.#putDocuments();
     // Data must open after a crash of the other version, too.
     if (this.#stage.random.chance({ of: 1, outOf: 3 })) await this.#cluster.kill(member);
     else this.#stage.require(await this.#cluster.stop(member), `${member.name} did not shut down gracefully`);
     member.kind = kind;
-    await this.#cluster.start(member);
+    this.#cluster.launch(member, flags);
+    await this.#cluster.untilServing();
     this.#stage.note(`members: ${this.#cluster.list.map((one) => this.#version(one)).join(", ")}`);
     await this.#everyMemberServes();
+  }
+
+  /** The load's own values are too small to be compressed. The final comparison of hashes covers these. */
+  async #putDocuments(): Promise<void> {
+    for (let n = 0; n < DOCUMENTS.count; n += 1) {
+      const value = Buffer.from(prose(this.#stage.random, DOCUMENTS.bytes)).toString("base64");
+      await eventually(
+        "a document is stored",
+        () => this.#cluster.call(this.#cluster.first, "/v3/kv/put", { key: btoa(`document/${this.#documents++}`), value }),
+        DEADLINE_MS,
+      );
+    }
   }
 
   /** A member of each version takes the lead and loses it in several ways. */
@@ -148,6 +173,23 @@ export const UPGRADE_SCENARIOS: readonly Scenario[] = [
           if (exercises-- > 0) await mixed.exercise();
         }
       }
+      await mixed.judge();
+    },
+  },
+  {
+    name: "rolling-conversion",
+    about: `three members of ${NEWEST_RELEASE} are upgraded under load; one is restarted with --upgrade-store, and all convert their stores`,
+    quick: false,
+    async run(stage) {
+      const cluster = stage.cluster(3, { kind: releasedKind("newest"), flags: FLAGS, proxies: true });
+      await cluster.startAll();
+      const mixed = new MixedCluster(stage, cluster);
+      for (const member of cluster.list) await mixed.switchVersion(member, stage.kind);
+      await mixed.switchVersion(cluster.first, stage.kind, ["--upgrade-store"]);
+      for (const { name, process } of cluster.list) {
+        await eventually(`${name} converts its store`, () => process?.output().includes(CONVERTED), DEADLINE_MS);
+      }
+      for (const member of cluster.list) await mixed.switchVersion(member, stage.kind);
       await mixed.judge();
     },
   },

@@ -142,6 +142,8 @@ export interface MemberSettings {
   readonly autoCompactionRevisions: number;
   readonly watchProgressNotifyMs: number;
   readonly valueCacheBytes: number;
+  /** Without it, the stores have format 2. */
+  readonly storeUpgrade?: "ifNew";
   readonly leaseCheckpoint: boolean;
   readonly quotaBackendBytes: number;
   /** Outside the autopilot trial, for its compaction under pressure. The operator must add no learner. */
@@ -484,6 +486,7 @@ function makeSettings(dice: Dice, heartbeatMs: number, electionMs: number, reord
     autoCompactionRevisions: dice.percent(20) ? dice.pick([5, 50]) : 0,
     watchProgressNotifyMs: dice.pick([300, 1000, 10_000]),
     valueCacheBytes: dice.pick([0, 2000, 100_000, 16_000_000]),
+    ...(tiny ? { storeUpgrade: "ifNew" } : {}),
     leaseCheckpoint: dice.percent(50),
     quotaBackendBytes: dice.percent(8) ? dice.pick([60_000, 200_000]) : 0,
     maxLearners: dice.pick([1, 1, 2]),

@@ -24,6 +24,8 @@ export interface SweepOptions {
   readonly every: number;
   /** Of so many images one goes on, loses power again and boots again, and another one dies while it boots, twice, before it may. */
   readonly againEvery: number;
+  /** The stores have format 2 until the middle of the workload, and are then converted. */
+  readonly converts?: boolean;
   /** Gives up at the first violation. */
   readonly stopAtFirst?: boolean;
   onProgress?(text: string): void;
@@ -87,7 +89,7 @@ class CrashPoints {
 
   constructor(options: SweepOptions) {
     this.#options = options;
-    this.#workload = makeWorkload(options.operations, options.seed);
+    this.#workload = makeWorkload(options.operations, options.seed, options.converts);
     this.#names = NAMES.slice(0, options.members);
     this.#network = new MemoryNetwork({ clock: this.#loop.clock, defer: this.#loop.defer });
   }
@@ -108,6 +110,7 @@ class CrashPoints {
       if (this.#over()) break;
       this.#partition(servers, number, steps.length);
       const leader = servers.find((server) => server.isLeader) ?? first;
+      if (this.#options.converts === true && number === steps.length >> 1) this.#convert(servers);
       this.#issued += step.length;
       const results = step.map(async (operation, i) => {
         const { header } = await operation.call(leader.services);
@@ -123,6 +126,8 @@ class CrashPoints {
     }
     // What still goes on behind: compaction, checkpoints, segments being purged.
     await this.#loop.finish(this.#loop.after(5000), { between: this.#between });
+    if (servers.some(({ state }) => state.backend.formatStatus?.().brotliBytes !== 0))
+      this.#violations.push("a store still has Brotli blocks");
     this.#capture("end", "the end", 0, undefined);
     await this.#checkPending();
     watch.close();
@@ -154,12 +159,19 @@ class CrashPoints {
         disk,
         name,
         names: this.#names,
+        hasFormat2: this.#options.converts,
         onEvent,
       }),
     );
     const servers = await this.#loop.finish(Promise.all(booting), { between: this.#between });
     await this.#loop.finish(Promise.all(servers.map((server) => server.ready)), { between: this.#between });
     return servers;
+  }
+
+  #convert(servers: readonly Server[]): void {
+    if (servers.every(({ state }) => state.backend.formatStatus?.().brotliBytes === 0))
+      this.#violations.push("no store has Brotli blocks to convert");
+    for (const { state } of servers) state.useFormat3();
   }
 
   /** One follower misses the middle third, and gets a snapshot when it is heard again. */

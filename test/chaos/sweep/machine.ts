@@ -111,6 +111,8 @@ export interface BootOptions {
   readonly logger?: Logger;
   /** Entries between two checkpoints. */
   readonly snapshotCount?: number | undefined;
+  /** Founds the cluster with store format 2, as release 0.6.0 does. */
+  readonly hasFormat2?: boolean | undefined;
 }
 
 /** Every life has chances of its own. */
@@ -122,7 +124,10 @@ export async function bootMember(options: BootOptions): Promise<Server> {
   boots += 1;
   const random = seededRandom(boots);
   return Server.start({
-    config: configOf(name, names, options.snapshotCount ?? SNAPSHOT_COUNT),
+    config: {
+      ...configOf(name, names, options.snapshotCount ?? SNAPSHOT_COUNT),
+      storeUpgrade: options.hasFormat2 === true ? undefined : "ifNew",
+    },
     deps: {
       clock: loop.clock,
       random,

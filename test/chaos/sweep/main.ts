@@ -129,6 +129,18 @@ showCrashes(
   }),
 );
 showCrashes(
+  `one member whose store is converted to format 3, ${operations} operations, a crash at every change`,
+  await sweepCrashPoints({
+    operations,
+    members: 1,
+    converts: true,
+    powerLosses: 2,
+    every: thin,
+    againEvery: 8,
+    onProgress: progress("conversion"),
+  }),
+);
+showCrashes(
   `three members, ${operations} operations, everything down at every ${7 * thin}th change`,
   await sweepCrashPoints({
     operations,

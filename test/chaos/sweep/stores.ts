@@ -7,7 +7,14 @@
 import { bytesOfKey, keyStringOf, utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import type { Random } from "../../../src/base/random.ts";
-import type { Backend, BackendBatch, BackendIterator, BackendRange, RowVisitor } from "../../../src/storage/backend/backend.ts";
+import type {
+  Backend,
+  BackendBatch,
+  BackendIterator,
+  BackendRange,
+  FormatStatus,
+  RowVisitor,
+} from "../../../src/storage/backend/backend.ts";
 import { MemoryBackend, MemoryStorage } from "../../../src/storage/backend/memory.ts";
 import { TreeCursor } from "../../../src/storage/backend/memory-tree.ts";
 import { openModelStore } from "../../support/model-store.ts";
@@ -140,6 +147,10 @@ class HookedBackend implements Backend {
 
   visitRows(range: BackendRange, visitor: RowVisitor): AsyncIterable<void> {
     return this.#inner.visitRows(range, visitor);
+  }
+
+  formatStatus(): FormatStatus {
+    return this.#inner.formatStatus?.() as FormatStatus;
   }
 
   async reclaim(): Promise<void> {

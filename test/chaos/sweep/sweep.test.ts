@@ -32,6 +32,12 @@ describe("a crash and a power loss at points of a workload", () => {
     }
   });
 
+  test("one member boots with everything that was acknowledged, before and during the conversion of its store", async () => {
+    const report = await sweepCrashPoints({ ...thin, converts: true, every: IS_FULL ? 3 : 17 });
+    expect(report.violations).toEqual([]);
+    expect(report.checked).toBeGreaterThan(25);
+  });
+
   test("K5, K11, BW11, BS4, BS5: three members recover from a simultaneous crash, even during a snapshot install", async () => {
     // The follower misses a third of the operations, which must span a checkpoint.
     const report = await sweepCrashPoints({ ...thin, operations: 90, members: 3, every: IS_FULL ? 97 : 211 });

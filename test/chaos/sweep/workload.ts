@@ -20,6 +20,8 @@ interface Pair {
 export class Model {
   revision = 1;
   compacted = 0;
+  /** One value in so many is large enough to be compressed. */
+  largeOneIn = 12;
   readonly pairs = new Map<string, Pair>();
   readonly leases = new Set<number>();
   readonly roles = new Set<string>();
@@ -91,9 +93,10 @@ const KEYS = 24;
 const TTL_SECONDS = 1_000_000;
 
 /** `count` operations. The same arguments give the same workload. */
-export function makeWorkload(count: number, seed = 3): Workload {
+export function makeWorkload(count: number, seed = 3, isMostlyLarge = false): Workload {
   const random = seededRandom(seed);
   const model = new Model();
+  if (isMostlyLarge) model.largeOneIn = 2;
   const steps: Operation[][] = [];
   const states = [model.text()];
   const history = new Map([[1, ""]]);
@@ -148,13 +151,13 @@ function pick<T>(random: Random, list: readonly T[]): T {
 }
 
 /** Sometimes larger than a block, now and then nearly a segment. */
-function textOfSize(random: Random, number: number): string {
-  const size = random.chance({ of: 1, outOf: 12 }) ? 3000 + random.below(4000) : random.below(200);
+function textOfSize(model: Model, random: Random, number: number): string {
+  const size = random.chance({ of: 1, outOf: model.largeOneIn }) ? 3000 + random.below(4000) : random.below(200);
   return `${number}:${"v".repeat(size)}`;
 }
 
 function put(model: Model, random: Random, number: number, key: string): Operation {
-  const value = textOfSize(random, number);
+  const value = textOfSize(model, random, number);
   const lease = model.leases.size > 0 && random.chance({ of: 1, outOf: 3 }) ? pick(random, [...model.leases]) : 0;
   model.revision += 1;
   model.put(key, value, lease, model.revision);
@@ -186,7 +189,7 @@ function deletePrefix(model: Model, random: Random, number: number, used: Set<st
 
 /** Two keys in one revision: a half of it would show. */
 function txn(model: Model, random: Random, number: number, key: string, other: string): Operation {
-  const value = textOfSize(random, number);
+  const value = textOfSize(model, random, number);
   const putOf = (name: string): api.RequestOp =>
     api.RequestOp.create({ requestPut: api.PutRequest.create({ key: utf8Bytes(name), value: utf8Bytes(value) }) });
   const removal = api.RequestOp.create({ requestDeleteRange: api.DeleteRangeRequest.create({ key: utf8Bytes(other) }) });

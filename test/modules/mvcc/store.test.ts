@@ -709,6 +709,7 @@ describe("reads", () => {
     const h = await MvccHarness.open({ rangeCacheBytesMax: 0 });
     for (let i = 0; i < 1200; i += 1) h.put(`k${`${i}`.padStart(4, "0")}`, "v");
     await h.flush();
+    await h.range("k", "l", { limit: 10 });
     const now = (more: object, end = "l"): number | undefined => h.store.rangeNow(rangeOf("k", end, more))?.kvs.length;
     expect(now({ limit: 10 })).toBe(10);
     expect(now({ limit: 1000 })).toBeUndefined();
@@ -1191,8 +1192,9 @@ it("a replaced value that only the range cache had is kept for prev_kv", async (
   h.txn({ success: ["a", "b", "c"].map((key) => putOp(key, large(key))) });
   for (let n = 0; n < 300; n += 1) h.put("other", `${n}`);
   await h.flush();
+  for (let reads = 0; reads < 2; reads += 1) await h.all();
   backend.getSync = () => expect.unreachable("read from the disk");
-  // A value of the same length overwrites its predecessor in the range cache.
+  // Without a watcher, a value of the same length would overwrite its predecessor in the range cache.
   const { events } = h.txn({ success: [putOp("a", large("x")), putOp("b", "short"), deleteOp("c")] });
   const replaced = [...events].map(({ previous }) => previous && h.store.rowAt(previous));
   expect(replaced.map((kv) => kv && [name(kv.key), kv.modRevision, name(kv.value)])).toEqual(

@@ -4,6 +4,7 @@
  */
 import { beforeAll, describe, expect, test } from "vitest";
 import * as api from "../../../src/api/index.ts";
+import { openStoreDirectory } from "../../../src/storage/backend/index.ts";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { ETCD_VERSIONS, ETCD_VERSIONS_MISSING, etcdOf } from "../../support/etcd-versions.ts";
 import { freePorts } from "../../support/free-ports.ts";
@@ -76,6 +77,12 @@ describe("with etcd itself", () => {
       await cluster.start(ours);
       expect(new Set(await hashes(cluster)).size).toBe(1);
       for (const member of cluster.list) expect(member.process?.ending).toBeUndefined();
+
+      await cluster.stop(ours);
+      const store = await openStoreDirectory(`${ours.spec.dataDir}/member/snap/db`);
+      const status = store.formatStatus?.();
+      await store.close();
+      expect(status?.format).toBe(3);
     },
   );
 

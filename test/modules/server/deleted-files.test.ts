@@ -26,6 +26,8 @@ async function filled(names: readonly string[], config: EtcdConfig = {}): Promis
   const cluster = await startCluster(names, { clock: hurried, snapshotCount: 10, ...config });
   onTestFinished(() => cluster.close());
   const leader = await cluster.leader();
+  // Without this value, the first segment may be sparse enough for a merge, which renames it.
+  await leader.client.put("ballast", randomBytes(20_000));
   for (const key of KEYS) {
     await put(leader, key, key);
     if (key === "key/20") await leader.client.maintenance.defragment();

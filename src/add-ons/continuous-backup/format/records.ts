@@ -8,7 +8,7 @@ import { allocateBytes, EMPTY_BYTES, equalBytes } from "../../../base/bytes/byte
 import type { LogIndex, Revision } from "../../../base/ids.ts";
 import { bumpMark, compactionMarks } from "../../../mvcc/index.ts";
 import { CLUSTER_VERSION_KEY } from "../../../server/state/meta-rows.ts";
-import { isLinkKey, RowSpace } from "../../../storage/backend/index.ts";
+import { FORMAT_3_KEY, isLinkKey, RowSpace } from "../../../storage/backend/index.ts";
 
 export const RecordKind = {
   /** The following records, up to the next mark, took effect atomically. */
@@ -34,7 +34,7 @@ const MARK_VALUE_BYTES = 24;
 export const MARK_BYTES: number = RECORD_HEADER_BYTES + MARK_VALUE_BYTES;
 export const BLOCK_BYTES: number = 256 * 1024;
 
-const META_KEYS = [compactionMarks.askedKey, bumpMark.key, CLUSTER_VERSION_KEY];
+const META_KEYS = [compactionMarks.askedKey, bumpMark.key, CLUSTER_VERSION_KEY, FORMAT_3_KEY];
 
 /** Members, alarms and the progress of compactions belong to the old cluster, and are left out. */
 export function isArchived(key: Uint8Array): boolean {

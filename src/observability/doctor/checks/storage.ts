@@ -1,4 +1,4 @@
-/** Checks of alarms, the space quota and the continuous backup. */
+/** Checks of alarms, the space quota, the store's format and the continuous backup. */
 
 import type { BackupState, DiagnosedMember, Finding, MemberReport, QuotaUsage } from "../../../api/diagnostics.contract.ts";
 import { duration, size } from "../../../base/text/amounts.ts";
@@ -13,6 +13,8 @@ const FORECAST_WARNING_SECONDS = 7 * DAY_SECONDS;
 /** Kubernetes compacts every five minutes, so a shorter observation may not include a compaction. */
 const OBSERVED_MIN_SECONDS = 15 * 60;
 const FRAGMENTED_MIN_BYTES = 100e6;
+/** The caches hide the cost of reading less. */
+const SLOW_ROWS_MIN_BYTES = 50e6;
 const BACKUP_LAG_MAX_MS = 60_000;
 
 const COMPACT = "Compact the history (holdfastctl compact REVISION) or delete keys";
@@ -98,6 +100,25 @@ const fragmentation: Check = ({ members }) =>
     return [finding("fragmentation", "note", [member], summary, "Run holdfastctl defrag on it. It responds slowly meanwhile.")];
   });
 
+const storeFormat: Check = ({ members }) => {
+  const slowBytes = ({ vitals }: MemberReport): number => vitals?.store?.brotliBytes ?? 0;
+  const most = (some: readonly MemberReport[]): string => size(Math.max(...some.map(slowBytes)));
+  const old = members.filter((member) => member.vitals?.store?.format === 2 && slowBytes(member) >= SLOW_ROWS_MIN_BYTES);
+  const converting = members.filter((member) => member.vitals?.store?.format === 3 && slowBytes(member) >= SLOW_ROWS_MIN_BYTES);
+  const findings: Finding[] = [];
+  if (old.length > 0) {
+    const summary = `The store on ${namesOf(old)} has format 2, in which ${most(old)} of values are slow to read.`;
+    const advice =
+      "When you no longer need a rollback to 0.6.0 or earlier, restart one member with --upgrade-store. All members then convert online.";
+    findings.push(finding("store-format", "note", old, summary, advice));
+  }
+  if (converting.length > 0) {
+    const summary = `The store on ${namesOf(converting)} is being converted to format 3, and ${most(converting)} of values are left.`;
+    findings.push(finding("store-conversion", "note", converting, summary, "If that amount does not fall, free some disk space."));
+  }
+  return findings;
+};
+
 const backup: Check = ({ members, now }) => {
   const backing = members.filter(({ vitals }) => vitals?.backup !== undefined);
   const state = backupOf(members);
@@ -131,4 +152,4 @@ export function backupOf(members: readonly MemberReport[]): BackupState | undefi
   return { ...main, lagMs: Math.max(...states.map(({ lagMs }) => lagMs)), failing: worst?.failing === true, lastError: worst?.lastError };
 }
 
-export const STORAGE_CHECKS: readonly Check[] = [alarms, quota, fragmentation, backup];
+export const STORAGE_CHECKS: readonly Check[] = [alarms, quota, fragmentation, storeFormat, backup];

@@ -13,7 +13,6 @@ import { BackendCorruptError } from "../errors.ts";
 import { slicesOf } from "../slices.ts";
 import type { Footer, Segment } from "./segment.ts";
 
-const VERSION = 2;
 /** The first byte of a key. */
 const HEAD = 0x68; // "h"
 const ROW = 0x72; // "r"
@@ -28,6 +27,8 @@ export interface CatalogHead {
   readonly syncedBytes: number;
   /** No segment has this id or a higher one. */
   readonly nextId: number;
+  /** In store format 3, only segments with a lower id may have Brotli blocks. Undefined in format 2. */
+  readonly lz4FromId: number | undefined;
 }
 
 export interface SealedRecord {
@@ -72,8 +73,8 @@ export async function loadCatalog(
       else if (key[0] === SEGMENT) {
         const footer = { offset: field(0), length: field(1), checksum: field(2) };
         contents.sealed.push({ id: readUint32(key, 1), footer, deletions: value.subarray(FOOTER_BYTES) });
-      } else if (key[0] === HEAD && field(0) === VERSION) {
-        contents.head = { activeId: field(1), syncedBytes: field(2), nextId: field(3) };
+      } else if (key[0] === HEAD && (field(0) === 2 || field(0) === 3)) {
+        contents.head = { activeId: field(1), syncedBytes: field(2), nextId: field(3), lz4FromId: field(0) === 3 ? field(4) : undefined };
       } else {
         const message = `the store has a format of a later holdfast: start that version, or restore a backup`;
         throw new EtcdError("later-version", GrpcCode.FailedPrecondition, message);
@@ -91,7 +92,9 @@ export async function loadCatalog(
 export async function encodeChanges({ head, rows, sealed, dropped }: CatalogChanges, yieldNow: () => Promise<void>): Promise<BackendBatch> {
   const batch = createBatch();
   const put = (key: Uint8Array, value: Uint8Array): void => batch.put(key, concatBytes([numbers(crc32(value, crc32(key))), value]));
-  put(Uint8Array.of(HEAD), numbers(VERSION, head.activeId, head.syncedBytes, head.nextId));
+  const { activeId, syncedBytes, nextId, lz4FromId } = head;
+  const fields = [activeId, syncedBytes, nextId];
+  put(Uint8Array.of(HEAD), lz4FromId === undefined ? numbers(2, ...fields) : numbers(3, ...fields, lz4FromId));
   for (const row of rows) {
     if (row.type === "put") put(keyOf(ROW, row.key), row.value);
     else batch.delete(keyOf(ROW, row.key));

@@ -1,6 +1,5 @@
 /**
- * Block compression with Brotli at its fastest setting
- * (docs/internals/adr/0014-segment-store.md has the reasons).
+ * Block compression with Brotli at its fastest setting, for store format 2.
  *
  * Bulk work goes to one worker thread per process, many blocks to a message. zlib's asynchronous
  * functions would need one job per block in libuv's thread pool, where the WAL's fsync would wait
@@ -10,7 +9,7 @@ import type { Worker } from "node:worker_threads";
 import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 import { allocateBytes, plainBytes } from "../../../base/bytes/bytes.ts";
 import { lateBuiltin } from "../../../base/system/builtin.ts";
-import { memoryBytes } from "../../../base/system/memory.ts";
+import { hasMemoryForWorker } from "../../../base/system/memory.ts";
 
 /** A block is given in pieces, which are compressed as if they were concatenated. */
 export type Pieces = readonly Uint8Array[];
@@ -26,11 +25,6 @@ const PARAMS = { [constants.BROTLI_PARAM_QUALITY]: 0, [constants.BROTLI_PARAM_LG
 const SPARE_BYTES = 64;
 /** Up to this many uncompressed bytes take about 0.2 ms, and are not worth a message. */
 const IN_THREAD_BYTES_MAX = 80 * 1024;
-/**
- * The worker and its garbage take up to 40 MB, which the memory gauge does not see and a forced
- * collection does not free. A smaller process has no space for that.
- */
-const WORKER_MEMORY_MIN = 384 * 1024 ** 2;
 /** The worker gets a third of the CPU time of a thread that competes with it. */
 const NICENESS = 5;
 
@@ -100,7 +94,7 @@ const waiting: ((result: Result | undefined) => void)[] = [];
 
 /** Undefined if there is no worker. */
 async function inWorker(pieces: Pieces, lengths: number[], sizes: readonly number[] | undefined): Promise<Uint8Array[] | undefined> {
-  worker ??= memoryBytes() < WORKER_MEMORY_MIN ? "none" : startWorker();
+  worker ??= hasMemoryForWorker() ? startWorker() : "none";
   if (worker === "none") return undefined;
   worker.ref();
   // A copy is cheaper than a transfer. Once a thread has detached one buffer, V8 discards its

@@ -5,9 +5,8 @@
  */
 import { readUint32, writeUint32 } from "../../../base/bytes/big-endian.ts";
 import { allocateBytes, crc32, crc32In } from "../../../base/bytes/bytes.ts";
-import { looksCompressible } from "../../../base/bytes/compressible.ts";
 import type { BackendOperation } from "../backend.ts";
-import type { BlockCodec, Pieces } from "./codec.ts";
+import { type BlockEncoder, lengthOf } from "./blocks.ts";
 import { RowTable } from "./row-table.ts";
 
 /** "HFG1" */
@@ -23,15 +22,7 @@ export const HEADER_BYTES = 28;
 /** The value length that marks a deletion among the changes. */
 const DELETION = 0xffffffff;
 
-/** A frame of this size takes about a millisecond to assemble. */
-const FRAME_BYTES = 2 << 20;
 const FRAME_OPERATIONS = 4096;
-/** Reading one row costs a whole block, so blocks are only as large as compression needs. */
-const COMPRESSED_BLOCK_BYTES = 32 << 10;
-const PLAIN_BLOCK_BYTES = 4 << 10;
-const BLOCK_ROWS = 32;
-/** Decompression would make a read of a smaller row ten times slower, to save little. */
-const COMPRESSED_ROW_BYTES_MIN = 512;
 
 /** Where a frame is. Its checksum covers this, so a frame in another place is invalid. */
 export interface FramePlace {
@@ -55,19 +46,20 @@ export interface Frame extends FrameFacts {
   readonly end: number;
 }
 
-interface Block {
-  readonly rowEnd: number;
-  pieces: Pieces;
-}
-
 export class FrameBuilder {
+  readonly #encoder: BlockEncoder;
   readonly #table = new RowTable();
   readonly #values: Uint8Array[] = [];
   readonly #changes: BackendOperation[] = [];
   #changesBytes = 0;
 
+  constructor(encoder: BlockEncoder) {
+    this.#encoder = encoder;
+  }
+
   get isFull(): boolean {
-    return this.#table.bytes + this.#changesBytes >= FRAME_BYTES || this.#values.length + this.#changes.length >= FRAME_OPERATIONS;
+    const operations = this.#values.length + this.#changes.length;
+    return this.#table.bytes + this.#changesBytes >= this.#encoder.frameBytes || operations >= FRAME_OPERATIONS;
   }
 
   addRow(key: Uint8Array, value: Uint8Array): void {
@@ -81,9 +73,9 @@ export class FrameBuilder {
   }
 
   /** Call it once. */
-  async encode(codec: BlockCodec, place: FramePlace, facts: FrameFacts): Promise<{ bytes: Uint8Array; frame: Frame }> {
+  async encode(place: FramePlace, facts: FrameFacts): Promise<{ bytes: Uint8Array; frame: Frame }> {
     const table = this.#table;
-    const blocks = await this.#blocks(codec);
+    const blocks = await this.#encoder.encode(this.#values, place.offset);
     const blocksBytes = blocks.reduce((total, { pieces }) => total + lengthOf(pieces), 0);
     const tableBytes = table.encodedBytes(blocks.length);
     const start = HEADER_BYTES + tableBytes + this.#changesBytes;
@@ -111,46 +103,6 @@ export class FrameBuilder {
     const offsets = { blocksOffset: place.offset + start, end: place.offset + bytes.length };
     return { bytes, frame: { ...facts, ...offsets, table, changes: this.#changes } };
   }
-
-  /** Cuts the values into blocks, and compresses those for which that pays. */
-  async #blocks(codec: BlockCodec): Promise<Block[]> {
-    const blocks: Block[] = [];
-    const compressible: Block[] = [];
-    for (let row = 0; row < this.#values.length; ) {
-      const run = this.#blockFrom(row, this.#values.length, COMPRESSED_BLOCK_BYTES);
-      if (isWorthCompressing(run.pieces)) {
-        blocks.push(run);
-        compressible.push(run);
-        row = run.rowEnd;
-      }
-      while (row < run.rowEnd) {
-        const block = this.#blockFrom(row, run.rowEnd, PLAIN_BLOCK_BYTES);
-        blocks.push(block);
-        row = block.rowEnd;
-      }
-    }
-    if (compressible.length === 0) return blocks;
-    const results = await codec.compress(compressible.map(({ pieces }) => pieces));
-    for (const [i, block] of compressible.entries()) {
-      const result = results[i] as Uint8Array;
-      // A reader recognizes a compressed block by its being shorter than its values.
-      if (result.length < lengthOf(block.pieces) * 0.875) block.pieces = [result];
-    }
-    return blocks;
-  }
-
-  #blockFrom(row: number, end: number, bytes: number): Block {
-    const table = this.#table;
-    const last = Math.min(end, row + BLOCK_ROWS);
-    let rowEnd = row + 1;
-    while (rowEnd < last && table.valueStart(rowEnd + 1) - table.valueStart(row) <= bytes) rowEnd += 1;
-    return { rowEnd, pieces: this.#values.slice(row, rowEnd) };
-  }
-}
-
-function isWorthCompressing(values: Pieces): boolean {
-  if (lengthOf(values) < values.length * COMPRESSED_ROW_BYTES_MIN) return false;
-  return looksCompressible(values.reduce((largest, value) => (value.length > largest.length ? value : largest)));
 }
 
 /**
@@ -221,10 +173,4 @@ function checksumOf(frame: Uint8Array, end: number, { segment, offset }: FramePl
 function append(target: Uint8Array, at: number, bytes: Uint8Array): number {
   target.set(bytes, at);
   return at + bytes.length;
-}
-
-function lengthOf(pieces: Pieces): number {
-  let length = 0;
-  for (const piece of pieces) length += piece.length;
-  return length;
 }

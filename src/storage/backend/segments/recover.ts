@@ -4,13 +4,16 @@ import type { Disk } from "../../../base/disk.ts";
 import type { Backend, BackendBatch } from "../backend.ts";
 import { createBatch } from "../batch.ts";
 import { isSegmentKey } from "../row-spaces.ts";
+import { decodeBlock } from "./blocks.ts";
 import { loadCatalog, type SealedRecord } from "./catalog.ts";
-import { decompressNow } from "./codec.ts";
-import { framesFrom, isIntactBlock, storedBlock } from "./frame.ts";
+import { type Frame, framesFrom, isIntactBlock, storedBlock } from "./frame.ts";
 import { RowTable } from "./row-table.ts";
 import { segmentId } from "./segment.ts";
 
 const BATCH_BYTES = 1 << 20;
+
+/** A frame, or a whole segment. */
+type Part = Pick<Frame, "table" | "blocksOffset">;
 
 export interface DamagedStore {
   readonly disk: Disk;
@@ -47,9 +50,11 @@ export async function recoverSegments({ disk, directory, catalog, isCatalogWhole
     const file = await disk.open(`${directory}/${name}`, { readOnly: true });
     const bytes = await file.read(0, await file.sizeBytes()).finally(() => file.close());
     const table = footerOf(bytes, records.get(id));
-    if (table !== undefined) await putRows(table, bytes, 0, target);
-    for (const frame of framesFrom(bytes, { segment: id, offset: 0 })) {
-      if (table === undefined) await putRows(frame.table, bytes, frame.blocksOffset, target);
+    const frames = (): Iterable<Frame> => framesFrom(bytes, { segment: id, offset: 0 });
+    const parts = (): Iterable<Part> => (table === undefined ? frames() : [{ table, blocksOffset: 0 }]);
+    const dictionary = dictionaryOf(parts(), bytes);
+    for (const part of parts()) await putRows(part, bytes, dictionary, target);
+    for (const frame of frames()) {
       const batch = id >= (head?.activeId ?? 0) ? newer : older;
       for (const change of frame.changes) {
         if (batch === older && trusted !== undefined && !isSegmentKey(change.key)) continue;
@@ -71,15 +76,27 @@ function footerOf(bytes: Uint8Array, record: SealedRecord | undefined): RowTable
   return table;
 }
 
-async function putRows(table: RowTable, bytes: Uint8Array, base: number, target: Backend): Promise<void> {
+/** Any intact copy. Without one, the rows that do not refer to it are still readable. */
+function dictionaryOf(parts: Iterable<Part>, bytes: Uint8Array): Uint8Array {
+  for (const { table, blocksOffset } of parts) {
+    for (const block of table.dictionaryBlocks()) {
+      const copy = storedBlock(table, block, bytes, blocksOffset);
+      if (isIntactBlock(table, block, copy)) return copyBytes(copy);
+    }
+  }
+  return EMPTY_BYTES;
+}
+
+async function putRows({ table, blocksOffset }: Part, bytes: Uint8Array, dictionary: Uint8Array, target: Backend): Promise<void> {
   let batch: BackendBatch = createBatch();
   for (let block = 0; block < table.blocks; block += 1) {
-    const stored = storedBlock(table, block, bytes, base);
+    const stored = storedBlock(table, block, bytes, blocksOffset);
     const size = table.plainBytes(block);
+    if (table.firstRow(block) === table.firstRow(block + 1)) continue;
     const isReadable = stored.length === size || isIntactBlock(table, block, stored);
-    const plain = isReadable && stored.length < size ? decompressNow(stored, size) : stored;
+    const plain = isReadable ? decodeBlock(stored, size, dictionary) : undefined;
     for (let row = table.firstRow(block); row < table.firstRow(block + 1); row += 1) {
-      if (!table.isDeleted(row)) batch.put(table.keys.at(row), isReadable ? table.valueIn(plain, block, row) : EMPTY_BYTES);
+      if (!table.isDeleted(row)) batch.put(table.keys.at(row), plain === undefined ? EMPTY_BYTES : table.valueIn(plain, block, row));
     }
     if (batch.bytes < BATCH_BYTES) continue;
     await target.write(batch);

@@ -5,12 +5,16 @@
  * thread pool. Small blocks are therefore read on this thread, until such reads start to wait for
  * the disk.
  */
+import { copyBytes } from "../../../base/bytes/bytes.ts";
 import type { WantedRows } from "../backend.ts";
+import { isBrotli } from "./blocks.ts";
 import type { BlockCodec } from "./codec.ts";
-import { type Segment, uncompressed } from "./segment.ts";
+import { type BlockPlace, type Segment, uncompressed } from "./segment.ts";
 import type { RowPlace, SegmentList } from "./segment-list.ts";
 
 const BLOCKING_BYTES_MAX = 32 << 10;
+/** Larger rows are decompressed into new memory. */
+const PLAIN_BUFFER_BYTES = 128 << 10;
 /** A slower read is assumed to have waited for the disk. */
 const CACHED_READ_MS = 0.1;
 /** After waits of this length, no read blocks for `REST_FACTOR` times as long. */
@@ -28,18 +32,17 @@ export interface RowReaderOptions {
 }
 
 /** A block, and the wanted rows in it. */
-interface Wanted {
-  readonly segment: Segment;
-  readonly block: number;
+interface Wanted extends BlockPlace {
   /** For each row, its slot in the caller's list and then its number in the segment. */
   readonly rows: number[];
 }
 
 export class RowReader {
   readonly #options: RowReaderOptions;
-  readonly #buffer = new Uint8Array(BLOCKING_BYTES_MAX);
-  /** A request that reads row by row often reads neighbours. */
-  #last: { readonly segment: Segment; readonly block: number; readonly plain: Uint8Array } | undefined;
+  readonly #storedBuffer = new Uint8Array(BLOCKING_BYTES_MAX);
+  readonly #plainBuffer = new Uint8Array(PLAIN_BUFFER_BYTES);
+  /** A request that reads row by row often reads neighbours. `plain` may be in a buffer above. */
+  #last: (BlockPlace & { readonly plain: Uint8Array }) | undefined;
   #waitsMs = 0;
   #restsUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -47,12 +50,23 @@ export class RowReader {
     this.#options = options;
   }
 
-  /** Blocks the thread, and returns a view of the block. @throws BackendCorruptError */
+  /** Blocks the thread. The result is valid until the next read. @throws BackendCorruptError */
   readNow({ segment, row }: RowPlace): Uint8Array {
     const block = segment.table.blockOf(row);
-    if (this.#last?.segment !== segment || this.#last.block !== block)
-      this.#last = { segment, block, plain: segment.plainNow(block, this.#buffer) };
+    if (this.#last?.segment !== segment || this.#last.block !== block) {
+      this.#last = undefined;
+      this.#last = { segment, block, plain: segment.decoded(block, segment.storedNow(block, this.#storedBuffer), this.#plainBuffer) };
+    }
     return segment.table.valueIn(this.#last.plain, block, row);
+  }
+
+  /** As `readNow`, but undefined for a row that is large, or slow to read or to decompress. */
+  readQuickly({ segment, row }: RowPlace): Uint8Array | undefined {
+    const block = segment.table.blockOf(row);
+    const size = segment.table.plainBytes(block);
+    const stored = size > BLOCKING_BYTES_MAX ? undefined : this.#tryNow({ segment, block });
+    if (stored === undefined || isBrotli(stored, size)) return undefined;
+    return segment.table.valueIn(segment.decoded(block, stored, this.#plainBuffer), block, row);
   }
 
   /** Reads each block once. @throws BackendCorruptError */
@@ -81,12 +95,12 @@ export class RowReader {
     const left: Wanted[] = [];
     const stored: (Uint8Array | undefined)[] = [];
     for (const wanted of blocks) {
-      const isPlain = wanted.segment.table.storedBytes(wanted.block) === sizeOf(wanted);
-      const bytes = this.#tryNow(wanted, isPlain ? this.#buffer : undefined);
-      if (isPlain && bytes !== undefined) take(wanted, bytes);
+      const bytes = this.#tryNow(wanted);
+      if (bytes !== undefined && !isBrotli(bytes, sizeOf(wanted)))
+        take(wanted, wanted.segment.decoded(wanted.block, bytes, this.#plainBuffer));
       else {
         left.push(wanted);
-        stored.push(bytes);
+        stored.push(bytes && copyBytes(bytes));
       }
     }
     if (left.length === 0) return;
@@ -97,16 +111,17 @@ export class RowReader {
     for (const outcome of await Promise.allSettled(Array.from({ length: PARALLEL_READS }, readNext))) {
       if (outcome.status === "rejected") throw outcome.reason;
     }
-    const plain = await uncompressed(this.#options.codec, stored as Uint8Array[], left.map(sizeOf));
+    const plain = await uncompressed(this.#options.codec, left, stored as Uint8Array[]);
     for (const [i, wanted] of left.entries()) take(wanted, plain[i] as Uint8Array);
   }
 
   /** The stored block, or undefined if it should not be read on this thread. */
-  #tryNow({ segment, block }: Wanted, buffer: Uint8Array | undefined): Uint8Array | undefined {
+  #tryNow({ segment, block }: BlockPlace): Uint8Array | undefined {
     const { nowMs } = this.#options;
     const startMs = nowMs();
     if (startMs < this.#restsUntilMs || segment.table.storedBytes(block) > BLOCKING_BYTES_MAX) return undefined;
-    const bytes = segment.storedNow(block, buffer);
+    this.#last = undefined;
+    const bytes = segment.storedNow(block, this.#storedBuffer);
     const endMs = nowMs();
     if (endMs - startMs > CACHED_READ_MS) this.#waitsMs += endMs - startMs;
     if (this.#waitsMs > WAITS_MS_MAX) {

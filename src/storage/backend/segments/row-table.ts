@@ -29,6 +29,7 @@ export class RowTable {
   liveBytes = 0;
   /** The part of the stored blocks that those rows take. Within a block it is an estimate. */
   liveBlockBytes = 0;
+  hasCompressedBlock = false;
   readonly keys = new RowKeys();
   /** Where each value would end if all were uncompressed and concatenated. */
   #valueEnds = NO_NUMBERS;
@@ -53,7 +54,7 @@ export class RowTable {
     table.#deleted = new Uint8Array(Math.ceil(rows / 8));
     table.liveRows = rows;
     table.liveBytes = table.bytes;
-    for (let block = 0; block < blocks; block += 1) table.liveBlockBytes += table.storedBytes(block);
+    for (let block = 0; block < blocks; block += 1) table.#count(block);
     return table;
   }
 
@@ -85,12 +86,12 @@ export class RowTable {
     for (let from = 0; from < rows; from += PIECE_ROWS) yield keys.joined(from, Math.min(rows, from + PIECE_ROWS));
   }
 
-  /** Of its arrays, with their spare capacity. */
+  /** The size of its arrays, with their spare capacity. */
   get memoryBytes(): number {
     return this.keys.memoryBytes + this.#valueEnds.byteLength + this.#blocks.byteLength + this.#deleted.length;
   }
 
-  /** Of all keys and values, deleted or not. */
+  /** The size of all keys and values, deleted or not. */
   get bytes(): number {
     return this.keys.bytes + this.valueStart(this.rows);
   }
@@ -117,7 +118,12 @@ export class RowTable {
     this.#blocks[at + LENGTH] = length;
     this.#blocks[at + CHECKSUM] = checksum;
     this.blocks += 1;
-    this.liveBlockBytes += length;
+    this.#count(this.blocks - 1);
+  }
+
+  #count(block: number): void {
+    this.liveBlockBytes += this.storedBytes(block);
+    this.hasCompressedBlock ||= this.storedBytes(block) < this.plainBytes(block);
   }
 
   /** Appends the tables of frames, whose block offsets count from their `blocksOffset`. */
@@ -234,6 +240,13 @@ export class RowTable {
   /** The size of the block's values. It is compressed if that is more than it stores. */
   plainBytes(block: number): number {
     return this.valueStart(this.firstRow(block + 1)) - this.valueStart(this.firstRow(block));
+  }
+
+  /** The blocks without rows, which are copies of the segment's dictionary. */
+  dictionaryBlocks(): number[] {
+    const found: number[] = [];
+    for (let block = 0; block < this.blocks; block += 1) if (this.firstRow(block) === this.firstRow(block + 1)) found.push(block);
+    return found;
   }
 
   /** The row's value, as a view of its uncompressed block. */

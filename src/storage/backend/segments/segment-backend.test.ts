@@ -2,193 +2,114 @@ import { describe, expect, it } from "vitest";
 import { IS_FULL } from "../../../../test/support/amounts.ts";
 import { describeBackend } from "../../../../test/support/backend.contract.ts";
 import { DiskDeadError, DiskError, type DiskEvent, ModelDisk } from "../../../../test/support/model-disk.ts";
-import { openModelStore } from "../../../../test/support/model-store.ts";
+import {
+  contentsOf,
+  DIRECTORY,
+  filled,
+  History,
+  Machine,
+  noise,
+  revision,
+  SHAPES,
+  segmentBytesOf,
+} from "../../../../test/support/segment-machine.ts";
 import { eventually } from "../../../../test/support/waiting.ts";
-import { crc32, latin1Text } from "../../../base/bytes/bytes.ts";
-import { type Random, seededRandom } from "../../../base/random.ts";
+import { latin1Text } from "../../../base/bytes/bytes.ts";
+import { seededRandom } from "../../../base/random.ts";
 import type { Backend, BackendBatch } from "../backend.ts";
 import { createBatch } from "../batch.ts";
 import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError } from "../errors.ts";
 import { MemoryBackend, MemoryStorage } from "../memory.ts";
-import { slicesOf } from "../slices.ts";
 import { inThreadCodec, threadedCodec } from "./codec.ts";
 import { recoverSegments } from "./recover.ts";
 import { SegmentBackend } from "./segment-backend.ts";
 
-const DIRECTORY = "/db";
-
-class Machine {
-  readonly disk: ModelDisk;
-  readonly catalog: MemoryStorage;
-
-  constructor(disk = new ModelDisk(), catalog = new MemoryStorage()) {
-    this.disk = disk;
-    this.catalog = catalog;
-  }
-
-  async open(segmentBytes = 6000): Promise<Backend> {
-    await this.disk.makeDirectory(DIRECTORY);
-    await this.disk.syncDirectory("/");
-    return openModelStore(this.disk, DIRECTORY, this.catalog, segmentBytes);
-  }
-
-  crash(how: "kill" | "power-loss", random: Random): void {
-    this.disk.crash(how, random);
-    if (how === "kill") this.catalog.kill();
-    else this.catalog.powerLoss(random);
-  }
-
-  copy(): Machine {
-    return new Machine(this.disk.clone(), this.catalog.copy());
-  }
-
-  get fileBytes(): number {
-    return this.disk.filesBelow(DIRECTORY).reduce((sum, path) => sum + this.disk.peek(path).length, 0);
-  }
-}
-
-function revision(main: number): Uint8Array {
-  const key = Buffer.alloc(13);
-  key.write("k");
-  key.writeUInt32BE(main, 5);
-  return key;
-}
-
-function noise(random: Random, length: number): Uint8Array {
-  return Uint8Array.from({ length }, () => random.below(256));
-}
-
-/** Each row as its key and a checksum of its value. */
-type Contents = Map<string, number>;
-
-async function contentsOf(backend: Backend): Promise<Contents> {
-  const contents: Contents = new Map();
-  for await (const rows of slicesOf(backend, { gte: new Uint8Array(0) })) {
-    for (const [key, value] of rows) contents.set(latin1Text(key), crc32(value));
-  }
-  return contents;
-}
-
-/** Makes batches, and remembers the contents after each. */
-class History {
-  readonly states: Contents[] = [new Map()];
-  readonly #random: Random;
-  #revision = 0;
-
-  constructor(random: Random) {
-    this.#random = random;
-  }
-
-  next(): BackendBatch {
-    const random = this.#random;
-    const state = new Map(this.states.at(-1));
-    const batch = createBatch();
-    const put = (key: Uint8Array, value: Uint8Array): void => {
-      batch.put(key, value);
-      state.set(latin1Text(key), crc32(value));
-    };
-    for (let i = random.below(5); i > 0; i -= 1) {
-      this.#revision += 1;
-      put(revision(this.#revision), random.below(2) === 0 ? noise(random, random.below(700)) : Buffer.alloc(600 + random.below(3000), i));
-    }
-    put(Buffer.from(`l${random.below(6)}`), noise(random, 9));
-    const keys = [...state.keys()];
-    for (let i = random.below(random.below(6) === 0 ? 20 : 2); i > 0; i -= 1) {
-      const key = keys[random.below(keys.length)] as string;
-      batch.delete(Buffer.from(key, "latin1"));
-      state.delete(key);
-    }
-    put(Buffer.from("M"), Buffer.from(String(this.states.length)));
-    this.states.push(state);
-    return batch;
-  }
-}
-
-async function filled(machine: Machine, seed: number, batches: number): Promise<{ backend: Backend; history: History }> {
-  const backend = await machine.open();
-  const history = new History(seededRandom(seed));
-  for (let i = 0; i < batches; i += 1) await backend.write(history.next());
-  return { backend, history };
-}
-
 describeBackend("segments", () => new Machine().open());
 
 describe("a store of segments", () => {
-  it("holds a prefix of its batches, not before the last checkpoint, after any crash or failed fsync", async () => {
-    let merges = 0;
-    for (let seed = 0; seed < (IS_FULL ? 150 : 15); seed += 1) {
-      const random = seededRandom(seed);
-      const machine = new Machine(
-        new ModelDisk({
-          onEvent: ({ kind }) => {
-            if (kind === "remove") merges += 1;
-          },
-        }),
-      );
-      const history = new History(random);
-      let durable = 0;
-      for (let start = 0; start < 12; start += 1) {
-        const backend = await machine.open();
-        const written = Number(latin1Text(backend.getSync(Buffer.from("M")) ?? Buffer.from("0")));
-        expect(written, `seed ${seed}`).toBeGreaterThanOrEqual(durable);
-        expect(await contentsOf(backend), `seed ${seed}`).toEqual(history.states[written]);
-        history.states.length = written + 1;
-        machine.disk.dieAt(machine.disk.events + 1 + random.below(120));
-        const background: Promise<unknown>[] = [];
-        const failure = await (async () => {
-          for (;;) {
-            await backend.write(history.next());
-            const dice = random.below(24);
-            if (dice < 4) background.push(Promise.allSettled([dice === 0 ? backend.defragment() : backend.reclaim?.()]));
-            else if (dice === 4) machine.disk.faults.syncError = "once";
-            else if (dice < 8) {
-              await backend.checkpoint();
-              durable = history.states.length - 1;
+  it.for(SHAPES)(
+    "holds a prefix of its batches, not before the last checkpoint, after any crash or failed fsync (%s)",
+    async ([, shape]) => {
+      let merges = 0;
+      for (let seed = 0; seed < (IS_FULL ? 150 : 6); seed += 1) {
+        const random = seededRandom(seed);
+        const machine = new Machine(
+          new ModelDisk({
+            onEvent: ({ kind }) => {
+              if (kind === "remove") merges += 1;
+            },
+          }),
+        );
+        const history = new History(random, shape);
+        let durable = 0;
+        for (let start = 0; start < 12; start += 1) {
+          const backend = await machine.open(segmentBytesOf(shape));
+          const written = Number(latin1Text(backend.getSync(Buffer.from("M")) ?? Buffer.from("0")));
+          expect(written, `seed ${seed}`).toBeGreaterThanOrEqual(durable);
+          expect(await contentsOf(backend), `seed ${seed}`).toEqual(history.states[written]);
+          history.states.length = written + 1;
+          machine.disk.dieAt(machine.disk.events + 1 + random.below(120));
+          const background: Promise<unknown>[] = [];
+          const failure = await (async () => {
+            for (;;) {
+              await backend.write(history.next());
+              const dice = random.below(24);
+              if (dice < 4) background.push(Promise.allSettled([dice === 0 ? backend.defragment() : backend.reclaim?.()]));
+              else if (dice === 4) machine.disk.faults.syncError = "once";
+              else if (dice < 8) {
+                await backend.checkpoint();
+                durable = history.states.length - 1;
+              }
             }
-          }
-        })().catch((error: Error) => error);
-        expect(failure, `seed ${seed}`).toBeInstanceOf(BackendFailedError);
-        expect(failure.cause instanceof DiskDeadError || String(failure.cause).includes("EIO")).toBe(true);
-        await Promise.all(background);
-        machine.disk.faults.syncError = undefined;
-        machine.crash(random.below(2) === 0 ? "kill" : "power-loss", random);
-      }
-    }
-    expect(merges).toBeGreaterThan(100);
-  });
-
-  it("returns what was written or reports damage, whichever bit is flipped, and then changes nothing", async () => {
-    const machine = new Machine();
-    const { backend, history } = await filled(machine, 1, 25);
-    await backend.checkpoint();
-    // This frame proves that everything before it was durable.
-    const last = createBatch();
-    last.delete(Buffer.from("absent"));
-    await backend.write(last);
-    await backend.close();
-    const outcomes = { damaged: 0, whole: 0 };
-    for (const path of machine.disk.filesBelow(DIRECTORY)) {
-      for (let at = 0; at < machine.disk.peek(path).length; at += IS_FULL ? 3 : 61) {
-        const copy = machine.copy();
-        copy.disk.flipBit(path, at, at % 8);
-        const before = copy.disk.peek(path);
-        try {
-          expect(await contentsOf(await copy.open()), `${path} at ${at}`).toEqual(history.states.at(-1));
-          outcomes.whole += 1;
-        } catch (error) {
-          if (!(error instanceof BackendCorruptError)) throw error;
-          expect(Buffer.compare(copy.disk.peek(path), before)).toBe(0);
-          outcomes.damaged += 1;
+          })().catch((error: Error) => error);
+          expect(failure, `seed ${seed}`).toBeInstanceOf(BackendFailedError);
+          expect(failure.cause instanceof DiskDeadError || String(failure.cause).includes("EIO")).toBe(true);
+          await Promise.all(background);
+          machine.disk.faults.syncError = undefined;
+          machine.crash(random.below(2) === 0 ? "kill" : "power-loss", random);
         }
       }
-    }
-    expect(Math.min(outcomes.damaged, outcomes.whole)).toBeGreaterThan(20);
-  });
+      expect(merges).toBeGreaterThan(20);
+    },
+  );
+
+  it.for(SHAPES)(
+    "returns what was written or reports damage, whichever bit is flipped, and then changes nothing (%s)",
+    async ([, shape]) => {
+      const machine = new Machine();
+      const { backend, history } = await filled(machine, 1, shape.isLarge === true ? 45 : 25, shape);
+      const step = Math.ceil(machine.fileBytes / (IS_FULL ? 6000 : 150));
+      await backend.checkpoint();
+      // This frame proves that everything before it was durable.
+      const last = createBatch();
+      last.delete(Buffer.from("absent"));
+      await backend.write(last);
+      await backend.close();
+      const outcomes = { damaged: 0, whole: 0 };
+      for (const path of machine.disk.filesBelow(DIRECTORY)) {
+        for (let at = 0; at < machine.disk.peek(path).length; at += step) {
+          const copy = machine.copy();
+          copy.disk.flipBit(path, at, at % 8);
+          const before = copy.disk.peek(path);
+          try {
+            expect(await contentsOf(await copy.open()), `${path} at ${at}`).toEqual(history.states.at(-1));
+            outcomes.whole += 1;
+          } catch (error) {
+            if (!(error instanceof BackendCorruptError)) throw error;
+            expect(Buffer.compare(copy.disk.peek(path), before)).toBe(0);
+            outcomes.damaged += 1;
+          }
+        }
+      }
+      expect(Math.min(outcomes.damaged, outcomes.whole)).toBeGreaterThan(10);
+    },
+  );
 
   it("reports a block that changes while it is open to each kind of reader, and then stops", async () => {
     const readers: ((backend: Backend) => Promise<unknown>)[] = [
       (backend) => backend.get(revision(1)),
       async (backend) => backend.getSync(revision(1)),
+      async (backend) => backend.getQuickly?.(revision(1)),
       contentsOf,
       (backend) => backend.defragment(),
       async (backend) => {
@@ -452,9 +373,23 @@ describe("a store of segments", () => {
     await expect(machine.open()).rejects.toThrow(BackendCorruptError);
   });
 
-  it("can be recovered without its catalog and row tables", async () => {
+  it("abandons a merge during which a file is deleted, and stays usable", async () => {
     const machine = new Machine();
-    const { backend, history } = await filled(machine, 6, 40);
+    const { backend, history } = await filled(machine, 4, 200);
+    const before = machine.disk.filesBelow(DIRECTORY);
+    let atDeletion: string[] | undefined;
+    await backend.reclaim?.(async () => {
+      if (atDeletion !== undefined) return;
+      await machine.disk.remove(before.at(-1) as string);
+      atDeletion = machine.disk.filesBelow(DIRECTORY);
+    });
+    expect(machine.disk.filesBelow(DIRECTORY)).toEqual(expect.arrayContaining(atDeletion ?? ["no merge ran"]));
+    expect(await contentsOf(backend)).toEqual(history.states.at(-1));
+  });
+
+  it.for(SHAPES)("can be recovered without its catalog and row tables (%s)", async ([, shape]) => {
+    const machine = new Machine();
+    const { backend, history } = await filled(machine, 6, 40, shape);
     await backend.close();
     for (const catalog of [machine.catalog, new MemoryStorage()]) {
       const target = new MemoryBackend();

@@ -18,6 +18,8 @@
  *    rejects its data leaves it as it was.
  * 6. After a file was deleted from outside, sealing and reclaiming are put off. They would make the
  *    store fail, and the member could no longer copy it from the open files.
+ * 7. An LZ4 block is written only after a durable catalog says format 3, which earlier releases
+ *    reject. Without the row {@link FORMAT_3_KEY}, the store stays readable for them.
  */
 import { assert } from "../../../base/assert.ts";
 import { Serializer } from "../../../base/async/serializer.ts";
@@ -30,14 +32,16 @@ import type {
   BackendIterator,
   BackendOperation,
   BackendRange,
+  FormatStatus,
   MergeThrottle,
   RowVisitor,
+  StoreFormat,
   WantedRows,
 } from "../backend.ts";
 import { createBatch } from "../batch.ts";
 import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError, isReadFault } from "../errors.ts";
 import { MemoryBackend } from "../memory.ts";
-import { isSegmentKey, SEGMENT_KEYS } from "../row-spaces.ts";
+import { FORMAT_3_KEY, isSegmentKey, SEGMENT_KEYS } from "../row-spaces.ts";
 import { concatenated } from "../slices.ts";
 import { type CatalogHead, encodeChanges, loadCatalog } from "./catalog.ts";
 import type { Frame } from "./frame.ts";
@@ -55,7 +59,7 @@ import {
 import { RowReader, type RowReaderOptions } from "./row-reader.ts";
 import { rethrowFor, Segment, type SegmentDirectory, segmentId, segmentName } from "./segment.ts";
 import { SegmentIterator } from "./segment-iterator.ts";
-import { SegmentList } from "./segment-list.ts";
+import { type RowPlace, SegmentList } from "./segment-list.ts";
 import { addFrames, SegmentWriter } from "./segment-writer.ts";
 
 export interface SegmentBackendOptions extends SegmentDirectory, RowReaderOptions {
@@ -75,7 +79,9 @@ const UNSAVED_ROWS_MAX = 50_000;
 const FREE_BYTES_MIN = 4 << 20;
 /** A repair writes the end of the active segment again in pieces of this size. */
 const REWRITE_BYTES = 1 << 20;
-const NEW_HEAD: CatalogHead = { activeId: 1, syncedBytes: 0, nextId: 2 };
+/** A conversion may make the store larger, and can wait. So it leaves the WAL much more. */
+const CONVERSION_FREE_BYTES_MIN = 128 << 20;
+const NEW_HEAD: CatalogHead = { activeId: 1, syncedBytes: 0, nextId: 2, lz4FromId: undefined };
 
 export class SegmentBackend implements Backend {
   readonly #options: SegmentBackendOptions;
@@ -92,6 +98,7 @@ export class SegmentBackend implements Backend {
   /** So much of the active segment was known to be durable when the store was opened. */
   #syncedAtOpen = 0;
   #nextId = 0;
+  #lz4FromId: number | undefined;
   /** What the catalog lacks. A row maps to whether the catalog may have an older version. */
   readonly #unsavedRows = new Map<KeyString, boolean>();
   readonly #unsavedSegments = new Set<Segment>();
@@ -124,12 +131,13 @@ export class SegmentBackend implements Backend {
     const options = this.#options;
     const { disk, directory } = options;
     const { head, sealed } = await loadCatalog(options.catalog, (rows) => this.#otherRows.write(rows));
-    const { activeId, syncedBytes, nextId } = head ?? NEW_HEAD;
+    const { activeId, syncedBytes, nextId, lz4FromId } = head ?? NEW_HEAD;
     // A crash while the first segment is sealed leaves the second, but never a third.
     if (head === undefined && (await disk.list(directory))?.some((name) => (segmentId(name) ?? 0) > nextId) === true) {
       throw new BackendCorruptError(new Error("the catalog is missing"));
     }
     this.#nextId = nextId;
+    this.#lz4FromId = lz4FromId;
     for (const { id, footer, deletions } of sealed) {
       const segment = await Segment.openSealed(options, id, footer);
       segment.table.deleteAll(deletions);
@@ -141,6 +149,7 @@ export class SegmentBackend implements Backend {
     const journal = await readJournal(file, activeId, syncedBytes);
     this.#syncedAtOpen = journal.syncedBytes;
     for (const frames of journal.batches) await this.#apply(frames);
+    await this.#active.loadDictionary();
   }
 
   // -- reading --
@@ -151,10 +160,19 @@ export class SegmentBackend implements Backend {
 
   getSync(key: Uint8Array): Uint8Array | undefined {
     this.#assertUsable();
-    if (!isSegmentKey(key)) return this.#otherRows.getSync(key);
+    return isSegmentKey(key) ? this.#getRow(key, (place) => this.#reader.readNow(place)) : this.#otherRows.getSync(key);
+  }
+
+  getQuickly(key: Uint8Array): Uint8Array | undefined {
+    this.#assertUsable();
+    return this.#getRow(key, (place) => this.#reader.readQuickly(place));
+  }
+
+  #getRow(key: Uint8Array, read: (place: RowPlace) => Uint8Array | undefined): Uint8Array | undefined {
     const place = this.#segments.find(key);
     try {
-      return place === undefined ? undefined : this.#copy(this.#reader.readNow(place));
+      const value = place && read(place);
+      return value && this.#copy(value);
     } catch (error) {
       throw this.#readError(error);
     }
@@ -213,7 +231,20 @@ export class SegmentBackend implements Backend {
   }
 
   tableBytes(): number {
-    return this.#segments.all.reduce((bytes, { table }) => bytes + table.memoryBytes, 0);
+    return this.#segments.all.reduce((bytes, { table, dictionary }) => bytes + table.memoryBytes + dictionary.length, 0);
+  }
+
+  formatStatus(): FormatStatus {
+    const slow = this.#segments.all.filter((segment) => this.#hasBrotli(segment));
+    return { format: this.#format, brotliBytes: slow.reduce((bytes, { table }) => bytes + table.liveBytes, 0) };
+  }
+
+  get #format(): StoreFormat {
+    return this.#lz4FromId === undefined ? 2 : 3;
+  }
+
+  #hasBrotli({ id, table }: Segment): boolean {
+    return id < (this.#lz4FromId ?? Number.POSITIVE_INFINITY) && table.hasCompressedBlock;
   }
 
   get #sealed(): Segment[] {
@@ -242,9 +273,20 @@ export class SegmentBackend implements Backend {
         const isFull = sizeBytes >= this.#segmentBytes || this.#unsavedRows.size >= UNSAVED_ROWS_MAX;
         if (table.bytes >= PLAIN_BYTES_MAX || (isFull && (await this.deletedFile()) === undefined)) await this.#sealActive(writer);
       });
+      if (this.#isUpgradeDue) await this.#change((writer) => this.#upgrade(writer));
     } finally {
       this.#isWriting = false;
     }
+  }
+
+  get #isUpgradeDue(): boolean {
+    return this.#format === 2 && this.#otherRows.valueBytes(FORMAT_3_KEY) !== undefined;
+  }
+
+  async #upgrade(writer: SegmentWriter): Promise<void> {
+    if ((await this.deletedFile()) !== undefined) return;
+    await this.#saveCatalog(writer, [], this.formatStatus().brotliBytes > 0 ? this.#nextId : 0);
+    this.#writer = new SegmentWriter(this.#options, this.#active, 3);
   }
 
   *#ascending(operations: Iterable<BackendOperation>): Generator<BackendOperation, void, undefined> {
@@ -327,19 +369,19 @@ export class SegmentBackend implements Backend {
     const isTorn = (await file.sizeBytes()) > sizeBytes;
     if (isTorn) await file.truncate(sizeBytes);
     if (isTorn || this.#syncedAtOpen < sizeBytes) await file.sync();
-    if (this.#active.id !== NEW_HEAD.activeId) await catalog.checkpoint();
+    if (this.#active.id !== NEW_HEAD.activeId || this.#format === 3) await catalog.checkpoint();
     const used = new Set([this.#active, ...this.#sealed].map(({ id }) => id));
     for (const name of (await disk.list(directory)) ?? []) {
       if (!used.has(segmentId(name) ?? this.#active.id)) await disk.remove(`${directory}/${name}`);
     }
     await disk.syncDirectory(directory);
-    return new SegmentWriter(this.#options, this.#active);
+    return new SegmentWriter(this.#options, this.#active, this.#format);
   }
 
   async #sealActive(writer: SegmentWriter): Promise<void> {
     const full = this.#active;
     await writer.seal();
-    this.#writer = await SegmentWriter.create(this.#options, this.#nextId++);
+    this.#writer = await SegmentWriter.create(this.#options, this.#nextId++, this.#format);
     this.#active = this.#writer.segment;
     const isEmpty = full.table.rows === 0;
     if (!isEmpty) this.#unsavedSegments.add(full);
@@ -347,11 +389,11 @@ export class SegmentBackend implements Backend {
   }
 
   /** Saves all that the catalog lacks, and then deletes the files of the dropped segments. */
-  async #saveCatalog(writer: SegmentWriter, dropped: readonly Segment[]): Promise<void> {
+  async #saveCatalog(writer: SegmentWriter, dropped: readonly Segment[], lz4FromId = this.#lz4FromId): Promise<void> {
     const { catalog, disk } = this.#options;
     try {
       await writer.sync();
-      const head = { activeId: this.#active.id, syncedBytes: this.#active.sizeBytes, nextId: this.#nextId };
+      const head = { activeId: this.#active.id, syncedBytes: this.#active.sizeBytes, nextId: this.#nextId, lz4FromId };
       const batch = await encodeChanges(
         { head, rows: this.#unsavedChanges(), sealed: this.#unsavedSegments, dropped },
         this.#options.yieldNow,
@@ -362,6 +404,7 @@ export class SegmentBackend implements Backend {
       for await (const _ of catalog.checkFiles?.() ?? []);
       await catalog.write(batch);
       await catalog.checkpoint();
+      this.#lz4FromId = lz4FromId;
     } finally {
       for (const segment of dropped) await segment.close();
     }
@@ -384,7 +427,8 @@ export class SegmentBackend implements Backend {
     if ((await this.deletedFile()) !== undefined) return;
     const active = this.#active;
     const garbageBytes = active.sizeBytes - neededBytes(active);
-    const sealsEarly = garbageBytes > ACTIVE_GARBAGE_BYTES_MAX && garbageBytes > active.sizeBytes / 4;
+    const isSparse = garbageBytes > ACTIVE_GARBAGE_BYTES_MAX && garbageBytes > active.sizeBytes / 4;
+    const sealsEarly = isSparse || (this.#format === 3 && this.#hasBrotli(active));
     if (sealsEarly) {
       await this.#change(async (writer) => {
         if (this.#active === active) await this.#sealActive(writer);
@@ -392,6 +436,15 @@ export class SegmentBackend implements Backend {
     }
     const share = sparseShare(this.#sealed);
     await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share, sealsEarly, afterStep);
+    if (this.#format === 3) await this.#merges.run(() => this.#convertOne(afterStep));
+  }
+
+  /** Converts the newest segment first, because its rows are read most. */
+  async #convertOne(afterStep: MergeThrottle | undefined): Promise<void> {
+    this.#assertUsable();
+    const segment = this.#sealed.findLast((one) => this.#hasBrotli(one));
+    if (segment === undefined || (await this.#spareBytes()) < segment.table.liveBytes + CONVERSION_FREE_BYTES_MIN) return;
+    await this.#merge([segment], afterStep);
   }
 
   async defragment(): Promise<void> {
@@ -435,7 +488,7 @@ export class SegmentBackend implements Backend {
     return ((await disk.freeBytes?.(directory)) ?? Number.POSITIVE_INFINITY) - FREE_BYTES_MIN;
   }
 
-  /** False if the run is empty, or there is no disk space for its copy. */
+  /** False if the run is empty, there is no disk space for its copy, or a file was deleted meanwhile. */
   async #merge(run: readonly Segment[], afterStep: MergeThrottle | undefined): Promise<boolean> {
     const bytes = run.reduce((sum, segment) => sum + neededBytes(segment), 0);
     if (run.length === 0 || (bytes > 0 && bytes > (await this.#spareBytes()))) return false;
@@ -447,6 +500,7 @@ export class SegmentBackend implements Backend {
         copy = await this.#copyOf(run, afterStep);
         if (copy === undefined) return false;
       }
+      if ((await this.deletedFile()) !== undefined) return false;
       await this.#change((writer) => {
         this.#deletedMeanwhile = undefined;
         this.#segments.remove(run);
@@ -472,7 +526,7 @@ export class SegmentBackend implements Backend {
   async #copyOf(run: readonly Segment[], afterStep: MergeThrottle | undefined): Promise<Segment | undefined> {
     // The repair deletes unknown files, and may free the name that the copy is about to take.
     await this.#change(() => Promise.resolve());
-    const writer = await SegmentWriter.create(this.#options, this.#nextId++);
+    const writer = await SegmentWriter.create(this.#options, this.#nextId++, this.#format);
     let isComplete = false;
     try {
       const { nowMs, yieldNow } = this.#options;

@@ -1,7 +1,9 @@
 /** Appends batches to a segment, and seals it. After an error the writer must not be used again. */
 import { concatBytes, crc32 } from "../../../base/bytes/bytes.ts";
-import type { BackendOperation } from "../backend.ts";
+import type { BackendOperation, StoreFormat } from "../backend.ts";
 import { isSegmentKey } from "../row-spaces.ts";
+import { type BlockEncoder, BrotliEncoder, Lz4Encoder } from "./blocks.ts";
+import { DictionaryWriter } from "./dictionary.ts";
 import { type Frame, FrameBuilder } from "./frame.ts";
 import { Segment, type SegmentDirectory, segmentName } from "./segment.ts";
 
@@ -12,7 +14,8 @@ const FOOTER_WRITE_BYTES = 256 << 10;
 
 export class SegmentWriter {
   readonly segment: Segment;
-  readonly #place: SegmentDirectory;
+  readonly #dictionary: DictionaryWriter;
+  readonly #encoder: BlockEncoder;
   #syncedBytes: number;
   /** The size at which the last fsync was requested. */
   #syncingBytes: number;
@@ -20,15 +23,16 @@ export class SegmentWriter {
   #syncing: Promise<void> = Promise.resolve();
 
   /** The segment's file must be durable, and end after its last batch. */
-  constructor(place: SegmentDirectory, segment: Segment) {
-    this.#place = place;
+  constructor(place: SegmentDirectory, segment: Segment, format: StoreFormat) {
+    this.#dictionary = new DictionaryWriter(segment);
+    this.#encoder = format === 2 ? new BrotliEncoder(place.codec) : new Lz4Encoder(this.#dictionary);
     this.segment = segment;
     this.#syncedBytes = segment.sizeBytes;
     this.#syncingBytes = segment.sizeBytes;
   }
 
   /** The file must not exist. Its name is durable when this resolves. */
-  static async create(place: SegmentDirectory, id: number): Promise<SegmentWriter> {
+  static async create(place: SegmentDirectory, id: number, format: StoreFormat): Promise<SegmentWriter> {
     const { disk, directory } = place;
     const file = await disk.open(`${directory}/${segmentName(id)}`, { create: true });
     try {
@@ -37,7 +41,7 @@ export class SegmentWriter {
       await file.close();
       throw error;
     }
-    return new SegmentWriter(place, new Segment(place, id, file));
+    return new SegmentWriter(place, new Segment(place, id, file), format);
   }
 
   /** Writes one batch. Readers see it only after `addFrames`, which must precede the next one. */
@@ -49,18 +53,18 @@ export class SegmentWriter {
       this.sync().catch(() => undefined);
     }
     const frames: Frame[] = [];
-    let builder = new FrameBuilder();
+    let builder = new FrameBuilder(this.#encoder);
     const flush = async (endsBatch: boolean): Promise<void> => {
       const offset = frames.at(-1)?.end ?? segment.sizeBytes;
       const facts = { endsBatch, syncedBytes: this.#syncedBytes };
-      const { bytes, frame } = await builder.encode(this.#place.codec, { segment: segment.id, offset }, facts);
+      const { bytes, frame } = await builder.encode({ segment: segment.id, offset }, facts);
       await segment.file.write(offset, bytes);
       frames.push(frame);
     };
     for (const operation of operations) {
       if (builder.isFull) {
         await flush(false);
-        builder = new FrameBuilder();
+        builder = new FrameBuilder(this.#encoder);
       }
       if (operation.type === "put" && isSegmentKey(operation.key)) builder.addRow(operation.key, operation.value);
       else builder.addChange(operation);
@@ -84,6 +88,7 @@ export class SegmentWriter {
   /** Appends the row table and makes the segment durable. It never changes again. */
   async seal(): Promise<void> {
     const { segment } = this;
+    if (this.#dictionary.end()) addFrames(segment, await this.append([]));
     const footer = { offset: segment.sizeBytes, length: 0, checksum: 0 };
     for (const bytes of gathered(segment.table.encodeInPieces())) {
       await segment.file.write(footer.offset + footer.length, bytes);

@@ -1,10 +1,11 @@
 /** One segment file and its row table. Every byte that it returns has matched its checksum. */
 import { assert } from "../../../base/assert.ts";
-import { allocateBytes, crc32 } from "../../../base/bytes/bytes.ts";
+import { allocateBytes, crc32, EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import type { Disk, DiskFile } from "../../../base/disk.ts";
 import type { BackendRow } from "../backend.ts";
 import { BackendCorruptError } from "../errors.ts";
-import { type BlockCodec, decompressNow } from "./codec.ts";
+import { decodeBlock, isBrotli } from "./blocks.ts";
+import type { BlockCodec } from "./codec.ts";
 import { isIntactBlock, storedBlock } from "./frame.ts";
 import { RowTable } from "./row-table.ts";
 
@@ -50,10 +51,12 @@ export class Segment {
   readonly id: number;
   readonly file: DiskFile;
   readonly table: RowTable;
-  /** Of its complete batches, and of its footer. */
+  /** The size of its complete batches and its footer. */
   sizeBytes = 0;
   /** Undefined until it is sealed. */
   footer: Footer | undefined;
+  /** Empty if it has none. See `dictionary.ts`. */
+  dictionary: Uint8Array = EMPTY_BYTES;
   readonly #place: SegmentDirectory;
   /** Reads that need the file to stay open. */
   #readers = 0;
@@ -66,7 +69,7 @@ export class Segment {
     this.table = table;
   }
 
-  /** Reads only the footer. @throws BackendCorruptError, the system's error */
+  /** Reads only the footer and the dictionary. @throws BackendCorruptError, the system's error */
   static async openSealed(place: SegmentDirectory, id: number, footer: Footer): Promise<Segment> {
     const path = `${place.directory}/${segmentName(id)}`;
     const file = await place.disk.open(path, { readOnly: true }).catch((error: unknown) => rethrowFor(id, error));
@@ -74,11 +77,18 @@ export class Segment {
       const segment = new Segment(place, id, file, RowTable.decode(await readFooter(file, id, footer)));
       segment.sizeBytes = footer.offset + footer.length;
       segment.footer = footer;
+      await segment.loadDictionary();
       return segment;
     } catch (error) {
       await file.close();
       throw error;
     }
+  }
+
+  /** @throws BackendCorruptError, the system's error */
+  async loadDictionary(): Promise<void> {
+    const [copy] = await this.stored(this.table.dictionaryBlocks().slice(0, 1));
+    this.dictionary = copy ?? EMPTY_BYTES;
   }
 
   get path(): string {
@@ -119,10 +129,11 @@ export class Segment {
     return this.#verified(block, bytes);
   }
 
-  /** The block's values, read on this thread. `scratch` may be overwritten, but is not returned. */
-  plainNow(block: number, scratch: Uint8Array): Uint8Array {
-    const size = this.table.plainBytes(block);
-    return this.table.storedBytes(block) < size ? decompressNow(this.storedNow(block, scratch), size) : this.storedNow(block);
+  /** The result starts with the values of a verified block. See `decodeBlock`. */
+  decoded(block: number, stored: Uint8Array, buffer?: Uint8Array): Uint8Array {
+    const plain = decodeBlock(stored, this.table.plainBytes(block), this.dictionary, buffer);
+    if (plain === undefined) throw segmentDamage(this.id, `has a block that does not decompress at offset ${this.table.offset(block)}`);
+    return plain;
   }
 
   /** These blocks, which must ascend, as they are stored. The caller holds the segment. */
@@ -149,8 +160,8 @@ export class Segment {
     const { blocks, next } = this.#liveBlocks(from, to, rowsMax, bytesMax);
     this.hold();
     const stored = await this.stored(blocks).finally(() => this.release());
-    const sizes = blocks.map((block) => table.plainBytes(block));
-    const plain = await uncompressed(this.#place.codec, stored, sizes);
+    const places = blocks.map((block) => ({ segment: this, block }));
+    const plain = await uncompressed(this.#place.codec, places, stored);
     const rows: BackendRow[] = [];
     for (const [i, block] of blocks.entries()) {
       for (let row = Math.max(from, table.firstRow(block)), end = Math.min(to, table.firstRow(block + 1)); row < end; row += 1) {
@@ -173,6 +184,12 @@ export class Segment {
       this.hold();
       await checkFooter(this.file, this.id, footer).finally(() => this.release());
       yield footer.length;
+    }
+    for (const block of table.dictionaryBlocks()) {
+      if (!isUsed()) return;
+      this.hold();
+      await this.stored([block]).finally(() => this.release());
+      yield table.storedBytes(block);
     }
     for (let row = 0, end = table.rows; row < end && isUsed(); ) {
       const { blocks, next } = this.#liveBlocks(row, end, Number.POSITIVE_INFINITY, CHECK_BYTES);
@@ -203,12 +220,28 @@ export class Segment {
   }
 }
 
-/** Decompresses those of the blocks that are shorter than their `sizes`. */
-export async function uncompressed(codec: BlockCodec, stored: readonly Uint8Array[], sizes: readonly number[]): Promise<Uint8Array[]> {
-  const isCompressed = (_: unknown, i: number): boolean => (stored[i] as Uint8Array).length < (sizes[i] as number);
-  if (!stored.some(isCompressed)) return [...stored];
-  const results = (await codec.decompress(stored.filter(isCompressed), sizes.filter(isCompressed))).values();
-  return stored.map((block, i) => (isCompressed(block, i) ? (results.next().value as Uint8Array) : block));
+export interface BlockPlace {
+  readonly segment: Segment;
+  readonly block: number;
+}
+
+/** The values of these blocks, given as they are `stored`. Brotli may run on another thread. */
+export async function uncompressed(codec: BlockCodec, places: readonly BlockPlace[], stored: readonly Uint8Array[]): Promise<Uint8Array[]> {
+  const sizes = places.map(({ segment, block }) => segment.table.plainBytes(block));
+  const isSlow = (_: unknown, i: number): boolean => isBrotli(stored[i] as Uint8Array, sizes[i] as number);
+  const slow = stored.some(isSlow) ? await codec.decompress(stored.filter(isSlow), sizes.filter(isSlow)) : [];
+  const results = slow.values();
+  // One buffer for all costs the garbage collector much less than one for each.
+  const isFast = (_: unknown, i: number): boolean => (stored[i] as Uint8Array).length < (sizes[i] as number) && !isSlow(_, i);
+  const buffer = allocateBytes(sizes.filter(isFast).reduce((total, size) => total + size, 0));
+  let end = 0;
+  return stored.map((bytes, i) => {
+    if (!isFast(bytes, i)) return isSlow(bytes, i) ? (results.next().value as Uint8Array) : bytes;
+    const { segment, block } = places[i] as BlockPlace;
+    const start = end;
+    end += sizes[i] as number;
+    return segment.decoded(block, bytes, buffer.subarray(start, end));
+  });
 }
 
 async function readFooter(file: DiskFile, id: number, footer: Footer): Promise<Uint8Array> {

@@ -35,7 +35,6 @@ const BRANCH_BYTES = PAGE_BYTES;
 /** A bucket up to this size is stored in the leaf of the tree of buckets. */
 const INLINE_BYTES_MAX = PAGE_BYTES / 4;
 const FIRST_PAGE = 2;
-const TRANSACTION = 2;
 /** Longest key that bbolt takes. */
 const KEY_BYTES_MAX = 32_768;
 /** The longest key in a large bucket. It bounds the size of the branch pages. */
@@ -81,8 +80,11 @@ export class BoltWriter {
   readonly #left: RootEntry[] = [];
   #open: RootEntry | undefined;
 
-  /** `small` are whole. The large ones are to be filled in the order in which they are given. */
-  constructor(small: ReadonlyMap<string, readonly BoltPair[]>, large: readonly LargeBucket[]) {
+  /**
+   * `small` are whole. The large ones are to be filled in the order in which they are given.
+   * `transaction` is the ID in the newer meta page, and must be even.
+   */
+  constructor(small: ReadonlyMap<string, readonly BoltPair[]>, large: readonly LargeBucket[], transaction = 2) {
     this.#tree = new TreeWriter((flags, count, bytes) => this.#page(flags, count, bytes));
     const heads = new Uint8Array(FIRST_PAGE * PAGE_BYTES);
     this.#put(heads);
@@ -97,8 +99,8 @@ export class BoltWriter {
     const pages = endPage + this.#root().length / PAGE_BYTES;
     this.sizeBytes = pages * PAGE_BYTES;
     const meta = { pageBytes: PAGE_BYTES, root: endPage, freelist: NO_FREELIST, pages };
-    heads.set(encodeMetaPage(0, { ...meta, transaction: TRANSACTION }));
-    heads.set(encodeMetaPage(1, { ...meta, transaction: TRANSACTION - 1 }), PAGE_BYTES);
+    heads.set(encodeMetaPage(0, { ...meta, transaction }));
+    heads.set(encodeMetaPage(1, { ...meta, transaction: transaction - 1 }), PAGE_BYTES);
   }
 
   /** Bytes of finished pages that wait for {@link take}. The caller keeps them few. */

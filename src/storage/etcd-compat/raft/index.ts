@@ -8,6 +8,7 @@ export {
   FORMAT_LEVEL_FIELD,
   IN_SYNC_FIELD,
   LEADER_TERM_FIELD,
+  STORE_UPGRADE_FIELD,
   UNDATED_MARK,
   withEtcdRules,
 } from "./own-fields.ts";

@@ -26,6 +26,8 @@ export const DEADLINE_FIELD = 20_004;
 export const IN_SYNC_FIELD = 20_005;
 /** See `RaftRequestOf.endsEtcdRules`. */
 export const ENDS_ETCD_RULES_FIELD = 20_006;
+/** See `RaftRequestOf.storeUpgrade`. */
+export const STORE_UPGRADE_FIELD = 20_007;
 
 /** The mark of a request from etcd, or from a release up to 0.5.0. */
 export const UNDATED_MARK = 1;
@@ -56,7 +58,7 @@ export function readOwnFields(data: Uint8Array): OwnFields {
     const from = reader.pos;
     const tag = reader.tag(end);
     const field = tag >>> 3;
-    if (field < LEADER_TERM_FIELD || field > ENDS_ETCD_RULES_FIELD) {
+    if (field < LEADER_TERM_FIELD || field > STORE_UPGRADE_FIELD) {
       if (field === COMPACTION_FIELD) isCompaction = true;
       reader.skip(tag, end);
       continue;

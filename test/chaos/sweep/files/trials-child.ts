@@ -5,9 +5,9 @@ import { clusterTrials, singleTrials } from "./trials.ts";
 
 const { work, from, to, members, silently, small } = JSON.parse(process.argv[2] as string) as ChildJob;
 const report = (line: ChildLine): number => writeSync(1, `${JSON.stringify(line)}\n`);
-const usual = ["whole log", "cut log"] as const;
+const usual = ["whole log", "cut log", "dictionary", "conversion"] as const;
 // The large store takes ten times as long.
-const shapes = small ? usual : ([...Array(20).fill(usual).flat(), "saved index"] as const);
+const shapes = small ? usual : ([...Array(10).fill(usual).flat(), "saved index"] as const);
 const trials = members === 3 ? await clusterTrials(silently) : singleTrials(work, silently, shapes);
 for (let seed = from; seed < to; seed++) {
   try {

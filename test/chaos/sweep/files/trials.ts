@@ -13,6 +13,7 @@ import type { EtcdConfig } from "../../../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../../../src/embed/start-etcd.ts";
 import { type CallContext, inThreadHasher } from "../../../../src/server/index.ts";
 import { startCluster, type TestCluster } from "../../../support/cluster.ts";
+import { foundWithFormat2, putDocuments } from "../../../support/store-formats.ts";
 import { eventually, settle } from "../../../support/waiting.ts";
 import { damageFile } from "./damage-file.ts";
 import { backupContents, fill, login, type Responses, responsesOf, type Span } from "./responses.ts";
@@ -37,11 +38,15 @@ const SHAPES = {
   "whole log": { moreKeys: 0, snapshotCount: 100_000 },
   "cut log": { moreKeys: 0, snapshotCount: 70 },
   "saved index": { moreKeys: 20_000, snapshotCount: 70 },
+  dictionary: { moreKeys: 0, snapshotCount: 70 },
+  /** The sample has store format 2, and each trial converts it. */
+  conversion: { moreKeys: 0, snapshotCount: 70 },
 } as const;
 type Shape = keyof typeof SHAPES;
 
-function startAlone(dataDir: string, shape: Shape): Promise<EtcdServer> {
-  return startEtcd({ ...CONFIG, dataDir, listenClientUrls: [], listenPeerUrls: [], snapshotCount: SHAPES[shape].snapshotCount });
+function startAlone(dataDir: string, shape: Shape, upgradeStore = shape === "conversion"): Promise<EtcdServer> {
+  const { snapshotCount } = SHAPES[shape];
+  return startEtcd({ ...CONFIG, dataDir, listenClientUrls: [], listenPeerUrls: [], snapshotCount, upgradeStore });
 }
 
 /**
@@ -98,14 +103,16 @@ export function singleTrials(work: string, silently: boolean, shapes: readonly S
 async function makeSample(directory: string, shape: Shape): Promise<Expected> {
   // A process that was aborted may have left one.
   rmSync(directory, { recursive: true, force: true });
-  let member = await startAlone(directory, shape);
+  if (shape === "conversion") await foundWithFormat2({ dataDir: directory });
+  let member = await startAlone(directory, shape, false);
   try {
     await member.ready;
     const restart = async (): Promise<void> => {
+      if (shape === "dictionary" || shape === "conversion") await putDocuments(member, 50);
       // Seals the segment, so that a small store also has several, and tables in its catalog.
       await member.server.state.defragment();
       await member.close();
-      member = await startAlone(directory, shape);
+      member = await startAlone(directory, shape, false);
       await member.ready;
     };
     const span = await fill(() => member.services, SHAPES[shape].moreKeys, restart);

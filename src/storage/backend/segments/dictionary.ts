@@ -1,0 +1,72 @@
+/**
+ * A segment's dictionary: samples of its first rows, to which its later rows refer. It is stored in
+ * blocks without rows.
+ *
+ * Invariants:
+ * 1. A dictionary holds only bytes of its own segment's rows. A `defrag` rewrites every segment
+ *    that has a deleted row, so no deleted byte outlives it.
+ * 2. A row refers to the dictionary only after two copies, whose frames are {@link COPY_GAP_BYTES}
+ *    apart. A sealed segment ends with one more. Damage that reaches all of its copies has
+ *    therefore reached all such rows too.
+ */
+import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
+import { DICTIONARY_BYTES_MAX } from "./lz4.ts";
+import type { Segment } from "./segment.ts";
+
+export const COPY_GAP_BYTES: number = 64 << 10;
+/** One large value must not fill the dictionary. */
+const SAMPLE_BYTES_MAX = 12 << 10;
+/** Consecutive rows are often of one kind, so a sample is followed by this many times its size. */
+const SKIP_FACTOR = 3;
+
+export class DictionaryWriter {
+  readonly #segment: Segment;
+  #samples: Uint8Array | undefined;
+  #sampledBytes = 0;
+  #bytesToSkip = 0;
+  #copies: number;
+  /** An offset after the first copy. */
+  #gapStart: number | undefined;
+  #isEnding = false;
+
+  /** Continues with the dictionary that the segment has loaded, if any. */
+  constructor(segment: Segment) {
+    this.#segment = segment;
+    this.#copies = segment.table.dictionaryBlocks().length;
+  }
+
+  /** The dictionary for the next rows. It is empty until enough copies are stored. */
+  get usable(): Uint8Array {
+    return this.#copies >= 2 ? this.#segment.dictionary : EMPTY_BYTES;
+  }
+
+  sample(value: Uint8Array): void {
+    if (this.#segment.dictionary.length > 0) return;
+    if (this.#bytesToSkip > 0) {
+      this.#bytesToSkip -= value.length;
+      return;
+    }
+    this.#samples ??= new Uint8Array(DICTIONARY_BYTES_MAX);
+    const length = Math.min(value.length, SAMPLE_BYTES_MAX, DICTIONARY_BYTES_MAX - this.#sampledBytes);
+    this.#samples.set(value.subarray(0, length), this.#sampledBytes);
+    this.#sampledBytes += length;
+    this.#bytesToSkip = SKIP_FACTOR * length;
+    if (this.#sampledBytes === DICTIONARY_BYTES_MAX) this.#segment.dictionary = this.#samples;
+  }
+
+  /** The copy with which the frame at that offset must start, if one is due. */
+  copyFor(frameOffset: number): Uint8Array | undefined {
+    const { dictionary } = this.#segment;
+    if (this.#copies === 1) this.#gapStart ??= frameOffset;
+    const isSecondDue = this.#copies === 1 && frameOffset - (this.#gapStart as number) >= COPY_GAP_BYTES;
+    if (dictionary.length === 0 || !(this.#copies === 0 || isSecondDue || this.#isEnding)) return undefined;
+    this.#copies += 1;
+    return dictionary;
+  }
+
+  /** Call it before sealing. True if one more frame is needed, for the last copy. */
+  end(): boolean {
+    this.#isEnding = this.#copies >= 2;
+    return this.#isEnding;
+  }
+}

@@ -1,0 +1,60 @@
+/** The caches' memory follows what is read. */
+import { expect, it } from "vitest";
+import { type HarnessOptions, MvccHarness } from "../../support/mvcc-harness.ts";
+
+const MIB = 1 << 20;
+const KEYS = 1000;
+const VALUE = "v".repeat(30_000);
+
+async function filled(
+  options: HarnessOptions = {},
+): Promise<{ h: MvccHarness; read(keys?: number): Promise<void>; wait(seconds: number): void }> {
+  let nowMs = 0;
+  const h = await MvccHarness.open({ cacheBytesMax: 8 * MIB, rangeCacheBytesMax: 64 * MIB, nowMs: () => nowMs, ...options });
+  for (let n = 0; n < KEYS; n += 1) h.put(`k${n}`, VALUE);
+  await h.flush();
+  return {
+    h,
+    async read(keys = KEYS) {
+      for (let n = 0; n < keys; n += 1) expect((await h.range(`k${n}`)).kvs[0]?.value.length).toBe(VALUE.length);
+    },
+    wait(seconds) {
+      for (const endMs = nowMs + 1000 * seconds; nowMs < endMs; nowMs += 500) h.store.ageCaches();
+    },
+  };
+}
+
+it("caches a value on its second read, and releases it when it is no longer read", async () => {
+  const { h, read, wait } = await filled();
+  await read();
+  expect(h.store.cacheBytes).toBe(0);
+  await read();
+  expect(h.store.cacheBytes).toBeGreaterThan(26 * MIB);
+  for (let round = 0; round < 3; round += 1) {
+    wait(20);
+    expect(h.store.cacheBytes).toBeGreaterThan(26 * MIB);
+    await read();
+  }
+  wait(35);
+  expect(h.store.cacheBytes).toBe(16 * MIB);
+  await read();
+});
+
+it("releases a large value that is no longer read", async () => {
+  const { h, wait } = await filled();
+  h.put("large", "v".repeat(MIB));
+  await h.restart();
+  await h.range("large");
+  expect(h.store.cacheBytes).toBeGreaterThan(MIB);
+  wait(61);
+  expect(h.store.cacheBytes).toBe(0);
+});
+
+it("keeps unread values while rows are slow to read", async () => {
+  const { h, wait } = await filled({ hasSlowRows: true });
+  wait(61);
+  expect(h.store.cacheBytes).toBeGreaterThan(26 * MIB);
+  h.store.endSlowRows();
+  wait(5);
+  expect(h.store.cacheBytes).toBe(16 * MIB);
+});
