@@ -32,8 +32,11 @@ const YOUNG = { bytes: 3 * 1024 * 1024, busyMs: 15_000 };
  * grow this large between two samples, whatever `--max-old-space-size` is.
  */
 const YOUNG_BYTES_MAX = 128 * 1024 * 1024;
-/** Returning free pages blocks the thread, but in so small a process only for milliseconds. */
-const TRIM = { quietMs: 60_000, residentBytesMax: 256 * 1024 * 1024 };
+/**
+ * Free pages are returned after each `quietMs` without load, and soon after a burst that has made
+ * the process grow. That blocks the thread, but in so small a process only for milliseconds.
+ */
+const TRIM = { quietMs: 60_000, afterBurstMs: 5000, burstBytes: 32 * 1024 * 1024, residentBytesMax: 256 * 1024 * 1024 };
 
 /** A member that is starved of CPU uses little of it too, but its event loop is rarely idle. */
 export function isQuietLoad(cpuShare: number, loopShare: number): boolean {
@@ -70,6 +73,8 @@ export function tuneCollections(): void {
   let loop = performance.eventLoopUtilization();
   let busyMs = 0;
   let quietMs = 0;
+  let sinceBusyMs = 0;
+  let trimmedBytes = readResidentBytes() ?? 0;
   setInterval(() => {
     const { user, system } = process.cpuUsage(cpu);
     cpu = process.cpuUsage();
@@ -81,9 +86,15 @@ export function tuneCollections(): void {
     const percent = growingPercent(usedBytes, memory);
     if (busyMs < QUIET.busyMsMax) setOldPercent(Math.min(QUIET.percent, percent));
     else setOldPercent(isNode20 ? percent : 0);
+    sinceBusyMs = isQuiet ? sinceBusyMs + LOOK_MS : 0;
     if (!isQuiet) return;
     quietMs += LOOK_MS;
-    if (quietMs % TRIM.quietMs === 0 && (readResidentBytes() ?? Number.POSITIVE_INFINITY) <= TRIM.residentBytesMax) returnFreePages();
+    const isPeriodic = quietMs % TRIM.quietMs === 0;
+    if (!isPeriodic && sinceBusyMs !== TRIM.afterBurstMs) return;
+    const residentBytes = readResidentBytes() ?? Number.POSITIVE_INFINITY;
+    if (residentBytes > TRIM.residentBytesMax || (!isPeriodic && residentBytes < trimmedBytes + TRIM.burstBytes)) return;
+    returnFreePages();
+    trimmedBytes = readResidentBytes() ?? 0;
   }, LOOK_MS).unref();
 }
 

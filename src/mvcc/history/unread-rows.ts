@@ -20,7 +20,7 @@ export async function readUnread(parts: HistoryParts, upTo: Revision, bytesInUse
   const { index, rows } = parts;
   const { reader, wire } = rows;
   if (!wire.keepsUnread(bytesInUse / rows.list.size)) return;
-  const from = Math.floor(upTo * Math.max(0, 1 - wire.bytesMax / Math.max(1, bytesInUse)));
+  const from = Math.floor(upTo * Math.max(0, 1 - wire.unreadBytesMax / Math.max(1, bytesInUse)));
   const walk = walkChanges(rows, { gte: rowKeyFrom(from), lt: rowKeyFrom(upTo + 1) });
   let count = 0;
   let bytes = 0;
@@ -33,14 +33,14 @@ export async function readUnread(parts: HistoryParts, upTo: Revision, bytesInUse
         const tombstone = isTombstoneKey(key);
         reader.read(value, main, sub, tombstone);
         count += 1;
-        if (!tombstone && wire.hasRoom && index.seek(reader.keyString(value), main, sub) && index.placeFound < wire.floor) {
+        if (!tombstone && wire.hasRoom && wire.bytes < wire.unreadBytesMax && index.seek(reader.keyString(value), main, sub) && index.placeFound < wire.floor) {
           index.placed(wire.replace(index.placeFound, value.subarray(CHECKSUM_BYTES), main));
         }
         if (count % SLICE_ROWS === 0 && slicer.due) await slicer.pause();
       }
       // The estimate above assumes revisions of equal size.
       for (const [, value] of chunk) bytes += value.length;
-      if (bytes > 2 * wire.bytesMax) return;
+      if (bytes > 2 * wire.unreadBytesMax) return;
       await slicer.pause();
     }
   } finally {

@@ -46,6 +46,8 @@ const TRIES_MAX = 4;
 const ENTRIES_PER_KEY_MAX = 3;
 /** Up to this size, the system call is most of the cost of reading a row. */
 const SMALL_PAIR_BYTES = 2048;
+/** Writes grow the cache only to this size. Beyond it they evict the oldest entries. */
+const UNREAD_BYTES_MAX = 64 << 20;
 /** The place of a key-value that has been read once, and is not cached. It is below every floor. */
 const READ_ONCE = 1;
 /** A cache of this size is not worth shrinking. */
@@ -125,9 +127,9 @@ export class WireCache {
     return this.#floor;
   }
 
-  /** The approximate capacity. */
-  get bytesMax(): number {
-    return this.#slabs.length * this.#slabBytes;
+  /** The size to which key-values that were not read can grow the cache. */
+  get unreadBytesMax(): number {
+    return Math.min(this.#slabs.length * this.#slabBytes, this.keepsAll ? Number.POSITIVE_INFINITY : UNREAD_BYTES_MAX);
   }
 
   /** True if the next entry needs no eviction. */
@@ -168,13 +170,11 @@ export class WireCache {
     return (frameBytes(pairBytes) + NOTED_BYTES) * PAIRS_PER_SLAB_MIN <= this.#slabBytes;
   }
 
-  /**
-   * Keeps the wire form of a pair that was put at `main`. Returns its place; 0 if it is too large.
-   */
-  add(pair: Uint8Array, main: number): number {
+  /** Keeps a key-value that was put at `main`. Returns its place, or 0 if it is too large. */
+  add(pair: Uint8Array, main: number, isRead = false): number {
     if (!this.keeps(pair.length)) return 0;
     const size = frameBytes(pair.length);
-    const slab = this.#slabFor(size, 1);
+    const slab = this.#slabFor(size, 1, isRead);
     writeFrame(slab.bytes, slab.end, pair);
     slab.close(main, size);
     return this.#newest * SLAB_PLACES + slab.count - 1;
@@ -183,7 +183,7 @@ export class WireCache {
   /** Reports a read of a key-value from the backend. Returns its place, which was `place`. */
   read(place: number, pair: Uint8Array, main: number): number {
     if (place >= this.#floor) return place;
-    return place === READ_ONCE || this.keepsUnread(pair.length) ? this.add(pair, main) : READ_ONCE;
+    return place === READ_ONCE || this.keepsUnread(pair.length) ? this.add(pair, main, true) : READ_ONCE;
   }
 
   /**
@@ -244,7 +244,7 @@ export class WireCache {
    */
   addRun(bytes: Uint8Array, starts: Uint32Array, mains: Float64Array, count: number): number {
     if (!this.#fit(bytes.length, count)) return 0;
-    const slab = this.#slabFor(bytes.length, count);
+    const slab = this.#slabFor(bytes.length, count, true);
     const place = this.#newest * SLAB_PLACES + slab.count;
     slab.bytes.set(bytes, slab.end);
     for (let i = 0; i < count; i += 1) slab.close(mains[i] as number, (starts[i + 1] as number) - (starts[i] as number));
@@ -268,13 +268,14 @@ export class WireCache {
    * slab is recycled. That slab keeps its current entries if reads since it was filled add up to
    * half its size. With a lower limit, a list of scattered keys would keep every slab.
    */
-  #slabFor(size: number, pairs: number): WireSlab {
+  #slabFor(size: number, pairs: number, isRead: boolean): WireSlab {
     const slabs = this.#slabs;
     let slab = this.#newest === 0 ? undefined : slabs[this.#newest % slabs.length];
     for (let tries = 1; slab === undefined || !this.#fit(slab.end + size, slab.count + pairs); tries += 1) {
       this.#entries += slab?.count ?? 0;
-      const isCleaning = this.hasRoom && tries < TRIES_MAX && this.#exceeds(ENTRIES_PER_KEY_MAX);
-      const former = isCleaning || !this.hasRoom ? this.#takeOldest() : undefined;
+      const mayGrow = this.hasRoom && (isRead || this.bytes < this.unreadBytesMax);
+      const isCleaning = mayGrow && tries < TRIES_MAX && this.#exceeds(ENTRIES_PER_KEY_MAX);
+      const former = isCleaning || !mayGrow ? this.#takeOldest() : undefined;
       this.#newest += 1;
       slab = former ?? new WireSlab(this.#slabBytes);
       slabs[this.#newest % slabs.length] = slab;

@@ -40,6 +40,13 @@ it("caches a value on its second read, and releases it when it is no longer read
   await read();
 });
 
+it("caches small values when they are written, but only 64 MiB of them", async () => {
+  const h = await MvccHarness.open({ rangeCacheBytesMax: 256 * MIB });
+  const value = "v".repeat(2000);
+  for (let n = 0; n < 36_000; n += 1) h.put(`k${n}`, value);
+  expect(h.store.cacheBytes).toBe(64 * MIB);
+});
+
 it("releases a large value that is no longer read", async () => {
   const { h, wait } = await filled();
   h.put("large", "v".repeat(MIB));
