@@ -759,7 +759,7 @@ export const SETTINGS = {
     type: "uint",
     default: 67_108_864,
     section: "Holdfast's own",
-    help: "Size of the cache of recently used values, in bytes. The default is capped at 1/16 of the memory limit.",
+    help: "Limit of the cache for values above 32 KiB and older revisions, in bytes. The default is capped at 1/16 of the memory limit.",
   },
 
   console: {
@@ -775,7 +775,7 @@ export const SETTINGS = {
     type: "uint",
     default: 0,
     section: "Holdfast's own",
-    help: "Size of the additional cache for large ranges, in bytes (0: 1/16 of the memory limit, at most 256 MiB).",
+    help: "Limit of the cache for current values of up to 32 KiB, in bytes (0: 1/16 of the memory limit, at most 256 MiB).",
   },
 
   "wal-inline-sync-duration": {
