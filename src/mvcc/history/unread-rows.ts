@@ -33,7 +33,13 @@ export async function readUnread(parts: HistoryParts, upTo: Revision, bytesInUse
         const tombstone = isTombstoneKey(key);
         reader.read(value, main, sub, tombstone);
         count += 1;
-        if (!tombstone && wire.hasRoom && wire.bytes < wire.unreadBytesMax && index.seek(reader.keyString(value), main, sub) && index.placeFound < wire.floor) {
+        if (
+          !tombstone &&
+          wire.hasRoom &&
+          wire.bytes < wire.unreadBytesMax &&
+          index.seek(reader.keyString(value), main, sub) &&
+          index.placeFound < wire.floor
+        ) {
           index.placed(wire.replace(index.placeFound, value.subarray(CHECKSUM_BYTES), main));
         }
         if (count % SLICE_ROWS === 0 && slicer.due) await slicer.pause();

@@ -1,3 +1,4 @@
+/** The store interface, its implementations, and the locks of its directories. */
 export type {
   Backend,
   BackendBatch,
