@@ -1,6 +1,6 @@
 /**
- * Checks failure-catalogue.md and guarantees.md in docs/internals: every row is there, with a test
- * or a reason, and every test that a row names exists.
+ * Checks failure-catalogue.md and guarantee-tests.md in test: every row is there, with a test or a
+ * reason, and every test that a row names exists.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,6 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const table = ["failure-catalogue", "guarantees"].map((page) => readFileSync(join(ROOT, `docs/internals/${page}.md`), "utf8")).join("\n");
 
 /** How many rows each part has; they are numbered from 1. */
 const COUNTS = {
@@ -23,15 +22,19 @@ interface Row {
   readonly where: string;
 }
 
-const rows: Row[] = table
-  .split("\n")
-  .filter((line) => line.startsWith("| ") && !line.startsWith("| ---"))
-  .map((line) => {
-    const [id = "", what = "", where = ""] = line.slice(2, -2).split(" | ");
-    return { id, what, where };
-  });
-const isHeading = ({ id }: Row): boolean => id === "id" || id === "fault";
-const listed = rows.filter((row) => !isHeading(row));
+/** The cells of each row of a page's tables, without the headings. */
+function rowsOf(page: string): string[][] {
+  return textOf(page)
+    .split("\n")
+    .filter((line) => /^\| (?!(?:---|id|fault) )/.test(line))
+    .map((line) => line.slice(2, -2).split(" | "));
+}
+
+const guarantees = new Map(rowsOf("docs/internals/guarantees.md") as [id: string, what: string][]);
+// The row of a guarantee has only its tests, because the manual has its text.
+const listed = ["test/failure-catalogue.md", "test/guarantee-tests.md"]
+  .flatMap(rowsOf)
+  .map(([id = "", ...cells]): Row => ({ id, what: cells.at(-2) ?? guarantees.get(id) ?? "", where: cells.at(-1) ?? "" }));
 
 interface Reference {
   readonly id: string;
@@ -69,6 +72,7 @@ describe("the table of the failure catalogue", () => {
     expect([...numbered].sort()).toEqual([...wanted].sort());
     expect(listed.length - numbered.length).toBe(FAULTS);
     expect(listed.filter(({ what }) => what.length < 10).map(({ id }) => id)).toEqual([]);
+    expect([...guarantees.keys()].filter((id) => !numbered.includes(id))).toEqual([]);
   });
 
   it("gives each a test, or says why there is none", () => {

@@ -16,6 +16,8 @@ const PAGES = [
   "SECURITY.md",
   "examples/README.md",
   "test/conformance/README.md",
+  "test/failure-catalogue.md",
+  "test/guarantee-tests.md",
 ];
 
 function proseOf(page: string): string {
