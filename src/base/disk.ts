@@ -6,7 +6,7 @@
  *
  * Errors are system errors (`code` such as ENOSPC, EIO, ENOENT). Never retry a failed `sync`: the
  * kernel may have dropped the dirty pages, so a second call could succeed without persisting them
- * (docs/internals/failure-catalogue.md: BW19).
+ * (test/failure-catalogue.md: BW19).
  */
 export interface Disk {
   /**

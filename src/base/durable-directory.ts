@@ -10,7 +10,7 @@ const NOT_OURS: ReadonlySet<string> = new Set(["EACCES", "EPERM", "EROFS", "EINV
 /**
  * Creates the directories and fsyncs all their ancestors. An existing parent may have been created
  * by a process that crashed before fsyncing it, and a power loss would then remove everything below
- * it (docs/internals/failure-catalogue.md: BW5). Rejects with a disk error.
+ * it (test/failure-catalogue.md: BW5). Rejects with a disk error.
  */
 export async function makeDurableDirectories(disk: Disk, paths: readonly string[]): Promise<void> {
   const parents = new Set<string>();

@@ -4,7 +4,7 @@ import { EtcdError, GrpcCode } from "../base/errors.ts";
 /**
  * A stored row is missing, or not what was written: its checksum, its position or its encoding is
  * wrong. The state of this member can no longer be trusted; the server treats it as corruption of
- * the store and never serves from it (docs/internals/failure-catalogue.md: BW13, BW16).
+ * the store and never serves from it (test/failure-catalogue.md: BW13, BW16).
  */
 export class RowCorruptError extends EtcdError {
   readonly main: number;

@@ -41,7 +41,7 @@ export class RaftLog {
     const last = storage.lastIndex();
     assert(first >= 1 && last >= first - 1, "the storage has an invalid index range", { first, last });
     // A commit index beyond the log means that this member has lost entries it had acknowledged
-    // (docs/internals/failure-catalogue.md: BR23, BM11).
+    // (test/failure-catalogue.md: BR23, BM11).
     assert(
       commit <= last,
       "the stored commit index is greater than the last log index: entries that this member had acknowledged are missing",
@@ -163,7 +163,7 @@ export class RaftLog {
   commitTo(index: LogIndex): boolean {
     if (index <= this.committed) return false;
     // Only a member that lost acknowledged entries receives a commit index past its log
-    // (docs/internals/failure-catalogue.md: BR23, BM11).
+    // (test/failure-catalogue.md: BR23, BM11).
     assert(
       index <= this.#last,
       "the commit index is greater than the last log index: entries that this member had acknowledged are missing",
@@ -210,7 +210,7 @@ export class RaftLog {
 
   /**
    * The last index that may be applied. It must be committed, and durable here so that a restart
-   * cannot lose it (docs/internals/failure-catalogue.md: BW2).
+   * cannot lose it (test/failure-catalogue.md: BW2).
    */
   get #available(): LogIndex {
     if (this.unstable.snapshot !== undefined) return 0;

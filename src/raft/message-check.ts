@@ -5,7 +5,7 @@ import type { Message } from "./message.ts";
 /**
  * Checks that the fields of a received message are consistent. A message that passes may still be
  * stale or from an unknown sender, but it cannot send the algorithm out of bounds
- * (docs/internals/failure-catalogue.md: BR22, I14).
+ * (test/failure-catalogue.md: BR22, I14).
  */
 export function isWellFormed(message: Message): boolean {
   if (!isCounter(message.term) || typeof message.from !== "bigint" || typeof message.to !== "bigint") return false;

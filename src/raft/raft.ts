@@ -4,8 +4,8 @@
  *
  * "The paper" is "In Search of an Understandable Consensus Algorithm". "The thesis" is "Consensus:
  * Bridging Theory and Practice". Where both leave a choice, we follow etcd/raft. ADRs 4 and 9 to 12
- * list the departures. References such as BR7 or I3 are rows of
- * failure-catalogue.md and guarantees.md in docs/internals.
+ * list the departures. References such as BR7 or I3 are rows of test/failure-catalogue.md and
+ * test/guarantee-tests.md.
  *
  * This class is synchronous and deterministic. Its inputs are ticks, messages, proposals and two
  * notifications: entries are durable, and entries are applied. Its outputs accumulate until

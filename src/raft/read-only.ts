@@ -19,7 +19,7 @@ export interface ReadRound {
  * ReadIndex requests on the leader (Raft thesis, 6.4). A request waits for a heartbeat round that
  * starts after it arrives. Once a quorum has responded to that round or a later one, no newer
  * leader can have existed when the request arrived. All waiting requests share the next round. A
- * leader never reuses a round number (docs/internals/failure-catalogue.md: BR15).
+ * leader never reuses a round number (test/failure-catalogue.md: BR15).
  */
 export class ReadOnly {
   readonly #max: number;

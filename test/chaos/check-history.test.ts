@@ -1,5 +1,5 @@
 /**
- * Negative controls (docs/internals/guarantees.md: E7): a good history passes, and each kind
+ * Negative controls (test/guarantee-tests.md: E7): a good history passes, and each kind
  * of lie is flagged by the rule that is meant for it.
  */
 import { describe, expect, it } from "vitest";

@@ -614,7 +614,7 @@ export class ModelDisk implements Disk {
       file.syncs = file.syncs.filter((other) => other !== begun);
       if (this.#failsSync(event.path)) {
         // The kernel marks the pages clean although they never reached the disk
-        // (docs/internals/failure-catalogue.md: BW19): `durable` keeps the old ones.
+        // (test/failure-catalogue.md: BW19): `durable` keeps the old ones.
         throw new DiskError("EIO", event.path);
       }
       if (this.#isFaulty(event.path) && this.faults.syncLies === true) {

@@ -54,7 +54,7 @@ export interface RestoreOptions
   readonly skipHashCheck: boolean;
   /**
    * Added to the newest revision, so that no revision that clients may have seen comes again with
-   * other content (docs/internals/failure-catalogue.md: BS8).
+   * other content (test/failure-catalogue.md: BS8).
    */
   readonly bumpRevision: number;
   /**

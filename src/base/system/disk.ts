@@ -122,7 +122,7 @@ class SystemFile implements DiskFile {
   async write(position: number, bytes: Uint8Array): Promise<void> {
     let done = 0;
     while (done < bytes.byteLength) {
-      // A nearly full disk stores a part and reports no error (docs/internals/failure-catalogue.md:
+      // A nearly full disk stores a part and reports no error (test/failure-catalogue.md:
       // BW22).
       const { bytesWritten } = await this.#handle.write(bytes, done, bytes.byteLength - done, position + done);
       done += bytesWritten;

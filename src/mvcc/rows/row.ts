@@ -4,7 +4,7 @@
  * so that it can be copied into responses and HashKV is the same.
  *
  * The checksum is CRC-32 over the message, seeded with the position of the row, so that a row that
- * came back from another place does not pass either (docs/internals/failure-catalogue.md: BW16,
+ * came back from another place does not pass either (test/failure-catalogue.md: BW16,
  * BW21).
  */
 import type { KeyValue } from "../../api/index.ts";

@@ -114,7 +114,7 @@ export class InboundStream {
     const self = this.#context.identity.memberId;
     for (const message of messages) {
       // The peer's URL may now belong to a replaced member, or the message is forged
-      // (docs/internals/failure-catalogue.md: BM10, I14).
+      // (test/failure-catalogue.md: BM10, I14).
       if (message.from !== this.from || message.to !== self) {
         this.#context.observer.receiveFailed?.(this.from);
         continue;

@@ -27,7 +27,7 @@ export function isProblem(result: ConfResult): result is ConfProblem {
 
 /**
  * Applies `change` to `config`. Leaving when not joint changes nothing, because a leave may be
- * proposed twice (docs/internals/failure-catalogue.md: BM2).
+ * proposed twice (test/failure-catalogue.md: BM2).
  */
 export function changeConf(config: ConfState, change: ConfChange): ConfResult {
   const { steps } = change;

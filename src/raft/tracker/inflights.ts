@@ -84,7 +84,7 @@ export class Inflights {
   }
 
   /**
-   * Recomputes the counters (docs/internals/failure-catalogue.md: I13, BR21) and checks the order.
+   * Recomputes the counters (test/failure-catalogue.md: I13, BR21) and checks the order.
    * Costly.
    */
   check(): void {

@@ -20,7 +20,7 @@ export class Progress {
    */
   match: LogIndex = 0;
   /**
-   * First index not yet sent. Invariant: match < next (docs/internals/failure-catalogue.md: BR18).
+   * First index not yet sent. Invariant: match < next (test/failure-catalogue.md: BR18).
    * In `replicate` everything before it was sent; in `probe` it is the guess being tried; in
    * `snapshot` it is pendingSnapshot + 1.
    */

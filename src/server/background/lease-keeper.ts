@@ -195,7 +195,7 @@ export class LeaseKeeper {
             await this.#waitForLog(signal, (ending) => checkpoints.clear(id, { ending }));
           }
           // Revoked while it waited for the log: the keep-alive came too late
-          // (docs/internals/failure-catalogue.md: BL2).
+          // (test/failure-catalogue.md: BL2).
           if (!options.lessor().exists(id)) return 0;
           options.onRenewed?.();
           return keepAlive.ttlSeconds;
@@ -219,7 +219,7 @@ export class LeaseKeeper {
    *
    * 1. A quorum confirms the leadership after the call began, so there was no newer leader, and
    *    every acknowledged entry is in this member's log. No clock can replace this step, because
-   *    all clocks stop in a suspended machine (docs/internals/failure-catalogue.md: BL1).
+   *    all clocks stop in a suspended machine (test/failure-catalogue.md: BL1).
    * 2. The lessor is primary, so the entries of earlier terms are applied.
    * 3. The entries of this term that grant or revoke `id` are applied.
    * 4. The countdown of a deadline lease includes any downtime.
@@ -387,7 +387,7 @@ export class LeaseKeeper {
   /**
    * Needs no confirmation by a quorum: the request takes effect only in this leader's term, so it
    * is applied before any later leader starts to count, or never
-   * (docs/internals/failure-catalogue.md: BL1).
+   * (test/failure-catalogue.md: BL1).
    */
   async #revoke(id: LeaseId): Promise<void> {
     const options = this.#options;

@@ -188,7 +188,7 @@ const RETRY_MS = 100;
 const APPLY_LAG_MAX = 5000;
 /**
  * The same for the end of leases: they must not wait for as long as clients write more than can be
- * applied (docs/internals/failure-catalogue.md: BL8).
+ * applied (test/failure-catalogue.md: BL8).
  */
 const URGENT_APPLY_LAG_MAX = 10_000;
 

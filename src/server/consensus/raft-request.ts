@@ -65,7 +65,7 @@ export interface RaftRequestOf<Kind extends RaftRequestKind> {
    * The leader's term, for requests that a leader decides by its own clock (lease expiry),
    * otherwise 0. An entry with a different term is dropped at apply time. A deposed leader's late
    * or forwarded proposal therefore cannot revoke a lease that the new leader has just extended
-   * (docs/internals/failure-catalogue.md: BL1).
+   * (test/failure-catalogue.md: BL1).
    *
    * etcd does not know this field. In a mixed cluster it is not encoded, and only the leader itself
    * proposes such a request.

@@ -1,6 +1,6 @@
 /**
  * ReadIndex for linearizable reads and leadership confirmation. Concurrent readers share one round,
- * and a round's context is never reused (docs/internals/failure-catalogue.md: BR15). A reader that
+ * and a round's context is never reused (test/failure-catalogue.md: BR15). A reader that
  * arrives during a round joins the next one, because the running round may have been confirmed
  * before the reader arrived.
  */

@@ -55,7 +55,7 @@ const CAUSES_MAX = 10;
 
 /**
  * The shortage that caused an error, if any. A failed fsync never counts: earlier writes may be
- * lost, and the kernel does not report which (docs/internals/failure-catalogue.md: BW19).
+ * lost, and the kernel does not report which (test/failure-catalogue.md: BW19).
  */
 export function shortageIn(error: unknown): Shortage | undefined {
   let at = error;

@@ -112,7 +112,7 @@ export function createLeaseService(core: LeaseCore): LeaseService {
     if (request.keys) await inSlices(checkLeaseRead(permissions, id, core.state.lessor), core.scheduler.slicer(context));
     const response = await onLeader(core, LEASE_TIME_TO_LIVE, request, context);
     if (core.access.enabled && core.access.revision !== revision) throw rpcError("auth-old-revision");
-    // The leader may know of more keys than this member did (docs/internals/failure-catalogue.md:
+    // The leader may know of more keys than this member did (test/failure-catalogue.md:
     // BA7).
     if (request.keys && !permissions.unlimited) await inSlices(checkKeys(permissions, response.keys), core.scheduler.slicer(context));
     response.header = core.header(core.state.store.revision);
@@ -204,7 +204,7 @@ export const LEASE_TIME_TO_LIVE: LeaderCall<api.LeaseTimeToLiveRequest, api.Leas
     if (grantedTtl === undefined) return api.LeaseTimeToLiveResponse.create({ id, ttl: -1 });
     const ttl = lessor.remainingTtl(id, core.leases.nowMs());
     // Demoted between the check and here: a follower knows no remaining time
-    // (docs/internals/failure-catalogue.md: BL4).
+    // (test/failure-catalogue.md: BL4).
     if (ttl === undefined) throw rpcError("leader-changed");
     if (!request.keys) return api.LeaseTimeToLiveResponse.create({ id, ttl, grantedTtl });
     const keys = await core.scheduler.scan(context, lessor.keyCountOf(id), async () => {

@@ -1,6 +1,6 @@
 /**
  * Receives snapshots, each directly into a new store. A second snapshot is rejected until the first
- * is installed or discarded (docs/internals/failure-catalogue.md: BS1). Each block is verified
+ * is installed or discarded (test/failure-catalogue.md: BS1). Each block is verified
  * before its rows are stored, and the digest is verified at the end, so an interrupted stream can
  * be resumed safely.
  *

@@ -1,6 +1,6 @@
 /**
  * Replaces a member's store with a received one. A crash at any point leaves either the old store
- * or the new one, and the next start can tell which (docs/internals/failure-catalogue.md: BS4,
+ * or the new one, and the next start can tell which (test/failure-catalogue.md: BS4,
  * BS5). The entries in `<data>/member/snap` are:
  *
  *   db                    the store

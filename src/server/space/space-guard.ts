@@ -3,7 +3,7 @@
  *
  * Invariant: sizes and memory, which differ between members, never decide the outcome of a log
  * entry. They only delay or reject a request before it is proposed, and cause alarm and compaction
- * requests, which every member applies alike (docs/internals/failure-catalogue.md: BV6).
+ * requests, which every member applies alike (test/failure-catalogue.md: BV6).
  *
  * Invariant: deleting and compacting always let writes resume. The deletions of the current
  * revision survive every compaction until the next write, so they count as free until then.

@@ -216,7 +216,7 @@ function addedMember(facts: Facts): Plan {
 
 /**
  * The cluster knows this member as started, but it has no data
- * (docs/internals/failure-catalogue.md: BM11). That is normal for a member in memory. An empty
+ * (test/failure-catalogue.md: BM11). That is normal for a member in memory. An empty
  * directory is more often the wrong one. Autopilot waits for its threshold, and then replaces it.
  */
 function emptied(facts: Facts, memberId: MemberId, { clusterId, members }: RemoteMembers): Plan {

@@ -1,7 +1,7 @@
 /**
  * Builds the entries for `--force-new-cluster`: configuration changes, appended after the committed
  * entries, that leave this member as the only one. They are applied like any other entries, so
- * there is only one code path that removes members (docs/internals/failure-catalogue.md: BM6, BM8).
+ * there is only one code path that removes members (test/failure-catalogue.md: BM6, BM8).
  */
 
 import { decodeMemberChange, encodeMemberChange, type MemberChange, type MemberRecord } from "../../api/member-change.ts";

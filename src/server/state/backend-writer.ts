@@ -6,7 +6,7 @@
  * more than the rows do.
  *
  * Every batch ends with a link: its applied index, chained by checksum to the previous link.
- * If a backend loses a batch in the middle (docs/internals/failure-catalogue.md: BW13), the missing
+ * If a backend loses a batch in the middle (test/failure-catalogue.md: BW13), the missing
  * link reveals that at the next open.
  *
  * Invariant: a batch holds the effects of exactly the entries up to its link. Otherwise a restart

@@ -1,6 +1,6 @@
 /**
  * Rows with a checksum. A store of format 1 returns whatever the disk returns
- * (docs/internals/failure-catalogue.md: BW16), so a corrupt voter or URL would go unnoticed.
+ * (test/failure-catalogue.md: BW16), so a corrupt voter or URL would go unnoticed.
  * Layout: the content, then its CRC-32 (u32, big-endian). The CRC is seeded with the CRC-32 of the
  * key, which also detects a value under the wrong key.
  */

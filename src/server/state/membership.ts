@@ -1,5 +1,5 @@
 /**
- * Who belongs to the cluster: the one store of membership (docs/internals/failure-catalogue.md:
+ * Who belongs to the cluster: the one store of membership (test/failure-catalogue.md:
  * BM5, BM6), changed only by applied entries and written in the same batch as everything else.
  * Removed ids are kept for good, so that they can never come back.
  */
@@ -154,7 +154,7 @@ export class Membership {
 
   /**
    * Applies a checked change. Changes only the fields that the action names
-   * (docs/internals/failure-catalogue.md: BM7).
+   * (test/failure-catalogue.md: BM7).
    */
   apply(change: MemberChange, batch: BackendBatch): void {
     const { id } = change.member;

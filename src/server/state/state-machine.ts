@@ -584,7 +584,7 @@ function* checkPermissions(state: State, request: RaftRequest): Steps<void> {
       if (isAnonymous(request)) throw rpcError("user-empty");
       return;
     case "lease-revoke":
-      // The leader needs no permission to expire leases (docs/internals/failure-catalogue.md:
+      // The leader needs no permission to expire leases (test/failure-catalogue.md:
       // BA10).
       if (request.leaderTerm !== 0 && request.etcdMark === 0) return;
       if (isAnonymous(request)) throw rpcError("user-empty");

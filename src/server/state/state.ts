@@ -402,7 +402,7 @@ async function readStore(
 
 /**
  * Read immediately, so that no request is served before users and roles are known
- * (docs/internals/failure-catalogue.md: BA3).
+ * (test/failure-catalogue.md: BA3).
  */
 function openAuth(rows: readonly BackendRow[]): AuthStore {
   try {

@@ -2,7 +2,7 @@ import { EtcdError, GrpcCode } from "../../base/errors.ts";
 
 /**
  * A write failed, now or earlier: nothing more can be trusted to reach the store in order, so every
- * call fails until the store is closed and opened again (docs/internals/failure-catalogue.md: BW14,
+ * call fails until the store is closed and opened again (test/failure-catalogue.md: BW14,
  * BW15). `cause` is the first error.
  */
 export class BackendFailedError extends EtcdError {
@@ -39,7 +39,7 @@ export class BackendReadError extends EtcdError {
 
 /**
  * The store is damaged (found at open or by a read). It is a view of the log: rebuild it, never
- * repair it (docs/internals/failure-catalogue.md: BW17).
+ * repair it (test/failure-catalogue.md: BW17).
  */
 export class BackendCorruptError extends EtcdError {
   constructor(cause: unknown) {

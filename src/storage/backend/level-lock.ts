@@ -52,7 +52,7 @@ async function openEmpty(directory: string): Promise<LevelBackend> {
   } catch (error) {
     if (!(error instanceof BackendCorruptError)) throw error;
     // A power loss may leave any of these files empty, and they hold no data
-    // (docs/internals/failure-catalogue.md: BW18).
+    // (test/failure-catalogue.md: BW18).
     for (const name of await readdir(directory)) {
       if (name !== LOCK_FILE) await rm(join(directory, name), { recursive: true, force: true });
     }

@@ -156,7 +156,7 @@ export class NextSegment {
       await made.file.sync();
       made.filledBytes += bytes;
     } catch (error) {
-      // Never use a file after a failed write or fsync (docs/internals/failure-catalogue.md: BW19).
+      // Never use a file after a failed write or fsync (test/failure-catalogue.md: BW19).
       logger.warn({ error }, "could not fill the next log segment");
       await this.#remove(made);
       this.#made = undefined;

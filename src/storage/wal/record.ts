@@ -109,7 +109,7 @@ export function recordBytes(payloadBytes: number): number {
 
 /**
  * The seed of all checksums in a log. It ensures that another member's record never validates
- * (docs/internals/failure-catalogue.md: BW21).
+ * (test/failure-catalogue.md: BW21).
  */
 export function logSeed(clusterId: ClusterId, memberId: MemberId): number {
   const bytes = new Uint8Array(16);
@@ -388,7 +388,7 @@ export function decodeHead(payload: Uint8Array): SegmentHead {
 /**
  * Passes each item of a group's payload to `visitor`, in order. Entry data are views of `payload`.
  * Never allocates more than the payload's size, even for corrupt lengths
- * (docs/internals/failure-catalogue.md: BW10). Throws {@link MalformedError}.
+ * (test/failure-catalogue.md: BW10). Throws {@link MalformedError}.
  */
 export function decodeItems(header: RecordHeader, payload: Uint8Array, visitor: ItemVisitor): void {
   let at = 0;

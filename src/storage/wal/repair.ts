@@ -1,6 +1,6 @@
 /**
  * Distinguishes a torn tail, which is dropped, from corruption, which must be reported. The
- * durability of the log depends on this distinction (docs/internals/failure-catalogue.md: BW3, BW4,
+ * durability of the log depends on this distinction (test/failure-catalogue.md: BW3, BW4,
  * BW20).
  *
  * What a crash can do. The log is written in groups, one record each. A group is not written until

@@ -209,7 +209,7 @@ class Damage {
 
   /**
    * A segment in the place of another, a sector in the place of another
-   * (docs/internals/failure-catalogue.md: BW21).
+   * (test/failure-catalogue.md: BW21).
    */
   async #mixUps(how: string, image: Image): Promise<void> {
     const paths = logFiles(image);
@@ -256,7 +256,7 @@ class Damage {
 
   /**
    * The store gives back something else than was written: nothing below it checks that
-   * (docs/internals/failure-catalogue.md: BW16).
+   * (test/failure-catalogue.md: BW16).
    */
   async #store(image: Image): Promise<void> {
     const rows = image.clone().stores.rows();

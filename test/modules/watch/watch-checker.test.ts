@@ -1,5 +1,5 @@
 /**
- * Negative controls (docs/internals/guarantees.md: E7): the checker must object to each
+ * Negative controls (test/guarantee-tests.md: E7): the checker must object to each
  * fault with exactly the rule that it breaks.
  */
 import { describe, expect, it } from "vitest";

@@ -421,7 +421,7 @@ class LevelBackendIterator implements BackendIterator {
 
 /**
  * The directory already exists, so ENOENT means that a store file is missing. That is corruption
- * rather than a disk failure (docs/internals/failure-catalogue.md: BW18).
+ * rather than a disk failure (test/failure-catalogue.md: BW18).
  */
 function lacksFile(error: unknown): boolean {
   return error instanceof Error && error.cause instanceof Error && /No such file or directory/.test(error.cause.message);
