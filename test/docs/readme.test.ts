@@ -13,7 +13,7 @@ import { eventually } from "../support/waiting.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
-const page = readFileSync(new URL("../../docs/guides/getting-started.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/guides/curl-tour.md", import.meta.url), "utf8");
 
 interface Curl {
   readonly path: string;
