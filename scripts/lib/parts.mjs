@@ -10,7 +10,7 @@ import { TIME } from "../release/tar.mjs";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Debian tells licences in prose only. */
+/** Debian states these licenses only in prose, so their SPDX names are listed here. */
 const LIBRARY_LICENSES = {
   libc6: "LGPL-2.1-or-later",
   "libstdc++6": "GPL-3.0-or-later WITH GCC-exception-3.1",
@@ -18,14 +18,14 @@ const LIBRARY_LICENSES = {
   "ca-certificates": "MPL-2.0",
 };
 
-/** Folders in `node_modules` whose files were taken, from the paths that the bundler names. */
+/** Returns the package folders in `node_modules` that contain the bundler's input files. */
 export function foldersOf(inputs) {
   return [...new Set(inputs.flatMap((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? []))]
     .sort()
     .map((folder) => join(ROOT, folder));
 }
 
-/** @param folders of npm's packages. @param libraries paths of system files in the image */
+/** `folders` are npm packages, and `libraries` are the paths of the system files in the image. */
 export function spdxOf({ release: { version, commit }, folders, libraries }) {
   const own = { name: "holdfast", version, license: "Apache-2.0", from: "npm" };
   const parts = [own, ...folders.map(npmPart), ...debianParts(libraries)];
@@ -71,7 +71,7 @@ function packageUrl(from, name, version) {
   return { referenceCategory: "PACKAGE-MANAGER", referenceType: "purl", referenceLocator };
 }
 
-/** What their licences ask for: the texts. */
+/** Joins holdfast's license and those of the packages, which must ship with their code. */
 export function licenseTexts(folders) {
   const texts = folders.map((folder) => {
     const { name, version, license } = npmPart(folder);
@@ -86,9 +86,7 @@ function npmPart(folder) {
   return { name, version, license: license ?? "NOASSERTION", from: "npm" };
 }
 
-/**
- * As the package manager knows them; on other systems than Debian's by the names of their files.
- */
+/** Looks up each library's Debian package. A library without one is listed by its file name. */
 function debianParts(libraries) {
   return libraries.map((path) => {
     for (const candidate of [path, realpathSync(path)]) {
@@ -97,7 +95,7 @@ function debianParts(libraries) {
         const version = execFileSync("dpkg-query", ["-W", name], { encoding: "utf8" }).trim().split("\t")[1];
         return { name, version, license: LIBRARY_LICENSES[name] ?? "NOASSERTION", from: "debian" };
       } catch {
-        // Not of a package by this path.
+        // dpkg is missing, or no package owns this path.
       }
     }
     return { name: path.slice(path.lastIndexOf("/") + 1), version: "NOASSERTION", license: "NOASSERTION", from: "system" };

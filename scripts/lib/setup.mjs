@@ -1,6 +1,7 @@
 /**
- * What `npm start`, `npm test` and the others do before anything else, so that they work in a fresh clone: install what is missing, build what is stale.
- * Plain Node without dependencies. Messages go to stderr.
+ * Installs missing dependencies and rebuilds a stale `dist`, so that `npm start`, `npm test` and
+ * the other scripts work in a fresh clone. This file runs before the installation, so it can import
+ * no dependency statically. It prints to stderr.
  */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -12,36 +13,40 @@ import { logCallers } from "./log-callers.mjs";
 import { buildPackage } from "./package.mjs";
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url)).replace(/[\\/]$/, "");
-/** The server's command. */
+/** The built `holdfast` command. */
 export const SERVER = join(ROOT, "dist/cli/holdfast.cjs");
 
 const TSC = join(ROOT, "node_modules/typescript/bin/tsc");
-/** What every build depends on, beside the sources. */
+/** Both `dist` and the simulator's bundle depend on these files. */
 const SETTINGS = ["package-lock.json", "tsconfig.json"];
 const SIMULATORS = join(ROOT, ".build/sim");
-/** After its last start. */
+/** A simulator bundle is deleted when it has not been started for this long. */
 const KEEP_SIMULATORS_MS = 24 * 3_600_000;
 
-/** Facts about the files for which `dist` was last found to be what they make. */
+/**
+ * Caches the last successful check of `dist`, as a hash of the metadata of the build's inputs.
+ * While that hash is unchanged, a start need not read the sources.
+ */
 const CHECKED = join(ROOT, ".build/checked");
+/** Two writes within this time may give a file the same timestamp. */
 const SAME_TIME_MS = 1000;
 
 const LOCK = join(ROOT, ".build/lock");
 const LOCK_WAIT_MS = 600_000;
-/** Set for an installation by this file, which builds by itself. */
+/** Set while this file runs npm, so that npm's `prepare` hook does not wait for our lock. */
 const INSTALLING = "HOLDFAST_INSTALLING";
 
-/** Installs and builds, if need be. Ends the process with a message when that fails. */
+/** Installs and builds if necessary. If that fails, it prints a message and exits. */
 export function prepare() {
   if (!stale()) return;
   withLock(() => {
-    // Somebody else may have done it meanwhile.
+    // Another process may have done the work while this one waited for the lock.
     if (installedIsOld()) install();
     if (builtIsOld()) build();
   });
 }
 
-/** Only installs, for what runs from the sources, or for a tool with its own `package.json`. */
+/** Only installs: for a script that runs the sources, or a tool with its own `package.json`. */
 export function prepareModules(directory = ROOT) {
   if (!installedIsOld(directory)) return;
   withLock(() => {
@@ -50,8 +55,8 @@ export function prepareModules(directory = ROOT) {
 }
 
 /**
- * Bundles the simulator and what it runs, if need be, and gives the path of one of its modules as JavaScript; `name` is that of the file in `test/chaos/sim`.
- * Every state of the sources has a folder of its own, so that a long hunt goes on with its code while somebody changes it.
+ * Bundles the simulator if necessary, and returns the bundle of `test/chaos/sim/<name>.ts`. Each
+ * version of the sources gets its own folder, so that edits do not affect a run in progress.
  */
 export function prepareSimulator(name) {
   prepareModules();
@@ -65,7 +70,7 @@ export function prepareSimulator(name) {
 
 function buildSimulator(folder) {
   const fresh = `${folder}-${process.pid}`;
-  // Loaded late, because it may only just have been installed.
+  // Not a static import: this file is loaded before dependencies are installed.
   const { buildSync } = createRequire(import.meta.url)("esbuild");
   // A bundle starts and runs faster than hundreds of modules.
   buildSync({
@@ -88,12 +93,12 @@ function buildSimulator(folder) {
   }
 }
 
-/** Builds, if need be, with the modules that are there. For npm, which calls it at the end of an installation, also of ours. */
+/** Builds if necessary, without installing. npm's `prepare` hook calls it after an installation. */
 export function buildInstalled() {
   if (process.env[INSTALLING] === undefined && builtIsOld()) withLock(() => builtIsOld() && build());
 }
 
-/** Builds, whether it is needed or not. */
+/** Builds even if `dist` is up to date. */
 export function rebuild() {
   withLock(() => {
     if (installedIsOld()) install();
@@ -110,7 +115,8 @@ function installedIsOld(directory = ROOT) {
   const installed = join(directory, "node_modules/.package-lock.json");
   if (!existsSync(installed)) return true;
   if (statSync(installed).mtimeMs >= statSync(wanted).mtimeMs) return false;
-  // Git touches files without changing them: what counts is whether every package is there in its version. Optional ones may be for other platforms.
+  // Git can touch the lockfile without changing it, so compare the versions. An optional package
+  // may be missing because it is for another platform.
   const { packages: present } = JSON.parse(readFileSync(installed, "utf8"));
   const { packages } = JSON.parse(readFileSync(wanted, "utf8"));
   return Object.entries(packages).some(
@@ -129,7 +135,8 @@ function install(directory = ROOT) {
   const flags = ["--no-audit", "--no-fund", ...(directory === ROOT ? [] : ["--prefix", directory])];
   process.env[INSTALLING] = "1";
   if (attempt(command, [...first, "ci", ...flags]) === undefined) return;
-  // `npm ci` insists on every optional package for every platform, which not every registry has; this takes the same versions and leaves those out.
+  // `npm ci` requires the optional packages of all platforms, which some registries lack.
+  // `npm install` uses the same versions, and skips those packages.
   say("npm ci failed; trying npm install");
   run(command, [...first, "install", "--no-save", ...flags], "npm install failed");
 }
@@ -142,12 +149,12 @@ function builtIsOld() {
   if (existsSync(CHECKED) && readFileSync(CHECKED, "utf8") === facts.text) return false;
   const nowMs = Date.now();
   if (readFileSync(stamp, "utf8") !== sourceHash()) return true;
-  // A file that was changed just now could change again without looking different.
+  // Do not cache the result if a file is so new that another write could keep its timestamp.
   if (facts.newestMs < nowMs - SAME_TIME_MS) remember(facts.text);
   return false;
 }
 
-/** What the system says of files without reading them: whoever changes one changes that. */
+/** Hashes each file's inode, size and ctime. This detects a change without reading the files. */
 function factsOf(files) {
   const hash = createHash("sha256");
   let newestMs = 0;
@@ -164,11 +171,11 @@ function remember(text) {
     mkdirSync(join(ROOT, ".build"), { recursive: true });
     writeFileSync(CHECKED, text);
   } catch {
-    // Somebody who may not write here: the next start reads the sources again.
+    // The checkout may be read-only. The next start then hashes the sources again.
   }
 }
 
-/** Of everything that the build is made from. */
+/** Hashes the contents of all inputs of the build. */
 function sourceHash() {
   return hashOf(inputs());
 }
@@ -209,7 +216,8 @@ function filesBelow(directory) {
 function build() {
   say("building");
   const hash = sourceHash();
-  // Made aside and put in place by renaming, so that nobody ever runs half of it, and nothing of removed sources stays. As deep as `dist`, for the source maps.
+  // Build in a new directory and rename it, so that no process runs a partial build, and no output
+  // of a deleted source remains. It is beside `dist`, because source maps have relative paths.
   const fresh = join(ROOT, `.dist-${process.pid}`);
   const old = join(ROOT, `.dist-old-${process.pid}`);
   try {
@@ -218,16 +226,16 @@ function build() {
     writeFileSync(join(fresh, "cli/log-callers.json"), JSON.stringify(logCallers(ROOT, sources())));
     if (existsSync(join(ROOT, "dist"))) renameSync(join(ROOT, "dist"), old);
     renameSync(fresh, join(ROOT, "dist"));
-    // Whoever needs the build waits until it is whole.
+    // The stamp is written last. Until it exists, other scripts wait for the lock.
     writeFileSync(join(ROOT, "dist/.stamp"), hash);
   } finally {
     for (const path of [fresh, old]) rmSync(path, { recursive: true, force: true });
   }
 }
 
-/** Undefined, or how it failed. */
+/** Runs a command. Returns undefined if it succeeds, and otherwise the reason. */
 function attempt(command, args) {
-  // Everything that a tool prints goes to stderr: stdout belongs to what is started.
+  // The tool prints to stderr, because stdout is reserved for the program that the script starts.
   const { status, signal, error } = spawnSync(command, args, { cwd: ROOT, stdio: ["ignore", 2, 2] });
   return status === 0 ? undefined : (error?.message ?? (signal === null ? `status ${status}` : signal));
 }
@@ -241,7 +249,7 @@ function run(command, args, failure, leftOver) {
   process.exit(1);
 }
 
-/** One at a time, also across processes. A lock of a process that is gone does not count. */
+/** Runs `work` under a lock that all processes share. The lock of a dead process is removed. */
 function withLock(work) {
   mkdirSync(join(ROOT, ".build"), { recursive: true });
   const until = Date.now() + LOCK_WAIT_MS;
@@ -273,7 +281,7 @@ function takeLock() {
 function holderLives() {
   try {
     const pid = Number(readFileSync(LOCK, "utf8"));
-    // Empty: its holder is about to write into it.
+    // An empty file means that the holder has not written its process ID yet.
     if (pid > 0) process.kill(pid, 0);
     return true;
   } catch (error) {

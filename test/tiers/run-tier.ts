@@ -9,11 +9,11 @@ export interface TierRun {
   readonly names: readonly string[];
   /** A missing program or a skipped test is a failure. */
   readonly isStrict: boolean;
-  /** By a strict run, besides the programs that its steps name. */
+  /** A strict run requires these programs, besides those that its steps name. */
   readonly required: readonly Program[];
   /** A step starts only if its recorded duration fits into the rest of this time. */
   readonly minutes: number;
-  /** Of installations. */
+  /** The installations that have failed. */
   readonly failures: readonly string[];
   readonly env: NodeJS.ProcessEnv;
 }
