@@ -1,6 +1,6 @@
 /**
  * `npm run release` builds the release files in `release/` and tests them. The build is
- * reproducible on the same system. Arguments select files of `test/release/` by name.
+ * reproducible on the same system. Arguments select files of `test/packaging/` by name.
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -53,4 +53,4 @@ writeFileSync(place("SHA256SUMS"), sums.join(""));
 
 process.env.HOLDFAST_RELEASE = "1";
 const selected = process.argv.length > 2 ? process.argv.slice(2) : [""];
-endLike(await runNode([join(ROOT, "scripts/test.mjs"), ...selected.map((name) => `test/release/${name}`)]));
+endLike(await runNode([join(ROOT, "scripts/test.mjs"), ...selected.map((name) => `test/packaging/${name}`)]));

@@ -12,7 +12,7 @@ export const TIER = (process.env.HOLDFAST_TESTS || "fast") as Tier;
 if (!TIERS.includes(TIER)) throw new Error(`HOLDFAST_TESTS must be one of ${TIERS.join(", ")}, not "${TIER}"`);
 
 /** The step `release` runs these, after it has built the files that they check. */
-const WITH_RELEASE_FILES = ["test/release/**"];
+const WITH_RELEASE_FILES = ["test/packaging/**"];
 
 /** Each takes several seconds of CPU time, or needs another program. */
 const FROM_CI = [

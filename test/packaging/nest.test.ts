@@ -27,7 +27,7 @@ describe("a NestJS project", { timeout: TIMEOUT_MS }, () => {
   beforeAll(async () => {
     prepareBuild();
     project = mkdtempSync(join(tmpdir(), "holdfast-nest-"));
-    cpSync(join(ROOT, "test/release/nest"), project, { recursive: true });
+    cpSync(join(ROOT, "test/packaging/nest"), project, { recursive: true });
     await run("npm", "pack", "--ignore-scripts", "--silent", ROOT);
     const tarball = readdirSync(project).find((name) => name.endsWith(".tgz"));
     await run("npm", "install", "--ignore-scripts", "--prefer-offline", "--no-audit", `./${tarball}`);

@@ -14,7 +14,7 @@ import { freePorts } from "../support/free-ports.ts";
 import { ProcessCluster } from "../support/process-cluster.ts";
 import { etcdKind } from "../support/server-process.ts";
 import { eventually } from "../support/waiting.ts";
-import { missing, released } from "./released.ts";
+import { missing, released } from "./release-files.ts";
 
 const NAME = `holdfast-linux-${process.arch}`;
 

@@ -335,7 +335,7 @@ describe("the packed package", () => {
       }
       // @ts-expect-error settings have types
       void startEtcd({ electionTimeout: true });`;
-    await checkedOnce("package-types", [...PACKAGE_TYPES, "test/release/package.test.ts"], async () => {
+    await checkedOnce("package-types", [...PACKAGE_TYPES, "test/packaging/package.test.ts"], async () => {
       for (const type of ["module", "commonjs"] as const) {
         const directory = project(`types-${type}`, type);
         writeFileSync(join(directory, "main.ts"), program);

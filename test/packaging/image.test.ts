@@ -10,7 +10,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
-import { missing, released } from "./released.ts";
+import { missing, released } from "./release-files.ts";
 
 const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { version: string };
 const NAME = `holdfast-${version}-oci.tar`;
