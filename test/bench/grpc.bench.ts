@@ -1,12 +1,12 @@
 /**
- * gRPC: calls per second and processor time per call, with 100 and 1000 calls under way over a few
- * connections. The client is a bare one, so that it costs little beside the server; it runs in this
- * process, each server in a process of its own.
- * - `stub`: the skin and its transport over services that answer from nothing; `stub-node`: the
- *   same over node:http2.
- * - `holdfast`: a whole member. - `etcd`: the real one, if HOLDFAST_ORACLE_ETCD names it. Run: npm
- *   run bench -- http2 [seconds] [server,...] ; with SERVER_ARGS="--cpu-prof --cpu-prof-dir=..." to
- *   profile the server.
+ * `npm run bench -- http2 [seconds] [server,...]` measures gRPC calls per second and the server's
+ * CPU time per call, with 1, 100 and 1,000 calls in flight. Each server runs in its own process.
+ * `SERVER_ARGS="--cpu-prof --cpu-prof-dir=..."` profiles it.
+ *
+ * - `stub`: our gRPC transport, over services that return constants.
+ * - `stub-node`: the same services over `node:http2`.
+ * - `holdfast`: a whole member.
+ * - `etcd`: the program that `HOLDFAST_ORACLE_ETCD` names.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
@@ -25,6 +25,7 @@ import { ProcessCluster } from "../support/process-cluster.ts";
 import { etcdKind, processorMs } from "../support/server-process.ts";
 import { STUB_HEADER, stubServices } from "../support/stub-services.ts";
 import { sleep } from "../support/waiting.ts";
+import { type Cell, Report } from "./run/report.ts";
 
 const PORT = 24690;
 const VALUE = Buffer.alloc(256, "v");
@@ -206,7 +207,7 @@ const OPERATIONS = {
   range: ["/etcdserverpb.KV/Range", api.RangeRequest.encode(api.RangeRequest.create({ key: KEY }))],
 } as const;
 
-async function measure(server: string, pid: number, operation: keyof typeof OPERATIONS, calls: number, seconds: number): Promise<void> {
+async function measure(pid: number, operation: keyof typeof OPERATIONS, calls: number, seconds: number): Promise<Cell[]> {
   const [path, message] = OPERATIONS[operation];
   const connections = Array.from({ length: Math.min(calls, 10) }, () => new Connection(path, message));
   for (const connection of connections) connection.start(calls / connections.length);
@@ -224,13 +225,7 @@ async function measure(server: string, pid: number, operation: keyof typeof OPER
     connection.running = false;
     connection.close();
   }
-  console.log(
-    `${server.padEnd(10)} ${operation.padEnd(6)} ${String(calls).padStart(5)} calls: ${Math.round(done / time)
-      .toString()
-      .padStart(
-        6,
-      )}/s  p50 ${percentile(0.5)} ms  p99 ${percentile(0.99)} ms  server ${((cpu / done) * 1e6).toFixed(1)} µs/call${failed > 0 ? `  FAILED ${failed}` : ""}`,
-  );
+  return [Math.round(done / time), percentile(0.5), percentile(0.99), (cpu / done) * 1e6, failed];
 }
 
 async function main(): Promise<void> {
@@ -239,8 +234,9 @@ async function main(): Promise<void> {
   for (const name of servers) {
     const server = name === "etcd" ? await startOracle() : await startChild(`serve-${name}`);
     if (server === undefined) continue;
+    const table = new Report().table(name, ["", "calls", "per s", "p50 ms", "p99 ms", "server µs/call", "failed"]);
     for (const operation of ["put", "range"] as const) {
-      for (const calls of [1, 100, 1000]) await measure(name, server.pid, operation, calls, seconds);
+      for (const calls of [1, 100, 1000]) table.row([operation, calls, ...(await measure(server.pid, operation, calls, seconds))]);
     }
     await server.stop();
   }

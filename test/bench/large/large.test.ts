@@ -51,7 +51,7 @@ describe("the large-store benchmark", () => {
       table.record("holdfast", { label, goal }, 20);
       table.record("etcd", { label, goal }, 10);
     }
-    expect(table.format().replace(/ +/g, " ").split("\n").slice(1)).toEqual([
+    expect(table.rows().map((cells) => cells.join(" "))).toEqual([
       "a 20 10 2 at least 3 x etcd: MISSED",
       "b 20 10 2 at most 20: met",
       "c 20 10 - at least 0.9 x baseline",

@@ -50,9 +50,9 @@ if (process.argv.includes("--help")) {
   const table = new Table(options.kinds.map(({ name }) => name));
   for (const scenario of options.scenarios) {
     const first = table.length;
-    console.log(`Measuring ${options.rows.filter((row) => row in scenario.rows).join(", ")}`);
+    console.log(`\nMeasuring ${options.rows.filter((row) => row in scenario.rows).join(", ")}`);
     for (const kind of options.kinds) await measure(scenario, kind, options, table);
-    console.log(`\n${table.format(first)}\n`);
+    table.print("Results", first);
   }
-  if (options.scenarios.length > 1) console.log(`All rows\n\n${table.format()}`);
+  if (options.scenarios.length > 1) table.print("All rows");
 }

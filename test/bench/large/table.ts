@@ -1,4 +1,5 @@
 /** The figures of the benchmark, their goals, and the table that compares the servers. */
+import { Report } from "../run/report.ts";
 
 export interface Goal {
   readonly bound: "at least" | "at most";
@@ -27,7 +28,6 @@ export function show(value: number | undefined): string {
 }
 
 const LABEL_WIDTH = 60;
-const CELL_WIDTH = 10;
 
 export class Table {
   readonly #servers: readonly string[];
@@ -47,17 +47,19 @@ export class Table {
     this.#lines.set(figure.label, line);
   }
 
-  /** The heading and the lines from `first` on. The ratio is holdfast's to the goal's column. */
-  format(first = 0): string {
-    const row = (label: string, cells: readonly string[], goal: string): string =>
-      `${label.padEnd(LABEL_WIDTH)}${cells.map((cell) => cell.padStart(CELL_WIDTH)).join("")}  ${goal}`.trimEnd();
-    const lines = [...this.#lines.values()].slice(first).map(({ figure: { label, goal }, values }) => {
+  /** The cells of the lines from `first` on. The ratio is holdfast's to the goal's column. */
+  rows(first = 0): string[][] {
+    return [...this.#lines.values()].slice(first).map(({ figure: { label, goal }, values }) => {
       const ours = values.get("holdfast") ?? Number.NaN;
       const ratio = ours / (values.get(goal?.of ?? "etcd") ?? Number.NaN);
       const cells = [...this.#servers.map((server) => show(values.get(server))), Number.isFinite(ratio) ? show(ratio) : "-"];
-      return row(label, cells, goal === undefined ? "" : verdict(goal, goal.of === undefined ? ours : ratio));
+      return [label, ...cells, goal === undefined ? "" : verdict(goal, goal.of === undefined ? ours : ratio)];
     });
-    return [row("", [...this.#servers, "ratio"], "goal"), ...lines].join("\n");
+  }
+
+  print(title: string, first = 0): void {
+    const table = new Report().table(title, ["", ...this.#servers, "ratio", "goal"], LABEL_WIDTH);
+    for (const cells of this.rows(first)) table.row(cells);
   }
 }
 

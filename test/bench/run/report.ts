@@ -8,13 +8,13 @@ export class Report {
   readonly #tables: { title: string; head: readonly string[]; rows: Cell[][] }[] = [];
 
   /** A new table; its rows are printed as they come. */
-  table(title: string, head: readonly string[]): { row(cells: Cell[]): void } {
+  table(title: string, head: readonly string[], labelWidth = 34): { row(cells: Cell[]): void } {
     const table = { title, head, rows: [] as Cell[][] };
     this.#tables.push(table);
     console.log(`\n${title}\n`);
     const widths = head.map((text) => Math.max(text.length, 9));
     const line = (cells: readonly Cell[]): string =>
-      cells.map((cell, at) => (at === 0 ? show(cell).padEnd(34) : show(cell).padStart(widths[at] ?? 9))).join("  ");
+      cells.map((cell, at) => (at === 0 ? show(cell).padEnd(labelWidth) : show(cell).padStart(widths[at] ?? 9))).join("  ");
     console.log(line(head));
     return {
       row: (cells) => {
