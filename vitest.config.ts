@@ -19,6 +19,9 @@ const ALONE = [
 /** Short tests end before optimized code repays its compilation, a fifth of their CPU time. */
 const LESS_INLINING = ["--max-inlined-bytecode-size=60", "--max-inlined-bytecode-size-cumulative=200"];
 
+/** Many tests provoke these warnings. Listeners still receive them, and Node prints all others. */
+const EXPECTED_WARNINGS = process.env.HOLDFAST_TESTS ? [] : ["--disable-warning=HoldfastWarning"];
+
 /** These files take longest. */
 const SLOWEST = /\/test\/modules\/(offline\/takeover\/|peer\/etcd-|console\/page\.)/;
 
@@ -60,7 +63,7 @@ export const withoutFiles = (leftOut: readonly string[]): ViteUserConfig => ({
           name: "shared",
           isolate: false,
           // With the default size, young-generation collections take a tenth of the CPU time.
-          execArgv: ["--max-semi-space-size=32", ...(TIER === "full" ? [] : LESS_INLINING)],
+          execArgv: ["--max-semi-space-size=32", ...EXPECTED_WARNINGS, ...(TIER === "full" ? [] : LESS_INLINING)],
           include: ["src/**/*.test.ts", "test/**/*.test.ts"],
           exclude: [...ALONE, ...leftOut, "**/node_modules/**"],
         },

@@ -1,11 +1,14 @@
 /**
  * `npm test [-- vitest arguments]` installs and builds if necessary, runs the tests, and ends with
  * `N passed, N failed, N skipped`. Without arguments it runs the files of one tier (test/tiers).
+ * With arguments, or with `HOLDFAST_TESTS` set as in CI, it also lists the files that pass.
  */
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { runNode } from "./lib/child.mjs";
 import { prepare, ROOT } from "./lib/setup.mjs";
+
+const reporterAt = (name) => join(ROOT, `test/tiers/${name}-reporter.ts`);
 
 prepare();
 mkdirSync(join(ROOT, ".build"), { recursive: true });
@@ -34,7 +37,9 @@ process.exitCode = failed === 0 ? 0 : 1;
 async function run(args) {
   const results = join(ROOT, `.build/tests-${process.pid}.json`);
   const vitest = join(ROOT, "node_modules/vitest/vitest.mjs");
-  const { code } = await runNode([vitest, "run", "--reporter=default", "--reporter=json", `--outputFile.json=${results}`, ...args]);
+  const isQuiet = process.argv.length === 2 && !process.env.HOLDFAST_TESTS;
+  const reporters = [isQuiet ? reporterAt("quiet") : "default", reporterAt("results")].map((name) => `--reporter=${name}`);
+  const { code } = await runNode([vitest, "run", ...reporters, `--outputFile.json=${results}`, ...args]);
   let found = [];
   try {
     const { testResults } = JSON.parse(readFileSync(results, "utf8"));
