@@ -110,7 +110,7 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
         list.add(main, sub);
         const key = reader.keyString(value);
         const isLater = index.restore(key, main, sub, reader.create, reader.version);
-        if (!tombstone) index.placed(wire.replace(0, value.subarray(CHECKSUM_BYTES), main));
+        if (!tombstone) index.placed(wire.keepsUnread(value.length) ? wire.add(value.subarray(CHECKSUM_BYTES), main) : 0);
         // A finished compaction leaves only each key's newest change at or below its revision, and
         // no deletion below it.
         if (main <= compactFinished && (isLater || (tombstone && main < compactFinished))) isCompacted = false;

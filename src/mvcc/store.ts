@@ -66,6 +66,7 @@ import type { RevisionPosition } from "./rows/revision.ts";
 import type { StoredPair } from "./rows/row.ts";
 import { LOAD_CHUNK_ROWS, missing, Rows } from "./rows/rows.ts";
 import { ValueCache } from "./rows/value-cache.ts";
+import { KEPT_SECONDS } from "./rows/wire-cache.ts";
 import { saveIndex } from "./saved-index.ts";
 import { StoreBrowser, type Turn } from "./store-browser.ts";
 import type { CursorOptions, LeaseView, MvccOptions, Prepared, PrepareOptions, ReadOptions, WriteOutcome } from "./types.ts";
@@ -78,8 +79,6 @@ const RECENT_SHARE = 8;
 /** The free buffers for responses take up to 1/BUFFERS_SHARE of the value cache's size. */
 const BUFFERS_SHARE = 16;
 const SHRUNK_CACHE_SHARE = 0.25;
-/** A cached value that is not used for this long is released. */
-const IDLE_CACHE_SECONDS = 30;
 /** Hashing this much takes a fraction of a second. */
 const HASHED_BYTES_MAX = 64 << 20;
 
@@ -240,8 +239,8 @@ export class MvccStore {
     if (nowMs - this.#cachesAgedAtMs < 1000) return;
     this.#cachesAgedAtMs = nowMs;
     this.#cacheSeconds += 1;
-    wire.age(IDLE_CACHE_SECONDS);
-    if (this.#cacheSeconds % IDLE_CACHE_SECONDS === 0 && !wire.keepsAll) cache.age();
+    wire.age();
+    if (this.#cacheSeconds % KEPT_SECONDS.used === 0 && !wire.keepsAll) cache.age();
   }
 
   /** Ends the option `hasSlowRows`. */

@@ -40,7 +40,7 @@ export async function readUnread(parts: HistoryParts, upTo: Revision, bytesInUse
           index.seek(reader.keyString(value), main, sub) &&
           index.placeFound < wire.floor
         ) {
-          index.placed(wire.replace(index.placeFound, value.subarray(CHECKSUM_BYTES), main));
+          index.placed(wire.add(value.subarray(CHECKSUM_BYTES), main));
         }
         if (count % SLICE_ROWS === 0 && slicer.due) await slicer.pause();
       }

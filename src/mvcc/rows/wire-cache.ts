@@ -12,10 +12,10 @@
  * overwrites the old one, which keeps entries that were written in key order contiguous.
  *
  * Admission. The kernel caches the store's files, and a row is cheap to read from there. So a
- * key-value is cached only on its second read, unless it is small. A cached key stays so when it is
- * written.
+ * written key-value is cached only for a few seconds unless it is read, and a key-value from the
+ * backend only on its second read. Small ones are always cached.
  *
- * Size. The cache releases a slab for each one that has not been used for a while. While most
+ * Size. The cache releases a slab for each one that has expired. While most
  * entries are stale, it reuses its oldest slab instead of growing, and it releases slabs after many
  * keys were deleted.
  *
@@ -47,13 +47,15 @@ const ENTRIES_PER_KEY_MAX = 3;
 /** Up to this size, the system call is most of the cost of reading a row. */
 const SMALL_PAIR_BYTES = 2048;
 /** Writes grow the cache only to this size. Beyond it they evict the oldest entries. */
-const UNREAD_BYTES_MAX = 64 << 20;
+const UNREAD_BYTES_MAX = 128 << 20;
+/** A slab expires this long after a read, or after the write of a key-value that is not small. */
+export const KEPT_SECONDS = { used: 30, written: 8 } as const;
 /** The place of a key-value that has been read once, and is not cached. It is below every floor. */
 const READ_ONCE = 1;
 /** A cache of this size is not worth shrinking. */
 const KEPT_BYTES = 16 << 20;
-/** Releasing this many slabs takes a few milliseconds. */
-const RELEASED_SLABS_MAX = 32;
+/** Releasing this many slabs takes about ten milliseconds. */
+const RELEASED_SLABS_MAX = 64;
 
 /**
  * The entry number within the slab. Uses a mask because `%` on doubles is slow. The low bits are
@@ -89,8 +91,8 @@ export class WireCache {
   copied = 0;
   #longStretches = 0;
   /** The number of calls of `age`. */
-  #age = 0;
-  /** Set while rows are slow to read. Every key-value is then admitted, and none ages. */
+  #seconds = 0;
+  /** Set while rows are slow to read. Every key-value is then admitted, and none expires. */
   keepsAll = false;
 
   /** Holds nothing if the cache is too small for any entry. */
@@ -112,14 +114,14 @@ export class WireCache {
   }
 
   /**
-   * Releases a slab for each one that was not used during the last `idleAge` calls. Only the oldest
-   * can go, so some entries that are in use are read and cached again.
+   * Call it once a second. It releases a slab for each one that has expired. Only the oldest can go,
+   * so some entries that are in use are read and cached again.
    */
-  age(idleAge: number): void {
-    this.#age += 1;
+  age(): void {
+    this.#seconds += 1;
     if (this.keepsAll || this.bytes <= KEPT_BYTES) return;
-    const idle = this.#slabs.filter((slab) => slab !== undefined && this.#age - slab.usedAt > idleAge).length;
-    for (let left = Math.min(idle, RELEASED_SLABS_MAX); left > 0 && this.bytes > KEPT_BYTES; left -= 1) this.#takeOldest().release();
+    const expired = this.#slabs.filter((slab) => slab !== undefined && slab.expiresAt < this.#seconds).length;
+    for (let left = Math.min(expired, RELEASED_SLABS_MAX); left > 0 && this.bytes > KEPT_BYTES; left -= 1) this.#takeOldest().release();
   }
 
   /** Places below this are invalid. */
@@ -160,7 +162,7 @@ export class WireCache {
     return this.#longStretches % ADMITTED_SHARE === 0;
   }
 
-  /** Whether a key-value of that length is cached before it has been read. */
+  /** Whether a key-value of that length is cached like one that is read repeatedly. */
   keepsUnread(pairBytes: number): boolean {
     return pairBytes <= SMALL_PAIR_BYTES || this.keepsAll;
   }
@@ -175,6 +177,10 @@ export class WireCache {
     if (!this.keeps(pair.length)) return 0;
     const size = frameBytes(pair.length);
     const slab = this.#slabFor(size, 1, isRead);
+    slab.expiresAt = Math.max(
+      slab.expiresAt,
+      this.#seconds + (isRead || this.keepsUnread(pair.length) ? KEPT_SECONDS.used : KEPT_SECONDS.written),
+    );
     writeFrame(slab.bytes, slab.end, pair);
     slab.close(main, size);
     return this.#newest * SLAB_PLACES + slab.count - 1;
@@ -191,8 +197,7 @@ export class WireCache {
    * `keepsPrevious`, the previous entry is not overwritten.
    */
   replace(place: number, pair: Uint8Array, main: number, keepsPrevious = false): number {
-    if (place < this.#floor) return this.keepsUnread(pair.length) ? this.add(pair, main) : place === READ_ONCE ? place : 0;
-    if (keepsPrevious) return this.add(pair, main);
+    if (place < this.#floor || keepsPrevious) return this.add(pair, main);
     const slab = this.#slabAt(place);
     const at = pairAt(place);
     const from = slab.starts[at] as number;
@@ -211,7 +216,7 @@ export class WireCache {
     const slab = this.#slabAt(place);
     const at = pairAt(place);
     if (slab.mains[at] !== main) return false;
-    slab.usedAt = this.#age;
+    slab.expiresAt = this.#seconds + KEPT_SECONDS.used;
     const from = messageFrom(slab.bytes, slab.starts[at] as number);
     const to = slab.starts[at + 1] as number;
     arena.reserve(to - from);
@@ -234,7 +239,7 @@ export class WireCache {
     const from = slab.starts[pairAt(place)] as number;
     const to = slab.starts[pairAt(place) + count] as number;
     slab.readBytes += to - from;
-    slab.usedAt = this.#age;
+    slab.expiresAt = this.#seconds + KEPT_SECONDS.used;
     target.set(slab.view(from, to), at);
   }
 
@@ -245,6 +250,7 @@ export class WireCache {
   addRun(bytes: Uint8Array, starts: Uint32Array, mains: Float64Array, count: number): number {
     if (!this.#fit(bytes.length, count)) return 0;
     const slab = this.#slabFor(bytes.length, count, true);
+    slab.expiresAt = this.#seconds + KEPT_SECONDS.used;
     const place = this.#newest * SLAB_PLACES + slab.count;
     slab.bytes.set(bytes, slab.end);
     for (let i = 0; i < count; i += 1) slab.close(mains[i] as number, (starts[i + 1] as number) - (starts[i] as number));
@@ -282,7 +288,6 @@ export class WireCache {
       if (former !== undefined && (isCleaning || 2 * former.readBytes >= former.end) && tries < TRIES_MAX) this.#keepGood(slab);
       else slab.clear();
     }
-    slab.usedAt = this.#age;
     return slab;
   }
 
@@ -305,9 +310,10 @@ export class WireCache {
     const index = this.#index;
     const formerPlace = this.#floor - SLAB_PLACES;
     const place = this.#newest * SLAB_PLACES;
-    const { bytes, count } = slab;
+    const { bytes, count, expiresAt } = slab;
     let from = 0;
     slab.clear();
+    slab.expiresAt = expiresAt;
     for (let i = 0; i < count; i += 1) {
       // An entry never moves up, so the later ones are still intact.
       const to = slab.starts[i + 1] as number;

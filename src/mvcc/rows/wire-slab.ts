@@ -17,8 +17,8 @@ export class WireSlab {
   end = 0;
   /** How much was read from it since it was filled. */
   readBytes = 0;
-  /** The cache's age when an entry was last added or read. */
-  usedAt = 0;
+  /** In the cache's seconds. */
+  expiresAt = 0;
   /** The revision of each pair. */
   mains = new Float64Array(ENTRIES_START);
   /** The start of each entry, followed by the end of the last. */
@@ -43,6 +43,7 @@ export class WireSlab {
     this.count = 0;
     this.end = 0;
     this.readBytes = 0;
+    this.expiresAt = 0;
   }
 
   /** Records an entry of `size` bytes that the caller has already written at `end`. */

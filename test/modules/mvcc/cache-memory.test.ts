@@ -24,8 +24,17 @@ async function filled(
   };
 }
 
-it("caches a value on its second read, and releases it when it is no longer read", async () => {
+it("releases written values after a few seconds, unless they are read", async () => {
+  const [unread, used] = [await filled(), await filled()];
+  await used.read();
+  for (const { wait } of [unread, used]) wait(11);
+  expect(unread.h.store.cacheBytes).toBe(16 * MIB);
+  expect(used.h.store.cacheBytes).toBeGreaterThan(26 * MIB);
+});
+
+it("caches a value from the backend on its second read, and releases it when it is no longer read", async () => {
   const { h, read, wait } = await filled();
+  await h.restart();
   await read();
   expect(h.store.cacheBytes).toBe(0);
   await read();
@@ -40,11 +49,10 @@ it("caches a value on its second read, and releases it when it is no longer read
   await read();
 });
 
-it("caches small values when they are written, but only 64 MiB of them", async () => {
+it("lets writes grow the cache only to 128 MiB", async () => {
   const h = await MvccHarness.open({ rangeCacheBytesMax: 256 * MIB });
-  const value = "v".repeat(2000);
-  for (let n = 0; n < 36_000; n += 1) h.put(`k${n}`, value);
-  expect(h.store.cacheBytes).toBe(64 * MIB);
+  for (let n = 0; n < 5000; n += 1) h.put(`k${n}`, VALUE);
+  expect(h.store.cacheBytes).toBe(128 * MIB);
 });
 
 it("releases a large value that is no longer read", async () => {

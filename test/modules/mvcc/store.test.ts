@@ -1192,7 +1192,6 @@ it("a replaced value that only the range cache had is kept for prev_kv", async (
   h.txn({ success: ["a", "b", "c"].map((key) => putOp(key, large(key))) });
   for (let n = 0; n < 300; n += 1) h.put("other", `${n}`);
   await h.flush();
-  for (let reads = 0; reads < 2; reads += 1) await h.all();
   backend.getSync = () => expect.unreachable("read from the disk");
   // Without a watcher, a value of the same length would overwrite its predecessor in the range cache.
   const { events } = h.txn({ success: [putOp("a", large("x")), putOp("b", "short"), deleteOp("c")] });
