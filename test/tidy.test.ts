@@ -96,7 +96,7 @@ const imports = sources.flatMap(importsOf);
 /** The folders of `src`, from lowest to highest. Each imports only lower ones, even for types. */
 const LAYERS = [
   ...["base", "raft", "api", "storage", "mvcc", "lease", "watch", "auth", "net", "server", "config", "client"],
-  ...["add-ons", "observability", "transports", "console", "proxy", "embed", "cli", "fastify", "testing", "index.ts"],
+  ...["add-ons", "observability", "transports", "console", "proxy", "embed", "cli", "mount", "fastify", "testing", "index.ts"],
 ];
 
 /** A root is a folder of `src`, or of one of its groups. */
@@ -255,7 +255,8 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     config: "entry",
     embed: "entry",
   },
-  fastify: { base: "all", client: "entry", embed: "entry" },
+  mount: { client: "entry", embed: "entry" },
+  fastify: { base: "all", client: "entry", embed: "entry", mount: "all" },
   testing: {
     base: "all",
     api: "entry",

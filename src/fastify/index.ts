@@ -2,18 +2,19 @@
  * `holdfast/fastify`: a plugin that opens a member or a client with the app and closes it with the
  * app. It can serve a health check and the console under a prefix.
  */
-import type { Socket } from "node:net";
-import type { FastifyInstance, FastifyPluginAsync } from "fastify";
+import type { FastifyInstance, FastifyPluginAsync, FastifyReply, FastifyRequest } from "fastify";
 import { settlesWithin } from "../base/async/waiting.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { systemClock } from "../base/system/clock.ts";
 import { type EtcdClient, InvalidUseError } from "../client/index.ts";
 import { type JoinConfig, type Replica, startReplica } from "../embed/start.ts";
 import type { EtcdServer } from "../embed/start-etcd.ts";
-import { type ConsoleAccess, guardOf } from "./console-access.ts";
-import { mountConsole } from "./console-proxy.ts";
+import { type ConsoleAccess as Access, guardOf } from "../mount/access.ts";
+import { ConsoleProxy, checkTarget } from "../mount/proxy.ts";
+import { mountConsole } from "./console-routes.ts";
 
-export type { ConsoleAccess } from "./console-access.ts";
+/** `authorize` runs after the app's `onRequest` hooks. */
+export type ConsoleAccess = Access<FastifyRequest, FastifyReply>;
 
 declare module "fastify" {
   interface FastifyInstance {
@@ -55,7 +56,9 @@ async function plugin(app: FastifyInstance, options: HoldfastOptions): Promise<v
   // Loading the member's code counts against fastify's plugin timeout too.
   const waitUntilMs = clock.monotonicMs() + Math.min(START_WAIT_MS, (app.initialConfig.pluginTimeout || Number.POSITIVE_INFINITY) / 3);
   const { join, prefix = "/holdfast", health = false, console = false } = options;
-  const guard = console === false ? undefined : guardOf(console);
+  const { url, ...access }: ConsoleTarget = { ...console };
+  const guard = console === false ? undefined : guardOf(access);
+  if (console !== false) checkTarget(url, options.client === undefined);
   const logger = join?.logger ?? app.log.child({ module: "holdfast" });
   // The app closes its replica, so another app must not reuse it. They share the member as workers.
   const member = join === undefined ? options.member : await startReplica({ ...join, logger }, { reuse: false });
@@ -72,12 +75,8 @@ async function plugin(app: FastifyInstance, options: HoldfastOptions): Promise<v
   }
   const routes: FastifyPluginAsync = async (scope) => {
     if (health) mountHealth(scope, client, member);
-    if (console === false || guard === undefined) return;
-    const hasCredentials = async (): Promise<boolean> => (await client.caller.token()) !== undefined;
     // The guard applies to every route of its scope, also to earlier ones.
-    await scope.register(async (guarded) =>
-      mountConsole(guarded, { guard, hasCredentials, target: () => console.url ?? consoleTargetOf(member) }),
-    );
+    if (guard !== undefined) await scope.register(async (guarded) => mountConsole(guarded, guard, new ConsoleProxy(client, url ?? member)));
   };
   await app.register(routes, { prefix });
 }
@@ -96,14 +95,6 @@ function checkOptions(options: HoldfastOptions): void {
   }
   if ([options.join, options.member, options.client].filter((given) => given !== undefined).length !== 1) {
     throw new InvalidUseError("holdfast/fastify needs exactly one of the options join, member and client");
-  }
-  if (!options.console) return;
-  const { url } = options.console;
-  if (url === undefined && options.client !== undefined) {
-    throw new InvalidUseError("with a client, console.url must name the member that serves the console");
-  }
-  if (url !== undefined && !(URL.canParse(url) && url.startsWith("http://"))) {
-    throw new InvalidUseError(`console.url must be an http:// URL, not ${url}`);
   }
 }
 
@@ -135,11 +126,4 @@ function mountHealth(scope: FastifyInstance, client: EtcdClient, member: EtcdSer
     }
     return { health: "true", reason: "" };
   });
-}
-
-/** Prefers loopback, where a member serves the console without authentication of its own. */
-function consoleTargetOf(member: EtcdServer | Replica | undefined): string | Socket | undefined {
-  if (member !== undefined && "dial" in member) return member.dial();
-  const urls = member?.clientUrls.filter((url) => url.startsWith("http://")).map((url) => url.replace("//0.0.0.0:", "//127.0.0.1:")) ?? [];
-  return urls.find((url) => url.startsWith("http://127.")) ?? urls[0];
 }

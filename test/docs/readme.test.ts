@@ -1,4 +1,4 @@
-/** What the README and the tour print is what happens. */
+/** Runs the README's program and the tour's commands as they are printed. */
 import { spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -76,7 +76,7 @@ describe("the tour", () => {
     expect(find("/v3/kv/range")[2]).toMatchObject({ kvs: [{ value: "d29ybGQ=", mod_revision: "2" }] });
     expect(find("/v3/lease/timetolive")).toMatchObject([{ ID: "123", grantedTTL: "60", keys: ["bG9jaw=="] }]);
     expect([...answers].find(([{ stream }]) => stream)?.[1]).toContain('"value":"d29ybGQ="');
-    // What is unlocked is the lock that was got.
+    // The tour unlocks the key that it has locked.
     const [{ key }] = find("/v3/lock/lock") as [{ key: string }];
     expect(tour.find(({ path }) => path === "/v3/lock/unlock")?.body).toContain(key);
     expect(find("/v3/election/campaign")).toMatchObject([{ leader: { name: "Ym9zcw==", lease: "123" } }]);
@@ -98,14 +98,14 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
   }
 
   /** Returns the first response that `isExpected` accepts, and stops the program. */
-  async function serve(cwd: string, env: NodeJS.ProcessEnv, isExpected: RegExp): Promise<string> {
+  async function serve(cwd: string, env: NodeJS.ProcessEnv, isExpected: RegExp, path = "/", headers = {}): Promise<string> {
     const port = await freePorts(1);
     const child = spawn(process.execPath, ["app.mjs"], { cwd, env: { ...env, PORT: `${port}` } });
     onTestFinished(() => void child.kill("SIGKILL"));
     const [closed, errors] = [once(child, "close"), child.stderr.toArray()];
     let text = "";
     const responds = async (): Promise<boolean> => {
-      text = await (await fetch(`http://127.0.0.1:${port}/`)).text();
+      text = await (await fetch(`http://127.0.0.1:${port}${path}`, { headers })).text();
       return isExpected.test(text);
     };
     await eventually("the program responds", responds, 60_000);
@@ -141,6 +141,24 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
     expect(after >= before).toBe(true);
   });
 
+  it("serves the console without a password only in development", async () => {
+    const path = /`http:\/\/localhost:8080(\S+)`.*console/.exec(readme)?.[1];
+    const open = (env: NodeJS.ProcessEnv, headers = {}): Promise<string> => {
+      const project = createProject();
+      // Without `dns`, the replica does not wait for others.
+      const program = readFileSync(join(project, "app.mjs"), "utf8").replace("dns: PEERS_DNS,", "");
+      writeFileSync(join(project, "app.mjs"), program);
+      const secured = { CLUSTER_SECRET: randomBytes(32).toString("base64"), BACKUP_URL: pathToFileURL(join(project, "backup")).href };
+      return serve(project, { ...secured, ...env }, /./, path, { accept: "text/html", ...headers });
+    };
+    const production = { NODE_ENV: "production", PEERS_DNS: "app" };
+    const withPassword = { ...production, CONSOLE_PASSWORD: "pw" };
+    expect(await open({})).toContain("<html");
+    expect(await open(production)).toBe("Forbidden\n");
+    expect(await open(withPassword)).toBe("Unauthorized\n");
+    expect(await open(withPassword, { authorization: `Basic ${btoa("me:pw")}` })).toContain("<html");
+  });
+
   it("does not start in production without its variables", () => {
     const options = { cwd: createProject(), env: { NODE_ENV: "production" }, encoding: "utf8", timeout: 60_000 } as const;
     const { status, stderr } = spawnSync(process.execPath, ["app.mjs"], options);
@@ -155,8 +173,7 @@ describe("the package", () => {
       cwd: ROOT,
       encoding: "utf8",
     });
-    // The errors, the functions, and what `server.client` needs at hand for transactions and for
-    // telling what became of a write.
+    // The errors, the functions, and the helpers that users of `server.client` need.
     const names = ["ConfigError", "EtcdError", "GrpcCode", "attach", "compare", "joinCluster", "mayHaveHappened", "op", "startEtcd"];
     expect([status, JSON.parse(stdout || "null")]).toEqual([0, names]);
   });

@@ -41,7 +41,7 @@ describe("a NestJS project", { timeout: TIMEOUT_MS }, () => {
   });
 
   it.each(["commonjs", "node16", "nodenext"])("compiles the declarations of all entry points with module %s", async (module) => {
-    const paths = ["", "/client", "/concurrency", "/fastify", "/grpc", "/msgpack", "/testing"];
+    const paths = ["", "/client", "/concurrency", "/console", "/fastify", "/grpc", "/msgpack", "/testing"];
     writeFileSync(join(project, "all.ts"), paths.map((path, i) => `export * as entry${i} from "holdfast${path}";\n`).join(""));
     const flags = ["--noEmit", "--strict", "--esModuleInterop", "--target", "es2021", "--types", "node", "--module", module];
     expect(await run(process.execPath, "node_modules/typescript/bin/tsc", ...flags, "all.ts")).toBe("");

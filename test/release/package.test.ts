@@ -17,7 +17,9 @@ import { checkedOnce, PACKAGE_TYPES } from "../support/known-good.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
-const ENTRY_POINTS = ["", "/client", "/concurrency", "/fastify", "/grpc", "/msgpack", "/testing"].map((path) => `holdfast${path}`);
+const ENTRY_POINTS = ["", "/client", "/concurrency", "/console", "/fastify", "/grpc", "/msgpack", "/testing"].map(
+  (path) => `holdfast${path}`,
+);
 
 interface Ended {
   readonly code: number;

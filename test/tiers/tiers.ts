@@ -42,6 +42,7 @@ const FROM_CI = [
   "test/modules/client/recipes.test.ts",
   "test/modules/client/schedule.test.ts",
   "test/modules/client/watch-connections.test.ts",
+  "test/modules/console/mount.test.ts",
   "test/modules/console/queue-page.test.ts",
   "test/modules/continuous-backup/**",
   "test/docs/guide.test.ts",
