@@ -4,6 +4,7 @@
  * is the holder. That revision is also the fencing token, since it increases with each holder.
  */
 
+import { isRpcError } from "../../api/index.ts";
 import { equalBytes, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -14,6 +15,7 @@ import { WAIT_OPTIONS } from "../option-names.ts";
 import type { RangeResult } from "../results.ts";
 import { type AnyTxnResult, type Compare, compare, type Op, op, TxnBuilder } from "../txn.ts";
 import { AbandonedClaims } from "./abandoned-claims.ts";
+import { disownCandidacy, recordKeyOf } from "./candidate-records.ts";
 import { LockLostError } from "./errors.ts";
 import { despiteOutages } from "./outages.ts";
 import type { Session, WaitOptions } from "./session.ts";
@@ -39,6 +41,8 @@ export interface ClaimQueue {
   readonly isClaim: (key: string, lease: bigint) => boolean;
   /** A candidate's value. A lock has none, and its key names the session's holder instead. */
   readonly value?: Uint8Array | undefined;
+  /** The prefix of the records that name the holders of an election's candidates. */
+  readonly records?: string | undefined;
 }
 
 /** Matches the claims of mutexes and elections: `name/<lease in hex>`, attached to that lease. */
@@ -57,6 +61,8 @@ export class Claim<V, K> {
   /** The key's create revision, used as the fencing token. */
   readonly token: number;
   readonly #session: Session<V, K>;
+  /** The key of a candidate's record, which is deleted with the claim. */
+  readonly #record: string | undefined;
   readonly #forget: () => void;
   /**
    * Created lazily. Most locks are held briefly, and a signal with its reason would double the
@@ -71,8 +77,9 @@ export class Claim<V, K> {
   /** The claim was released by {@link finish}, together with its last writes. */
   #finished = false;
 
-  constructor(session: Session<V, K>, key: string, token: number, leave: () => void) {
+  constructor(session: Session<V, K>, key: string, token: number, leave: () => void, record?: string) {
     this.#session = session;
+    this.#record = record;
     this.key = key;
     this.token = token;
     this.#leave = leave;
@@ -157,7 +164,7 @@ export class Claim<V, K> {
     const releasing = raw
       .txn()
       .if(this.guard)
-      .do(op.delete(this.key))
+      .do(op.delete(this.key), ...(this.#record === undefined ? [] : [op.delete(this.#record)]))
       .commit({ timeoutMs, ...options });
     this.#leaving(releasing);
     try {
@@ -194,7 +201,7 @@ export class Claim<V, K> {
     const { leaving, over } = this.#session;
     this.#released = request.then(
       () => undefined,
-      () => (over.over ? undefined : this.#session.discard(this.key, this.token)),
+      () => (over.over ? undefined : this.#session.discard(this.key, this.token, this.#record)),
     );
     const entry = { token: this.token, gone: this.#released };
     leaving.set(this.key, entry);
@@ -274,15 +281,26 @@ async function take<V, K>(
   waitsInQueue: boolean,
 ): Promise<Claim<V, K> | undefined> {
   WAIT_OPTIONS.warn(queue.value === undefined ? "lock" : "campaign", wait);
-  const { key, ahead, value = session.holder === undefined ? EMPTY : utf8Bytes(session.holder) } = queue;
+  const { key, ahead, records, value = session.holder === undefined ? EMPTY : utf8Bytes(session.holder) } = queue;
   const deadline = new Deadline(session.client.clock, wait?.timeoutMs ?? 0, wait?.signal, session.over);
   let leave: (() => void) | undefined;
   let token: number | undefined;
-  const join = () => despiteOutages(session.client.clock, deadline.signal, () => create(session, key, ahead, value, deadline.signal));
+  let record = records === undefined ? undefined : recordKeyOf(records, session);
+  const join = async (): ReturnType<typeof create> => {
+    try {
+      return await despiteOutages(session.client.clock, deadline.signal, () => create(session, key, ahead, value, record, deadline.signal));
+    } catch (error) {
+      if (record === undefined || !isRpcError(error, "permission-denied")) throw error;
+      // A role may cover only the election's own keys.
+      record = undefined;
+      return join();
+    }
+  };
   try {
     deadline.throwIfOver();
     if (!waitsInQueue && session.turns.taken(key)) return undefined;
     leave = await session.turns.take(key, deadline.signal);
+    if (records !== undefined && session.isAdopted) await disownCandidacy(session, records, deadline.signal);
     let first = await join();
     while (first === undefined) {
       // This request overtook the one that deletes the previous claim's key.
@@ -298,9 +316,10 @@ async function take<V, K>(
         return undefined;
       }
     }
-    return new Claim(session, key, token, leave);
+    return new Claim(session, key, token, leave, record);
   } catch (error) {
-    if (leave !== undefined) giveUp(session, key, token, leave);
+    // Without a response, the record may be forbidden, and its deletion would never succeed.
+    if (leave !== undefined) giveUp(session, key, token, leave, token === undefined ? undefined : record);
     throw deadline.error ?? error;
   } finally {
     deadline.done();
@@ -308,8 +327,8 @@ async function take<V, K>(
 }
 
 /** Deletes the key in the background. The next local caller proceeds once it is gone. */
-function giveUp<V, K>(session: Session<V, K>, key: string, token: number | undefined, leave: () => void): void {
-  void session.discard(key, token).then(leave, leave);
+function giveUp<V, K>(session: Session<V, K>, key: string, token: number | undefined, leave: () => void, record?: string): void {
+  void session.discard(key, token, record).then(leave, leave);
 }
 
 /**
@@ -321,14 +340,16 @@ async function create<V, K>(
   key: string,
   ahead: string,
   value: Uint8Array,
+  record: string | undefined,
   signal: AbortSignal,
 ): Promise<{ token: number; isFirst: boolean } | undefined> {
   const old = session.leaving.get(key);
   const oldest = op.range(ahead, { prefix: true, sort: { by: "createRevision" }, limit: 1 });
+  const leased = { lease: session.lease.id };
   const result = await session.raw
     .txn()
     .if(compare.absent(key))
-    .do(op.put(key, value, { lease: session.lease.id }), oldest)
+    .do(op.put(key, value, leased), oldest, ...(record === undefined ? [] : [op.put(record, EMPTY, leased)]))
     .else(op.get(key), oldest)
     .commit({ retry: "always", signal });
   // If the key exists, an earlier attempt or another process sharing the lease created it. The
@@ -354,17 +375,17 @@ async function create<V, K>(
     await session.raw
       .txn()
       .if(compare.createRevision(key, "=", own))
-      .do(op.put(key, value, { lease: session.lease.id }))
+      .do(op.put(key, value, leased))
       .commit({ retry: "always", signal });
   }
   const first = result.results[1].kvs[0];
   return { token: own, isFirst: first === undefined || first.createRevision >= own };
 }
 
-/** Undefined unless the claims name their holders, as an embedded member's locks do. */
+/** Undefined unless the claims or their records name their holders, as on an embedded member. */
 function abandonedAhead<V, K>(session: Session<V, K>, queue: ClaimQueue, token: number): AbandonedClaims<V, K> | undefined {
-  if (queue.value !== undefined || session.holder === undefined) return undefined;
-  return new AbandonedClaims(session, session.holder, queue.all ?? queue.ahead, token);
+  if (session.holder === undefined || (queue.value !== undefined && queue.records === undefined)) return undefined;
+  return new AbandonedClaims(session, session.holder, queue.all ?? queue.ahead, queue.records, token);
 }
 
 async function isBlocked<V, K>(session: Session<V, K>, queue: ClaimQueue, token: number, signal: AbortSignal): Promise<boolean> {
@@ -380,6 +401,8 @@ async function untilFirst<V, K>(session: Session<V, K>, queue: ClaimQueue, token
   // Candidates wait for a long time by design, and a wait with a timeout ends with an error.
   const warns = queue.value === undefined && deadline.leftMs === undefined;
   const abandoned = abandonedAhead(session, queue, token);
+  // The claim ahead does not name a candidate's holder, so only a sweep can recognize it.
+  if (queue.records !== undefined) await abandoned?.sweep(signal);
   for (;;) {
     const next = await nextAhead(session, queue, token, signal);
     if (next === undefined) return;
@@ -445,7 +468,7 @@ async function nextAhead<V, K>(
       if (kv.lease === 0n) warnAboutUnrelatedKey(session, ahead, name);
       if (!isClaim(name, kv.lease)) continue;
       // Read again, because the claim may have changed, and this claim's lease may have ended.
-      if (await abandonedAhead(session, queue, token)?.remove(kv, signal)) return nextAhead(session, queue, token, signal);
+      if (await abandonedAhead(session, queue, token)?.removeLock(kv, signal)) return nextAhead(session, queue, token, signal);
       return { key: kv.key, revision, isOwn: utf8Text(kv.value) === holder, isOldest: !others.more && kv === kvs.at(-1) };
     }
     const last = kvs[kvs.length - 1];

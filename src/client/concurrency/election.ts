@@ -13,6 +13,7 @@ import { stringifiable } from "../ids.ts";
 import { CALL_OPTIONS, SIGNAL_OPTION } from "../option-names.ts";
 import { op, type TxnBuilder } from "../txn.ts";
 import type { View } from "../view.ts";
+import { recordsOf } from "./candidate-records.ts";
 import { type Claim, type ClaimQueue, claim, isSessionKey } from "./claim.ts";
 import { despiteOutages } from "./outages.ts";
 import { enlist, neverSettled, type ReplaceOptions } from "./replacement.ts";
@@ -140,16 +141,21 @@ export class Leadership<V = string, K = string> {
   }
 }
 
-/** Like {@link Election.campaign}, but no other campaign can replace it. */
+/**
+ * Like {@link Election.campaign}, but no other campaign can replace it. A candidate with an
+ * `identity` is already recorded under that.
+ */
 export async function campaign<V, K>(
   session: Session<V, K>,
   name: string,
   value: ValueInput<V>,
   wait: WaitOptions,
+  identity?: string,
 ): Promise<Leadership<V, K>> {
   const ahead = `${name}/`;
   const place = { key: ahead + session.suffix, ahead, isClaim: isSessionKey(ahead), value: encodeValue(session.client, value) };
-  return new Leadership(session, await claim(session, place, wait));
+  const records = identity === undefined ? recordsOf(name) : undefined;
+  return new Leadership(session, await claim(session, { ...place, records }, wait));
 }
 
 function whenAborted(signal: AbortSignal, listener: () => void): void {

@@ -7,10 +7,10 @@ import { canceledError } from "../errors.ts";
 import { OptionNames } from "../option-names.ts";
 import type { TxnBuilder } from "../txn.ts";
 import { warn } from "../warning.ts";
+import { revokePreviousInstance } from "./candidate-records.ts";
 import { campaign } from "./election.ts";
 import { LockLostError } from "./errors.ts";
 import { isOutage, needsNewSession } from "./outages.ts";
-import { revokePreviousInstance } from "./previous-instance.ts";
 import { enlist, neverSettled, type ReplaceOptions } from "./replacement.ts";
 import { openSession } from "./session.ts";
 
@@ -117,8 +117,8 @@ async function lead<V, K, T>(
   const { value = new Uint8Array(0), identity, signal, ttlSeconds = LEADER_TTL_SECONDS } = options;
   const session = await openSession(client, { signal, ttlSeconds });
   try {
-    await revokePreviousInstance(session, name, identity, signal);
-    const leadership = await campaign(session, name, value, { signal });
+    if (identity !== undefined) await revokePreviousInstance(session, name, identity, signal);
+    const leadership = await campaign(session, name, value, { signal }, identity);
     const stop = linked(leadership.signal, signal);
     try {
       const result = await fn({

@@ -74,9 +74,16 @@ export class Session<V = string, K = string> {
    */
   readonly holder: string | undefined;
 
+  /**
+   * Whether the lease existed before the session, so that another process may share it.
+   * @internal
+   */
+  readonly isAdopted: boolean;
+
   /** Use {@link openSession}. */
-  constructor(client: EtcdClient<V, K>, lease: Lease, holder?: string) {
+  constructor(client: EtcdClient<V, K>, lease: Lease, holder?: string, isAdopted = false) {
     this.holder = holder;
+    this.isAdopted = isAdopted;
     this.client = client;
     this.raw = client.raw();
     this.lease = lease;
@@ -151,12 +158,18 @@ export class Session<V = string, K = string> {
    * @internal
    * @param createRevision if undefined, deletes the key as long as it is attached to this session's
    * lease
+   * @param record another key, which is deleted with it
    */
-  async discard(key: string, createRevision: number | undefined): Promise<void> {
+  async discard(key: string, createRevision: number | undefined, record?: string): Promise<void> {
     const own = createRevision === undefined ? compare.lease(key, "=", this.lease.id) : compare.createRevision(key, "=", createRevision);
+    const deletes = record === undefined ? [op.delete(key)] : [op.delete(key), op.delete(record)];
     while (!this.over.over && !this.client.closed) {
       try {
-        await this.raw.txn().if(own).do(op.delete(key)).commit({ retry: "always", timeoutMs: DISCARD_ATTEMPT_MS });
+        await this.raw
+          .txn()
+          .if(own)
+          .do(...deletes)
+          .commit({ retry: "always", timeoutMs: DISCARD_ATTEMPT_MS });
         return;
       } catch (error) {
         if (!EtcdError.is(error)) throw error;
@@ -176,6 +189,6 @@ export async function openSession<V, K>(client: EtcdClient<V, K>, options: Sessi
   const { ttlSeconds = TTL_SECONDS, lease, signal, timeoutMs, retry, requireLeader } = options;
   const call = { signal, timeoutMs, retry, requireLeader };
   // Another process may keep an adopted lease alive, so its locks can outlive this one.
-  if (lease !== undefined) return new Session(client, await client.leases.adopt(lease, call));
+  if (lease !== undefined) return new Session(client, await client.leases.adopt(lease, call), undefined, true);
   return new Session(client, await client.leases.open({ ...call, ttlSeconds }), holderOf(client));
 }

@@ -12,6 +12,10 @@ type Lock = (session: Session, name: string) => Promise<{ unlock(): Promise<unkn
 
 const LONG = { ttlSeconds: 600 };
 const mutex: Lock = (session, name) => session.mutex(name).lock();
+const candidate: Lock = async (session, name) => {
+  const leadership = await session.election(name).campaign("value");
+  return { unlock: () => leadership.resign() };
+};
 const read: Lock = (session, name) => session.rwMutex(name).readLock();
 const write: Lock = (session, name) => session.rwMutex(name).writeLock();
 
@@ -48,6 +52,7 @@ async function abandon(name: string, held: Lock, wanted: Lock, waiter: EtcdClien
 describe.concurrent("the claim of a worker that has ended", { timeout: 20_000 }, () => {
   it.each([
     ["mutex", mutex, mutex],
+    ["candidate", candidate, candidate],
     ["writer", write, write],
     ["reader", read, write],
   ])("is removed by a restarted %s that has another waiter ahead", async (name, own, other) => {
@@ -62,14 +67,28 @@ describe.concurrent("the claim of a worker that has ended", { timeout: 20_000 },
     await served;
   });
 
-  it("is removed by a worker that was already waiting, but not earlier", async () => {
+  it.each([
+    ["early lock", mutex],
+    ["early election", candidate],
+  ])("is removed by a worker that was already waiting, but not earlier (%s)", async (name, lock) => {
     const worker = await joinCluster({ dataDir });
-    await mutex(await openSession(worker.client, LONG), "early");
-    const waiting = mutex(await openSession(host.client), "early");
-    await expect((await openSession(remote)).mutex("early").lock({ timeoutMs: 700 })).rejects.toThrow();
-    await queued("early", 2);
+    await lock(await openSession(worker.client, LONG), name);
+    const waiting = lock(await openSession(host.client), name);
+    await expect((await openSession(remote)).mutex(name).lock({ timeoutMs: 700 })).rejects.toThrow();
+    await queued(name, 2);
     await worker.close();
     await waiting;
+  });
+
+  it("stays if another process has adopted its lease and resumed the leadership", async () => {
+    const worker = await joinCluster({ dataDir });
+    const session = await openSession(worker.client, LONG);
+    const { token } = await session.election("resumed").campaign("value");
+    await worker.close();
+    const resumed = await (await openSession(remote, { lease: session.lease.id })).election("resumed").campaign("value");
+    const election = (await openSession(host.client)).election("resumed");
+    await expect(election.campaign("other", { timeoutMs: 1200 })).rejects.toMatchObject({ reason: "deadline-exceeded" });
+    expect([resumed.token, (await election.leader())?.token]).toEqual([token, token]);
   });
 
   it("is removed by runWhileLeader with another candidate ahead", async () => {
@@ -80,5 +99,33 @@ describe.concurrent("the claim of a worker that has ended", { timeout: 20_000 },
     await queued("lead", 2);
     await worker.close();
     expect(await Promise.all([other, runWhileLeader(host.client, "lead", () => "own")])).toEqual(["other", "own"]);
+  });
+});
+
+describe("the record of a candidate's process", () => {
+  it("leaves the candidate's value as it is, and ends with the candidacy", async () => {
+    const client = host.client.namespace("record/");
+    const [first, second] = [await openSession(client), await openSession(client)];
+    const leadership = await first.election("e").campaign("value");
+    await expect(second.election("e").campaign("late", { timeoutMs: 200 })).rejects.toThrow();
+    await queued("record/e", 1);
+    expect((await client.get(leadership.key))?.value).toBe("value");
+    await leadership.resign();
+    expect(await client.count("", { prefix: true })).toBe(0);
+  });
+
+  it("is left out if the user may write only the election's keys", async () => {
+    await using member = await joinCluster({ dataDir: join(dataDir, "roles"), bcryptCost: 4 });
+    const { auth } = member.client;
+    await auth.addRole("app");
+    await auth.grantPermission("app", { type: "READWRITE", key: "e/", prefix: true });
+    for (const name of ["root", "app"]) await auth.addUser(name, "pw").then(() => auth.grantRole(name, name));
+    await auth.enable();
+    await using worker = await joinCluster({ dataDir: join(dataDir, "roles"), credentials: { username: "app", password: "pw" } });
+    const { client } = worker;
+    const leadership = await (await openSession(client)).election("e").campaign("value");
+    const next = (await openSession(client)).election("e").campaign("next");
+    expect(await leadership.resign()).toBe(true);
+    expect((await next).token).toBeGreaterThan(leadership.token);
   });
 });
