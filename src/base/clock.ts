@@ -36,8 +36,13 @@ export interface Clock {
   readonly background?: Clock;
   /** @internal Only on the test kit's clock: how much of `monotonicMs` has not really passed. */
   skippedMs?(): number;
-  /** @internal Only on the test kit's clock, which does not count time as idle during `work`. */
-  track?(work: Promise<unknown>): void;
+  /**
+   * @internal Only on the test kit's clock, which waits in real time for the program's `work`. It
+   * waits less for a `name` whose earlier work did not end.
+   */
+  track?(work: Promise<unknown>, name?: string): void;
+  /** @internal Only on the test kit's clock, which does not count time as idle during `request`. */
+  trackRequest?(request: Promise<unknown>): void;
   /** @internal Only on the test kit's clock: the same time, for the timers of `lease`. */
   forLease?(lease: KeptLease): Clock;
   /** @internal Only on the test kit's clock: `startEtcd` has started this server with it. */

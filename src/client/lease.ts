@@ -321,7 +321,7 @@ async function attemptKeepAlive(
         if (reached !== channel) channel = await deadline.race(Promise.resolve(reached));
         onChannel?.(channel);
         const attempt = channel.keepAlive({ id }, context);
-        caller.clock.track?.(attempt);
+        caller.clock.trackRequest?.(attempt);
         const response = await attempt;
         caller.endpoints.worked(channel);
         return response;

@@ -269,7 +269,7 @@ export class Caller {
           // Only the new connection has shown it, and a write that fails there cannot be retried.
           if (this.endpoints.avoids(channel)) continue;
           const attempt = this.#attempt(channel, send, context, idempotent);
-          clock.track?.(attempt);
+          clock.trackRequest?.(attempt);
           const response = await attempt;
           this.endpoints.worked(channel);
           this.#refused = undefined;

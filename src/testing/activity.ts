@@ -9,7 +9,7 @@ import type { EtcdServer } from "../embed/start-etcd.ts";
 const AFTER_WRITE_MS = 200;
 /** For elections and the members' request timeouts. */
 const AFTER_FAULT_MS = 10_000;
-/** Work that has not ended after this much real time probably waits for the test. */
+/** A request that has not ended after this much real time probably waits for the test. */
 const BUSY_REAL_MS_MAX = 2000;
 /** How often to stop while a lease has expired but is not revoked yet. */
 const EXPIRED_STEP_MS = 100;
@@ -44,9 +44,9 @@ export class Activity {
     return members.some((one) => one.isLeader) && members.some((one) => one.pendingProposals > 0 || one.commitIndex > one.appliedIndex);
   }
 
-  track(work: Promise<unknown>): void {
+  track(request: Promise<unknown>): void {
     this.#running += 1;
-    work.then(
+    request.then(
       () => this.#onEnded(false),
       () => this.#onEnded(true),
     );
@@ -63,6 +63,11 @@ export class Activity {
   onAdvance(nowMs: number): void {
     this.#busySinceRealMs = undefined;
     this.onProgramRuns(nowMs);
+  }
+
+  /** The real time that `advance` has waited for handlers does not count against the requests. */
+  onWaited(realMs: number): void {
+    if (this.#busySinceRealMs !== undefined) this.#busySinceRealMs += realMs;
   }
 
   onProgramRuns(atMs: number): void {

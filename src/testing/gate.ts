@@ -42,7 +42,8 @@ export function gatedClock(clock: Clock, gate: Gate): Clock {
     monotonicMs: () => clock.monotonicMs(),
     wallMs: () => clock.wallMs(),
     skippedMs: () => clock.skippedMs?.() ?? 0,
-    track: (work) => clock.track?.(work),
+    track: (work, name) => clock.track?.(work, name),
+    trackRequest: (request) => clock.trackRequest?.(request),
     forLease: (lease) => gatedClock(clock.forLease?.(lease) ?? clock, gate),
     ...(clock.background && { background: gatedClock(clock.background, gate) }),
     timer(ms, fn): Timer {

@@ -9,6 +9,8 @@
  *
  * A program that only polls or retries would still need a step for each attempt. So while its
  * timers keep firing without a write, the short ones are stretched: see `#delayMsMin`.
+ *
+ * A handler may wait for real I/O, so only real time passes while one runs: see `RunningHandlers`.
  */
 
 import type { Clock, KeptLease, Timer } from "../base/clock.ts";
@@ -17,6 +19,7 @@ import { nextTurn } from "../base/system/next-turn.ts";
 import { InvalidUseError } from "../client/index.ts";
 import type { EtcdServer } from "../embed/start-etcd.ts";
 import { Activity } from "./activity.ts";
+import { RunningHandlers } from "./running-handlers.ts";
 
 const STEP_MS = 20;
 /** Background timers get at least this many chances to fire in a long span. */
@@ -71,6 +74,7 @@ export class VirtualClock implements Clock {
     timer: (ms, fn) => this.#timer(ms, fn, ms > 0),
   };
   readonly #real: Clock = systemClock();
+  readonly #handlers = new RunningHandlers();
   readonly #alarms = new Set<Alarm>();
   #servers: readonly EtcdServer[] = [];
   #aheadMs = 0;
@@ -102,8 +106,13 @@ export class VirtualClock implements Clock {
   }
 
   /** @internal */
-  track(work: Promise<unknown>): void {
-    this.activity.track(work);
+  track(work: Promise<unknown>, name = ""): void {
+    this.#handlers.track(work, name);
+  }
+
+  /** @internal */
+  trackRequest(request: Promise<unknown>): void {
+    this.activity.track(request);
   }
 
   /** @internal */
@@ -136,8 +145,8 @@ export class VirtualClock implements Clock {
 
   /**
    * Advances time in steps of 20 ms, and skips idle time. The event loop runs between steps, so
-   * sessions stay alive and jobs run. Resolves when all due timers have fired. Work that they
-   * started may still be running.
+   * sessions stay alive and jobs run. It waits up to two real seconds for a handler or health check.
+   * Resolves when all due timers have fired. Work that they started may still be running.
    * @throws InvalidUseError if `ms` is infinite
    */
   advance(ms: number): Promise<void> {
@@ -149,6 +158,7 @@ export class VirtualClock implements Clock {
   async #advance(ms: number): Promise<void> {
     this.#isAdvancing = true;
     this.activity.onAdvance(this.monotonicMs());
+    this.#handlers.onAdvance(ms);
     const longestMs = ms / (this.activity.servers === undefined ? BLIND_STEPS_MIN : STEPS_MIN);
     let idle = { ms: 0, programSteps: 0 };
     try {
@@ -158,7 +168,10 @@ export class VirtualClock implements Clock {
         this.#aheadMs += Math.min(step.ms, leftMs);
         leftMs -= step.ms;
         for (const lease of step.skipped) this.activity.fastForward(lease);
-        const hasWritten = await this.#settle(step.polls);
+        const { progress } = this.activity;
+        await this.#settle(step.polls);
+        leftMs -= await this.#waitForHandlers(leftMs);
+        const hasWritten = this.activity.progress !== progress;
         if (hasWritten || leftMs <= 0 || this.activity.isAfterFault(this.monotonicMs())) idle = { ms: 0, programSteps: 0 };
         else idle = { ms: idle.ms + step.ms, programSteps: idle.programSteps + Number(step.runsProgram) };
         this.#delayMsMin = idle.programSteps < STRETCH.exactSteps ? 0 : Math.min(idle.ms * STRETCH.idleShare, ms * STRETCH.spanShare);
@@ -168,6 +181,21 @@ export class VirtualClock implements Clock {
       this.#isAdvancing = false;
       for (const alarm of this.#alarms) this.#arm(alarm);
     }
+  }
+
+  /** Returns the real time that it has waited, which counts as part of the span. */
+  async #waitForHandlers(mostMs: number): Promise<number> {
+    let waitedMs = 0;
+    while (this.#handlers.areAwaited && waitedMs < mostMs) {
+      const startMs = this.#real.monotonicMs();
+      await this.#settle(true);
+      const ms = this.#real.monotonicMs() - startMs;
+      this.#handlers.onWaited(ms);
+      this.activity.onWaited(ms);
+      this.activity.onProgramRuns(this.monotonicMs());
+      waitedMs += ms;
+    }
+    return waitedMs;
   }
 
   #nextStep(longestMs: number): Step {

@@ -194,7 +194,9 @@ export class Registration {
     if (health === undefined) return true;
     const deadline = new Deadline(this.#client.clock, healthEveryMs, signal);
     try {
-      return await unlessAborted(Promise.resolve(health(deadline.signal)), deadline.signal);
+      const check = Promise.resolve(health(deadline.signal));
+      this.#client.clock.track?.(check, this.#key);
+      return await unlessAborted(check, deadline.signal);
     } catch {
       return false; // Any failure counts as unhealthy.
     } finally {

@@ -41,6 +41,36 @@ describe("advance", { timeout: 60_000 }, () => {
     await worker.close();
   });
 
+  it("waits for the real I/O of each attempt, and times out a handler that never ends", async () => {
+    await using etcd = await startTestEtcd();
+    const events: string[] = [];
+    const queue = new WorkQueue(etcd.client, "q", { onError: (error) => events.push((error as Error).name) });
+    const handler = async ({ value, attempt }: { value: string; attempt: number }): Promise<void> => {
+      await (value === "hangs" ? new Promise(() => undefined) : sleep(200));
+      if (attempt === 1) throw new RangeError();
+      events.push("done");
+    };
+    await queue.work(handler, { timeoutMs: 5000 }).ready;
+    await queue.add("slow");
+    await etcd.advance(HOUR);
+    expect(events.splice(0)).toEqual(["RangeError", "done"]);
+    await queue.add("hangs");
+    await etcd.advance(HOUR);
+    expect([new Set(events), (await queue.counts()).dead]).toEqual([new Set(["TimeoutError"]), 1]);
+  });
+
+  it("keeps a service whose health check waits for real I/O, beside one whose check hangs", async () => {
+    await using etcd = await startTestEtcd();
+    const registry = new ServiceRegistry(etcd.client);
+    let hangs = false;
+    await registry.register("s", { address: "healthy", health: () => sleep(20, true) }).ready;
+    await registry.register("s", { address: "hung", health: () => !hangs || new Promise(() => undefined) }).ready;
+    const before = await etcd.client.get("s/healthy");
+    hangs = true;
+    await etcd.advance(2 * MINUTE);
+    expect((await etcd.client.range("s/", { prefix: true })).kvs).toEqual([before]);
+  });
+
   it("stops for each timer, however long the span is", async () => {
     await using etcd = await startTestEtcd();
     const session = await openSession(etcd.client);
