@@ -1,14 +1,15 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { importFaulty } from "../../test/support/faulty-code.ts";
 import { ManualLoop } from "../../test/support/manual-loop.ts";
 import { eventually } from "../../test/support/waiting.ts";
 import { CONCURRENT_HANDSHAKES, HandshakeQueue, PLACE_MS } from "./handshake-queue.ts";
 
-async function stage() {
+async function stage(Queue = HandshakeQueue) {
   const loop = new ManualLoop();
   const started: { hello: string; onOver: () => void }[] = [];
-  const queue = new HandshakeQueue({
+  const queue = new Queue({
     clock: loop.clock,
     scheduler: loop.scheduler,
     handshake: (socket, onOver) => started.push({ hello: String(socket.read()), onOver }),
@@ -44,6 +45,25 @@ test("a handshake waits for one that ends or is slow, and is skipped if its clie
   await once(gone.accepted, "close");
   await loop.run(PLACE_MS);
   expect(later()).toEqual(["second", "third"]);
+});
+
+test("a handshake whose client leaves just before its start frees its place", async () => {
+  const startsAfterAbandoned = async (Queue: typeof HandshakeQueue): Promise<boolean> => {
+    const { loop, started, visit } = await stage(Queue);
+    for (let n = 0; n < CONCURRENT_HANDSHAKES; n++) await visit("early");
+    const gone = await visit("gone");
+    await visit("next");
+    // The socket emits "close" only later, so the queue still gives it the free place.
+    gone.accepted.destroy();
+    started[0]?.onOver();
+    for (let n = 0; n < 4; n++) await loop.iterate();
+    return started.at(-1)?.hello === "next";
+  };
+  const faulty = await importFaulty<{ HandshakeQueue: typeof HandshakeQueue }>(
+    ["handshake-keeps-place"],
+    "src/transports/handshake-queue.ts",
+  );
+  expect([await startsAfterAbandoned(HandshakeQueue), await startsAfterAbandoned(faulty.HandshakeQueue)]).toEqual([true, false]);
 });
 
 test("a silent connection starts no handshake, and has a deadline", async () => {

@@ -24,9 +24,9 @@ import { BACKLOG_MUTANTS, WATCH_MUTANTS } from "./watch.ts";
 
 export interface MutantGroup {
   readonly mutants: readonly Mutant[];
-  /** Who has them. */
+  /** The file that defines them. */
   readonly file: string;
-  /** Folders of the tests that have to notice them. Without them it is the simulator alone. */
+  /** The folders of the tests that must detect them. Default: only the simulator. */
   readonly tests?: string;
 }
 
@@ -41,9 +41,9 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
   { mutants: [...WATCH_MUTANTS, ...BACKLOG_MUTANTS], file: "test/mutants/watch.ts", tests: "test/modules/watch" },
   { mutants: MEMORY_MUTANTS, file: "test/mutants/memory.ts", tests: "src/base/async src/server/space" },
-  { mutants: SCHEDULER_MUTANTS, file: "test/mutants/scheduler.ts", tests: "src/base/scheduler" },
+  { mutants: SCHEDULER_MUTANTS, file: "test/mutants/scheduler.ts", tests: "src/base/scheduler src/transports" },
   { mutants: JOB_MUTANTS, file: "test/mutants/jobs.ts", tests: "test/suites/recipes/keyed-jobs.test.ts" },
-  { mutants: START_MUTANTS, file: "test/mutants/start.ts", tests: "test/chaos/sweep/starts src/add-ons/recovery" },
+  { mutants: START_MUTANTS, file: "test/mutants/start.ts", tests: "test/chaos/sweep/starts src/add-ons/recovery src/server" },
   { mutants: HISTORY_IDENTITY_MUTANTS, file: "test/mutants/history-identity.ts" },
   { mutants: CONTINUOUS_BACKUP_MUTANTS, file: "test/mutants/continuous-backup.ts" },
   { mutants: AUTOPILOT_MUTANTS.map(unasserted), file: "test/mutants/autopilot.ts" },

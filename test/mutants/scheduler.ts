@@ -43,4 +43,9 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   mutant("oldest-always-first", "work finishes under overload", "gate", "take(isNewestFirst)", "take()"),
   mutant("writes-reordered", "writes keep their order", "gate", "!this.#keepsOrder && ", ""),
   mutant("no-reserve", "a quiet client passes a noisy one's queue", "gate", "RESERVE * this.capacity", "this.capacity"),
+  {
+    name: "handshake-keeps-place",
+    breaks: "a TLS handshake whose client has left frees its place",
+    edits: [{ file: "src/transports/handshake-queue.ts", from: "else this.#gate.leave();", to: "" }],
+  },
 ];

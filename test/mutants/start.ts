@@ -8,6 +8,16 @@ export const START_MUTANTS: readonly Mutant[] = [
     edits: [{ file: "src/server/directory/transitions.ts", from: "await file.sync();", to: "" }],
   },
   {
+    name: "restore-keeps-leftovers",
+    breaks: "a repeated restore starts without the files of the interrupted one",
+    edits: [{ file: "src/server/directory/transitions.ts", from: "await deleteData(site);\n  return marker;", to: "return marker;" }],
+  },
+  {
+    name: "write-acknowledged-past-loss-bound",
+    breaks: "a failover loses no acknowledged write that is older than the loss bound",
+    edits: [{ file: "src/server/wiring/replica-writes.ts", from: "? untilWritable(member, request, context) :", to: "? undefined :" }],
+  },
+  {
     name: "heal-marker-inverted",
     breaks: "a member that has lost data stays in quarantine across a crash",
     edits: [{ file: "src/server/start/execute.ts", from: "(marker !== site.directory.marker", to: "(marker === site.directory.marker" }],

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { importFaulty } from "../../../test/support/faulty-code.ts";
 import { killsOf } from "../../../test/support/kill-then-power-loss.ts";
 import { ModelDisk } from "../../../test/support/model-disk.ts";
 import { makeDurableDirectories } from "../../base/durable-directory.ts";
@@ -76,6 +77,16 @@ describe.each(["/volume/data/member/wal", "/volume/wal"])("with the WAL in %s", 
       expect(keptMoves.at(-1)).toBe(true);
     },
   );
+
+  it("a repeated restore deletes the files of the interrupted one", async () => {
+    const leftBy = async ({ beginRestore }: typeof steps): Promise<string[]> => {
+      const disk = new ModelDisk();
+      await beginRestore(await memberOn(disk), "member");
+      return disk.filesBelow("/volume").filter((path) => !path.includes("/recovery/"));
+    };
+    expect(await leftBy(steps)).toEqual([]);
+    expect(await leftBy(await importFaulty(["restore-keeps-leftovers"], "src/server/directory/transitions.ts"))).toHaveLength(2);
+  });
 
   // The model's renames are atomic. A file system may persist the two directories separately.
   it("the new name of a WAL segment is fsynced before its old one is", async () => {
