@@ -15,14 +15,15 @@ export type LeftOut = keyof typeof LEFT_OUT;
 
 const QUEUE = /^.*holdfast\/queues\/[^/]+\//s;
 const JOB_KEY = /^(.*holdfast\/queues\/[^/]+\/)(jobs|ready|active|dead|due)\/(?:([^/]+)\/)?([^/]+)$/s;
-const KEYED_JOB_KEY = /^(.*holdfast\/queues\/[^/]+\/)(?:(timed|waiting|active-keyed)\/([^/]+)\/([^/]+)|dead-keyed)\/([^/]+)$/s;
+const KEYED_JOB_KEY =
+  /^(.*holdfast\/queues\/[^/]+\/)(?:((?:timed|waiting|active)-ordered|unsorted|timed|waiting|active-keyed)\/([^/]+)\/([^/]+)|dead-keyed|dead-ordered)\/([^/]+)$/s;
 const TAKEN_LINE = /holdfast\/queues\/[^/]+\/taken\/[^/]+$/;
 
 interface JobKey {
   readonly queue: string;
   /** For a job in a line, the folder that a job without one has in the same state. */
   readonly folder: string;
-  /** Set for an active job in a line. */
+  /** Set for a job that holds its line, which a restore does not bring back: the line's folder. */
   readonly line?: string;
   readonly worker: string;
   readonly id: string;
@@ -38,7 +39,10 @@ function keyedJobKeyOf(key: string): JobKey | undefined {
   const [, queue, folder, worker = "", line = "", id = ""] = KEYED_JOB_KEY.exec(key) ?? [];
   if (queue === undefined) return undefined;
   const job = { queue, worker, id, payload: `${queue}jobs/${id}` };
-  return folder === "active-keyed" ? { ...job, folder: "active", line } : { ...job, folder: folder === undefined ? "dead" : "ready" };
+  if (folder === "active-keyed") return { ...job, folder: "active", line: `waiting/${line}` };
+  if (folder === "active-ordered") return { ...job, folder: "active", line: `waiting-ordered/${line}` };
+  if (folder === "timed-ordered") return { ...job, folder: "ready", line: `waiting-ordered/${line}` };
+  return { ...job, folder: folder === undefined ? "dead" : "ready" };
 }
 
 /** The prefix whose keys {@link JobFates} must see: part of a queue is widened to all of it. */
@@ -54,14 +58,14 @@ export function ownedAs(key: string, lease: bigint): LeftOut | undefined {
   return /holdfast\/schedules\/[^/]+\//.test(key) ? "schedule" : undefined;
 }
 
-/** A job that was running returns to the front of its queue, because no worker has it any more. */
+/** A job that was running or blocked its line returns to the front, because no worker has it now. */
 export function restoredKey(key: string): string {
   const job = jobKeyOf(key);
-  if (job?.folder !== "active") return key;
-  return `${job.queue}${job.line === undefined ? "ready" : `waiting/${job.line}`}/${"0".repeat(15)}-0000/${job.id}`;
+  if (job === undefined || (job.folder !== "active" && job.line === undefined)) return key;
+  return `${job.queue}${job.line ?? "ready"}/${"0".repeat(15)}-0000/${job.id}`;
 }
 
-/** Tells the jobs that were deleted by mistake from those that their workers have finished. */
+/** Distinguishes the jobs that were deleted by mistake from those that their workers have finished. */
 export class JobFates {
   /** True once all deletions up to the present are known. A job without one has then not finished. */
   isComplete = false;

@@ -17,6 +17,7 @@ export type ClientErrorReason =
   | "lease-lost"
   | "lock-lost"
   | "job-lost"
+  | "outdated-worker"
   | "wrong-clock"
   | "lock-busy"
   | "election-lost"

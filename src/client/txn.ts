@@ -132,6 +132,11 @@ export interface TxnOp<S extends readonly unknown[] = readonly unknown[], F exte
   readonly if: readonly Compare[];
   readonly do: S;
   readonly else: F;
+  /**
+   * Receives the namespace of the client that sends the operation.
+   * @internal
+   */
+  readonly checkNamespace?: (prefix: Uint8Array) => void;
 }
 export type Op<V = unknown, K = unknown> = GetOp<K> | RangeOp<K> | PutOp<V, K> | DeleteOp<K> | TxnOp;
 
@@ -411,6 +416,7 @@ function opMessage<V, K>(standard: Coding<V, K>, operation: Op<V, K>): api.Reque
       message.requestDeleteRange = deleteRequest(coding, operation.key, operation.options);
       return message;
     case "txn":
+      operation.checkNamespace?.(coding.prefix);
       message.requestTxn = txnRequest(coding, operation.if as Compare<V, K>[], operation.do as Op<V, K>[], operation.else as Op<V, K>[]);
       return message;
     default:

@@ -1,7 +1,7 @@
 /**
  * Rejects new jobs of work queues before the store is full. A worker needs space to claim a job, so
- * a backlog that raised the NOSPACE alarm could never drain. As in the member's space guard, this decides only
- * whether a request is proposed.
+ * a backlog that raised the NOSPACE alarm could never drain. As in the member's space guard, this
+ * decides only whether a request is proposed.
  *
  * Near a limit, a queue must leave as much free as its backlog takes. So a store that is full of
  * other data still runs the jobs of a queue that keeps up.
@@ -20,15 +20,18 @@ import type { TxnAdmission } from "../../server/member/add-ons.contract.ts";
 import type { Usage } from "../../server/space/pressure.ts";
 import type { SpaceView } from "../../server/space/space-guard.ts";
 
-/** Of the quota and the memory. Below it, every job is accepted. Autopilot compacts before it. */
+/** Below this share of the quota and the memory, every job is accepted. Autopilot compacts earlier. */
 const JOBS_SHARE = 0.85;
 /** No job may take this last part, because there may be any number of short queues. */
 const WORKERS_SHARE = 0.01;
 const WORKERS_BYTES_MAX = 4 * 2 ** 20;
-/** What a job takes besides its payload, of the quota and of the memory, until it has finished. */
+/** The quota and the memory that a job needs besides its payload, until it has finished. */
 const JOB_BYTES = 512;
 /** How often a job in a line stores that name again, until it has finished. */
 const LINE_COPIES = 8;
+const LINE_FOLDERS = ["timed/", "waiting/", "unsorted/", "timed-ordered/", "waiting-ordered/"];
+/** How often a job stores its record again. `JOB_BYTES` covers a record without metadata. */
+const RECORD_COPIES = 2;
 /** The mean size of a queue's payloads is taken from this many. */
 const SAMPLED_JOBS = 256;
 /** Smaller requests cannot overshoot much, so they are inspected only under pressure. */
@@ -46,7 +49,7 @@ interface Backlog {
 
 export class JobAdmission implements TxnAdmission {
   readonly #space: SpaceView;
-  /** Of the jobs that are admitted but not yet applied. */
+  /** The size of the jobs that are admitted but not yet applied. */
   #pendingBytes = 0;
 
   constructor(space: SpaceView) {
@@ -77,7 +80,7 @@ export class JobAdmission implements TxnAdmission {
     }
   }
 
-  /** Without `backlog`: whether the jobs fit behind a backlog of any size. */
+  /** Without `backlog`: whether the jobs fit after a backlog of any size. */
   #fits(costBytes: number, backlog?: Backlog): boolean {
     const { quotaBytes, usedBytes, memory } = this.#space;
     const jobBytes = backlog === undefined ? Number.POSITIVE_INFINITY : backlog.jobs * JOB_BYTES;
@@ -99,16 +102,18 @@ async function backlogOf(store: MvccStore, queues: ReadonlySet<string>): Promise
     for (const queue of queues) {
       const range = (folder: string): [KeyString, KeyString] => [(queue + folder) as KeyString, endOfPrefix((queue + folder) as KeyString)];
       const countIn = (...folders: string[]): number => folders.reduce((sum, folder) => sum + browser.countNow(...range(folder)), 0);
-      const keyed = countIn("timed/", "waiting/", "active-keyed/");
-      const count = countIn("ready/", "active/") + keyed;
-      const sample = await browser.keys(...range("jobs/"), SAMPLED_JOBS);
+      const count = countIn("ready/", "active/", "active-keyed/", "active-ordered/", ...LINE_FOLDERS);
+      const payloads = await browser.keys(...range("jobs/"), SAMPLED_JOBS);
       jobs += count;
-      const inLines = [
-        ...(await browser.keys(...range("waiting/"), SAMPLED_JOBS)),
-        ...(await browser.keys(...range("timed/"), SAMPLED_JOBS)),
-      ];
-      for (const { key } of inLines) payloadBytes += (LINE_COPIES * key.length * keyed) / inLines.length;
-      for (const payload of sample) payloadBytes += (store.bytesAt(payload) * count) / sample.length;
+      for (const payload of payloads) payloadBytes += (store.bytesAt(payload) * count) / payloads.length;
+      for (const folder of ["ready/", ...LINE_FOLDERS]) {
+        const records = await browser.keys(...range(folder), SAMPLED_JOBS);
+        const weight = countIn(folder) / records.length;
+        for (const record of records) {
+          const lineBytes = folder === "ready/" ? 0 : LINE_COPIES * record.key.length;
+          payloadBytes += weight * (lineBytes + RECORD_COPIES * Math.max(0, store.bytesAt(record) - JOB_BYTES / 2));
+        }
+      }
     }
     return { jobs, payloadBytes };
   } finally {

@@ -11,6 +11,8 @@ import type { ServiceCore } from "../../server/services/core.ts";
 const KINDS = ["queues", "schedules"] as const;
 const FOLDERS_MAX = 200;
 const TIME_DIGITS = 15;
+/** The due time of an ordered job follows its revision. */
+const REVISION_LENGTH = 17;
 const RECORD_BYTES_MAX = 16 * 1024;
 const SAMPLED_LINES = 1000;
 const SLICE_MS = 2;
@@ -38,6 +40,12 @@ export interface JobFolder extends Folder, JobCounts {
   readonly oldestMs: number;
   /** Failed attempts. */
   readonly failures: number;
+  readonly completions: number;
+  /** The total time that the handlers of the completed jobs took. */
+  readonly runMs: number;
+  /** Keys that wait for an ordered job that is delayed or dead. */
+  readonly blockedKeys: number;
+  readonly isPaused: boolean;
   readonly missedRuns: number;
   readonly overdueMs: number;
   /** The schedule's last finished run has used up its attempts. */
@@ -117,10 +125,10 @@ export function countsOf(browser: StoreBrowser, folder: KeyString, nowMs: number
   const later = String(Math.floor(nowMs) + 1).padStart(TIME_DIGITS, "0");
   const delayed = countIn("ready", later) + countIn("timed", later);
   return {
-    waiting: countIn("ready") + countIn("timed") + countIn("waiting") - delayed,
-    delayed,
-    active: countIn("active") + countIn("active-keyed"),
-    dead: countIn("dead") + countIn("dead-keyed"),
+    waiting: countIn("ready") + countIn("timed") + countIn("waiting") + countIn("unsorted") + countIn("waiting-ordered") - delayed,
+    delayed: delayed + countIn("timed-ordered"),
+    active: countIn("active") + countIn("active-keyed") + countIn("active-ordered"),
+    dead: countIn("dead") + countIn("dead-keyed") + countIn("dead-ordered"),
     workers: countIn("workers"),
   };
 }
@@ -129,16 +137,19 @@ export function countsOf(browser: StoreBrowser, folder: KeyString, nowMs: number
 async function oldestDueAt(browser: StoreBrowser, folder: KeyString, nowMs: number): Promise<number> {
   const keyIn = (prefix: string, from = prefix, rank = 0): Promise<KeyString | undefined> =>
     browser.keyAt(from as KeyString, endOfPrefix(prefix as KeyString), rank);
-  const firstDueAt = async (prefix: string): Promise<number> =>
-    Number((await keyIn(prefix))?.slice(prefix.length, prefix.length + TIME_DIGITS)) || nowMs;
-  let oldest = Math.min(nowMs, await firstDueAt(`${folder}ready/`), await firstDueAt(`${folder}timed/`));
-  const waiting = `${folder}waiting/` as KeyString;
-  const stride = Math.floor(browser.countNow(waiting, endOfPrefix(waiting)) / SAMPLED_LINES);
-  let key = await keyIn(waiting);
-  for (let lines = 0; key !== undefined && lines < SAMPLED_LINES; lines += 1) {
-    const line = `${waiting}${key.slice(waiting.length).split("/")[0]}/` as KeyString;
-    oldest = Math.min(oldest, await firstDueAt(line));
-    key = await keyIn(waiting, endOfPrefix(line), stride);
+  const firstDueAt = async (prefix: string, skipped = 0): Promise<number> =>
+    Number((await keyIn(prefix))?.slice(prefix.length + skipped).slice(0, TIME_DIGITS)) || nowMs;
+  let oldest = nowMs;
+  for (const name of ["ready", "timed", "unsorted", "timed-ordered"]) oldest = Math.min(oldest, await firstDueAt(`${folder}${name}/`));
+  for (const [name, skipped] of Object.entries({ waiting: 0, "waiting-ordered": REVISION_LENGTH })) {
+    const waiting = `${folder}${name}/` as KeyString;
+    const stride = Math.floor(browser.countNow(waiting, endOfPrefix(waiting)) / SAMPLED_LINES);
+    let key = await keyIn(waiting);
+    for (let lines = 0; key !== undefined && lines < SAMPLED_LINES; lines += 1) {
+      const line = `${waiting}${key.slice(waiting.length).split("/")[0]}/` as KeyString;
+      oldest = Math.min(oldest, await firstDueAt(line, skipped));
+      key = await keyIn(waiting, endOfPrefix(line), stride);
+    }
   }
   return oldest;
 }
@@ -147,11 +158,17 @@ async function describe(browser: StoreBrowser, folder: Folder, nowMs: number): P
   const key = (name: string): KeyString => (folder.prefix + name) as KeyString;
   const revisionOf = (name: string): number => browser.find(key(name))?.main ?? 0;
   const { dropped, next } = Object(await jsonAt(browser, key("state"))) as Record<string, unknown>;
+  const { count, ms } = Object(await jsonAt(browser, key("added/completed"))) as Record<string, unknown>;
+  const countIn = (name: string): number => browser.countNow(key(name), endOfPrefix(key(name)));
   return {
     ...folder,
     ...countsOf(browser, folder.prefix, nowMs),
     oldestMs: nowMs - (await oldestDueAt(browser, folder.prefix, nowMs)),
     failures: numberOr(0, await jsonAt(browser, key("failures"))),
+    completions: numberOr(0, count),
+    runMs: numberOr(0, ms),
+    blockedKeys: countIn("timed-ordered/") + countIn("dead-ordered/"),
+    isPaused: revisionOf("suspended") > 0,
     missedRuns: numberOr(0, dropped),
     overdueMs: Math.max(0, nowMs - numberOr(nowMs, next)),
     isFailing: revisionOf("last-failure") > revisionOf("last-success"),

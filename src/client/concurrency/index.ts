@@ -16,6 +16,7 @@ export {
   BarrierHeldError,
   JobLostError,
   LockLostError,
+  OutdatedWorkerError,
   QueueFullError,
   ScheduleClockError,
   StmConflictError,
@@ -24,20 +25,22 @@ export {
 export type { AttemptContext } from "./jobs/attempt.ts";
 export type { QueueCounts } from "./jobs/counts.ts";
 export type { CloseOptions, Worker } from "./jobs/dispatcher.ts";
-export type { FailedAttempt, RetryOptions } from "./jobs/policy.ts";
+export type {
+  DeadLetter,
+  DeadLetterOptions,
+  Job,
+  JobOptions,
+  JobOrigin,
+  JobStatus,
+  ListOptions,
+  RescheduleAtOptions,
+  RescheduleOptions,
+  WorkOptions,
+  WorkQueueOptions,
+} from "./jobs/job-types.ts";
+export type { FailedAttempt, GivenUpJob, RetryOptions } from "./jobs/policy.ts";
 export { NonRetryableError, RetryAfterError, type RetryAfterOptions } from "./jobs/retry-errors.ts";
-export {
-  type DeadLetter,
-  type DeadLetterOptions,
-  type Job,
-  type JobOptions,
-  type JobStatus,
-  type RescheduleAtOptions,
-  type RescheduleOptions,
-  type WorkOptions,
-  WorkQueue,
-  type WorkQueueOptions,
-} from "./jobs/work-queue.ts";
+export { WorkQueue } from "./jobs/work-queue.ts";
 export type { HeldLock, LockContext, Mutex } from "./mutex.ts";
 export { PriorityQueue, Queue, type QueueItem, type QueueOptions } from "./queue.ts";
 export { type RateLimit, RateLimiter, type RateLimiterOptions } from "./rate-limit/rate-limiter.ts";

@@ -27,6 +27,11 @@ export function oneOf<T extends string>(name: string, value: T, choices: readonl
   throw new InvalidUseError(`${name} must be one of ${choices.map(shown).join(", ")}, not ${shown(value)}`);
 }
 
+export function flag(name: string, value: boolean): boolean {
+  if (typeof value === "boolean") return value;
+  throw new InvalidUseError(`${name} must be true or false, not ${shown(value)}`);
+}
+
 export function callback<T>(name: string, value: T): T {
   if (typeof value === "function") return value;
   throw new InvalidUseError(`${name} must be a function, not ${shown(value)}`);

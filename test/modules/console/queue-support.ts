@@ -1,5 +1,6 @@
 /** Members, users and jobs for the tests of the console's queues. */
-import { type DeadRecord, QueueLayout } from "../../../src/client/concurrency/jobs/layout.ts";
+import type { DeadRecord } from "../../../src/client/concurrency/jobs/job-record.ts";
+import { QueueLayout } from "../../../src/client/concurrency/jobs/layout.ts";
 import { type EtcdClient, op } from "../../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../../src/index.ts";
 

@@ -48,10 +48,10 @@ async function txnFor(queue: QueueName, action: JobAction, job: JobRow | undefin
   return (await request("jobTxn", { ...queue, action, key: job?.key ?? "", modRevision: job?.modRevision ?? "" })).txn;
 }
 
-/** The keys below `prefix`, with the due times and the prefix taken out. */
+/** The keys below `prefix`, with the times and the prefix taken out. */
 async function keysOf(prefix: string): Promise<string[]> {
   const { kvs } = await client.range(prefix, { prefix: true });
-  const lines = kvs.map(({ key, value }) => `${key.slice(prefix.length)} ${value}`.replace(/\d{15}-\w{4}/, "DUE"));
+  const lines = kvs.map(({ key, value }) => `${key.slice(prefix.length)} ${value}`.replace(/\d{13,15}(-\w{4})?/g, "TIME"));
   return lines.filter((line) => !line.startsWith("added/")).sort();
 }
 

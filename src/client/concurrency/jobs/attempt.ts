@@ -6,7 +6,8 @@ import { type Compare, compare, type Op, op } from "../../txn.ts";
 import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
 import type { ActiveJob } from "./layout.ts";
-import type { JobPolicy } from "./policy.ts";
+import type { Ending, JobPolicy } from "./policy.ts";
+import { isPostponement } from "./retry-errors.ts";
 
 /** What the handlers of work queues and schedules receive. */
 export interface AttemptContext<V = string, K = string> {
@@ -18,8 +19,8 @@ export interface AttemptContext<V = string, K = string> {
    */
   readonly token: number;
   /**
-   * Aborted when the job may be delivered again: the worker lost its lease or was closed, or the
-   * attempt timed out. Stop working when it fires, and throw.
+   * Aborted when the worker has lost its lease or was closed, the attempt has timed out, or
+   * `queue.abort` was called. Stop working when it fires, and throw.
    */
   readonly signal: AbortSignal;
   /**
@@ -48,24 +49,16 @@ export interface HandlerOptions<V, K> {
   readonly handler: (attempt: Attempt<V, K>) => unknown;
   /** The time limit of one attempt; 0 for none. */
   readonly timeoutMs: number;
-  /** A handler that has timed out keeps its claim, so that none starts beside it, as in a line. */
+  /** A handler that must stop keeps its claim, so that none starts beside it, as in a line. */
   readonly isExclusive: boolean;
-  /** Returns a job's name in error reports. */
-  readonly describe: (id: string) => string;
 }
 
-/** The writes that go with the end of a claim. */
-export interface Ending {
-  readonly ops: readonly Op[];
-  /** Written instead if the store rejects `ops` for lack of space. */
-  readonly leanOps?: readonly Op[];
-  /** "done": the handler has certainly done all its work. */
-  readonly result?: "done" | "failed" | undefined;
-}
+type Outcome =
+  | { readonly kind: "succeeded" | "interrupted" }
+  | { readonly kind: "failed"; readonly error: unknown }
+  | { readonly kind: "aborted"; readonly error: Error };
 
-type Outcome = { readonly kind: "succeeded" | "interrupted" } | { readonly kind: "failed"; readonly error: unknown };
-
-/** A handler that ignores its timeout for this long is taken to hang, and blocks no more jobs. */
+/** A handler that ignores its signal for this long is taken to hang, and blocks no more jobs. */
 const LINGER = { timeouts: 10, minMs: 60_000 } as const;
 const SUCCEEDED: Outcome = { kind: "succeeded" };
 const INTERRUPTED: Outcome = { kind: "interrupted" };
@@ -77,7 +70,7 @@ export class Attempt<V, K> {
   readonly #options: HandlerOptions<V, K>;
   #timer: Timer | undefined;
   /** Once set, it is the outcome, however the handler ends. */
-  #timedOut: Outcome | undefined;
+  #verdict: Outcome | undefined;
   /** Created lazily, because most handlers never read their signal. */
   #controller: AbortController | undefined;
   #abortReason: unknown;
@@ -112,10 +105,21 @@ export class Attempt<V, K> {
     this.#controller?.abort(reason);
   }
 
-  /** Ends the attempt without waiting for the handler. */
+  /** The worker is closing, so the job is delivered again. */
   interrupt(reason: unknown): void {
+    this.#stop(this.#verdict ?? INTERRUPTED, reason);
+  }
+
+  /** Ends the attempt without waiting for any handler, because the worker can no longer write. */
+  abandon(reason: unknown): void {
     this.#end(INTERRUPTED);
     this.abort(reason);
+  }
+
+  /** A program or an operator has requested that the job be aborted. */
+  giveUp(): void {
+    const error = Object.assign(new Error("the job was aborted on request"), { name: "AbortError" });
+    this.#stop({ kind: "aborted", error }, error);
   }
 
   /** Calls the handler. Returns undefined if that has ended the claim with `finish`. Never rejects. */
@@ -132,16 +136,17 @@ export class Attempt<V, K> {
     if (this.#finishing !== undefined) await this.#finishing;
     // Acknowledging the job now would drop the writes that the handler tried to commit.
     if (outcome.kind === "succeeded") outcome = this.#unfinished ?? outcome;
-    if (outcome.kind === "failed" && outcome !== this.#timedOut) this.#report(outcome.error);
+    if (outcome.kind === "failed" && outcome !== this.#verdict && !isPostponement(outcome.error)) policy.report(outcome.error, this.job);
     if (this.#finished) return undefined;
-    if (outcome.kind === "failed") return { ...policy.failed(this.job, outcome.error, client.clock.wallMs()), result: "failed" };
-    if (outcome.kind === "interrupted") return { ops: policy.interrupted(this.job, client.clock.wallMs(), "alive") };
+    if (outcome.kind === "failed") return policy.failed(this.job, outcome.error, client.clock.wallMs());
+    if (outcome.kind === "aborted") return policy.aborted(this.job, outcome.error, client.clock.wallMs());
+    if (outcome.kind === "interrupted") return policy.interrupted(this.job, client.clock.wallMs(), "alive");
     // A handler that has seen its signal abort may have returned early.
-    return { ops: policy.succeeded(this.job), result: this.#controller?.signal.aborted === true ? undefined : "done" };
+    return { ops: policy.succeeded(this.job), result: this.#controller?.signal.aborted === true ? "returned" : "done" };
   }
 
   finishIf(conditions: readonly Compare<V, K>[], ops: readonly Op<V, K>[]): Promise<boolean> {
-    if (this.#resolve === undefined || this.#timedOut !== undefined)
+    if (this.#resolve === undefined || this.#verdict !== undefined)
       return Promise.reject(new JobLostError({ key: this.job.key }, { cause: this.#abortReason }));
     const commit = (): Promise<boolean> => this.#commit(conditions, ops);
     const result = this.#finishing === undefined ? commit() : this.#finishing.then(commit);
@@ -191,22 +196,26 @@ export class Attempt<V, K> {
   }
 
   #timeOut(): void {
-    const { timeoutMs, isExclusive } = this.#options;
-    const error = Object.assign(new Error(`the handler did not finish within ${timeoutMs} ms`), { name: "TimeoutError" });
-    const outcome: Outcome = { kind: "failed", error };
-    this.#timedOut = outcome;
-    if (!isExclusive && this.job.line === undefined) this.#end(outcome);
-    else this.#timer = this.#host.client.clock.timer(Math.max(LINGER.timeouts * timeoutMs, LINGER.minMs), () => this.#end(outcome));
-    this.abort(error);
-    this.#report(error);
+    const error = Object.assign(new Error(`the handler did not finish within ${this.#options.timeoutMs} ms`), { name: "TimeoutError" });
+    this.#stop({ kind: "failed", error }, error);
+    this.#host.policy.report(error, this.job);
   }
 
-  #report(error: unknown): void {
-    this.#host.policy.report(error, { id: this.#options.describe(this.job.id), attempt: this.job.record.attempt });
+  /** Decides the outcome. If handlers must not overlap, the claim lasts until this one has ended. */
+  #stop(verdict: Outcome, reason: unknown): void {
+    const { timeoutMs, isExclusive } = this.#options;
+    const isLingering = this.#verdict !== undefined;
+    this.#verdict = verdict;
+    if (!isExclusive && this.job.line === undefined) this.#end(verdict);
+    else if (!isLingering && this.#resolve !== undefined) {
+      this.#timer?.cancel();
+      this.#timer = this.#host.client.clock.timer(Math.max(LINGER.timeouts * timeoutMs, LINGER.minMs), () => this.#end(verdict));
+    }
+    this.abort(reason);
   }
 
   #end(outcome: Outcome): void {
-    this.#resolve?.(this.#timedOut ?? outcome);
+    this.#resolve?.(this.#verdict ?? outcome);
     this.#resolve = undefined;
   }
 }

@@ -1,6 +1,7 @@
 /** Decides which of the jobs that a worker knows it tries to claim. */
 import type { KeyValue } from "../../coding.ts";
-import { isNewRecord, type JobRecord, jobRecord, type QueueLayout } from "./layout.ts";
+import { isNewRecord, type JobRecord, jobRecord } from "./job-record.ts";
+import type { QueueLayout } from "./layout.ts";
 
 /** Bounds the time that each worker gets to claim a job before the next one in line may. */
 const STEAL_STEP_MS = { min: 10, max: 100 } as const;

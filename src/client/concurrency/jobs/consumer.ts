@@ -17,6 +17,7 @@ export class Consumer<V, K> {
   /** Like {@link busy}, but also counts jobs whose outcome is being written. */
   #unsettled = 0;
   #onSettled: (() => void) | undefined;
+  #onWritten: (() => void) | undefined;
 
   constructor(options: ConsumerOptions<V, K>, limit: StallLimit) {
     this.limit = limit;
@@ -35,6 +36,7 @@ export class Consumer<V, K> {
   settle(): void {
     this.#unsettled -= 1;
     if (this.#unsettled === 0) this.#onSettled?.();
+    if (this.#unsettled === this.running.size) this.#onWritten?.();
   }
 
   /** Stops taking jobs. Resolves when the outcomes of all its jobs are written. Call it once. */
@@ -43,6 +45,14 @@ export class Consumer<V, K> {
     return new Promise((resolve) => {
       this.#onSettled = resolve;
       if (this.#unsettled === 0) resolve();
+    });
+  }
+
+  /** Resolves when all outcomes are written, except for those of running handlers. Call it once. */
+  written(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onWritten = resolve;
+      if (this.#unsettled === this.running.size) resolve();
     });
   }
 }

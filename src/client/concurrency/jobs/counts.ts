@@ -3,8 +3,9 @@ import { isRpcError } from "../../../api/index.ts";
 import type { CallOptions } from "../../deadline.ts";
 import { op } from "../../txn.ts";
 import type { RecordClient } from "../records.ts";
-import { ignoreDenied } from "./denied.ts";
-import { type QueueLayout, sortableTime } from "./layout.ts";
+import { ignoreDenied, warnOfHiddenJobs } from "./denied.ts";
+import type { QueueLayout } from "./layout.ts";
+import { endOf, stateRanges } from "./states.ts";
 
 export interface QueueCounts {
   /** Jobs that are due and wait for a worker, or for their key. */
@@ -20,23 +21,8 @@ export interface QueueCounts {
 type Range = readonly [state: keyof QueueCounts, from: string, end: string];
 
 export async function countJobs(client: RecordClient, layout: QueueLayout, options: CallOptions | undefined): Promise<QueueCounts> {
-  const { ready, timed, waiting, active, activeKeyed, dead, deadKeyed, workers } = layout;
-  const later = sortableTime(client.clock.wallMs() + 1);
-  const endOf = (folder: string): string => `${folder.slice(0, -1)}0`;
-  const keyless: readonly Range[] = [
-    ["waiting", ready, ready + later],
-    ["delayed", ready + later, `${ready}\x7f`],
-    ["active", active, endOf(active)],
-    ["dead", dead, endOf(dead)],
-    ["workers", workers, endOf(workers)],
-  ];
-  const keyed: readonly Range[] = [
-    ["waiting", waiting, endOf(waiting)],
-    ["waiting", timed, timed + later],
-    ["delayed", timed + later, endOf(timed)],
-    ["active", activeKeyed, endOf(activeKeyed)],
-    ["dead", deadKeyed, endOf(deadKeyed)],
-  ];
+  const { keyless, keyed, ordered } = stateRanges(layout, client.clock.wallMs());
+  const basic: readonly Range[] = [...keyless, ["workers", layout.workers, endOf(layout.workers)]];
   const counts = { waiting: 0, delayed: 0, active: 0, dead: 0, workers: 0 };
   const add = async (some: readonly Range[], revision = 0): Promise<number> => {
     const txn = client.txn().do(...some.map(([, from, end]) => op.range(from, { end, countOnly: true, revision })));
@@ -44,10 +30,19 @@ export async function countJobs(client: RecordClient, layout: QueueLayout, optio
     for (const [at, [state]] of some.entries()) counts[state] += response.results[at]?.count ?? 0;
     return response.revision;
   };
-  await add([...keyless, ...keyed]).catch(async (error: unknown) => {
+  await add([...basic, ...keyed, ...ordered]).catch(async (error: unknown) => {
     // A queue without keys works with a limit of five operations.
     if (!isRpcError(error, "too-many-ops")) ignoreDenied(error);
-    await add(keyed, await add(keyless)).catch(ignoreDenied);
+    const revision = await add(basic);
+    const added = await Promise.all([keyed, ordered].map((some) => add(some, revision).catch(ignoreDenied)));
+    if (!added.includes(undefined)) return;
+    const payloads = await client.count(layout.jobs, { ...options, prefix: true, revision }).catch(ignoreDenied);
+    if ((payloads ?? 0) > counts.waiting + counts.delayed + counts.active + counts.dead) warnOfHiddenJobs(layout);
   });
   return counts;
+}
+
+/** Call it when a read was denied. Only a count shows whether the role really hides a job. */
+export async function warnIfHidden(client: RecordClient, layout: QueueLayout, options: CallOptions | undefined): Promise<void> {
+  await countJobs(client, layout, options).catch(ignoreDenied);
 }

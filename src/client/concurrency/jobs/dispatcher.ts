@@ -10,12 +10,14 @@ import { openSession } from "../session.ts";
 import { Consumer, type ConsumerOptions } from "./consumer.ts";
 import type { JobPolicy } from "./policy.ts";
 import { StallLimit } from "./stall-limit.ts";
+import type { Totals } from "./totals.ts";
 import { type Registration, type SessionOwner, WorkerSession } from "./worker-session.ts";
 
 export interface CloseOptions {
   /**
    * How long to wait for running handlers. After that, their signals are aborted and their jobs are
-   * delivered again. Default 10,000.
+   * delivered again. A job with a key, or a run that must not overlap, is delivered again only once
+   * its handler has ended, but `close` does not wait for that. Default 10,000.
    */
   readonly graceMs?: number | undefined;
 }
@@ -33,6 +35,8 @@ export interface Worker extends AsyncDisposable {
 
 const CLOSE_OPTIONS = new OptionNames<CloseOptions>({ graceMs: true });
 const GRACE_MS = 10_000;
+/** Enough for a handler that ends on its signal. Its job then returns before the client closes. */
+const STOP_MS = 50;
 /** How long `close` waits for interrupted jobs to be returned to the queue. */
 const RETURN_MS = 2000;
 const NEW_SESSION_PAUSE_MS = 50;
@@ -50,11 +54,19 @@ export class Dispatcher<V, K> {
   #done: Promise<void> | undefined;
   #current: WorkerSession<V, K> | undefined;
 
-  constructor(client: EtcdClient<V, K>, policy: JobPolicy, registration?: Registration) {
+  constructor(client: EtcdClient<V, K>, policy: JobPolicy, { registration, totals }: { registration?: Registration; totals?: Totals }) {
     this.#client = client;
     this.#policy = policy;
     const onFree = (): void => this.#current?.dispatchSoon();
-    this.#owner = { policy, registration, consumers: this.#consumers, stopped: this.#stop.signal, unacknowledged: new Map(), onFree };
+    this.#owner = {
+      policy,
+      registration,
+      totals,
+      consumers: this.#consumers,
+      stopped: this.#stop.signal,
+      unacknowledged: new Map(),
+      onFree,
+    };
     this.#ready = new Promise((resolve, reject) => {
       const forget = abortWhenUnusable(client, this.#stop);
       this.#done = this.#run(resolve, reject).finally(forget);
@@ -96,14 +108,21 @@ export class Dispatcher<V, K> {
     const settled = consumer.close();
     if (!(await settlesWithin(clock, graceMs, settled))) {
       for (const attempt of consumer.running) attempt.interrupt(reason);
-      await settlesWithin(clock, RETURN_MS, settled);
+      await settlesWithin(clock, STOP_MS, settled);
+      await settlesWithin(clock, RETURN_MS, consumer.written());
     }
+    if (consumer.running.size === 0) return this.#remove(consumer, reason);
+    // The remaining handlers hold their keys, so the session must outlast them.
+    settled.then(() => this.#remove(consumer, reason)).catch((error: unknown) => this.#policy.report(error));
+  }
+
+  async #remove(consumer: Consumer<V, K>, reason: ClosedError): Promise<void> {
     consumer.limit.stop();
     this.#consumers.delete(consumer);
     if (this.#consumers.size > 0) return;
     this.#stop.abort(reason);
     await this.#done;
-    await this.#current?.end();
+    await Promise.all([this.#current?.end(), this.#owner.totals?.flush()]);
   }
 
   async #run(onReady: () => void, onRejected: (error: unknown) => void): Promise<void> {
@@ -126,7 +145,8 @@ export class Dispatcher<V, K> {
     const reason: unknown = signal.reason ?? new ClosedError();
     onRejected(reason);
     // Their timers would keep the process alive.
-    for (const { running } of this.#consumers) for (const attempt of running) attempt.interrupt(reason);
+    for (const { running } of this.#consumers) for (const attempt of running) attempt.abandon(reason);
+    this.#owner.totals?.stop();
     // Deferred, because a member that has already ended gets here before the first `start`.
     soon(() => {
       if (client.embedding !== undefined && [...this.#consumers].some(({ closing }) => !closing)) this.#policy.report(reason);

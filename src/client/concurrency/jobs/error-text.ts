@@ -1,6 +1,6 @@
 /**
- * Turns a thrown value into text that can be stored. Of an error, only `name`, `message`, `stack`,
- * `cause` and an AggregateError's `errors` are read. Other properties often hold credentials.
+ * Turns a thrown value into text that can be stored. It reads only an error's `name`, `message`,
+ * `stack`, `cause` and an AggregateError's `errors`. Other properties often hold credentials.
  */
 import { utf8Bytes } from "../../../base/bytes/bytes.ts";
 
@@ -86,10 +86,11 @@ export function propertyOf(error: unknown, name: PropertyKey): unknown {
 /**
  * Adds `stack` as on an Error: `console.log` shows it, but it is not enumerable. A program that
  * compares its dead letters, or serves them as JSON, therefore gets no stack traces unasked.
+ * @param hidden further fields to treat like that, because earlier releases did not return them
  */
-export function withStack<T extends object>(failure: T, stack: unknown): T & { readonly stack?: string } {
-  if (typeof stack !== "string") return failure;
-  const inspect = (): object => ({ ...failure, stack });
-  const field = { value: stack, writable: true, configurable: true };
-  return Object.defineProperties(failure, { stack: field, [Symbol.for("nodejs.util.inspect.custom")]: { value: inspect } });
+export function withStack<T extends object>(failure: T, stack: unknown, ...hidden: (keyof T)[]): T & { readonly stack?: string } {
+  const fields: T = typeof stack === "string" ? { ...failure, stack } : failure;
+  const result = { ...fields };
+  for (const name of ["stack", ...hidden]) if (name in result) Object.defineProperty(result, name, { enumerable: false });
+  return Object.defineProperty(result, Symbol.for("nodejs.util.inspect.custom"), { value: () => fields });
 }

@@ -7,15 +7,29 @@
  *     dead/<id>                  the job has used up its attempts
  *     due/<id>                   a hint that finds the `ready` key; it may be stale or missing
  *     workers/<worker>           attached to the worker's lease, whose ID is its name
+ *     stop/<worker>              a request to abort a job, attached to the same lease
+ *     suspended                  the queue is paused
+ *
+ * A worker watches the range from `ready` to `workers`, and roles grant that range. A key that
+ * workers must notice therefore needs a name that sorts between those two.
  *
  * The jobs that were added with the same option `key` form a line, which is named by that key. They
- * use folders that workers of earlier releases do not read:
+ * use folders that workers up to 0.5.0 do not read:
  *
  *     timed/<due>-<order>/<line>/<id>     a `ready` key: the job waits for its due time
  *     waiting/<line>/<due>-<order>/<id>   a `ready` key: the job is due, and waits in its line
  *     active-keyed/<worker>/<line>/<id>   an `active` key
  *     dead-keyed/<id>                     a `dead` key
  *     taken/<line>                        a job of the line is active
+ *
+ * The ordered jobs of a line use folders that workers up to 0.6.0 do not read. Their `<place>`
+ * begins with the revision that added them. A producer cannot know that, so a worker sorts them in:
+ *
+ *     unsorted/<due>-<order>/<line>/<id>        a `ready` key: the job was just added
+ *     waiting-ordered/<line>/<place>/<id>       a `ready` key: the job waits in its line
+ *     timed-ordered/<due>-<place>/<line>/<id>   a `ready` key: the job waits for its retry
+ *     active-ordered/<worker>/<line>/<id>       an `active` key
+ *     dead-ordered/<id>                         a `dead` key
  *
  * Invariants:
  * 1. While a job exists, it has exactly one of the keys `ready`, `active` and `dead`. Every move is
@@ -27,6 +41,8 @@
  * 4. `taken` is created and deleted together with the `active` key, and a claim requires its
  *    absence. So a line has at most one active job. A lease on `taken` would break this, because a
  *    claim can still commit after its worker's lease has expired.
+ * 5. An ordered job keeps `taken`, whose value is its ID, while it waits for its retry or is dead.
+ *    It gives `taken` up only when it is deleted, or returns to its place at the front of the line.
  *
  * The payload has its own key so that moves and watch events stay small. A generated ID ends with
  * the position of its first `ready` key, so that most jobs need no hint.
@@ -34,37 +50,8 @@
 import { utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { verbatim } from "../../coding.ts";
 import { compare, type Op, op, type TxnOp } from "../../txn.ts";
-import { decodeRecord, encodeRecord } from "../records.ts";
-
-/** The value of a job's `ready`, `active` or `dead` key. */
-export interface JobRecord {
-  /** The number of attempts that have started. */
-  readonly attempt: number;
-  /** How many of them failed. The others were interrupted. */
-  readonly failures: number;
-  /** How many of the interruptions its worker survived. */
-  readonly returns?: number | undefined;
-  /** The last error. */
-  readonly error?: string | undefined;
-  /** Its stack trace and causes. A claim drops it, so that claims need little space. */
-  readonly stack?: string | undefined;
-}
-
-export interface ReadyRecord extends JobRecord {
-  /** The job has a `due` key, which its claim deletes. */
-  readonly hinted?: boolean;
-}
-
-export interface ActiveRecord extends JobRecord {
-  readonly dueAt: number;
-  /** The mod revision of the `ready` key. A retried claim recognizes its own success by it. */
-  readonly from: number;
-}
-
-export interface DeadRecord extends JobRecord {
-  readonly failedAt: number;
-  readonly line?: string | undefined;
-}
+import { encodeRecord } from "../records.ts";
+import { type AbortRecord, type ActiveRecord, type DeadRecord, jobRecord, NEW, originOf, type ReadyRecord } from "./job-record.ts";
 
 /** A job that a worker has claimed. Here and in all keys, `id` and `line` are percent-encoded. */
 export interface ActiveJob {
@@ -76,13 +63,15 @@ export interface ActiveJob {
   readonly record: ActiveRecord;
 }
 
+type Writes = readonly Op<never, never>[];
+
 const TIME_DIGITS = 15;
 const ORDER_DIGITS = 4;
+const POSITION_LENGTH = TIME_DIGITS + 1 + ORDER_DIGITS;
+const REVISION_DIGITS = 16;
 export const ORDERS = 36 ** ORDER_DIGITS;
-const NEW: JobRecord = { attempt: 0, failures: 0 };
-const NEW_RECORD = verbatim(encodeRecord(NEW));
-const NEW_HINTED_RECORD = verbatim(encodeRecord({ ...NEW, hinted: true } satisfies ReadyRecord));
 const ENCODED = /^[\w\-.!~*'()%]+$/;
+const PLACE = /^[0-9a-z-]{1,64}$/;
 const POSITION_IN_ID = /-([0-9a-z]{1,10})-([0-9a-z]{1,4})$/;
 
 /** Formats Unix milliseconds so that keys sort by time. */
@@ -90,14 +79,8 @@ export function sortableTime(ms: number): string {
   return String(Math.floor(ms)).padStart(TIME_DIGITS, "0");
 }
 
-export function jobRecord<T extends JobRecord>(value: Uint8Array): JobRecord & Partial<T> {
-  return { attempt: 0, failures: 0, ...decodeRecord<T>(value) };
-}
-
-/** Much faster than {@link jobRecord}, which matters because every worker sees every job. */
-export function isNewRecord(value: Uint8Array): boolean {
-  const known = value.length === NEW_RECORD.length ? NEW_RECORD : NEW_HINTED_RECORD;
-  return value.length === known.length && value.every((byte, at) => byte === known[at]);
+export function sortableOrder(order: number): string {
+  return order.toString(36).padStart(ORDER_DIGITS, "0");
 }
 
 /** Appends a job's position to a unique name: see {@link QueueLayout.readyKeyIn}. */
@@ -105,8 +88,8 @@ export function idWithPosition(name: string, dueAt: number, order: number): stri
   return `${name}-${dueAt.toString(36)}-${order.toString(36)}`;
 }
 
-function positionOf(dueAt: number, order: number): string {
-  return `${sortableTime(dueAt)}-${order.toString(36).padStart(ORDER_DIGITS, "0")}`;
+function positionOf(dueAt: number, order: number | string): string {
+  return `${sortableTime(dueAt)}-${typeof order === "string" ? order : sortableOrder(order)}`;
 }
 
 export class QueueLayout {
@@ -122,6 +105,13 @@ export class QueueLayout {
   readonly activeKeyed: string;
   readonly deadKeyed: string;
   readonly taken: string;
+  readonly unsorted: string;
+  readonly waitingOrdered: string;
+  readonly timedOrdered: string;
+  readonly activeOrdered: string;
+  readonly deadOrdered: string;
+  readonly stop: string;
+  readonly paused: string;
 
   constructor(prefix: string) {
     this.prefix = prefix;
@@ -136,40 +126,107 @@ export class QueueLayout {
     this.activeKeyed = `${prefix}active-keyed/`;
     this.deadKeyed = `${prefix}dead-keyed/`;
     this.taken = `${prefix}taken/`;
+    this.unsorted = `${prefix}unsorted/`;
+    this.waitingOrdered = `${prefix}waiting-ordered/`;
+    this.timedOrdered = `${prefix}timed-ordered/`;
+    this.activeOrdered = `${prefix}active-ordered/`;
+    this.deadOrdered = `${prefix}dead-ordered/`;
+    this.stop = `${prefix}stop/`;
+    this.paused = `${prefix}suspended`;
   }
 
-  /** @param order sorts the jobs that one producer adds within a millisecond */
-  readyKey(id: string, dueAt: number, order = 0, line?: string, isDelayed = false): string {
+  /** @param order sorts the jobs with one due time: a producer's counter, or a retry's place */
+  readyKey(id: string, dueAt: number, order: number | string = 0, line?: string, isDelayed = false): string {
     const position = positionOf(dueAt, order);
     if (line === undefined) return `${this.ready}${position}/${id}`;
     return isDelayed ? `${this.timed}${position}/${line}/${id}` : `${this.waiting}${line}/${position}/${id}`;
   }
 
-  /** Where a job moves from `timed` when it is due. */
-  waitingKey(timedKey: string): string {
-    const [position, line] = timedKey.slice(this.timed.length).split("/");
-    return `${this.waiting}${line}/${position}/${this.idOf(timedKey)}`;
+  unsortedKey(id: string, addedAt: number, order: number, line: string): string {
+    return `${this.unsorted}${positionOf(addedAt, order)}/${line}/${id}`;
   }
 
-  activeKey(id: string, worker: string, line: string | undefined): string {
-    return line === undefined ? `${this.active}${worker}/${id}` : `${this.activeKeyed}${worker}/${line}/${id}`;
+  /** The `ready` key with a new due time for the job that has `key`. */
+  retryKey(key: string, record: Partial<DeadRecord>, dueAt: number, isDelayed: boolean): string {
+    const [id, line, place] = [this.idOf(key), this.#lineIn(key, record), this.placeOf(key, record)];
+    if (line === undefined || !this.isOrdered(key)) return this.readyKey(id, dueAt, place, line, isDelayed);
+    return isDelayed ? `${this.timedOrdered}${positionOf(dueAt, place)}/${line}/${id}` : `${this.waitingOrdered}${line}/${place}/${id}`;
   }
 
-  deadKey({ id, line }: Pick<ActiveJob, "id" | "line">): string {
-    return (line === undefined ? this.dead : this.deadKeyed) + id;
+  /** Where an interrupted job returns. Every release computes the same key. */
+  frontKey({ id, line, key, record }: ActiveJob): string {
+    return this.isOrdered(key) ? this.retryKey(key, record, record.dueAt, false) : this.readyKey(id, record.dueAt, 0, line);
+  }
+
+  /** Where a job moves from `timed`, `timed-ordered` or `unsorted`, given that key's mod revision. */
+  waitingKey(key: string, revision: number): string {
+    const [position, line, id] = [this.#segment(key, 1), this.#segment(key, 2), this.idOf(key)];
+    if (key.startsWith(this.timed)) return `${this.waiting}${line}/${position}/${id}`;
+    const isNew = key.startsWith(this.unsorted);
+    const place = isNew ? `${String(revision).padStart(REVISION_DIGITS, "0")}-${position}` : position.slice(TIME_DIGITS + 1);
+    return `${this.waitingOrdered}${line}/${place}/${id}`;
+  }
+
+  /** The revision that added the job of a `waiting-ordered` key. */
+  revisionIn(key: string): number {
+    return Number(this.#segment(key, 2).slice(0, REVISION_DIGITS)) || 0;
+  }
+
+  activeKey(readyKey: string, worker: string, line: string | undefined): string {
+    const id = this.idOf(readyKey);
+    if (line === undefined) return `${this.active}${worker}/${id}`;
+    return `${this.isOrdered(readyKey) ? this.activeOrdered : this.activeKeyed}${worker}/${line}/${id}`;
+  }
+
+  deadKey({ id, line, key }: ActiveJob): string {
+    if (line === undefined) return this.dead + id;
+    return (this.isOrdered(key) ? this.deadOrdered : this.deadKeyed) + id;
   }
 
   /** The `ready` key that the value of a `due` key names. */
   hintedKey(id: string, hint: string): string {
-    return `${/^(timed|waiting)\//.test(hint) ? this.prefix : this.ready}${hint}/${id}`;
+    return `${/^(timed|waiting|unsorted)(-ordered)?\//.test(hint) ? this.prefix : this.ready}${hint}/${id}`;
+  }
+
+  isOrdered(key: string): boolean {
+    return (
+      key.startsWith(this.waitingOrdered) || key.startsWith(this.activeOrdered) || key.startsWith(this.unsorted) || this.blocksLine(key)
+    );
+  }
+
+  /** Whether the later jobs of a line wait for this job, although it is not running. */
+  blocksLine(key: string): boolean {
+    return key.startsWith(this.timedOrdered) || key.startsWith(this.deadOrdered);
   }
 
   /** The line of a `ready`, `active` or `dead` key. Only a `dead` key needs its `value`. */
   lineOf(key: string, value?: Uint8Array): string | undefined {
-    if (key.startsWith(this.waiting)) return this.#segment(key, 1);
-    if (key.startsWith(this.timed) || key.startsWith(this.activeKeyed)) return this.#segment(key, 2);
-    const line = value !== undefined && key.startsWith(this.deadKeyed) ? jobRecord<DeadRecord>(value).line : undefined;
+    return this.#lineIn(key, value !== undefined && this.#isDead(key) ? jobRecord<DeadRecord>(value) : {});
+  }
+
+  #lineIn(key: string, { line }: Partial<DeadRecord>): string | undefined {
+    if (this.#isInLine(key)) return this.#segment(key, 1);
+    if (key.startsWith(this.ready) || key.startsWith(this.active) || key.startsWith(this.dead)) return undefined;
+    if (!this.#isDead(key)) return this.#segment(key, 2);
     return typeof line === "string" && ENCODED.test(line) ? line : undefined;
+  }
+
+  /** Jobs in the order of their places are in the order in which they first waited. */
+  placeOf(key: string, { place, failedAt, dueAt }: Partial<DeadRecord & ActiveRecord>): string {
+    if (typeof place === "string" && PLACE.test(place)) return place;
+    if (key.startsWith(this.waitingOrdered)) return this.#segment(key, 2);
+    // A worker of an earlier release has stored no place.
+    const time = failedAt ?? dueAt;
+    if (typeof time === "number") return positionOf(time, 0);
+    return this.#segment(key, this.#isInLine(key) ? 2 : 1).slice(-POSITION_LENGTH);
+  }
+
+  #isInLine(key: string): boolean {
+    return key.startsWith(this.waiting) || key.startsWith(this.waitingOrdered);
+  }
+
+  #isDead(key: string): boolean {
+    return key.startsWith("dead", this.prefix.length);
   }
 
   workerKeyOf(activeKey: string): string {
@@ -188,7 +245,8 @@ export class QueueLayout {
 
   dueAtOf(readyKey: string): number {
     if (readyKey.startsWith(this.ready)) return Number(readyKey.slice(this.ready.length, this.ready.length + TIME_DIGITS));
-    return Number(this.#segment(readyKey, readyKey.startsWith(this.waiting) ? 2 : 1).slice(0, TIME_DIGITS));
+    const from = readyKey.startsWith(this.waitingOrdered) ? REVISION_DIGITS + 1 : 0;
+    return Number(this.#segment(readyKey, this.#isInLine(readyKey) ? 2 : 1).slice(from, from + TIME_DIGITS));
   }
 
   idOf(key: string): string {
@@ -196,9 +254,9 @@ export class QueueLayout {
   }
 
   /** Creates a job, unless one with this ID exists. */
-  add(payload: Uint8Array, readyKey: string, isHinted = false): TxnOp {
+  add(payload: Uint8Array, readyKey: string, record: ReadyRecord = NEW, isHinted = false): TxnOp {
     const key = this.jobs + this.idOf(readyKey);
-    const ready = isHinted ? this.hinted(readyKey, NEW) : [op.put(readyKey, NEW_RECORD)];
+    const ready = isHinted ? this.hinted(readyKey, record) : [op.put(readyKey, verbatim(encodeRecord(record)))];
     return op.txn({ if: [compare.absent(key)], do: [op.put(key, payload), ...ready] });
   }
 
@@ -210,31 +268,51 @@ export class QueueLayout {
   }
 
   /** Writes a `ready` key with its hint. */
-  hinted(readyKey: string, record: ReadyRecord): readonly Op<never, never>[] {
+  hinted(readyKey: string, record: ReadyRecord): Writes {
     const base = readyKey.startsWith(this.ready) ? this.ready : this.prefix;
     const position = utf8Bytes(readyKey.slice(base.length, readyKey.lastIndexOf("/")));
-    const value = record === NEW ? NEW_HINTED_RECORD : encodeRecord({ ...record, hinted: true } satisfies ReadyRecord);
+    const value = encodeRecord({ ...record, hinted: true } satisfies ReadyRecord);
     return [op.put(readyKey, verbatim(value)), op.put(this.due + this.idOf(readyKey), verbatim(position))];
   }
 
   /** Makes a dead job ready, with all its attempts. */
-  revive(deadKey: string, nowMs: number, line?: string): readonly Op<never, never>[] {
-    return [op.delete(deadKey), ...this.hinted(this.readyKey(this.idOf(deadKey), nowMs, 0, line), NEW)];
+  revive(deadKey: string, value: Uint8Array, nowMs: number): Writes {
+    const record = jobRecord<DeadRecord>(value);
+    const ready = this.hinted(this.retryKey(deadKey, record, nowMs, false), { ...NEW, ...originOf(record) });
+    return [op.delete(deadKey), ...ready, ...this.unblock(deadKey, this.#lineIn(deadKey, record))];
+  }
+
+  /** Gives a `ready` key a new due time. Undefined for an ordered job that must keep its place. */
+  reschedule(key: string, value: Uint8Array, dueAt: number, nowMs: number): Writes | undefined {
+    if (this.isOrdered(key) && !this.blocksLine(key)) return undefined;
+    const record = jobRecord<ReadyRecord>(value);
+    const next = this.retryKey(key, record, dueAt, dueAt > nowMs);
+    if (next === key) return [];
+    return [op.delete(key), ...this.hinted(next, record), ...(this.blocksLine(next) ? [] : this.unblock(key))];
   }
 
   /** Deletes a job that has this `ready` or `dead` key. */
-  remove(key: string): readonly Op<never, never>[] {
+  remove(key: string, value: Uint8Array): Writes {
     const id = this.idOf(key);
-    return [op.delete(key), op.delete(this.jobs + id), op.delete(this.due + id)];
+    return [op.delete(key), op.delete(this.jobs + id), op.delete(this.due + id), ...this.unblock(key, this.lineOf(key, value))];
+  }
+
+  /** Frees the line that `key` blocks, if any. A restore leaves `taken` out, so its value is checked. */
+  unblock(key: string, line = this.lineOf(key)): Writes {
+    if (!this.blocksLine(key)) return [];
+    const taken = this.taken + line;
+    return [op.txn({ if: [compare.value(taken, "=", verbatim(utf8Bytes(this.idOf(key))))], do: [op.delete(taken)] })];
+  }
+
+  /** Asks a job's worker to abort the claim with this mod revision. The worker's key must exist. */
+  abort(activeKey: string, revision: number): Op<never, never> {
+    const worker = this.#segment(activeKey, 1);
+    const lease = /^[0-9a-f]{1,16}$/.test(worker) ? BigInt.asIntN(64, BigInt(`0x${worker}`)) : 0n;
+    return op.put(this.stop + worker, verbatim(encodeRecord({ id: this.idOf(activeKey), revision } satisfies AbortRecord)), { lease });
   }
 
   /** The deletions that end a claim. */
-  release({ key, line }: ActiveJob): readonly Op<never, never>[] {
-    return line === undefined ? [op.delete(key)] : [op.delete(key), op.delete(this.taken + line)];
-  }
-
-  /** Deletes the job's `active` key and applies `ops`, if this claim of the job still stands. */
-  leave(job: ActiveJob, ops: readonly Op[]): TxnOp {
-    return op.txn({ if: [compare.modRevision(job.key, "=", job.revision)], do: [...this.release(job), ...ops] });
+  release({ key, line }: ActiveJob, keepsLine = false): Writes {
+    return line === undefined || keepsLine ? [op.delete(key)] : [op.delete(key), op.delete(this.taken + line)];
   }
 }

@@ -6,8 +6,12 @@
  * the event is dropped, and a sweep over all lines finds that line later. The sweep skips the rest
  * of each line, and advances only as the list drains.
  *
- * Invariant: a line that has a job and is not taken is listed, stale, being read, or ahead of a
- * sweep. Mutual exclusion does not depend on this class: the claim's transaction decides.
+ * Invariant: a line that has a job and is not taken is listed, stale, being read, ahead of a sweep,
+ * or waits for an earlier job. Mutual exclusion does not depend on this class: the claim's
+ * transaction decides.
+ *
+ * The order of ordered jobs does depend on it. Such a job is listed only if all jobs up to its
+ * revision had left `unsorted` before the read began. No job can then get in front of it.
  *
  * The alternative is a stored list of runnable lines. But a transaction cannot put a key twice, so
  * two `addOp` for one line could not maintain it, and every restore would have to repair it.
@@ -18,15 +22,17 @@ import { type Op, op } from "../../txn.ts";
 import type { WatchEvent } from "../../watch.ts";
 import { Batcher } from "../batcher.ts";
 import { type Choice, chooseAmong, type Demand, type ReadyJob, readyJob } from "./choice.ts";
-import { type JobRecord, type QueueLayout, sortableTime } from "./layout.ts";
+import type { JobRecord } from "./job-record.ts";
+import { type QueueLayout, sortableTime } from "./layout.ts";
 
 export const LINES_MAX = 2048;
 /** A sweep advances while fewer lines are known. Events fill only half, or it could starve. */
 const SWEEP_BELOW = 1024;
 /** Keys per step of a sweep. Long lines get small pages, because only their names are needed. */
 const PAGE = { perLine: 8, max: 512 } as const;
-/** Each takes two of the 128 operations that a transaction may have by default. */
 const READ_LINES_MAX = 64;
+/** The default limit of a transaction. */
+const READ_OPS_MAX = 128;
 
 type Reads = readonly Op<never, never>[];
 
@@ -54,32 +60,43 @@ interface Sweep {
 
 export class LineHeads {
   readonly #host: LineHost;
+  readonly #folder: string;
+  readonly #isOrdered: boolean;
   readonly #batcher: Batcher<Reads, readonly unknown[]>;
   readonly #heads = new Map<string, ReadyJob>();
   readonly #stale = new Set<string>();
   /** With the least key of the line that has changed during the read. */
   readonly #reading = new Map<string, string | undefined>();
-  /** At most one for each running job. A line that was taken before the watch began is missing. */
+  /** Ordered lines whose first job may still be in `unsorted`, with the revision to wait for. */
+  readonly #early = new Map<string, number>();
+  /** Saves reads, and may be incomplete. */
   readonly #taken = new Set<string>();
   /** No job of the line sorts before this. Reads start here, to skip tombstones. */
   readonly #floors = new Map<string, string>();
   #sweep: Sweep | undefined;
   #needsSweep = true;
   #isBusy = false;
+  /** Until a job is seen in the folder, events of `taken` cause no reads. */
+  #hasSeenJobs = false;
+  /** All jobs up to this revision have left `unsorted`. */
+  #sortedUpTo = 0;
 
-  constructor(host: LineHost) {
+  /** @param folder `waiting` or `waiting-ordered` */
+  constructor(host: LineHost, folder: string) {
     this.#host = host;
+    this.#folder = folder;
+    this.#isOrdered = folder === host.layout.waitingOrdered;
     this.#batcher = new Batcher({
-      share: () => 1 / READ_LINES_MAX,
-      send: async (pairs) => {
-        const { results } = await host.read(pairs.flat());
-        return pairs.map((_, at) => results.slice(2 * at, 2 * at + 2));
+      share: (reads) => reads.length / READ_OPS_MAX,
+      send: async (lines) => {
+        const results = [...(await host.read(lines.flat())).results];
+        return lines.map((reads) => results.splice(0, reads.length));
       },
     });
   }
 
   get size(): number {
-    return this.#heads.size + this.#stale.size + this.#reading.size;
+    return this.#heads.size + this.#stale.size + this.#reading.size + this.#early.size;
   }
 
   /** Call {@link refresh} after a batch of events. */
@@ -87,18 +104,30 @@ export class LineHeads {
     const { layout } = this.#host;
     if (key.startsWith(layout.taken)) {
       const line = key.slice(layout.taken.length);
+      if (this.#taken.size >= LINES_MAX) this.#taken.clear();
       if (type === "put") this.#taken.add(line);
       else this.#taken.delete(line);
-      this.#invalidate(line);
-    } else if (key.startsWith(layout.waiting)) {
+      if (this.#hasSeenJobs) this.#invalidate(line);
+    } else if (key.startsWith(this.#folder)) {
+      this.#hasSeenJobs = true;
       const line = layout.lineOf(key) as string;
       if (type === "put" && key < (this.#floors.get(line) ?? "")) this.#setFloor(line, key);
       const head = this.#heads.get(line);
       if (this.#reading.has(line)) {
         // Reading again for every event would never end while a producer appends to the line.
         if (key <= (this.#reading.get(line) ?? key)) this.#reading.set(line, key);
-      } else if (head === undefined ? type === "put" : key <= head.key) this.#invalidate(line);
+      } else if (head === undefined ? type === "put" && !this.#early.has(line) : key <= head.key) this.#invalidate(line);
+    } else if (this.#hasSeenJobs && type === "delete" && key.startsWith(layout.waiting)) {
+      // An ordered job may have waited for this one.
+      this.#invalidate(layout.lineOf(key) as string);
     }
+  }
+
+  /** All jobs up to `revision` have left `unsorted`. Call {@link refresh} after this. */
+  onSorted(revision: number): void {
+    if (revision <= this.#sortedUpTo) return;
+    this.#sortedUpTo = revision;
+    for (const [line, awaited] of this.#early) if (awaited <= revision) this.#invalidate(line);
   }
 
   refresh(): void {
@@ -131,7 +160,7 @@ export class LineHeads {
     const head = this.#heads.get(line);
     if (head !== undefined) head.tried = true;
     // Removing it from `#reading` discards a result that may be older than the event.
-    const wasKnown = this.#heads.delete(line) || this.#reading.delete(line) || this.#stale.has(line);
+    const wasKnown = this.#heads.delete(line) || this.#reading.delete(line) || this.#early.delete(line) || this.#stale.has(line);
     if (this.#taken.has(line)) this.#stale.delete(line);
     else if (wasKnown || this.size < (this.#isIncomplete ? SWEEP_BELOW / 2 : LINES_MAX)) this.#stale.add(line);
     else this.#needsSweep = true;
@@ -147,47 +176,59 @@ export class LineHeads {
     const { layout, probationOf } = this.#host;
     this.#stale.delete(line);
     this.#reading.set(line, undefined);
-    const from = this.#floors.get(line) ?? `${layout.waiting}${line}/`;
+    const sortedUpTo = this.#sortedUpTo;
     // The first job of a taken line may not be next: the active one returns to the front if it is
     // interrupted.
-    const results = await this.#batcher.submit([op.get(layout.taken + line), op.range(from, { end: this.#endOf(line), limit: 1 })]);
-    const [taken, { kvs }] = results as [KeyValue<Uint8Array> | undefined, RangeResult<Uint8Array>];
-    const [[first], changed] = [kvs, this.#reading.get(line)];
+    const reads = [op.get(layout.taken + line), firstIn(this.#folder, line, this.#floors.get(line))];
+    const results = await this.#batcher.submit(this.#isOrdered ? [...reads, firstIn(layout.waiting, line)] : reads);
+    const [taken, ...ranges] = results as [KeyValue<Uint8Array> | undefined, ...RangeResult<Uint8Array>[]];
+    const [[first, unordered], changed] = [ranges.map(({ kvs }) => kvs[0]), this.#reading.get(line)];
     if (!this.#reading.delete(line) || taken !== undefined) return;
-    if (changed !== undefined && (first === undefined || changed <= first.key)) this.#stale.add(line);
-    else if (first !== undefined) {
+    if (changed !== undefined && (first === undefined || changed <= first.key)) return void this.#stale.add(line);
+    if (first === undefined) return;
+    // A key that was restored from another cluster can name a future revision.
+    const added = this.#isOrdered ? Math.min(layout.revisionIn(first.key), first.modRevision) : 0;
+    // When a program begins to order a key, the jobs that are already waiting go first.
+    if (unordered !== undefined && unordered.modRevision < added) return;
+    if (added > this.#sortedUpTo) this.#early.set(line, added);
+    else if (added > sortedUpTo) this.#stale.add(line);
+    else {
       this.#heads.set(line, readyJob(layout, first, probationOf, line));
       this.#setFloor(line, first.key);
     }
   }
 
-  /** Only the due time counts, because an interrupted job returns without its order. */
+  /** In `waiting`, only the due time counts, because an interrupted job returns without its order. */
   #setFloor(line: string, key: string): void {
-    const { layout } = this.#host;
     if (this.#floors.size >= LINES_MAX) this.#floors.clear();
-    this.#floors.set(line, `${layout.waiting}${line}/${sortableTime(layout.dueAtOf(key) || 0)}`);
-  }
-
-  /** The first key after the line: "0" follows "/". */
-  #endOf(line: string): string {
-    return `${this.#host.layout.waiting}${line}0`;
+    this.#floors.set(line, this.#isOrdered ? key : `${this.#folder}${line}/${sortableTime(this.#host.layout.dueAtOf(key) || 0)}`);
   }
 
   async #sweepOn(): Promise<void> {
     const { layout } = this.#host;
     if (this.#sweep === undefined) this.#needsSweep = false;
-    this.#sweep ??= { from: layout.waiting, limit: PAGE.max };
+    this.#sweep ??= { from: this.#folder, limit: PAGE.max };
     const { from, limit } = this.#sweep;
-    const { results, revision } = await this.#host.read([op.range(from, { end: `${layout.waiting}\x7f`, limit })]);
+    const { results, revision } = await this.#host.read([op.range(from, { end: `${this.#folder}\x7f`, limit })]);
     const { kvs, more } = results[0] as RangeResult<Uint8Array>;
     const { upToRevision = revision } = this.#sweep;
     const lines = new Set<string>();
     for (const { key, modRevision } of kvs) {
       const line = layout.lineOf(key) as string;
       lines.add(line);
-      if (modRevision <= upToRevision && !this.#heads.has(line) && !this.#taken.has(line)) this.#stale.add(line);
+      this.#hasSeenJobs = true;
+      if (modRevision <= upToRevision && !this.#heads.has(line) && !this.#early.has(line) && !this.#taken.has(line)) this.#stale.add(line);
     }
-    const next = this.#endOf([...lines].at(-1) ?? "");
+    const next = endOf(this.#folder, [...lines].at(-1) ?? "");
     this.#sweep = more ? { from: next, limit: Math.min(PAGE.max, PAGE.perLine * lines.size), upToRevision } : undefined;
   }
+}
+
+/** The first key after the line: "0" follows "/". */
+function endOf(folder: string, line: string): string {
+  return `${folder}${line}0`;
+}
+
+function firstIn(folder: string, line: string, from = `${folder}${line}/`): Op<never, never> {
+  return op.range(from, { end: endOf(folder, line), limit: 1 });
 }

@@ -30,6 +30,7 @@ export class JobLookup {
   /** All reads use one revision, so a job that moves meanwhile is still found. */
   async find(id: string, options: CallOptions | undefined): Promise<FoundJob | undefined> {
     const { jobs, dead, due, ready, active, deadKeyed, activeKeyed, timed, waiting } = this.#layout;
+    const { deadOrdered, activeOrdered, unsorted, waitingOrdered } = this.#layout;
     // Without a position in the ID, this reads a key that never exists.
     const firstKey = this.#layout.readyKeyIn(id) ?? ready;
     const txn = this.#client.txn().do(op.get(jobs + id), op.get(dead + id), op.get(due + id), op.get(firstKey));
@@ -45,14 +46,18 @@ export class JobLookup {
       found("ready", first) ??
       found("ready", hint && (await this.#client.get(this.#layout.hintedKey(id, utf8Text(hint.value)), at))) ??
       found("dead", await this.#client.get(deadKeyed + id, at).catch(ignoreDenied)) ??
+      found("dead", await this.#client.get(deadOrdered + id, at).catch(ignoreDenied)) ??
       found("active", await this.#search(active, id, at)) ??
       found("active", await this.#search(activeKeyed, id, at).catch(ignoreDenied)) ??
+      found("active", await this.#search(activeOrdered, id, at).catch(ignoreDenied)) ??
       // An earlier release wrote no hint. Until its first claim, the key has the payload's revision.
       found("ready", await this.#search(ready, id, { ...at, minModRevision: added, maxModRevision: added })) ??
       found("ready", await this.#search(ready, id, at)) ??
       // A restored job, or one from a very long transaction, has no hint either.
       found("ready", await this.#search(waiting, id, at)) ??
-      found("ready", await this.#search(timed, id, at))
+      found("ready", await this.#search(timed, id, at)) ??
+      found("ready", await this.#search(waitingOrdered, id, at)) ??
+      found("ready", await this.#search(unsorted, id, at))
     );
   }
 
@@ -66,9 +71,30 @@ export class JobLookup {
       const job = await this.find(id, options);
       const ops = job && plan(job);
       if (job === undefined || ops === undefined) return false;
-      const txn = this.#client.txn().if(compare.modRevision(job.entry.key, "=", job.entry.modRevision));
-      if ((await txn.do(...ops).commit(options)).succeeded) return true;
+      if (await this.#writeIfUnchanged(job.entry, ops, options)) return true;
     }
+  }
+
+  /** Like {@link change}, but much faster, for a job that must be dead. */
+  async changeDead(id: string, plan: (entry: Entry) => readonly Op<never, never>[], options: CallOptions | undefined): Promise<boolean> {
+    const { dead, deadKeyed, deadOrdered } = this.#layout;
+    for (;;) {
+      const entry =
+        (await this.#client.get(dead + id, options)) ??
+        (await this.#client.get(deadKeyed + id, options).catch(ignoreDenied)) ??
+        (await this.#client.get(deadOrdered + id, options).catch(ignoreDenied));
+      if (entry === undefined) return false;
+      if (await this.#writeIfUnchanged(entry, plan(entry), options)) return true;
+    }
+  }
+
+  async #writeIfUnchanged(
+    { key, modRevision }: Entry,
+    ops: readonly Op<never, never>[],
+    options: CallOptions | undefined,
+  ): Promise<boolean> {
+    const txn = this.#client.txn().if(compare.modRevision(key, "=", modRevision));
+    return (await txn.do(...ops).commit(options)).succeeded;
   }
 
   async #search(folder: string, id: string, options: Parameters<RecordClient["range"]>[1]): Promise<Entry | undefined> {

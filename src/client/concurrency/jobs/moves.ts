@@ -1,15 +1,16 @@
 /** A worker's requests that claim jobs and end claims. Concurrent ones share a transaction. */
 import { isRpcError } from "../../../api/index.ts";
-import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
+import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import type { KeyValue } from "../../coding.ts";
-import { compare, type Op, op, type TxnOp } from "../../txn.ts";
+import { compare, type Op, op, type PutOp, type TxnOp } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
 import { Counter } from "../counter.ts";
 import { untilAnswered } from "../outages.ts";
-import type { RecordClient } from "../records.ts";
-import { encodeRecord } from "../records.ts";
+import { encodeRecord, type RecordClient } from "../records.ts";
 import type { ReadyJob } from "./choice.ts";
-import { type ActiveJob, type ActiveRecord, jobRecord, type QueueLayout, type ReadyRecord } from "./layout.ts";
+import { type ActiveRecord, jobRecord, type ReadyRecord } from "./job-record.ts";
+import type { ActiveJob, QueueLayout } from "./layout.ts";
+import type { Ending } from "./policy.ts";
 import { processStateOf } from "./process-state.ts";
 
 /** Moves per transaction. With their nested operations, they fit the default limit of 128. */
@@ -32,6 +33,8 @@ interface MoveResult {
   readonly results: readonly unknown[];
   /** The revision of the whole batch. */
   readonly revision: number;
+  /** An earlier request may have made the move. */
+  readonly wasResent: boolean;
 }
 
 export class Moves {
@@ -59,45 +62,64 @@ export class Moves {
     });
   }
 
-  /** Returns undefined if another worker was first. */
+  /** Returns undefined if another worker was first, or the queue is paused. */
   async claim(ready: ReadyJob): Promise<Claim | undefined> {
+    const layout = this.#layout;
     const { id, line, dueAt, revision: from } = ready;
-    const { attempt, failures, returns, error, hinted } = jobRecord<ReadyRecord>(ready.record);
-    const record: ActiveRecord = { attempt: attempt + 1, failures, returns, error, dueAt, from };
-    const key = this.#layout.activeKey(id, this.#worker, line);
-    const payloadKey = this.#layout.jobs + id;
+    const last = jobRecord<ReadyRecord>(ready.record);
+    const { attempt, failures, returns, error, createdAt, metadata } = last;
+    const place = layout.placeOf(ready.key, last);
+    const record: ActiveRecord = { attempt: attempt + 1, failures, returns, error, dueAt, from, createdAt, metadata, place };
+    const key = layout.activeKey(ready.key, this.#worker, line);
+    const payloadKey = layout.jobs + id;
     const ops: Op[] = [op.get(payloadKey), op.delete(ready.key), op.put(key, encodeRecord(record))];
-    if (hinted === true) ops.push(op.delete(this.#layout.due + id));
-    const conditions = [compare.modRevision(ready.key, "=", from), compare.exists(this.#layout.workers + this.#worker)];
+    if (last.hinted === true) ops.push(op.delete(layout.due + id));
+    const conditions = [
+      compare.modRevision(ready.key, "=", from),
+      compare.exists(layout.workers + this.#worker),
+      compare.absent(layout.paused),
+    ];
     if (line !== undefined) {
-      conditions.push(compare.absent(this.#layout.taken + line));
-      ops.push(op.put(this.#layout.taken + line, EMPTY_BYTES));
+      conditions.push(compare.absent(layout.taken + line));
+      ops.push(op.put(layout.taken + line, layout.isOrdered(key) ? utf8Bytes(id) : EMPTY_BYTES));
     }
-    const { succeeded, results, revision } = await this.#batcher.submit(op.txn({ if: conditions, do: ops, else: [op.get(key)] }));
-    const found = results[0] as KeyValue<Uint8Array> | undefined;
+    const claim = op.txn({ if: conditions, do: ops, else: [op.get(key), op.get(layout.paused)] });
+    const { succeeded, results, revision } = await this.#batcher.submit(claim);
+    const [found, paused] = results as (KeyValue<Uint8Array> | undefined)[];
     if (succeeded) return { job: { id, line, key, revision, record }, payload: found };
-    if (found === undefined || jobRecord<ActiveRecord>(found.value).from !== from) return undefined;
+    if (found === undefined || jobRecord<ActiveRecord>(found.value).from !== from) {
+      // The job is still ready, so no watch event would offer it again.
+      if (paused !== undefined) ready.tried = false;
+      return undefined;
+    }
     // An earlier request made the claim, and its response was lost.
     const payload = await untilAnswered(this.#client.clock, this.#stopped, (options) => this.#client.get(payloadKey, options));
     return { job: { id, line, key, revision: found.modRevision, record }, payload };
   }
 
-  /** Moves a due job from `timed` into its line, without storing its stack trace a second time. */
+  /** Moves a due job into its line, without storing its stack trace a second time. */
   promote({ key, revision, record }: ReadyJob): Promise<unknown> {
-    const waiting = this.#layout.hinted(this.#layout.waitingKey(key), { ...jobRecord(record), stack: undefined });
-    return this.#batcher.submit(op.txn({ if: [compare.modRevision(key, "=", revision)], do: [op.delete(key), ...waiting] }));
+    const waiting = this.#layout.hinted(this.#layout.waitingKey(key, revision), { ...jobRecord(record), stack: undefined });
+    const ops = [op.delete(key), ...waiting, ...this.#layout.unblock(key)];
+    return this.#batcher.submit(op.txn({ if: [compare.modRevision(key, "=", revision)], do: ops }));
   }
 
-  /** Ends a claim, and applies `ops` with that. It does not succeed if the claim has ended before. */
-  leave(job: ActiveJob, ops: readonly Op[], leanOps?: readonly Op[]): Promise<{ readonly succeeded: boolean }> {
-    const move = this.#layout.leave(job, ops);
-    return this.#batcher.submit(leanOps === undefined ? move : { ...move, lean: this.#layout.leave(job, leanOps) });
-  }
-
-  /** Like {@link leave}, for the claim of another worker, if that worker's key is gone. */
-  reclaim(job: ActiveJob, workerKey: string, ops: readonly Op[]): Promise<unknown> {
-    const move = this.#layout.leave(job, ops);
-    return this.#batcher.submit({ ...move, if: [...move.if, compare.absent(workerKey)] });
+  /**
+   * Ends a claim. Returns false if it has ended before.
+   * @param deadWorkerKey for the claim of another worker: its key, which must be gone
+   */
+  async leave(job: ActiveJob, { ops, leanOps, keepsLine, givenUp }: Ending, deadWorkerKey?: string): Promise<boolean> {
+    const conditions = [compare.modRevision(job.key, "=", job.revision)];
+    if (deadWorkerKey !== undefined) conditions.push(compare.absent(deadWorkerKey));
+    const moveWith = (writes: readonly Op[]): TxnOp => {
+      // A job that is given up must be reported even if the response is lost. Its record shows that.
+      const record = givenUp && (writes.at(-1) as PutOp);
+      const isRecorded = record === undefined ? [] : [op.txn({ if: [compare.value(record.key, "=", record.value)] })];
+      return op.txn({ if: conditions, do: [...this.#layout.release(job, keepsLine), ...writes], else: isRecorded });
+    };
+    const move = leanOps === undefined ? moveWith(ops) : { ...moveWith(ops), lean: moveWith(leanOps) };
+    const { succeeded, results, wasResent } = await this.#batcher.submit(move);
+    return succeeded || (wasResent && (results[0] as MoveResult | undefined)?.succeeded === true);
   }
 
   /**
@@ -106,8 +128,9 @@ export class Moves {
    */
   async acknowledgeLate({ job, payload }: Claim, ops: readonly Op[]): Promise<boolean> {
     const isSameJob = compare.modRevision(this.#layout.jobs + job.id, "=", payload?.modRevision ?? 0);
-    for (const key of [this.#layout.readyKey(job.id, job.record.dueAt, 0, job.line), this.#layout.deadKey(job)]) {
-      const removal = op.txn({ if: [compare.exists(key)], do: [op.delete(key), op.delete(this.#layout.due + job.id), ...ops] });
+    for (const key of [this.#layout.frontKey(job), this.#layout.deadKey(job)]) {
+      const deletions = [op.delete(key), op.delete(this.#layout.due + job.id), ...this.#layout.unblock(key, job.line)];
+      const removal = op.txn({ if: [compare.exists(key)], do: [...deletions, ...ops] });
       const { succeeded, results } = await this.#batcher.submit(op.txn({ if: [isSameJob], do: [removal] }));
       if (!succeeded || (results[0] as MoveResult).succeeded) return true;
     }
@@ -131,8 +154,17 @@ export class Moves {
     const { clock } = this.#client;
     const txn = this.#client.txn().do(...moves);
     const sentMs = clock.monotonicMs();
-    const { results, revision } = await untilAnswered(clock, this.#stopped, (options) => txn.commit(options));
+    let requests = 0;
+    const { results, revision } = await untilAnswered(clock, this.#stopped, (options) => {
+      requests += 1;
+      return txn.commit(options);
+    });
     this.writeMs = clock.monotonicMs() - sentMs;
-    return (results as readonly MoveResult[]).map((one) => ({ succeeded: one.succeeded, results: one.results, revision }));
+    return (results as readonly MoveResult[]).map((one) => ({
+      succeeded: one.succeeded,
+      results: one.results,
+      revision,
+      wasResent: requests > 1,
+    }));
   }
 }

@@ -4,13 +4,28 @@ import { type Op, op } from "../../txn.ts";
 import { warn } from "../../warning.ts";
 import { callback, integer, milliseconds } from "../recipe-input.ts";
 import { stackOf, summaryOf } from "./error-text.ts";
-import type { ActiveJob, DeadRecord, JobRecord, QueueLayout } from "./layout.ts";
-import { chosenRetry } from "./retry-errors.ts";
+import { decodeId } from "./job-input.ts";
+import { type DeadRecord, type JobRecord, originOf } from "./job-record.ts";
+import type { ActiveJob, QueueLayout } from "./layout.ts";
+import { chosenRetry, isPostponement } from "./retry-errors.ts";
 
 /** Identifies the attempt that an error belongs to. */
 export interface FailedAttempt {
   readonly id: string;
   readonly attempt: number;
+}
+
+/** A job that has become a dead letter, or a scheduled run that was dropped. */
+export interface GivenUpJob {
+  /** For a scheduled run, its time in ISO format. */
+  readonly id: string;
+  /** The option `key`, if the job was added with one. */
+  readonly key?: string;
+  /** The limit that the job has reached, or that it was given up on request. */
+  readonly reason: "attempts" | "redeliveries" | "non-retryable" | "aborted";
+  /** The number of attempts that have started. */
+  readonly attempts: number;
+  readonly error: string;
 }
 
 /** Options that work queues and schedules share. They apply to the handlers in this process. */
@@ -34,6 +49,11 @@ export interface RetryOptions {
    * warning.
    */
   readonly onError?: ((error: unknown, attempt: FailedAttempt | undefined) => void) | undefined;
+  /**
+   * Called when a job is given up for any reason, in the process that has stored that. Default:
+   * emit a process warning.
+   */
+  readonly onGiveUp?: ((job: GivenUpJob) => unknown) | undefined;
 }
 
 export const RETRY_NAMES = {
@@ -43,12 +63,32 @@ export const RETRY_NAMES = {
   redeliveries: true,
   ttlSeconds: true,
   onError: true,
+  onGiveUp: true,
 } as const;
 
-/** The writes that record a job's end. */
-export interface Endings {
+/** How the jobs of a work queue and the runs of a schedule differ. */
+export interface JobKind {
+  /** Names the queue or schedule in warnings. */
+  readonly title: string;
+  /** Returns a job's name in reports. */
+  describe(id: string): string;
+  /** The writes that record a success. */
   succeeded(job: ActiveJob): readonly Op[];
+  /** The writes that give a job up. The last one puts its record. */
   exhausted(job: ActiveJob, record: DeadRecord): readonly Op[];
+}
+
+/** The writes that go with the end of a claim. */
+export interface Ending {
+  readonly ops: readonly Op[];
+  /** Written instead if the store rejects `ops` for lack of space. */
+  readonly leanOps?: readonly Op[];
+  /** The job continues to block its line. */
+  readonly keepsLine?: boolean;
+  /** Reported once the writes are committed. */
+  readonly givenUp?: GivenUpJob;
+  /** "done": the handler has certainly done all its work. "returned": it may have stopped early. */
+  readonly result?: "done" | "returned" | "failed";
 }
 
 /** A single crash mostly has another cause, and isolating all its jobs would be slow. */
@@ -59,37 +99,53 @@ const PROBATION = { firstMs: 1000, factor: 4 } as const;
 export class JobPolicy {
   readonly layout: QueueLayout;
   readonly ttlSeconds: number;
-  readonly #endings: Endings;
+  readonly #kind: JobKind;
   readonly #attempts: number;
   readonly #backoffMs: number;
   readonly #backoffMaxMs: number;
   readonly #redeliveries: number;
   readonly #onError: NonNullable<RetryOptions["onError"]>;
+  readonly #onGiveUp: NonNullable<RetryOptions["onGiveUp"]>;
 
-  /** @param title names the queue or schedule in warnings */
-  constructor(title: string, layout: QueueLayout, endings: Endings, options: RetryOptions) {
+  constructor(layout: QueueLayout, kind: JobKind, options: RetryOptions) {
+    const { title } = kind;
+    const warnOfLoss: RetryOptions["onGiveUp"] = ({ id, error }) => warn("HOLDFAST_JOB_GIVEN_UP", `${title}: gave up ${id}: ${error}`);
     const warnAbout: RetryOptions["onError"] = (error, job) =>
       warn("HOLDFAST_JOB_ERROR", `${title}: ${job === undefined ? "" : `attempt ${job.attempt} of ${job.id} failed: `}${summaryOf(error)}`);
     this.layout = layout;
-    this.#endings = endings;
+    this.#kind = kind;
     this.ttlSeconds = integer("ttlSeconds", options.ttlSeconds ?? 10, 1);
     this.#attempts = integer("attempts", options.attempts ?? 5, 1);
     this.#backoffMs = milliseconds("backoffMs", options.backoffMs ?? 1000);
     this.#backoffMaxMs = milliseconds("backoffMaxMs", options.backoffMaxMs ?? Math.max(3_600_000, this.#backoffMs));
     this.#redeliveries = integer("redeliveries", options.redeliveries ?? 10, 0);
     this.#onError = callback("onError", options.onError ?? warnAbout);
+    this.#onGiveUp = callback("onGiveUp", options.onGiveUp ?? warnOfLoss);
   }
 
-  report(error: unknown, attempt?: FailedAttempt): void {
+  get title(): string {
+    return this.#kind.title;
+  }
+
+  report(error: unknown, job?: ActiveJob): void {
     try {
-      this.#onError(error, attempt);
+      this.#onError(error, job && { id: this.#kind.describe(job.id), attempt: job.record.attempt });
     } catch (thrown) {
       warn("HOLDFAST_JOB_ERROR", `onError threw ${summaryOf(thrown)}`);
     }
   }
 
+  /** Never rejects. */
+  async reportGivenUp(job: GivenUpJob): Promise<void> {
+    try {
+      await this.#onGiveUp(job);
+    } catch (thrown) {
+      warn("HOLDFAST_JOB_GIVEN_UP", `${this.title}: gave up ${job.id}, and onGiveUp threw ${summaryOf(thrown)}`);
+    }
+  }
+
   succeeded(job: ActiveJob): readonly Op[] {
-    return [op.delete(this.layout.jobs + job.id), ...this.#endings.succeeded(job)];
+    return [op.delete(this.layout.jobs + job.id), ...this.#kind.succeeded(job)];
   }
 
   /** The writes of `finish`. A successor with the job's own ID overwrites its payload. */
@@ -105,35 +161,57 @@ export class JobPolicy {
     return crashes < SUSPECT_CRASHES ? 0 : PROBATION.firstMs * PROBATION.factor ** (crashes - SUSPECT_CRASHES);
   }
 
-  /** `leanOps` leave the stack trace out, for a store that has no space for it. */
-  failed(job: ActiveJob, error: unknown, nowMs: number): { readonly ops: readonly Op[]; readonly leanOps: readonly Op[] } {
+  /** The handler has thrown `error`. */
+  failed(job: ActiveJob, error: unknown, nowMs: number): Ending {
     const { attempt, failures, returns } = job.record;
     const dueAt = chosenRetry(error, nowMs) ?? nowMs + backoffMs(failures, this.#backoffMs, this.#backoffMaxMs);
-    const writes = (record: JobRecord): readonly Op[] => {
-      if (dueAt === "never" || record.failures >= this.#attempts) return this.#endings.exhausted(job, { ...record, failedAt: nowMs });
-      return this.#ready(job, dueAt, record, true);
+    if (dueAt !== "never" && isPostponement(error)) return this.#delayed(job, dueAt, withoutAttempt(job));
+    const endingWith = (record: JobRecord & { readonly error: string }): Ending => {
+      if (dueAt === "never") return this.#givenUp(job, record, nowMs, "non-retryable");
+      return record.failures >= this.#attempts ? this.#givenUp(job, record, nowMs, "attempts") : this.#delayed(job, dueAt, record);
     };
-    const lean = { attempt, failures: failures + 1, returns, error: summaryOf(error) };
+    const lean = { attempt, failures: failures + 1, returns, error: summaryOf(error), ...originOf(job.record) };
     // The member's admission control recognizes `stack` only as the first field.
-    return { ops: writes({ stack: stackOf(error), ...lean }), leanOps: writes(lean) };
+    return { ...endingWith({ stack: stackOf(error), ...lean }), leanOps: endingWith(lean).ops, result: "failed" };
   }
 
   /** The job keeps its due time, so it returns to the front of the queue. */
-  interrupted(job: ActiveJob, nowMs: number, worker: "alive" | "gone"): readonly Op[] {
-    const { attempt, failures, error, dueAt } = job.record;
+  interrupted(job: ActiveJob, nowMs: number, worker: "alive" | "gone"): Ending {
+    const { attempt, failures, error } = job.record;
     const returns = worker === "alive" ? (job.record.returns ?? 0) + 1 : job.record.returns;
-    if (attempt - failures <= this.#redeliveries) return this.#ready(job, dueAt, { attempt, failures, returns, error });
+    const record = { attempt, failures, returns, error, ...originOf(job.record) };
+    if (attempt - failures <= this.#redeliveries) return { ops: this.layout.hinted(this.layout.frontKey(job), record) };
     const text = `interrupted ${attempt - failures} times, because its worker died, lost its lease or was closed`;
-    return this.#endings.exhausted(job, { attempt, failures, error: text, failedAt: nowMs });
+    return this.#givenUp(job, { ...record, error: text }, nowMs, "redeliveries");
+  }
+
+  aborted(job: ActiveJob, error: Error, nowMs: number): Ending {
+    const { attempt, failures } = job.record;
+    return this.#givenUp(job, { attempt, failures, error: summaryOf(error), ...originOf(job.record) }, nowMs, "aborted");
   }
 
   /** Returns a job whose handler was never called. This does not count as an attempt. */
-  unstarted(job: ActiveJob): readonly Op[] {
-    const { attempt, failures, returns, error, dueAt } = job.record;
-    return this.#ready(job, dueAt, { attempt: attempt - 1, failures, returns, error });
+  unstarted(job: ActiveJob): Ending {
+    return { ops: this.layout.hinted(this.layout.frontKey(job), withoutAttempt(job)) };
   }
 
-  #ready(job: ActiveJob, dueAt: number, record: JobRecord, isDelayed = false): readonly Op[] {
-    return this.layout.hinted(this.layout.readyKey(job.id, dueAt, 0, job.line, isDelayed), record);
+  #delayed(job: ActiveJob, dueAt: number, record: JobRecord): Ending {
+    const { layout } = this;
+    return { ops: layout.hinted(layout.retryKey(job.key, job.record, dueAt, true), record), keepsLine: layout.isOrdered(job.key) };
   }
+
+  #givenUp(job: ActiveJob, record: JobRecord & { readonly error: string }, nowMs: number, reason: GivenUpJob["reason"]): Ending {
+    const key = job.line === undefined ? {} : { key: decodeId(job.line) };
+    return {
+      ops: this.#kind.exhausted(job, { ...record, failedAt: nowMs }),
+      keepsLine: this.layout.isOrdered(job.key),
+      givenUp: { id: this.#kind.describe(job.id), ...key, reason, attempts: record.attempt, error: record.error },
+    };
+  }
+}
+
+/** The record that the job had before its claim. */
+function withoutAttempt({ record }: ActiveJob): JobRecord {
+  const { attempt, failures, returns, error } = record;
+  return { attempt: attempt - 1, failures, returns, error, ...originOf(record) };
 }

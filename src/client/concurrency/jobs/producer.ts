@@ -19,14 +19,17 @@ import { compare, type Op, op, type TxnOp } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
 import { untilAnswered } from "../outages.ts";
 import type { RecordClient } from "../records.ts";
-import { type DueOptions, dueTime } from "./due-time.ts";
-import { idWithPosition, ORDERS, type QueueLayout } from "./layout.ts";
+import { dueTime } from "./due-time.ts";
+import type { JobInput } from "./job-input.ts";
+import type { ReadyRecord } from "./job-record.ts";
+import { idWithPosition, ORDERS, type QueueLayout, sortableOrder } from "./layout.ts";
 
 /** With the receipt and nested operations, this fits the default limit of 128 operations. */
 const BATCH_OPS_MAX = 120;
 const BATCH_BYTES_MAX = 512 * 1024;
 /** How long a batch is retried during an outage. */
 const TIMEOUT_MS = 15_000;
+const ID_TIME_DIGITS = 9;
 const RECEIPT_LIFETIME = { ttlSeconds: 30, slackSeconds: 30 };
 
 export interface NewJob {
@@ -50,13 +53,13 @@ export class Producer {
   readonly #batcher: Batcher<Addition, boolean>;
   /** Makes this producer's IDs unique. */
   readonly #name = randomName();
-  #ids = 0;
+  #receipts = 0;
   #lastMs = 0;
   #order = 0;
-  /** Like `#order`, for jobs that can get the same due time in different milliseconds. */
+  /** The time of the last job. It never decreases, unlike the clock. */
+  #steadyMs = 0;
+  /** Counts the jobs. Together with `#steadyMs`, it is unique and increases. */
   #sequence = 0;
-  /** The due time of the last job that went into a line. It never decreases, unlike the clock. */
-  #lineMs = 0;
 
   constructor(client: RecordClient, layout: QueueLayout) {
     this.#client = client;
@@ -71,17 +74,18 @@ export class Producer {
   }
 
   /** Jobs without a delay sort in the order of the calls, as do jobs for the same date. */
-  job(chosenId: string | undefined, payload: Uint8Array, due: DueOptions, line: string | undefined): NewJob {
+  job(payload: Uint8Array, input: JobInput): NewJob {
     const nowMs = Math.floor(this.#client.clock.wallMs());
-    const dueAt = dueTime(due, nowMs);
-    if (line !== undefined) return this.#jobInLine(chosenId ?? this.#uniqueName(), payload, line, dueAt, dueAt > nowMs);
-    this.#order = nowMs === this.#lastMs ? this.#order + 1 : 0;
-    this.#lastMs = nowMs;
-    const order = due.runAt !== undefined && dueAt > nowMs ? this.#nextInSequence() : this.#order;
-    const id = chosenId ?? idWithPosition(this.#uniqueName(), dueAt, order);
+    const dueAt = dueTime(input, nowMs);
+    const isDelayed = dueAt > nowMs;
+    this.#sequence = (this.#sequence + 1) % ORDERS;
+    this.#steadyMs = Math.max(nowMs, this.#steadyMs + (this.#sequence === 0 ? 1 : 0));
+    const readyKey =
+      input.line === undefined ? this.#keyWithoutLine(input, dueAt, nowMs) : this.#keyInLine(input, input.line, dueAt, isDelayed);
     // Release 0.4.0 also looks a delayed job up by its hint.
-    const operation = this.#layout.add(payload, this.#layout.readyKey(id, dueAt, order), chosenId !== undefined || dueAt > nowMs);
-    return { id, operation, bytes: payload.length };
+    const isHinted = input.id !== undefined || input.line !== undefined || isDelayed;
+    const record: ReadyRecord = { attempt: 0, failures: 0, createdAt: nowMs, metadata: input.metadata };
+    return { id: this.#layout.idOf(readyKey), operation: this.#layout.add(payload, readyKey, record, isHinted), bytes: payload.length };
   }
 
   /** Returns false if `check` is "report" and the job was a duplicate. */
@@ -89,27 +93,28 @@ export class Producer {
     return this.#batcher.submit({ id: job.id, operation: job.operation, bytes: job.bytes, check });
   }
 
-  #jobInLine(id: string, payload: Uint8Array, line: string, dueAt: number, isDelayed: boolean): NewJob {
-    const order = this.#nextInSequence();
-    if (!isDelayed) this.#lineMs = Math.max(this.#lineMs, dueAt);
-    const readyKey = this.#layout.readyKey(id, isDelayed ? dueAt : this.#lineMs, order, line, isDelayed);
-    return { id, operation: this.#layout.add(payload, readyKey, true), bytes: payload.length };
+  #keyWithoutLine({ id, runAt }: JobInput, dueAt: number, nowMs: number): string {
+    this.#order = nowMs === this.#lastMs ? this.#order + 1 : 0;
+    this.#lastMs = nowMs;
+    // Jobs for a date get the same due time in different milliseconds.
+    const order = runAt !== undefined && dueAt > nowMs ? this.#sequence : this.#order;
+    return this.#layout.readyKey(id ?? idWithPosition(this.#generatedId(), dueAt, order), dueAt, order);
   }
 
-  #nextInSequence(): number {
-    this.#sequence = (this.#sequence + 1) % ORDERS;
-    if (this.#sequence === 0) this.#lineMs += 1;
-    return this.#sequence;
+  #keyInLine({ id = this.#generatedId(), ordered }: JobInput, line: string, dueAt: number, isDelayed: boolean): string {
+    if (ordered) return this.#layout.unsortedKey(id, this.#steadyMs, this.#sequence, line);
+    return this.#layout.readyKey(id, isDelayed ? dueAt : this.#steadyMs, this.#sequence, line, isDelayed);
   }
 
-  #uniqueName(): string {
-    this.#ids += 1;
-    return `${this.#name}-${this.#ids.toString(36)}`;
+  /** IDs sort in the order of the jobs, because dead letters are listed and retried by ID. */
+  #generatedId(): string {
+    return `${this.#steadyMs.toString(36).padStart(ID_TIME_DIGITS, "0")}${sortableOrder(this.#sequence)}-${this.#name}`;
   }
 
   async #send(additions: readonly Addition[]): Promise<boolean[]> {
     const { clock } = this.#client;
-    const receipt = `${this.#layout.prefix}added/${this.#uniqueName()}`;
+    this.#receipts += 1;
+    const receipt = `${this.#layout.prefix}added/${this.#name}-${this.#receipts.toString(36)}`;
     const deadline = new Deadline(clock, TIMEOUT_MS, undefined);
     const duplicateKey = (index: number): string => `${receipt}/${index}`;
     const operationsOf = ({ operation, check }: Addition, index: number, lease: bigint | undefined): readonly Op[] => {

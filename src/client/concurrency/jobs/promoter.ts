@@ -1,5 +1,6 @@
-/** Moves delayed jobs into their lines when they are due, whether or not a handler is free. */
+/** Moves the jobs of a folder into their lines when they are due, whether or not a handler is free. */
 import type { Clock, Timer } from "../../../base/clock.ts";
+import type { ReadyJob } from "./choice.ts";
 import { BATCH_MAX, type Moves } from "./moves.ts";
 import { pollingClock } from "./polling-clock.ts";
 import { type ReadyWindow, SLEEP_MAX_MS } from "./ready-window.ts";
@@ -9,16 +10,18 @@ const STAGGER = { stepMs: 50, stepsMax: 5 } as const;
 
 export class Promoter {
   readonly #clock: Clock;
-  readonly #timed: ReadyWindow;
+  readonly window: ReadyWindow;
+  readonly #dueInMs: (job: ReadyJob) => number;
   readonly #moves: Moves;
   readonly #retired: AbortController;
   #timer: Timer | undefined;
   #isBusy = false;
 
   /** @param retired stops the promoter, which also aborts it when a move fails */
-  constructor(clock: Clock, timed: ReadyWindow, moves: Moves, retired: AbortController) {
+  constructor(clock: Clock, window: ReadyWindow, dueInMs: (job: ReadyJob) => number, moves: Moves, retired: AbortController) {
     this.#clock = clock;
-    this.#timed = timed;
+    this.window = window;
+    this.#dueInMs = dueInMs;
     this.#moves = moves;
     this.#retired = retired;
   }
@@ -31,14 +34,15 @@ export class Promoter {
   /** Call it when the window or this worker's rank among all workers has changed. */
   wake(rank: number): void {
     this.#timer?.cancel();
-    const [next] = this.#timed.first(1);
+    const [next] = this.window.first(1);
     if (next === undefined || this.#isBusy || this.#retired.signal.aborted) return;
-    const nowMs = this.#clock.wallMs() - Math.min(Math.max(rank, 0), STAGGER.stepsMax) * STAGGER.stepMs;
-    if (next.dueAt > nowMs) {
-      this.#timer = pollingClock(this.#clock, SLEEP_MAX_MS).timer(Math.ceil(next.dueAt - nowMs), () => this.wake(rank));
+    const staggerMs = Math.min(Math.max(rank, 0), STAGGER.stepsMax) * STAGGER.stepMs;
+    const waitMs = this.#dueInMs(next) + staggerMs;
+    if (waitMs > 0) {
+      this.#timer = pollingClock(this.#clock, SLEEP_MAX_MS).timer(Math.ceil(waitMs), () => this.wake(rank));
       return;
     }
-    const due = this.#timed.first(BATCH_MAX).filter(({ dueAt }) => dueAt <= nowMs);
+    const due = this.window.first(BATCH_MAX).filter((job) => this.#dueInMs(job) + staggerMs <= 0);
     for (const job of due) job.tried = true;
     this.#isBusy = true;
     Promise.all(due.map((job) => this.#moves.promote(job))).then(

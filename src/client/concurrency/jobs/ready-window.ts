@@ -4,7 +4,8 @@
  */
 import type { KeyValue } from "../../coding.ts";
 import { type Choice, chooseAmong, type Demand, type ReadyJob, readyJob } from "./choice.ts";
-import type { JobRecord, QueueLayout } from "./layout.ts";
+import type { JobRecord } from "./job-record.ts";
+import type { QueueLayout } from "./layout.ts";
 
 /** The number of jobs that the window is filled to. */
 export const WINDOW_SIZE = 1024;
@@ -13,7 +14,6 @@ export const SLEEP_MAX_MS = 30_000;
 
 /** Holds every key of its folder up to {@link last}, in key order. */
 export class ReadyWindow {
-  /** `ready` or `timed`. */
   readonly folder: string;
   readonly #layout: QueueLayout;
   readonly #probationOf: (record: JobRecord) => number;
@@ -32,6 +32,13 @@ export class ReadyWindow {
 
   get needsRefill(): boolean {
     return this.last !== undefined && this.#jobs.size < WINDOW_SIZE / 2;
+  }
+
+  /** The least mod revision in the folder. 0 if the window does not cover the whole folder. */
+  get oldestRevision(): number {
+    let oldest = this.last === undefined ? Number.POSITIVE_INFINITY : 0;
+    if (oldest > 0) for (const { revision } of this.#jobs.values()) oldest = Math.min(oldest, revision);
+    return oldest;
   }
 
   /** Appends the keys that follow {@link last}. */

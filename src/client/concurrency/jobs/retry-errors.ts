@@ -1,17 +1,22 @@
 /** The errors with which a handler decides about its retry. */
 import { OptionNames } from "../../option-names.ts";
-import { requiredDueTime } from "./due-time.ts";
+import { flag } from "../recipe-input.ts";
+import { type DueOptions, requiredDueTime } from "./due-time.ts";
 import { propertyOf } from "./error-text.ts";
 
 /**
- * Holds the earliest time and the shortest delay of the retry, or "never". The symbol is shared,
- * because the handler and the worker may use different copies of the package.
+ * Holds the earliest time and the shortest delay of the retry and `usesAttempt`, or "never". The
+ * symbol is shared, because the handler and the worker may use different copies of the package.
  */
 const RETRY = Symbol.for("holdfast.retry");
 
-export type RetryAfterOptions = ({ readonly delayMs: number } | { readonly runAt: Date }) & { readonly cause?: unknown };
+export type RetryAfterOptions = ({ readonly delayMs: number } | { readonly runAt: Date }) & {
+  readonly cause?: unknown;
+  /** If false, the job is only postponed: it uses no attempt, and is not reported. Default true. */
+  readonly usesAttempt?: boolean | undefined;
+};
 
-const OPTIONS = new OptionNames<{ delayMs: number; runAt: Date; cause: unknown }>({ delayMs: true, runAt: true, cause: true });
+const OPTIONS = new OptionNames<RetryAfterOptions & DueOptions>({ delayMs: true, runAt: true, cause: true, usesAttempt: true });
 
 /** Thrown by a handler to give its job or scheduled run up, however many attempts remain. */
 export class NonRetryableError extends Error {
@@ -24,7 +29,7 @@ export class NonRetryableError extends Error {
 
 /**
  * Thrown by a handler to set the time of the next attempt, instead of the backoff. The attempt
- * still counts as failed.
+ * still counts as failed, unless `usesAttempt` is false.
  */
 export class RetryAfterError extends Error {
   /** @throws InvalidUseError unless exactly one of `delayMs` and `runAt` is given, and valid */
@@ -36,7 +41,8 @@ export class RetryAfterError extends Error {
     // A delay that was computed from a past date means now, as that date does.
     if (typeof due.delayMs === "number" && due.delayMs < 0) due.delayMs = 0;
     const ms = requiredDueTime(due, 0);
-    Object.defineProperty(this, RETRY, { value: due.runAt === undefined ? { atMs: 0, delayMs: ms } : { atMs: ms, delayMs: 0 } });
+    const time = due.runAt === undefined ? { atMs: 0, delayMs: ms } : { atMs: ms, delayMs: 0 };
+    Object.defineProperty(this, RETRY, { value: { ...time, usesAttempt: flag("usesAttempt", options.usesAttempt ?? true) } });
   }
 }
 
@@ -46,4 +52,9 @@ export function chosenRetry(error: unknown, nowMs: number): number | "never" | u
   if (retry === "never") return retry;
   const [atMs, delayMs] = [propertyOf(retry, "atMs"), propertyOf(retry, "delayMs")];
   return typeof atMs === "number" && typeof delayMs === "number" ? Math.max(atMs, nowMs + delayMs) : undefined;
+}
+
+/** Whether the handler has thrown `error` to wait, and has not failed. */
+export function isPostponement(error: unknown): boolean {
+  return propertyOf(propertyOf(error, RETRY), "usesAttempt") === false;
 }

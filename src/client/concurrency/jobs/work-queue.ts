@@ -1,116 +1,57 @@
 /** A durable job queue with acknowledgements, retries, delays and dead letters. */
 import { isRpcError } from "../../../api/index.ts";
-import { copyBytes } from "../../../base/bytes/bytes.ts";
+import { copyBytes, equalBytes, utf8Text } from "../../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../../client.ts";
 import { type ValueInput, verbatim } from "../../coding.ts";
 import { type CallOptions, Deadline } from "../../deadline.ts";
 import { InvalidUseError } from "../../errors.ts";
 import { CALL_NAMES, CALL_OPTIONS, OptionNames, WAIT_NAMES } from "../../option-names.ts";
-import { compare, type Op, op } from "../../txn.ts";
+import { type Op, op } from "../../txn.ts";
 import { warnOnce } from "../../warning.ts";
 import { QueueFullError } from "../errors.ts";
-import { callback, integer, milliseconds, prefixOf } from "../recipe-input.ts";
+import { callback, integer, milliseconds, oneOf, prefixOf } from "../recipe-input.ts";
 import { encodeRecord, type RecordClient } from "../records.ts";
-import { enlist, type ReplaceOptions } from "../replacement.ts";
+import { enlist } from "../replacement.ts";
 import type { WaitOptions } from "../session.ts";
-import type { AttemptContext } from "./attempt.ts";
-import { countJobs, type QueueCounts } from "./counts.ts";
+import { pauseQueue, requestAbort } from "./control.ts";
+import { countJobs, type QueueCounts, warnIfHidden } from "./counts.ts";
 import { ignoreDenied } from "./denied.ts";
 import { type CloseOptions, Dispatcher, type Worker } from "./dispatcher.ts";
 import { type DueOptions, requiredDueTime } from "./due-time.ts";
 import { withStack } from "./error-text.ts";
-import { type DeadRecord, jobRecord, QueueLayout, type ReadyRecord } from "./layout.ts";
+import { decodeId, encodeId, encodeLine, jobInput } from "./job-input.ts";
+import { type DeadRecord, jobRecord, type Origin } from "./job-record.ts";
+import type {
+  DeadLetter,
+  DeadLetterOptions,
+  Job,
+  JobOptions,
+  JobOrigin,
+  JobStatus,
+  ListOptions,
+  RescheduleAtOptions,
+  RescheduleOptions,
+  WorkOptions,
+  WorkQueueOptions,
+} from "./job-types.ts";
+import { QueueLayout } from "./layout.ts";
+import { type JobFilter, listJobs } from "./listing.ts";
 import { type FoundJob, JobLookup } from "./lookup.ts";
-import { type Endings, JobPolicy, RETRY_NAMES, type RetryOptions } from "./policy.ts";
+import { type JobKind, JobPolicy, RETRY_NAMES } from "./policy.ts";
 import { type DuplicateCheck, type NewJob, Producer } from "./producer.ts";
+import { STATES, stateOf } from "./states.ts";
+import { Totals } from "./totals.ts";
 
-/** A job, as its handler receives it. */
-export interface Job<V = string, K = string> extends AttemptContext<V, K> {
-  /** The same in every attempt, so it can serve as an idempotency key. */
-  readonly id: string;
-  readonly value: V;
-  /** The option `key`, if the job was added with one. */
-  readonly key?: string;
-}
-
-export type WorkQueueOptions = RetryOptions;
-
-export interface JobOptions extends DueOptions {
-  /**
-   * The job's ID. If an unfinished or dead job has this ID, nothing is added. Default: a unique ID.
-   */
-  readonly id?: string | undefined;
-  /**
-   * Jobs with the same key run one at a time across all workers, in the order of their due times. A
-   * job that waits for its delay or retry does not block its key. At most 256 characters.
-   */
-  readonly key?: string | undefined;
-}
-
-export interface WorkOptions extends ReplaceOptions {
-  /** How many jobs this handler runs concurrently. Default 1. */
-  readonly concurrency?: number | undefined;
-  /** After this time, an attempt counts as failed and its signal is aborted. Default: no limit. */
-  readonly timeoutMs?: number | undefined;
-}
-
-/** An unfinished or dead job. */
-export interface JobStatus<V = string> {
-  readonly id: string;
-  /** The option `key`, if the job was added with one. */
-  readonly key?: string;
-  readonly state: "waiting" | "delayed" | "active" | "dead";
-  /** Undefined if the client's codec cannot decode it. */
-  readonly value: V | undefined;
-  /** The number of attempts that have started. */
-  readonly attempts: number;
-  /** The last error. */
-  readonly error: string | undefined;
-  /** Its stack trace and causes, while the job waits for its retry or is dead. Not enumerable. */
-  readonly stack?: string;
-  /** Defined for a waiting or delayed job. */
-  readonly dueAt: Date | undefined;
-}
-
-export interface RescheduleOptions extends CallOptions {
-  /** The new delay, from now. */
-  readonly delayMs: number;
-}
-
-export interface RescheduleAtOptions extends CallOptions {
-  /** The new due time. A past date means now. */
-  readonly runAt: Date;
-}
-
-/** A job that has used up its attempts. */
-export interface DeadLetter<V = string> {
-  readonly id: string;
-  /** The option `key`, if the job was added with one. */
-  readonly key?: string;
-  /** Undefined if the client's codec cannot decode it. */
-  readonly value: V | undefined;
-  readonly attempts: number;
-  readonly error: string;
-  /** The stack trace of the error and its causes, in at most 3,000 bytes. Not enumerable. */
-  readonly stack?: string;
-  readonly failedAt: Date;
-}
-
-export interface DeadLetterOptions extends CallOptions {
-  /** Default 100. */
-  readonly limit?: number | undefined;
-  /** Continues a listing after this dead letter. */
-  readonly after?: string | Pick<DeadLetter, "id"> | undefined;
-}
-
-const KEY_LENGTH_MAX = 256;
-const JOB_NAMES = { delayMs: true, runAt: true, id: true, key: true } as const;
+const JOB_NAMES = { delayMs: true, runAt: true, id: true, key: true, ordered: true, metadata: true } as const;
 const QUEUE_OPTIONS = new OptionNames<WorkQueueOptions>(RETRY_NAMES);
 const JOB_OPTIONS = new OptionNames<JobOptions>(JOB_NAMES);
 const ADD_OPTIONS = new OptionNames<JobOptions & WaitOptions>({ ...JOB_NAMES, ...WAIT_NAMES });
 const WORK_OPTIONS = new OptionNames<WorkOptions>({ concurrency: true, timeoutMs: true, replace: true });
 const RESCHEDULE_OPTIONS = new OptionNames<CallOptions & DueOptions>({ ...CALL_NAMES, runAt: true, delayMs: true });
 const DEAD_LETTER_OPTIONS = new OptionNames<DeadLetterOptions>({ ...CALL_NAMES, limit: true, after: true });
+const LIST_OPTIONS = new OptionNames<ListOptions>({ ...CALL_NAMES, state: true, key: true });
+/** Dead letters that are retried within this time share a due time, so they sort by their places. */
+const RETRY_GROUP_MS = 10_000;
 
 /**
  * A queue whose jobs stay in the store until a handler has finished them. Values use the client's
@@ -128,11 +69,14 @@ export class WorkQueue<V = string, K = string> {
   readonly #producer: Producer;
   readonly #lookup: JobLookup;
   #dispatcher: Dispatcher<V, K> | undefined;
+  #retriedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(client: EtcdClient<V, K>, name: string, options: WorkQueueOptions = {}) {
     QUEUE_OPTIONS.check("WorkQueue", options);
     const layout = new QueueLayout(prefixOf("queues", name));
-    const endings: Endings = {
+    const kind: JobKind = {
+      title: `queue ${name}`,
+      describe: decodeId,
       succeeded: () => [],
       exhausted: (job, record) => [op.put(layout.deadKey(job), encodeRecord({ ...record, line: job.line }))],
     };
@@ -140,7 +84,7 @@ export class WorkQueue<V = string, K = string> {
     this.#client = client;
     this.#records = client.raw().withTextKeys();
     this.#layout = layout;
-    this.#policy = new JobPolicy(`queue ${name}`, layout, endings, options);
+    this.#policy = new JobPolicy(layout, kind, options);
     this.#lookup = new JobLookup(this.#records, layout);
     this.#producer = new Producer(this.#records, layout);
   }
@@ -182,7 +126,8 @@ export class WorkQueue<V = string, K = string> {
     const { operation } = this.#job(verbatim(copyBytes(this.#client.encodeValue(value))), options);
     // The hint only speeds a lookup up, so it must not make the caller's transaction too long.
     const [payload, ready, hint] = operation.do as Op[];
-    return hint === undefined ? operation : { ...operation, do: [payload, ready, { ...hint, isOptional: true }] };
+    const ops = hint === undefined ? operation.do : [payload, ready, { ...hint, isOptional: true }];
+    return { ...operation, do: ops, checkNamespace: this.#checkNamespace };
   }
 
   /**
@@ -195,17 +140,17 @@ export class WorkQueue<V = string, K = string> {
     const concurrency = integer("concurrency", options.concurrency ?? 1, 1);
     const timeoutMs = milliseconds("timeoutMs", options.timeoutMs ?? 0);
     const forget = enlist(this.#client, "worker", this.name, options, () => void close());
-    if (this.#dispatcher?.stopped !== false) this.#dispatcher = new Dispatcher(this.#client, this.#policy);
+    if (this.#dispatcher?.stopped !== false)
+      this.#dispatcher = new Dispatcher(this.#client, this.#policy, { totals: new Totals(this.#records, this.#layout) });
     const worker = this.#dispatcher.start({
       handler: (attempt) => {
-        const { id, line } = attempt.job;
-        const fields = { id: decodeId(id), value: this.#client.decodeValue(attempt.payload) };
-        return handler(attempt.context(line === undefined ? fields : { ...fields, key: decodeId(line) }));
+        const { id, key, line, record } = attempt.job;
+        const value = this.#client.decodeValue(attempt.payload);
+        return handler(attempt.context({ id: decodeId(id), value, ...jobOrigin(line, this.#layout.isOrdered(key), record) }));
       },
       concurrency,
       timeoutMs,
       isExclusive: false,
-      describe: decodeId,
     });
     const close = (closing?: CloseOptions): Promise<void> => {
       forget();
@@ -218,14 +163,19 @@ export class WorkQueue<V = string, K = string> {
   async get(id: string, options?: CallOptions): Promise<JobStatus<V> | undefined> {
     CALL_OPTIONS.check("get", options);
     const job = await this.#lookup.find(encodeId(id), options);
-    if (job === undefined) return undefined;
-    const { attempt, error, stack } = jobRecord(job.entry.value);
-    const line = this.#layout.lineOf(job.entry.key, job.entry.value);
-    const common = { id, value: this.#decoded(job.payload), attempts: attempt, error, ...keyField(line) };
-    if (job.folder !== "ready") return withStack({ ...common, state: job.folder, dueAt: undefined }, stack);
-    const dueAt = this.#layout.dueAtOf(job.entry.key);
-    const isDelayed = dueAt > this.#client.clock.wallMs() && !job.entry.key.startsWith(this.#layout.waiting);
-    return withStack<JobStatus<V>>({ ...common, state: isDelayed ? "delayed" : "waiting", dueAt: new Date(dueAt) }, stack);
+    return job && this.#statusOf(job, this.#client.clock.wallMs(), "createdAt");
+  }
+
+  /**
+   * Lists the jobs as they were at the first read: the active ones, then the dead, the delayed and
+   * the waiting ones. Dead jobs come in their original order.
+   * @throws `compacted` if the loop outlasts a compaction of that revision
+   */
+  list(options: ListOptions = {}): AsyncIterable<JobStatus<V>> {
+    LIST_OPTIONS.check("list", options);
+    const { state, key, ...call } = options;
+    if (state !== undefined) oneOf("state", state, [...STATES, "blocking"]);
+    return this.#list({ state, line: key === undefined ? undefined : encodeLine(key) }, call);
   }
 
   /** Deletes a job, so that no further attempt starts. False if it is active or does not exist. */
@@ -233,12 +183,44 @@ export class WorkQueue<V = string, K = string> {
     CALL_OPTIONS.check("cancel", options);
     return this.#lookup.change(
       encodeId(id),
-      ({ folder, entry }) => (folder === "active" ? undefined : this.#layout.remove(entry.key)),
+      ({ folder, entry }) => (folder === "active" ? undefined : this.#layout.remove(entry.key, entry.value)),
       options,
     );
   }
 
-  /** Gives a job a new due time. False unless it is waiting or delayed. */
+  /**
+   * Aborts the signal of a running job, which then becomes a dead letter. A job that ends before
+   * its worker receives the request is not affected. False if the job is not active.
+   * @throws OutdatedWorkerError if a release up to 0.6.0 runs the job
+   */
+  async abort(id: string, options?: CallOptions): Promise<boolean> {
+    CALL_OPTIONS.check("abort", options);
+    const job = await this.#lookup.find(encodeId(id), options);
+    return job?.folder === "active" && requestAbort(this.#records, this.#layout, job.entry, options);
+  }
+
+  /**
+   * Keeps all workers from claiming jobs until {@link resume}. Running jobs continue, and jobs can
+   * still be added.
+   * @throws OutdatedWorkerError if the queue has a worker of a release up to 0.6.0
+   */
+  async pause(options?: CallOptions): Promise<void> {
+    CALL_OPTIONS.check("pause", options);
+    await pauseQueue(this.#records, this.#layout, options);
+  }
+
+  /** Ends a {@link pause}. */
+  async resume(options?: CallOptions): Promise<void> {
+    CALL_OPTIONS.check("resume", options);
+    await this.#records.delete(this.#layout.paused, options);
+  }
+
+  async isPaused(options?: CallOptions): Promise<boolean> {
+    CALL_OPTIONS.check("isPaused", options);
+    return (await this.#records.get(this.#layout.paused, options)) !== undefined;
+  }
+
+  /** Gives a job a new due time. False unless it is delayed, or waiting and not ordered. */
   reschedule(id: string, options: RescheduleOptions | RescheduleAtOptions): Promise<boolean>;
   // Types that programs derive from this method use its last signature.
   reschedule(id: string, options: RescheduleOptions): Promise<boolean>;
@@ -248,11 +230,8 @@ export class WorkQueue<V = string, K = string> {
     const name = encodeId(id);
     const nowMs = this.#client.clock.wallMs();
     const dueAt = requiredDueTime({ delayMs, runAt }, nowMs);
-    const plan = ({ folder, entry }: FoundJob): Op<never, never>[] | undefined => {
-      if (folder !== "ready") return undefined;
-      const key = this.#layout.readyKey(name, dueAt, 0, this.#layout.lineOf(entry.key), dueAt > nowMs);
-      return entry.key === key ? [] : [op.delete(entry.key), ...this.#layout.hinted(key, jobRecord<ReadyRecord>(entry.value))];
-    };
+    const plan = ({ folder, entry }: FoundJob) =>
+      folder === "ready" ? this.#layout.reschedule(entry.key, entry.value, dueAt, nowMs) : undefined;
     return this.#lookup.change(name, plan, call);
   }
 
@@ -266,21 +245,25 @@ export class WorkQueue<V = string, K = string> {
   async deadLetters(options: DeadLetterOptions = {}): Promise<DeadLetter<V>[]> {
     DEAD_LETTER_OPTIONS.check("deadLetters", options);
     const { limit = 100, after, ...call } = options;
-    const { dead, deadKeyed, jobs } = this.#layout;
+    const { dead, deadKeyed, deadOrdered, jobs } = this.#layout;
     const first = after === undefined ? "" : `${encodeId(after)}\0`;
     const page = { ...call, limit: integer("limit", limit, 1) };
     const { kvs: keyless, revision } = await this.#records.range(dead + first, { ...page, end: `${dead}\x7f` });
-    const keyed = await this.#records.range(deadKeyed + first, { ...page, end: `${deadKeyed}\x7f`, revision }).catch(ignoreDenied);
-    const kvs = [...keyless, ...(keyed?.kvs ?? [])]
+    const read = (folder: string) => this.#records.range(folder + first, { ...page, end: `${folder}\x7f`, revision }).catch(ignoreDenied);
+    const inLines = await Promise.all([deadKeyed, deadOrdered].map(read));
+    if (inLines.includes(undefined)) await warnIfHidden(this.#records, this.#layout, call);
+    const kvs = [...keyless, ...inLines.flatMap((result) => result?.kvs ?? [])]
       .sort((a, b) => (this.#layout.idOf(a.key) < this.#layout.idOf(b.key) ? -1 : 1))
       .slice(0, limit);
     const letters: DeadLetter<V>[] = [];
     for (const { key, value } of kvs) {
       const id = this.#layout.idOf(key);
-      const { attempt, error = "", failedAt = 0, stack } = jobRecord<DeadRecord>(value);
+      const record = jobRecord<DeadRecord>(value);
+      const { attempt, error = "", failedAt = 0, stack } = record;
       const payload = await this.#records.get(jobs + id, { ...call, revision });
       const letter = { id: decodeId(id), value: this.#decoded(payload?.value), attempts: attempt, error, failedAt: new Date(failedAt) };
-      letters.push(withStack({ ...letter, ...keyField(this.#layout.lineOf(key, value)) }, stack));
+      const origin = jobOrigin(this.#layout.lineOf(key, value), this.#layout.isOrdered(key), record);
+      letters.push(withStack({ ...letter, ...origin }, stack, "createdAt"));
     }
     return letters;
   }
@@ -289,25 +272,29 @@ export class WorkQueue<V = string, K = string> {
   async retry(letter: string | Pick<DeadLetter, "id">, options?: CallOptions): Promise<boolean> {
     CALL_OPTIONS.check("retry", options);
     const id = encodeId(letter);
-    return this.#ifDead(id, (key, line) => this.#layout.revive(key, this.#client.clock.wallMs(), line), options);
+    const nowMs = this.#client.clock.wallMs();
+    if (nowMs < this.#retriedAtMs || nowMs > this.#retriedAtMs + RETRY_GROUP_MS) this.#retriedAtMs = nowMs;
+    return this.#lookup.changeDead(id, ({ key, value }) => this.#layout.revive(key, value, this.#retriedAtMs), options);
   }
 
   /** Deletes a dead letter. False if there is no such letter. */
   async discard(letter: string | Pick<DeadLetter, "id">, options?: CallOptions): Promise<boolean> {
     CALL_OPTIONS.check("discard", options);
     const id = encodeId(letter);
-    return this.#ifDead(id, (key) => [op.delete(key), op.delete(this.#layout.jobs + id)], options);
+    return this.#lookup.changeDead(id, ({ key, value }) => this.#layout.remove(key, value), options);
   }
 
   #job(payload: Uint8Array, options: JobOptions): NewJob {
-    const { id, key } = options;
-    return this.#producer.job(
-      id === undefined ? undefined : encodeId(id),
-      payload,
-      options,
-      key === undefined ? undefined : encodeLine(key),
-    );
+    return this.#producer.job(payload, jobInput(options));
   }
+
+  readonly #checkNamespace = (namespace: Uint8Array): void => {
+    const own = this.#client.coding.prefix;
+    if (equalBytes(namespace, own)) return;
+    const [actual, expected] = [namespace, own].map((prefix) => JSON.stringify(utf8Text(prefix)));
+    const finding = `addOp was used in a transaction with the namespace ${actual}, but the queue has the namespace ${expected}`;
+    warnOnce("HOLDFAST_JOB_NAMESPACE", `queue ${this.name}: ${finding}, so its workers do not see the job; use the queue's client`);
+  };
 
   async #add(job: NewJob, check: DuplicateCheck, { signal, timeoutMs }: WaitOptions): Promise<boolean> {
     const deadline = signal === undefined && timeoutMs === undefined ? undefined : new Deadline(this.#client.clock, timeoutMs ?? 0, signal);
@@ -322,26 +309,29 @@ export class WorkQueue<V = string, K = string> {
     }
   }
 
-  async #ifDead(
-    id: string,
-    plan: (key: string, line?: string) => readonly Op<never, never>[],
-    options: CallOptions | undefined,
-  ): Promise<boolean> {
-    const { dead, deadKeyed } = this.#layout;
-    let txn = this.#records
-      .txn()
-      .if(compare.exists(dead + id))
-      .do(...plan(dead + id));
-    for (;;) {
-      if ((await txn.commit(options)).succeeded) return true;
-      const keyed = await this.#records.get(deadKeyed + id, options).catch(ignoreDenied);
-      if (keyed === undefined) return false;
-      const { key, value, modRevision } = keyed;
-      txn = this.#records
-        .txn()
-        .if(compare.modRevision(key, "=", modRevision))
-        .do(...plan(key, this.#layout.lineOf(key, value)));
-    }
+  async *#list(filter: JobFilter, options: CallOptions): AsyncGenerator<JobStatus<V>> {
+    const nowMs = this.#client.clock.wallMs();
+    for await (const job of listJobs(this.#records, this.#layout, filter, nowMs, options)) yield this.#statusOf(job, nowMs);
+  }
+
+  #statusOf(
+    { entry: { key, value }, payload }: Pick<FoundJob, "entry" | "payload">,
+    nowMs: number,
+    ...hidden: (keyof JobOrigin)[]
+  ): JobStatus<V> {
+    const layout = this.#layout;
+    const record = jobRecord(value);
+    const state = stateOf(layout, key, nowMs);
+    const dueAt = state === "waiting" || state === "delayed" ? new Date(layout.dueAtOf(key)) : undefined;
+    const status = {
+      id: decodeId(layout.idOf(key)),
+      value: this.#decoded(payload),
+      attempts: record.attempt,
+      error: record.error,
+      state,
+      dueAt,
+    };
+    return withStack({ ...status, ...jobOrigin(layout.lineOf(key, value), layout.isOrdered(key), record) }, record.stack, ...hidden);
   }
 
   #decoded(payload: Uint8Array | undefined): V | undefined {
@@ -353,28 +343,12 @@ export class WorkQueue<V = string, K = string> {
   }
 }
 
-function keyField(line: string | undefined): Pick<Job, "key"> {
-  return line === undefined ? {} : { key: decodeId(line) };
-}
-
-function encodeLine(key: unknown): string {
-  if (typeof key === "string" && key !== "" && key.length <= KEY_LENGTH_MAX && !/\p{Surrogate}/u.test(key)) return encodeURIComponent(key);
-  const given = typeof key === "string" ? JSON.stringify(key.slice(0, KEY_LENGTH_MAX + 1)) : `a value of type ${typeof key}`;
-  throw new InvalidUseError(`a job's key must be a well-formed string of 1 to ${KEY_LENGTH_MAX} characters, not ${given}`);
-}
-
-/** Encoded IDs are ASCII without slashes, so keys sort alike as strings and as bytes. */
-function encodeId(job: string | { readonly id: string }): string {
-  const id: unknown = typeof job === "object" ? job?.id : job;
-  if (typeof id !== "string" || id === "" || /\p{Surrogate}/u.test(id))
-    throw new InvalidUseError(`a job ID must be a non-empty, well-formed string, not ${typeof id === "string" ? JSON.stringify(id) : id}`);
-  return encodeURIComponent(id);
-}
-
-function decodeId(id: string): string {
-  try {
-    return id.includes("%") ? decodeURIComponent(id) : id;
-  } catch {
-    return id; // Another program wrote the key.
-  }
+function jobOrigin(line: string | undefined, isOrdered: boolean, { createdAt, metadata }: Origin): JobOrigin {
+  return {
+    ...(line !== undefined && { key: decodeId(line) }),
+    ...(isOrdered && { ordered: true }),
+    // A copy, because the worker stores the original again if the attempt fails.
+    ...(metadata !== undefined && { metadata: { ...metadata } }),
+    ...(typeof createdAt === "number" && { createdAt: new Date(createdAt) }),
+  };
 }

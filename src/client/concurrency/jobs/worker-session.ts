@@ -6,7 +6,6 @@
  * Any write whose outcome stays unknown retires the session, so a job cannot get stuck with a live
  * worker that does not know about it.
  */
-import { isRpcError } from "../../../api/index.ts";
 import { soon } from "../../../base/async/waiting.ts";
 import type { Timer } from "../../../base/clock.ts";
 import type { EtcdClient } from "../../client.ts";
@@ -16,20 +15,21 @@ import { op } from "../../txn.ts";
 import type { WatchEvent } from "../../watch.ts";
 import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
-import { encodeRecord, type RecordClient } from "../records.ts";
+import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
 import type { Session } from "../session.ts";
-import { Attempt, type AttemptHost, type Ending } from "./attempt.ts";
-import { type Choice, type Demand, interleave, type ReadyJob } from "./choice.ts";
+import { Attempt, type AttemptHost } from "./attempt.ts";
+import type { ReadyJob } from "./choice.ts";
 import type { Consumer } from "./consumer.ts";
 import type { IsolatedWorker, Suspect } from "./isolation.ts";
-import { type ActiveRecord, jobRecord, type QueueLayout } from "./layout.ts";
-import { LineHeads } from "./line-heads.ts";
+import { type AbortRecord, type ActiveRecord, jobRecord, WORKER_LEVEL, type WorkerRecord } from "./job-record.ts";
+import type { ActiveJob, QueueLayout } from "./layout.ts";
+import { Lines } from "./lines.ts";
 import { type Claim, Moves } from "./moves.ts";
-import type { JobPolicy } from "./policy.ts";
+import type { Ending, JobPolicy } from "./policy.ts";
 import { pollingClock } from "./polling-clock.ts";
 import { type ProcessState, processStateOf } from "./process-state.ts";
-import { Promoter } from "./promoter.ts";
 import { ReadyWindow, SLEEP_MAX_MS, WINDOW_SIZE } from "./ready-window.ts";
+import type { Totals } from "./totals.ts";
 
 const UNACKNOWLEDGED_MAX = 10_000;
 
@@ -44,6 +44,7 @@ export interface Registration {
 export interface SessionOwner<V, K> {
   readonly policy: JobPolicy;
   readonly registration: Registration | undefined;
+  readonly totals: Totals | undefined;
   readonly consumers: ReadonlySet<Consumer<V, K>>;
   readonly stopped: AbortSignal;
   /**
@@ -67,19 +68,17 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   readonly #owner: SessionOwner<V, K>;
   readonly #shared: ProcessState;
   readonly #window: ReadyWindow;
-  readonly #timed: ReadyWindow;
-  readonly #lines: LineHeads;
-  readonly #promoter: Promoter;
+  readonly #lines: Lines;
   readonly #moves: Moves;
   readonly #retired = new AbortController();
   /** The keys of all live workers, sorted. */
   #workers: string[] = [];
   readonly #held = new Set<string>();
   readonly #attempts = new Set<Attempt<V, K>>();
+  /** The revisions of the claims to abort, by ID. A request can arrive before the handler starts. */
+  readonly #aborted = new Map<string, number | undefined>();
   #dispatchDue = false;
-  #lastWasInLine = false;
-  /** Without the permission, the claim of a keyed job would fail its whole batch. */
-  #mayRunKeyed = true;
+  #isPaused = false;
   #timer: Timer | undefined;
 
   constructor(session: Session<V, K>, owner: SessionOwner<V, K>) {
@@ -94,17 +93,12 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     this.#owner = owner;
     this.#window = new ReadyWindow(policy.layout, (record) => policy.probationMs(record));
     this.#moves = new Moves(this.#records, policy.layout, session.suffix, stopped);
-    this.#timed = new ReadyWindow(policy.layout, undefined, policy.layout.timed);
-    this.#promoter = new Promoter(this.client.clock, this.#timed, this.#moves, this.#retired);
-    this.#lines = new LineHeads({
-      layout: policy.layout,
-      probationOf: (record) => policy.probationMs(record),
-      read: (ops) => {
-        const txn = this.#records.txn().do(...ops);
-        return this.#request(this.#retired.signal, (options) => txn.commit(options));
-      },
+    this.#lines = new Lines({
+      client: this.#records,
+      policy,
+      moves: this.#moves,
+      retired: this.#retired,
       onChanged: () => this.dispatchSoon(),
-      onError: (error) => this.#retired.abort(error),
     });
     this.#shared = processStateOf(this.client.clock);
     this.#shared.isolation.add(this);
@@ -125,33 +119,30 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   async run(onReady: () => void): Promise<never> {
     const { signal, done } = linked(this.#retired.signal, this.stopped, this.#session.lost);
     try {
-      const { timed, waiting, activeKeyed, deadKeyed, taken } = this.#layout;
-      const keyedFolders = [timed, waiting, activeKeyed, deadKeyed, taken];
-      const [revision, mayRunKeyed] = await Promise.all([this.#register(signal), this.#mayUse(keyedFolders, signal)]);
-      this.#mayRunKeyed = mayRunKeyed;
+      const [revision] = await Promise.all([this.#register(signal), this.#lines.checkPermissions(signal)]);
+      const windows = [this.#window, ...this.#lines.windows];
       const fromRevision = revision + 1;
       // This range has the `ready`, `taken` and worker keys, but no payloads or `active` keys.
       const watch = this.#records.watch(this.#layout.ready, { end: `${this.#layout.workers}\x7f`, fromRevision, signal });
       await this.#reclaim("", signal);
-      await Promise.all([this.#refill(this.#window, signal), this.#refill(this.#timed, signal)]);
-      this.#advanceLines();
+      await Promise.all(windows.map((window) => this.#refill(window, signal)));
+      this.#lines.advance(this.#rank, revision);
       onReady();
       this.#owner.registration?.onWorkersChanged();
-      for await (const { events } of watch) {
-        for (const event of events) {
+      for await (const batch of watch) {
+        for (const event of batch.events) {
           const gone = this.#apply(event);
           if (gone !== undefined) await this.#reclaim(`${gone}/`, signal);
         }
-        if (this.#window.needsRefill) await this.#refill(this.#window, signal);
-        if (this.#timed.needsRefill) await this.#refill(this.#timed, signal);
-        this.#advanceLines();
+        for (const window of windows) if (window.needsRefill) await this.#refill(window, signal);
+        this.#lines.advance(this.#rank, batch.revision);
         this.dispatchSoon();
       }
       throw new LeaseLostError({ lease: this.#session.lease.id, end: "closed" });
     } finally {
       this.#retired.abort();
       this.#timer?.cancel();
-      this.#promoter.stop();
+      this.#lines.stop();
       done();
       this.#endIfDrained();
     }
@@ -172,26 +163,20 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
 
   /** Returns the revision at which the list of workers was read. */
   async #register(signal: AbortSignal): Promise<number> {
-    const record = encodeRecord({ startedAt: Math.floor(this.client.clock.wallMs()), definition: this.#owner.registration?.definition });
+    const startedAt = Math.floor(this.client.clock.wallMs());
+    const record = encodeRecord({
+      startedAt,
+      level: WORKER_LEVEL,
+      definition: this.#owner.registration?.definition,
+    } satisfies WorkerRecord);
+    const { workers, paused } = this.#layout;
     const txn = this.#records
       .txn()
-      .do(op.put(this.workerKey, record, { lease: this.#session.lease.id }), op.range(this.#layout.workers, { prefix: true }));
+      .do(op.put(this.workerKey, record, { lease: this.#session.lease.id }), op.range(workers, { prefix: true }), op.get(paused));
     const { results, revision } = await this.#request(signal, (options) => txn.commit(options));
     this.#workers = results[1]?.kvs.map(({ key }) => key) ?? [];
+    this.#isPaused = results[2] !== undefined;
     return revision;
-  }
-
-  async #mayUse(folders: readonly string[], signal: AbortSignal): Promise<boolean> {
-    // The deletions never run, but the server checks the permissions of both branches.
-    const txn = this.#records.txn().else(...folders.map((folder) => op.delete(folder, { previous: true })));
-    try {
-      await this.#request(signal, (options) => txn.commit(options));
-      return true;
-    } catch (error) {
-      if (isRpcError(error, "permission-denied")) return false;
-      if (!isRpcError(error, "too-many-ops") || folders.length === 1) throw error;
-      return (await Promise.all(folders.map((folder) => this.#mayUse([folder], signal)))).every(Boolean);
-    }
   }
 
   /** Returns the name of the worker that the event removes, if any. */
@@ -200,9 +185,10 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     if (key.startsWith(this.#layout.ready)) {
       if (event.type === "put") this.#window.put(event.kv);
       else this.#window.delete(key);
-    } else if (key.startsWith(this.#layout.timed)) {
-      if (event.type === "put") this.#timed.put(event.kv);
-      else this.#timed.delete(key);
+    } else if (key === this.#layout.paused) {
+      this.#isPaused = event.type === "put";
+    } else if (key === this.#layout.stop + this.#session.suffix) {
+      if (event.type === "put") this.#abort(decodeRecord<AbortRecord>(event.kv.value));
     } else if (key.startsWith(this.#layout.workers)) {
       this.#owner.registration?.onWorkersChanged();
       this.#workers = this.#workers.filter((other) => other !== key);
@@ -213,10 +199,13 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     return undefined;
   }
 
-  #advanceLines(): void {
-    if (!this.#mayRunKeyed) return;
-    this.#lines.refresh();
-    this.#promoter.wake(this.#workers.indexOf(this.workerKey));
+  #abort({ id = "", revision }: Partial<AbortRecord>): void {
+    if (this.#held.has(id)) this.#aborted.set(id, revision);
+    for (const attempt of this.#attempts) if (attempt.job.id === id && attempt.job.revision === revision) attempt.giveUp();
+  }
+
+  get #rank(): number {
+    return this.#workers.indexOf(this.workerKey);
   }
 
   /**
@@ -232,8 +221,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
 
   /** Returns the jobs of dead workers whose names have `prefix`. Every live worker tries this. */
   async #reclaim(prefix: string, signal: AbortSignal): Promise<void> {
-    const { active, activeKeyed } = this.#layout;
-    const folders = this.#mayRunKeyed ? [active, activeKeyed] : [active];
+    const folders = [this.#layout.active, ...this.#lines.activeFolders];
     const txn = this.#records.txn().do(...folders.map((folder) => op.range(folder + prefix, { prefix: true })));
     const { results } = await this.#request(signal, (options) => txn.commit(options));
     const claims = results.flatMap((result) => ("kvs" in result ? result.kvs : []));
@@ -244,13 +232,19 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       return [{ worker, job: { id: this.#layout.idOf(key), line: this.#layout.lineOf(key), key, revision: modRevision, record } }];
     });
     const nowMs = this.client.clock.wallMs();
-    await Promise.all(orphans.map(({ worker, job }) => this.#moves.reclaim(job, worker, this.policy.interrupted(job, nowMs, "gone"))));
+    await Promise.all(orphans.map(({ worker, job }) => this.#leave(job, this.policy.interrupted(job, nowMs, "gone"), worker)));
+  }
+
+  async #leave(job: ActiveJob, ending: Ending, deadWorkerKey?: string): Promise<boolean> {
+    const succeeded = await this.#moves.leave(job, ending, deadWorkerKey);
+    if (succeeded && ending.givenUp !== undefined) void this.policy.reportGivenUp(ending.givenUp);
+    return succeeded;
   }
 
   #dispatch(): void {
     this.#dispatchDue = false;
     this.#timer?.cancel();
-    const rank = this.#workers.indexOf(this.workerKey);
+    const rank = this.#rank;
     const { isolation } = this.#shared;
     if (!this.#mayClaim || rank < 0 || isolation.isPaused) return;
     let count = 0;
@@ -264,7 +258,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     const workers = this.#workers.length;
     const times = { writeMs: this.#moves.writeMs, wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const demand = { count, capacity, rank, workers, held: this.#held, ...times };
-    const { jobs: ordinary, suspect: first, waitMs } = this.#choose(demand);
+    const { jobs: ordinary, suspect: first, waitMs } = this.#lines.choose(demand, this.#window.choose(demand));
     const suspect = first !== undefined && isolation.admits(first) ? { probationMs: first.probationMs } : undefined;
     const jobs = suspect === undefined ? ordinary : [first, ...ordinary];
     let next = 0;
@@ -275,42 +269,39 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       this.#timer = pollingClock(clock, SLEEP_MAX_MS).timer(Math.ceil(waitMs), () => this.#dispatch());
   }
 
-  #choose(demand: Demand): Choice {
-    const keyless = this.#window.choose(demand);
-    if (this.#lines.size === 0) return keyless;
-    const keyed = this.#lines.choose(demand);
-    return this.#lastWasInLine ? interleave(keyless, keyed) : interleave(keyed, keyless);
-  }
-
   get #mayClaim(): boolean {
-    return !this.#retired.signal.aborted && !this.stopped.aborted;
+    return !this.#isPaused && !this.#retired.signal.aborted && !this.stopped.aborted;
   }
 
   async #process(ready: ReadyJob, consumer: Consumer<V, K>, suspect: Suspect | undefined): Promise<void> {
     const { isolation } = this.#shared;
     this.#held.add(ready.id);
-    this.#lastWasInLine = ready.line !== undefined;
+    this.#lines.onChosen(ready);
     consumer.begin();
     try {
       let claim: Claim | undefined;
       let ending: Ending | undefined;
+      let runMs = 0;
       try {
         // A suspect waits before its claim, because a crash counts against every claimed job.
         if (suspect === undefined || (await isolation.acquire(this, suspect, () => this.#mayClaim && !ready.tried && !consumer.closing))) {
           ready.tried = true;
           claim = await this.#moves.claim(ready);
         }
+        const startedMs = this.client.clock.monotonicMs();
         if (claim !== undefined) ending = await this.#attempt(claim, consumer);
+        runMs = this.client.clock.monotonicMs() - startedMs;
       } finally {
         // The next claim can share a transaction with this job's last move.
         consumer.busy -= 1;
         this.#owner.onFree();
       }
-      if (claim !== undefined && ending !== undefined) await this.#end(claim, ending, consumer);
+      if (claim !== undefined && (ending === undefined || (await this.#end(claim, ending)))) this.#owner.totals?.add(runMs);
     } catch (error) {
       this.#retired.abort(error);
     }
     this.#held.delete(ready.id);
+    this.#aborted.delete(ready.id);
     if (suspect !== undefined) isolation.release(suspect);
     consumer.settle();
     this.dispatchSoon();
@@ -324,29 +315,34 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     if (this.#owner.unacknowledged.get(job.id) === payload.modRevision) return { ops: this.policy.succeeded(job), result: "done" };
     await this.#shared.starts.wait();
     // After a pause of this process, the lease may be over before its timer has fired.
-    if (consumer.closing || this.#session.lease.safeForMs === 0) return { ops: this.policy.unstarted(job) };
+    if (consumer.closing || this.#session.lease.safeForMs === 0) return this.policy.unstarted(job);
     const attempt = new Attempt(this, consumer.options, job, payload.value);
     this.#attempts.add(attempt);
     consumer.running.add(attempt);
     consumer.limit.onStarted();
-    const ending = await attempt.run();
+    const running = attempt.run();
+    if (this.#aborted.get(job.id) === job.revision) attempt.giveUp();
+    const ending = await running;
     consumer.limit.onEnded();
     this.#attempts.delete(attempt);
     consumer.running.delete(attempt);
     return ending;
   }
 
-  async #end(claim: Claim, { ops, leanOps, result }: Ending, consumer: Consumer<V, K>): Promise<void> {
+  /** Returns true if that has acknowledged the job. */
+  async #end(claim: Claim, ending: Ending): Promise<boolean> {
+    const { ops, result } = ending;
     const { job, payload } = claim;
     const { unacknowledged } = this.#owner;
     if (unacknowledged.size >= UNACKNOWLEDGED_MAX) unacknowledged.clear();
     // Before the request, because this process's next session may be claiming the job already.
     if (result === "done") unacknowledged.set(job.id, payload?.modRevision ?? 0);
-    const { succeeded } = await this.#moves.leave(job, ops, leanOps);
+    const succeeded = await this.#leave(job, ending);
     if (result === "failed") await this.#moves.countFailure();
-    if (result !== "done") return;
-    if (succeeded || (await this.#moves.acknowledgeLate(claim, ops))) unacknowledged.delete(job.id);
-    else this.policy.report(new JobLostError({ key: job.key }), { id: consumer.options.describe(job.id), attempt: job.record.attempt });
+    if (result !== "done") return succeeded && result === "returned";
+    if (succeeded || (await this.#moves.acknowledgeLate(claim, ops))) return unacknowledged.delete(job.id);
+    this.policy.report(new JobLostError({ key: job.key }), job);
+    return false;
   }
 
   #request<T>(signal: AbortSignal, request: (options: CallOptions) => Promise<T>): Promise<T> {

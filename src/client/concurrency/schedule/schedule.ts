@@ -9,7 +9,7 @@ import type { AttemptContext } from "../jobs/attempt.ts";
 import { type CloseOptions, Dispatcher, type Worker } from "../jobs/dispatcher.ts";
 import { withStack } from "../jobs/error-text.ts";
 import { type ActiveJob, QueueLayout } from "../jobs/layout.ts";
-import { type Endings, JobPolicy, RETRY_NAMES, type RetryOptions } from "../jobs/policy.ts";
+import { type JobKind, JobPolicy, RETRY_NAMES, type RetryOptions } from "../jobs/policy.ts";
 import { abortWhenUnusable } from "../outages.ts";
 import { callback, milliseconds, oneOf, prefixOf } from "../recipe-input.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
@@ -113,7 +113,7 @@ export function schedule<V, K>(
   if (timetable.after(0) === undefined) throw new InvalidUseError(`the cron expression ${JSON.stringify(cron)} never matches`);
   const records = client.raw().withTextKeys();
   const layout = new QueueLayout(prefixOf("schedules", name));
-  const policy = new JobPolicy(`schedule ${name}`, layout, endingsOf(records, layout), options);
+  const policy = new JobPolicy(layout, runsOf(name, records, layout), options);
 
   const delist = enlist(client, "schedule", name, options, () => void close());
   const stop = new AbortController();
@@ -125,14 +125,14 @@ export function schedule<V, K>(
     signal: stop.signal,
     workerKey: () => dispatcher.workerKey,
   });
-  const dispatcher = new Dispatcher(client, policy, { definition: signatureOf(definition), onWorkersChanged: () => ticker.wake() });
+  const registration = { definition: signatureOf(definition), onWorkersChanged: () => ticker.wake() };
+  const dispatcher = new Dispatcher(client, policy, { registration });
   const mayOverlap = definition.overlap === "allow";
   const worker = dispatcher.start({
     handler: (attempt) => handler(attempt.context({ scheduledAt: new Date(Number(attempt.job.id)) })),
     concurrency: mayOverlap ? UNFINISHED_MAX : 1,
     isExclusive: !mayOverlap,
     timeoutMs,
-    describe: (id) => new Date(Number(id)).toJSON(),
   });
   const forget = abortWhenUnusable(client, stop);
   let ticking: Promise<void> | undefined;
@@ -150,7 +150,7 @@ export function schedule<V, K>(
 }
 
 /** A schedule keeps only its last failure, because dead letters would grow with every run. */
-function endingsOf({ clock }: RecordClient, layout: QueueLayout): Endings {
+function runsOf(name: string, { clock }: RecordClient, layout: QueueLayout): JobKind {
   const note = (key: string, job: ActiveJob, error?: string, stack?: string): Op => {
     const record: RunRecord = {
       scheduledAt: Number(job.id),
@@ -162,6 +162,8 @@ function endingsOf({ clock }: RecordClient, layout: QueueLayout): Endings {
     return op.put(layout.prefix + key, verbatim(encodeRecord(record)));
   };
   return {
+    title: `schedule ${name}`,
+    describe: (id) => new Date(Number(id)).toJSON(),
     succeeded: (job) => [note("last-success", job)],
     exhausted: (job, { error, stack }) => [op.delete(layout.jobs + job.id), note("last-failure", job, error, stack)],
   };

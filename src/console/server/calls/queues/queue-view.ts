@@ -1,7 +1,8 @@
 /** Reads the jobs of one work queue at one revision. The client's `QueueLayout` names their keys. */
 import { type KeyString, utf8Text } from "../../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../../base/bytes/range-end.ts";
-import { type DeadRecord, jobRecord, QueueLayout, sortableTime } from "../../../../client/concurrency/jobs/layout.ts";
+import { type DeadRecord, jobRecord } from "../../../../client/concurrency/jobs/job-record.ts";
+import { QueueLayout, sortableTime } from "../../../../client/concurrency/jobs/layout.ts";
 import type { KnownChange, StoreBrowser } from "../../../../mvcc/index.ts";
 import { JOB_STATES, type JobRow, type JobState } from "../../../ui/contract.ts";
 import type { ConsoleContext } from "../../console.contract.ts";

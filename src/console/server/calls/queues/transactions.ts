@@ -4,8 +4,7 @@
  * read-only mode and the audit log apply as to any other write.
  */
 import { base64Text, type KeyString } from "../../../../base/bytes/bytes.ts";
-import { jobRecord, type ReadyRecord } from "../../../../client/concurrency/jobs/layout.ts";
-import type { DeleteOp, Op, PutOp } from "../../../../client/txn.ts";
+import type { Compare, DeleteOp, Op, PutOp } from "../../../../client/txn.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
 import { JOB_ACTIONS, type JobAction, type JobTxnResponse } from "../../../ui/contract.ts";
 import { notBefore } from "../browse.ts";
@@ -75,24 +74,25 @@ function isJob(view: QueueView, key: string): boolean {
 
 async function writesOf(view: QueueView, action: JobAction, entry: KnownChange): Promise<readonly Write[]> {
   const { layout, nowMs } = view;
-  const id = view.idOf(entry.key);
-  if (action === "remove") return layout.remove(entry.key);
-  const line = view.lineOf(entry.key, entry.key.startsWith(layout.deadKeyed) ? await view.valueOf(entry) : undefined);
-  if (action === "retry") return layout.revive(entry.key, nowMs, line);
+  const value = (await view.valueOf(entry)) ?? new Uint8Array();
+  if (action === "remove") return layout.remove(entry.key, value);
+  if (action === "retry") return layout.revive(entry.key, value, nowMs);
   // A job that has become due meanwhile keeps its place in the queue.
-  if (view.stateOf(entry.key) === "waiting") return [];
-  const record = jobRecord<ReadyRecord>((await view.valueOf(entry)) ?? new Uint8Array());
-  return [{ op: "delete", key: entry.key, options: undefined }, ...layout.hinted(layout.readyKey(id, nowMs, 0, line), record)];
+  return view.stateOf(entry.key) === "waiting" ? [] : (layout.reschedule(entry.key, value, nowMs, nowMs) ?? []);
 }
 
-/** In the JSON form of `/v3/kv/txn`. The layout's writes are puts of bytes and single deletes. */
+/** In the JSON form of `/v3/kv/txn`. */
 function guarded({ key, main }: KnownChange, writes: readonly Write[]): object {
-  return {
-    compare: [{ key: encoded(key), result: "EQUAL", target: "MOD", mod_revision: String(main) }],
-    success: writes.map((write) => {
-      const name = encoded((write as PutOp | DeleteOp).key as KeyString);
-      if (write.op !== "put") return { request_delete_range: { key: name } };
-      return { request_put: { key: name, value: base64Text(write.value as Uint8Array) } };
-    }),
-  };
+  return { compare: [{ key: encoded(key), result: "EQUAL", target: "MOD", mod_revision: String(main) }], success: writes.map(requestOf) };
+}
+
+/** The layout's writes are puts of bytes, single deletes, and transactions that compare values. */
+function requestOf(write: Write): object {
+  if (write.op === "txn") return { request_txn: { compare: write.if.map(sameValue), success: (write.do as Write[]).map(requestOf) } };
+  const key = encoded((write as PutOp | DeleteOp).key as KeyString);
+  return write.op === "put" ? { request_put: { key, value: base64Text(write.value as Uint8Array) } } : { request_delete_range: { key } };
+}
+
+function sameValue({ key, to }: Compare): object {
+  return { key: encoded(key as KeyString), result: "EQUAL", target: "VALUE", value: base64Text(to as Uint8Array) };
 }

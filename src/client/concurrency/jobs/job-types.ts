@@ -1,0 +1,109 @@
+/** The options and results of `WorkQueue`. */
+import type { CallOptions } from "../../deadline.ts";
+import type { ReplaceOptions } from "../replacement.ts";
+import type { AttemptContext } from "./attempt.ts";
+import type { DueOptions } from "./due-time.ts";
+import type { RetryOptions } from "./policy.ts";
+
+/** How a job was added. */
+export interface JobOrigin {
+  /** The option `key`, if the job was added with one. */
+  readonly key?: string;
+  /** True if the job was added with `ordered`. It then blocks its key while it is delayed or dead. */
+  readonly ordered?: boolean;
+  /** The option `metadata`, if the job was added with it. */
+  readonly metadata?: Readonly<Record<string, string>>;
+  /**
+   * When the job was added, by its producer's clock. Missing if a release up to 0.6.0 has added or
+   * retried it. Not enumerable in the results of `get` and `deadLetters`.
+   */
+  readonly createdAt?: Date;
+}
+
+/** A job, as its handler receives it. */
+export interface Job<V = string, K = string> extends AttemptContext<V, K>, JobOrigin {
+  /** The same in every attempt, so it can serve as an idempotency key. */
+  readonly id: string;
+  readonly value: V;
+}
+
+export type WorkQueueOptions = RetryOptions;
+
+export interface JobOptions extends DueOptions {
+  /**
+   * The job's ID. If an unfinished or dead job has this ID, nothing is added. Default: a unique ID.
+   */
+  readonly id?: string | undefined;
+  /**
+   * Jobs with the same key run one at a time across all workers, in the order of their due times. A
+   * job that waits for its delay or retry does not block its key. At most 256 characters.
+   */
+  readonly key?: string | undefined;
+  /**
+   * The ordered jobs of a key run strictly in the order in which they were committed. Such a job
+   * blocks its key while it waits for a retry, and while it is dead. It needs `key`, and cannot have
+   * a delay. Default false.
+   */
+  readonly ordered?: boolean | undefined;
+  /** Strings for the handler, such as a trace context. At most 1,024 bytes as JSON. */
+  readonly metadata?: Readonly<Record<string, string>> | undefined;
+}
+
+export interface WorkOptions extends ReplaceOptions {
+  /** How many jobs this handler runs concurrently. Default 1. */
+  readonly concurrency?: number | undefined;
+  /** After this time, an attempt counts as failed and its signal is aborted. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** An unfinished or dead job. */
+export interface JobStatus<V = string> extends JobOrigin {
+  readonly id: string;
+  readonly state: "waiting" | "delayed" | "active" | "dead";
+  /** Undefined if the client's codec cannot decode it. */
+  readonly value: V | undefined;
+  /** The number of attempts that have started. */
+  readonly attempts: number;
+  /** The last error. */
+  readonly error: string | undefined;
+  /** Its stack trace and causes, while the job waits for its retry or is dead. Not enumerable. */
+  readonly stack?: string;
+  /** Defined for a waiting or delayed job. */
+  readonly dueAt: Date | undefined;
+}
+
+export interface ListOptions extends CallOptions {
+  /** "blocking" selects the ordered jobs that are delayed or dead. Default: all states. */
+  readonly state?: JobStatus["state"] | "blocking" | undefined;
+  /** Selects the jobs that were added with this key. */
+  readonly key?: string | undefined;
+}
+
+export interface RescheduleOptions extends CallOptions {
+  /** The new delay, from now. */
+  readonly delayMs: number;
+}
+
+export interface RescheduleAtOptions extends CallOptions {
+  /** The new due time. A past date means now. */
+  readonly runAt: Date;
+}
+
+/** A job that has used up its attempts. */
+export interface DeadLetter<V = string> extends JobOrigin {
+  readonly id: string;
+  /** Undefined if the client's codec cannot decode it. */
+  readonly value: V | undefined;
+  readonly attempts: number;
+  readonly error: string;
+  /** The stack trace of the error and its causes, in at most 3,000 bytes. Not enumerable. */
+  readonly stack?: string;
+  readonly failedAt: Date;
+}
+
+export interface DeadLetterOptions extends CallOptions {
+  /** Default 100. */
+  readonly limit?: number | undefined;
+  /** Continues a listing after this dead letter. */
+  readonly after?: string | Pick<DeadLetter, "id"> | undefined;
+}

@@ -1,0 +1,156 @@
+/** A worker's view of the jobs with a key. It moves them into their lines, and offers the heads. */
+import { isRpcError } from "../../../api/index.ts";
+import { op } from "../../txn.ts";
+import type { WatchEvent } from "../../watch.ts";
+import { untilAnswered } from "../outages.ts";
+import type { RecordClient } from "../records.ts";
+import { type Choice, type Demand, interleave, type ReadyJob } from "./choice.ts";
+import { warnOfHiddenJobs } from "./denied.ts";
+import type { QueueLayout } from "./layout.ts";
+import { LineHeads, type LineHost } from "./line-heads.ts";
+import type { Moves } from "./moves.ts";
+import type { JobPolicy } from "./policy.ts";
+import { Promoter } from "./promoter.ts";
+import { ReadyWindow } from "./ready-window.ts";
+
+export interface LinesOptions {
+  readonly client: RecordClient;
+  readonly policy: JobPolicy;
+  readonly moves: Moves;
+  /** Stops all requests, and is aborted when one fails. */
+  readonly retired: AbortController;
+  /** Another job may be ready. */
+  readonly onChanged: () => void;
+}
+
+/** The ordered jobs, or the other jobs with a key. */
+interface Group {
+  readonly heads: LineHeads;
+  readonly promoters: readonly Promoter[];
+  readonly activeFolder: string;
+  /** The further folders that its moves write. */
+  readonly folders: readonly string[];
+  /** Without the permission, the claim of such a job would fail its whole batch. */
+  isPermitted: boolean;
+}
+
+export class Lines {
+  /** The caller refills them. */
+  readonly windows: readonly ReadyWindow[];
+  readonly #client: RecordClient;
+  readonly #layout: QueueLayout;
+  readonly #unsorted: ReadyWindow;
+  readonly #ordered: Group;
+  readonly #groups: readonly Group[];
+  #lastWasInLine = false;
+  #lastWasOrdered = false;
+
+  constructor({ client, policy, moves, retired, onChanged }: LinesOptions) {
+    const { clock } = client;
+    const { layout } = policy;
+    const host: LineHost = {
+      layout,
+      probationOf: (record) => policy.probationMs(record),
+      read: (ops) => {
+        const txn = client.txn().do(...ops);
+        return untilAnswered(clock, retired.signal, (options) => txn.commit(options));
+      },
+      onChanged,
+      onError: (error) => retired.abort(error),
+    };
+    const promoter = (folder: string, dueInMs: (job: ReadyJob) => number): Promoter =>
+      new Promoter(clock, new ReadyWindow(layout, undefined, folder), dueInMs, moves, retired);
+    const atDueTime = (job: ReadyJob): number => job.dueAt - clock.wallMs();
+    // A new job is due when it is seen, whatever its producer's clock has shown.
+    const sorter = promoter(layout.unsorted, (job) => {
+      job.seenMs ??= clock.monotonicMs();
+      return job.seenMs - clock.monotonicMs();
+    });
+    const keyed: Group = {
+      heads: new LineHeads(host, layout.waiting),
+      promoters: [promoter(layout.timed, atDueTime)],
+      activeFolder: layout.activeKeyed,
+      folders: [layout.timed, layout.waiting, layout.deadKeyed, layout.taken],
+      isPermitted: false,
+    };
+    this.#ordered = {
+      heads: new LineHeads(host, layout.waitingOrdered),
+      promoters: [sorter, promoter(layout.timedOrdered, atDueTime)],
+      activeFolder: layout.activeOrdered,
+      folders: [layout.unsorted, layout.timedOrdered, layout.waitingOrdered, layout.deadOrdered, layout.taken],
+      isPermitted: false,
+    };
+    this.#client = client;
+    this.#layout = layout;
+    this.#unsorted = sorter.window;
+    this.#groups = [keyed, this.#ordered];
+    this.windows = this.#groups.flatMap(({ promoters }) => promoters.map(({ window }) => window));
+  }
+
+  /** The folders in which this worker may reclaim jobs. */
+  get activeFolders(): readonly string[] {
+    return this.#groups.flatMap(({ isPermitted, activeFolder }) => (isPermitted ? [activeFolder] : []));
+  }
+
+  async checkPermissions(signal: AbortSignal): Promise<void> {
+    const check = async (group: Group): Promise<void> => {
+      group.isPermitted = await this.#mayUse([group.activeFolder, ...group.folders], signal);
+    };
+    await Promise.all(this.#groups.map(check));
+  }
+
+  /** Call {@link advance} after a batch of events. */
+  apply(event: WatchEvent<Uint8Array>): void {
+    const window = this.windows.find(({ folder }) => event.key.startsWith(folder));
+    if (window === undefined) for (const { heads } of this.#groups) heads.apply(event);
+    else if (event.type === "put") window.put(event.kv);
+    else window.delete(event.key);
+  }
+
+  /** @param revision all events up to it are applied */
+  advance(rank: number, revision: number): void {
+    this.#ordered.heads.onSorted(Math.min(revision, this.#unsorted.oldestRevision - 1));
+    for (const { heads, promoters, isPermitted } of this.#groups) {
+      // Every worker may read the folders that it watches, so it also finds the jobs it cannot run.
+      heads.refresh();
+      if (isPermitted) for (const promoter of promoters) promoter.wake(rank);
+      else if (promoters.some(({ window }) => window.first(1).length > 0)) warnOfHiddenJobs(this.#layout);
+    }
+  }
+
+  /** Adds the heads of lines to `keyless`. The kinds of jobs alternate, so that none starves. */
+  choose(demand: Demand, keyless: Choice): Choice {
+    const choices = this.#groups.flatMap(({ heads, isPermitted }) => {
+      if (heads.size === 0) return [];
+      if (!isPermitted) warnOfHiddenJobs(this.#layout);
+      return isPermitted ? [heads.choose(demand)] : [];
+    });
+    if (choices.length === 0) return keyless;
+    const inLines = (this.#lastWasOrdered ? choices : choices.reverse()).reduce((first, second) => interleave(first, second));
+    return this.#lastWasInLine ? interleave(keyless, inLines) : interleave(inLines, keyless);
+  }
+
+  /** The worker tries to claim this job. */
+  onChosen({ key, line }: ReadyJob): void {
+    this.#lastWasInLine = line !== undefined;
+    if (line !== undefined) this.#lastWasOrdered = this.#layout.isOrdered(key);
+  }
+
+  /** Call it once `retired` is aborted. */
+  stop(): void {
+    for (const { promoters } of this.#groups) for (const promoter of promoters) promoter.stop();
+  }
+
+  async #mayUse(folders: readonly string[], signal: AbortSignal): Promise<boolean> {
+    // The deletions never run, but the server checks the permissions of both branches.
+    const txn = this.#client.txn().else(...folders.map((folder) => op.delete(folder, { previous: true })));
+    try {
+      await untilAnswered(this.#client.clock, signal, (options) => txn.commit(options));
+      return true;
+    } catch (error) {
+      if (isRpcError(error, "permission-denied")) return false;
+      if (!isRpcError(error, "too-many-ops") || folders.length === 1) throw error;
+      return (await Promise.all(folders.map((folder) => this.#mayUse([folder], signal)))).every(Boolean);
+    }
+  }
+}

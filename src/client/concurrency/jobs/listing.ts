@@ -1,0 +1,76 @@
+/** Lists the jobs of a queue by state and by line, at one revision. */
+import { isRpcError } from "../../../api/index.ts";
+import type { KeyValue } from "../../coding.ts";
+import type { CallOptions } from "../../deadline.ts";
+import { op } from "../../txn.ts";
+import type { RecordClient } from "../records.ts";
+import { warnIfHidden } from "./counts.ts";
+import { type DeadRecord, jobRecord } from "./job-record.ts";
+import type { QueueLayout } from "./layout.ts";
+import type { FoundJob } from "./lookup.ts";
+import { endOf, STATES, type State, type StateRange, stateRanges } from "./states.ts";
+
+/** Records with stack traces keep a page below 2 MiB. */
+const PAGE_SIZE = 256;
+
+export interface JobFilter {
+  readonly state: State | "blocking" | undefined;
+  readonly line: string | undefined;
+}
+
+type Entry = KeyValue<Uint8Array>;
+
+export async function* listJobs(
+  client: RecordClient,
+  layout: QueueLayout,
+  filter: JobFilter,
+  nowMs: number,
+  options: CallOptions,
+): AsyncGenerator<Omit<FoundJob, "folder">> {
+  const { revision } = await client.range(layout.jobs, options);
+
+  async function* entriesIn([, first, end]: StateRange): AsyncGenerator<Entry> {
+    try {
+      for (let from = first, more = true; more; ) {
+        const page = await client.range(from, { ...options, end, revision, limit: PAGE_SIZE });
+        yield* page.kvs.filter(({ key, value }) => filter.line === undefined || layout.lineOf(key, value) === filter.line);
+        [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];
+      }
+    } catch (error) {
+      if (!isRpcError(error, "permission-denied") || first === layout.active || first === layout.dead || first.startsWith(layout.ready))
+        throw error;
+      await warnIfHidden(client, layout, options);
+    }
+  }
+
+  async function* keysIn(range: StateRange): AsyncGenerator<string> {
+    const [state, from] = range;
+    const placed: [place: string, key: string][] = [];
+    for await (const { key, value, modRevision } of entriesIn(range)) {
+      // These folders are not in the order of their jobs.
+      if (state === "dead") placed.push([layout.placeOf(key, jobRecord<DeadRecord>(value)), key]);
+      else if (from === layout.unsorted) placed.push([layout.waitingKey(key, modRevision), key]);
+      else yield key;
+    }
+    for (const [, key] of placed.sort(([a], [b]) => Number(a > b) - Number(a < b))) yield key;
+  }
+
+  for (const range of rangesFor(layout, filter, nowMs)) {
+    for await (const key of keysIn(range)) {
+      const txn = client.txn().do(op.get(key, { revision }), op.get(layout.jobs + layout.idOf(key), { revision }));
+      const [entry, payload] = (await txn.commit(options)).results;
+      if (entry !== undefined && payload !== undefined) yield { entry, payload: payload.value };
+    }
+  }
+}
+
+function rangesFor(layout: QueueLayout, { state, line }: JobFilter, nowMs: number): StateRange[] {
+  const { keyless, keyed, ordered } = stateRanges(layout, nowMs);
+  const ranges = [...(line === undefined ? keyless : []), ...keyed, ...ordered]
+    .filter(([its, from]) => (state === "blocking" ? layout.blocksLine(from) : its === (state ?? its)))
+    .sort(([a], [b]) => STATES.indexOf(a) - STATES.indexOf(b));
+  return ranges.map(([its, from, end]) => {
+    const isByLine = line !== undefined && (from === layout.waiting || from === layout.waitingOrdered);
+    return isByLine ? [its, `${from}${line}/`, endOf(`${from}${line}/`)] : [its, from, end];
+  });
+}
