@@ -203,7 +203,10 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     jobs: "entry",
     transports: "all",
     "console/ui": ["src/console/ui/contract.ts"],
-    client: ["src/client/concurrency/jobs/job-record.ts", "src/client/concurrency/jobs/layout.ts", "src/client/txn.ts"],
+    client: [
+      ...["job-record", "layout", "states"].map((file) => `src/client/concurrency/jobs/${file}.ts`),
+      ...["src/client/concurrency/errors.ts", "src/client/txn.ts"],
+    ],
   },
   client: { base: "all", api: "all", "grpc-client": "entry", tls: "entry" },
   proxy: {

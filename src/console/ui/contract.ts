@@ -90,6 +90,8 @@ export interface ConsoleCalls {
   queue: [QueueRequest, QueueResponse];
   job: [JobRequest, JobResponse];
   deadJobs: [DeadJobsRequest, DeadJobsResponse];
+  keyJobs: [KeyJobsRequest, JobResponse];
+  pauseTxn: [PauseTxnRequest, JobTxnResponse];
   jobTxn: [JobTxnRequest, JobTxnResponse];
   retryAllTxn: [AllDeadTxnRequest, JobTxnResponse];
   discardAllTxn: [AllDeadTxnRequest, JobTxnResponse];
@@ -543,7 +545,7 @@ export interface JobsResponse extends Page {
 }
 
 /** A schedule keeps its unfinished runs in a queue, so both have the same counts. */
-export interface JobsRow extends JobCounts {
+export interface JobsRow extends JobCounts, QueueStatus {
   readonly name: Bytes;
   /** A schedule's JSON records, up to 16 KiB each. Any client can write anything there. */
   readonly state?: Bytes | undefined;
@@ -554,6 +556,14 @@ export interface JobsRow extends JobCounts {
 export const JOB_STATES = ["waiting", "delayed", "active", "dead"] as const;
 export type JobState = (typeof JOB_STATES)[number];
 export type JobCounts = Readonly<Record<JobState | "workers", number>>;
+/** "blocking" lists the dead and delayed jobs that block their keys. */
+export const JOB_LISTS = [...JOB_STATES, "blocking"] as const;
+export type JobListName = (typeof JOB_LISTS)[number];
+
+export interface QueueStatus {
+  readonly isPaused: boolean;
+  readonly blockedKeys: number;
+}
 
 /**
  * The calls about one queue need read permission on all its keys. They always read the current
@@ -575,6 +585,11 @@ export interface JobRow {
   readonly modRevision: Int64;
   /** The option `key` that the job was added with. */
   readonly line?: Bytes | undefined;
+  readonly isOrdered: boolean;
+  /** Set if the job blocks its key: the number of jobs that wait for it. */
+  readonly blockedJobs?: number | undefined;
+  readonly createdAt?: Time | undefined;
+  readonly metadata?: readonly (readonly [name: string, value: string])[] | undefined;
   readonly attempts?: number | undefined;
   readonly error?: string | undefined;
   readonly stack?: string | undefined;
@@ -585,7 +600,7 @@ export interface JobRow {
 }
 
 export interface QueueRequest extends QueueName {
-  readonly state: JobState;
+  readonly state: JobListName;
   /** "newest" lists the latest failures first, and applies only to dead jobs. Default "key". */
   readonly order?: "key" | "newest";
   /** The zero-based position of the first job. Default 0. */
@@ -594,7 +609,7 @@ export interface QueueRequest extends QueueName {
   readonly limit?: number;
 }
 
-export interface QueueResponse extends AtRevision {
+export interface QueueResponse extends AtRevision, QueueStatus {
   readonly counts: JobCounts;
   /** Key order is by due time, by worker if active, and by ID if dead. */
   readonly jobs: readonly JobRow[];
@@ -605,9 +620,16 @@ export interface JobRequest extends QueueName {
   readonly from?: Next | undefined;
 }
 
-/** Only a job without a hint needs a scan, and so can need `next`. */
+export interface KeyJobsRequest extends QueueName {
+  /** The option `key` that the jobs were added with. */
+  readonly key: Bytes;
+  /** 1 to 50, default 20. */
+  readonly limit?: number;
+  readonly from?: Next | undefined;
+}
+
+/** A call that has to scan can return `next` without a job. */
 export interface JobResponse extends Page {
-  /** The job, if it was found. */
   readonly jobs: readonly JobRow[];
 }
 
@@ -624,12 +646,17 @@ export interface DeadJobsResponse extends JobResponse {
   readonly left: number;
 }
 
-/** `retry` applies to a dead job, `run` to a delayed one, and `remove` to any that is not active. */
-export const JOB_ACTIONS = ["retry", "run", "remove"] as const;
+/** `retry` is for a dead job, `run` for a delayed one, and only `abort` for an active one. */
+export const JOB_ACTIONS = ["retry", "run", "remove", "abort"] as const;
 export type JobAction = (typeof JOB_ACTIONS)[number];
 
 export interface JobTxnRequest extends QueueName, Pick<JobRow, "key" | "modRevision"> {
   readonly action: JobAction;
+}
+
+export interface PauseTxnRequest extends QueueName {
+  /** False resumes the queue. Default true. */
+  readonly paused?: boolean;
 }
 
 /** Selects the next batch of dead jobs. Each has its own nested transaction. */

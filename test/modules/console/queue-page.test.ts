@@ -1,4 +1,5 @@
 /** A work queue's page in a real browser, by keyboard alone. */
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,7 +20,7 @@ import { addDeadJobs, addUser, memberWithConsole } from "./queue-support.ts";
 const OTHERS = IS_FULL ? 100_000 : 3000;
 const HOUR_MS = 3_600_000;
 const MARKUP = "<img src=x onerror=alert(1)>";
-const ONE_ATTEMPT = { attempts: 1, onError: () => undefined };
+const ONE_ATTEMPT = { attempts: 1, onError: () => undefined, onGiveUp: () => undefined };
 
 let browser: Browser;
 let server: EtcdServer;
@@ -149,6 +150,35 @@ describe("a queue's page", { timeout: 300_000 }, () => {
     expect([await queue.get(MARKUP), (await queue.get("moves"))?.state]).toEqual([undefined, "delayed"]);
   });
 
+  it("pauses and resumes a queue, and aborts a running job", async () => {
+    const queue = new WorkQueue(server.client, "steered", ONE_ATTEMPT);
+    await using _worker = queue.work(({ signal }) => once(signal, "abort").then(() => signal.throwIfAborted()));
+    await use("?view=steered&tab=active", async (page) => {
+      await unlock(page);
+      await confirm(page, "Pause");
+      await page.sees("Paused steered.");
+      expect(await queue.isPaused()).toBe(true);
+      await queue.add("", { id: "stuck", metadata: { [MARKUP]: MARKUP } });
+      await page.sees(link(page, "Waiting 1"));
+      await confirm(page, "Resume");
+      await follow(page, "stuck");
+      await page.sees(openJob(page).getByText(MARKUP));
+      await confirm(page, "Abort stuck");
+      await page.sees(link(page, "Dead 1"));
+    });
+  });
+
+  it("lists the jobs of a key, a page at a time", async () => {
+    const queue = new WorkQueue(server.client, "keyed");
+    for (let n = 1; n <= 25; n++) await queue.add("", { id: `event-${n}`, key: MARKUP });
+    await use("?view=keyed&tab=waiting", async (page) => {
+      await follow(page, MARKUP);
+      await page.sees("20 jobs found.");
+      await page.button("Find more");
+      await page.sees("25 jobs found.");
+    });
+  });
+
   it("retries all dead jobs", async () => {
     await addDeadJobs(server.client, "outage", 250);
     await use("?view=outage", async (page) => {
@@ -224,7 +254,7 @@ describe("a queue's page", { timeout: 300_000 }, () => {
 
   it("has no serious accessibility violation, wide or narrow, light or dark", async () => {
     await addDeadJobs(server.client, "wide", 30, () => "long ".repeat(200));
-    await new WorkQueue(server.client, "wide").add("x".repeat(2000), { id: "y".repeat(300) });
+    await new WorkQueue(server.client, "wide").add("x".repeat(2000), { id: "y".repeat(300), key: "k".repeat(256) });
     const places = { "tab=dead": "job-000029", "tab=waiting": "xxx", "find=long": "20 jobs found", "job=job-000001": '"order": 1' };
     await use("", async (page) => {
       for (const [width, colorScheme] of [[1440, "light"] as const, [1440, "dark"] as const, [390, "dark"] as const]) {

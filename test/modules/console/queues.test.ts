@@ -1,6 +1,7 @@
 /** The console's calls about one work queue, against the keys that the client's `WorkQueue` writes. */
+import { once } from "node:events";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
-import { WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { NonRetryableError, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, op } from "../../../src/client/index.ts";
 import { consoleServiceOf } from "../../../src/console/server/index.ts";
 import type { JobAction, JobRow, JobState, QueueName } from "../../../src/console/ui/contract.ts";
@@ -11,6 +12,7 @@ import { addDeadJobs, addUser, memberWithConsole } from "./queue-support.ts";
 import { allPages, b64, type CallConsole, consoleOf, refusal, text } from "./support.ts";
 
 const HOUR_MS = 3_600_000;
+const QUIET = { attempts: 1, onError: () => undefined, onGiveUp: () => undefined };
 const ODD_IDS = ["a/b é", "<b>%2F</b>", "🐀 it's (x)!*~"];
 
 let server: EtcdServer;
@@ -34,7 +36,7 @@ async function found(queue: QueueName, id: string): Promise<JobRow | undefined> 
   return (await allPages((from) => request("job", { ...queue, id: utf8(id), from }))).at(-1)?.jobs[0];
 }
 
-/** As the page does. */
+/** Commits the transaction as the page does. */
 function commit(member: EtcdServer, txn: object | undefined, token = ""): Promise<Response> {
   const headers = { "content-type": "application/json", "x-holdfast-console": "1", ...(token && { authorization: token }) };
   const signal = AbortSignal.timeout(60_000);
@@ -51,12 +53,12 @@ async function txnFor(queue: QueueName, action: JobAction, job: JobRow | undefin
 /** The keys below `prefix`, with the times and the prefix taken out. */
 async function keysOf(prefix: string): Promise<string[]> {
   const { kvs } = await client.range(prefix, { prefix: true });
-  const lines = kvs.map(({ key, value }) => `${key.slice(prefix.length)} ${value}`.replace(/\d{13,15}(-\w{4})?/g, "TIME"));
+  const lines = kvs.map(({ key, value }) => `${key.slice(prefix.length)} ${value}`.replace(/\d{13,15}/g, "TIME"));
   return lines.filter((line) => !line.startsWith("added/")).sort();
 }
 
 it("lists the jobs of each state in a namespace, and finds each by its ID", async () => {
-  const queue = new WorkQueue(client.namespace("läden/"), "mails", { attempts: 1, onError: () => undefined });
+  const queue = new WorkQueue(client.namespace("läden/"), "mails", QUIET);
   const name = { prefix: utf8("läden/"), name: b64("mails") };
   const release = new AbortController();
   await using _worker = queue.work(async ({ value }) => {
@@ -157,13 +159,13 @@ it("shows what another program has written, and never touches a different job fo
   const values = {
     "a:b": "\0",
     big: `{"error":"${"x".repeat(20_000)}"}`,
-    types: '{"attempt":{},"error":7,"failedAt":1e300}',
+    types: '{"attempt":{},"error":7,"failedAt":1e300,"createdAt":"x","metadata":{"a":{}}}',
     "x/y": "null",
   };
   for (const [id, value] of Object.entries(values)) await client.put(`holdfast/queues/odd/dead/${id}`, value);
   const name = named("odd");
   const jobs = await listed(name, "dead");
-  expect(jobs.map((job) => [idOf(job), job.error, job.failedAt, job.payload])).toEqual(
+  expect(jobs.map((job) => [idOf(job), job.error, job.failedAt ?? job.createdAt ?? job.metadata, job.payload])).toEqual(
     Object.keys(values).map((id) => [id, undefined, undefined, undefined]),
   );
   expect(await succeeds(await txnFor(name, "remove", await found(name, "a:b")))).toBe(true);
@@ -177,6 +179,7 @@ it("rejects an action on a key of the wrong state or of another queue", async ()
     ["remove", "holdfast/queues/q/active/1/a"],
     ["retry", "holdfast/queues/q/ready/1/a"],
     ["run", "holdfast/queues/q/dead/a"],
+    ["abort", "holdfast/queues/q/dead/a"],
     ["remove", "holdfast/queues/r/dead/a"],
   ] as const;
   for (const [action, key] of cases)
@@ -205,6 +208,8 @@ it("has the permissions of the queue's keys, and logs each action", async () => 
       queue: { state: "dead" },
       job: { id: job.id },
       deadJobs: { text: "j" },
+      keyJobs: { key: job.id },
+      pauseTxn: {},
       jobTxn,
       retryAllTxn: { upTo: "9" },
       discardAllTxn: { upTo: "9" },
@@ -220,6 +225,7 @@ it("has the permissions of the queue's keys, and logs each action", async () => 
   for (const other of ["audit", "absent"]) expect(await outcomes(other, writer)).toEqual(["permission-denied"]);
   const from = `1.${b64("holdfast/queues/audit/")}`;
   expect((await ask("deadJobs", { ...named("mails"), text: "j", from }, { token: reader })).jobs).toEqual([job]);
+  expect((await ask("keyJobs", { ...named("mails"), key: job.id, from }, { token: reader })).jobs).toEqual([]);
 
   const { txn } = await ask("jobTxn", { ...named("mails"), ...action }, { token: reader });
   for (const token of [reader, partial]) expect((await commit(own, txn, token)).status).toBe(403);
@@ -240,7 +246,7 @@ it("shows jobs in a read-only console, which rejects their transactions", async 
 });
 
 it("lists, finds and changes jobs with a key", async () => {
-  const [queue, name, key] = [new WorkQueue(client, "keyed", { attempts: 1, onError: () => undefined }), named("keyed"), "a/b é"];
+  const [queue, name, key] = [new WorkQueue(client, "keyed", QUIET), named("keyed"), "a/b é"];
   for (const id of ["dead", "active", "waiting", "delayed"]) await queue.add("", { id, key, delayMs: id === "delayed" ? HOUR_MS : 0 });
   const worker = queue.work(({ id }) => (id === "dead" ? Promise.reject(new Error("no")) : new Promise(() => undefined)));
   await eventually(async () => (await queue.get("active"))?.state === "active");
@@ -258,6 +264,100 @@ it("lists, finds and changes jobs with a key", async () => {
   expect((await listed(name, "waiting")).map(({ line }) => line)).toEqual([undefined, utf8(key), utf8(key)]);
   expect((await request("queue", { ...name, state: "waiting", rank: 2 })).jobs.map(idOf)).toEqual(["delayed"]);
   await worker.close({ graceMs: 0 });
+});
+
+it("retries all dead jobs in their original order, although a worker takes each batch before the next", async () => {
+  const [queue, name] = [new WorkQueue(client, "reordered", QUIET), named("reordered")];
+  const ids = Array.from({ length: 110 }, (_, at) => String(at));
+  await Promise.all(ids.map((id) => queue.add("", { id })));
+  const ran: string[] = [];
+  let fails = true;
+  await using _worker = queue.work(({ id }) => (fails ? Promise.reject(new Error("down")) : ran.push(id)));
+  await eventually(async () => (await queue.counts()).dead === ids.length);
+  fails = false;
+  const upTo = (await request("about", {})).revision;
+  await allPages(async (from) => {
+    const batch = await request("retryAllTxn", { ...name, upTo, from });
+    await commit(server, batch.txn);
+    await eventually(async () => (await queue.counts()).waiting === 0);
+    return batch;
+  });
+  await eventually(() => ran.length === ids.length);
+  expect(ran).toEqual(ids);
+});
+
+it("shows the jobs that block ordered keys, lists a key's jobs, and unblocks the keys", async () => {
+  const [queue, name] = [new WorkQueue(client, "ordered", { ...QUIET, attempts: 2, backoffMs: HOUR_MS }), named("ordered")];
+  const keys = ["dead/é", "delayed", "discarded"];
+  const metadata = { traceparent: "00-1" };
+  for (const n of [3, 2, 1]) for (const key of keys) await queue.add("", { id: `${key} ${n}`, key, ordered: true, metadata });
+  const ofKey = async (key: string, limit = 2): Promise<string[]> =>
+    (await allPages((from) => request("keyJobs", { ...name, key: utf8(key), limit, from }))).flatMap(({ jobs }) => jobs.map(idOf));
+  expect([await ofKey("delayed"), await ofKey("delay")]).toEqual([["delayed 3", "delayed 2", "delayed 1"], []]);
+
+  const ran: string[] = [];
+  let fails = true;
+  await using _worker = queue.work(({ id, key }) => {
+    if (fails) throw key === "delayed" ? new Error("later") : new NonRetryableError("never");
+    ran.push(id);
+  });
+  await eventually(async () => (await request("queue", { ...name, state: "blocking" })).blockedKeys === 3);
+  const blocking = (await request("queue", { ...name, state: "blocking" })).jobs;
+  const createdAt = (await queue.get("dead/é 3"))?.createdAt?.getTime();
+  expect(blocking.map((job) => [idOf(job), job.state, job.blockedJobs])).toEqual([
+    ["dead/é 3", "dead", 2],
+    ["discarded 3", "dead", 2],
+    ["delayed 3", "delayed", 2],
+  ]);
+  expect(blocking[0]).toMatchObject({ isOrdered: true, createdAt, metadata: Object.entries(metadata) });
+  expect((await request("jobs", { kind: "queues" })).rows).toContainEqual(expect.objectContaining({ ...name, blockedKeys: 3 }));
+  for (const key of keys) {
+    expect(await ofKey(key, 1)).toEqual([`${key} 3`, `${key} 2`, `${key} 1`]);
+    expect([(await found(name, `${key} 3`))?.blockedJobs, (await found(name, `${key} 1`))?.state]).toEqual([2, "waiting"]);
+  }
+  expect(await listed(name, "waiting")).toHaveLength(6);
+
+  fails = false;
+  for (const [at, action] of (["retry", "remove", "run"] as const).entries())
+    expect(await succeeds(await txnFor(name, action, blocking[at]))).toBe(true);
+  await eventually(() => ran.length === 8);
+  const numbersOf = (key: string): string => ran.flatMap((id) => (id.startsWith(key) ? id.slice(-1) : [])).join("");
+  expect(keys.map(numbersOf)).toEqual(["321", "321", "21"]);
+});
+
+it("finds a key's dead jobs among many, and retries a full batch of ordered ones", async () => {
+  const [queue, name] = [new WorkQueue(client, "batch", QUIET), named("batch")];
+  const ids = Array.from({ length: 140 }, (_, at) => `job-${1000 + at}`);
+  await Promise.all(ids.map((id) => queue.add("", { id, key: id, ordered: true })));
+  for (const id of ["a", "b", "c"]) await queue.add("", { id, key: "job-1139" });
+  const worker = queue.work(() => Promise.reject(new Error("down")), { concurrency: 50 });
+  await eventually(async () => (await request("queue", { ...name, state: "dead" })).blockedKeys === ids.length);
+  await worker.close();
+  const pages = await allPages((from) => request("keyJobs", { ...name, key: b64("job-1139"), limit: 2, from }));
+  expect(pages.flatMap(({ jobs }) => jobs.map(idOf)).sort()).toEqual(["a", "b", "c", "job-1139"]);
+  const upTo = (await request("about", {})).revision;
+  for (const { txn } of await allPages((from) => request("retryAllTxn", { ...name, upTo, from }))) expect(await succeeds(txn)).toBe(true);
+  expect([(await queue.counts()).waiting, await client.count("holdfast/queues/batch/taken/", { prefix: true })]).toEqual([143, 0]);
+});
+
+it("pauses, resumes and aborts, unless a worker of an earlier release would ignore it", async () => {
+  const [queue, name] = [new WorkQueue(client, "steered", QUIET), named("steered")];
+  const setPaused = async (paused: boolean): Promise<boolean> => succeeds((await request("pauseTxn", { ...name, paused })).txn);
+  await setPaused(true);
+  expect([await queue.isPaused(), (await request("queue", { ...name, state: "dead" })).isPaused]).toEqual([true, true]);
+  await queue.add("", { id: "stuck" });
+  await using _worker = queue.work(({ signal }) => once(signal, "abort").then(() => signal.throwIfAborted()));
+  await setPaused(false);
+  await eventually(async () => (await queue.get("stuck"))?.state === "active");
+  expect(await succeeds(await txnFor(name, "abort", await found(name, "stuck")))).toBe(true);
+  await eventually(async () => (await queue.get("stuck"))?.state === "dead");
+  const { kvs } = await client.range("holdfast/queues/steered/stop/", { prefix: true });
+  expect(kvs.filter(({ lease }) => lease === 0n)).toEqual([]);
+
+  await client.put("holdfast/queues/steered/workers/1", '{"startedAt":1}');
+  await client.put("holdfast/queues/steered/active/1/old", "{}");
+  const rejections = [refusal(setPaused(true)), refusal(txnFor(name, "abort", await found(name, "old")))];
+  expect([...(await Promise.all(rejections)), await setPaused(false)]).toEqual(["outdated-worker", "outdated-worker", true]);
 });
 
 it("lists the newest failures first, and follows changes without another scan", { timeout: 90_000 }, async () => {

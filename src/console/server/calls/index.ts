@@ -20,10 +20,11 @@ import { jobs } from "./jobs.ts";
 import { leases } from "./leases.ts";
 import { locks } from "./locks.ts";
 import { members } from "./members.ts";
+import { keyJobs } from "./queues/by-key.ts";
 import { queue } from "./queues/list.ts";
 import { job } from "./queues/lookup.ts";
 import { deadJobs } from "./queues/search.ts";
-import { discardAllTxn, jobTxn, retryAllTxn } from "./queues/transactions.ts";
+import { discardAllTxn, jobTxn, pauseTxn, retryAllTxn } from "./queues/transactions.ts";
 import { series, times } from "./recorded-history.ts";
 import { ResponseCache } from "./response-cache.ts";
 import { LowPriorityScheduler } from "./scheduler.ts";
@@ -45,6 +46,8 @@ const HANDLERS = {
   queue,
   job,
   deadJobs,
+  keyJobs,
+  pauseTxn,
   jobTxn,
   retryAllTxn,
   discardAllTxn,
@@ -74,6 +77,7 @@ const SHARED: ReadonlySet<ConsoleHandler> = new Set([
   jobs,
   queue,
   job,
+  keyJobs,
   members,
   storage,
   series,
@@ -97,7 +101,7 @@ export function createConsole(parts: ConsoleParts): ConsoleService {
   const searches = new ConcurrencyLimiter(SEARCHES);
   const shared = new ResponseCache(core.member.clock);
   const work = (handler: ConsoleHandler, request: unknown, context: ConsoleContext): Promise<object> =>
-    (handler === search || handler === deadJobs ? searches : calls).pass(context.caller, endingOf(context), () =>
+    (handler === search || handler === deadJobs || handler === keyJobs ? searches : calls).pass(context.caller, endingOf(context), () =>
       handler(core, request, context),
     );
   return {

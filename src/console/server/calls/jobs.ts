@@ -5,12 +5,14 @@
 
 import { countsOf } from "../../../add-ons/jobs/index.ts";
 import type { KeyString } from "../../../base/bytes/bytes.ts";
+import { QueueLayout } from "../../../client/concurrency/jobs/layout.ts";
 import type { StoreBrowser } from "../../../mvcc/index.ts";
 import type { JobsResponse, JobsRow } from "../../ui/contract.ts";
 import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { foldersBelow } from "./folders.ts";
 import { leasedKeys } from "./locks.ts";
+import { statusOf } from "./queues/queue-view.ts";
 import { encoded, Fields, nextPage } from "./request.ts";
 
 const RECORD_BYTES = 16 * 1024;
@@ -37,7 +39,8 @@ export const jobs: ConsoleHandler = async (core, request, context) => {
     const rows: JobsRow[] = [];
     for (const folder of folders) {
       const name = encoded(folder.slice(root.length, -1) as KeyString);
-      rows.push({ name, ...countsOf(browser, folder, core.member.clock.wallMs()), ...(await recordsOf(browser, budget, folder)) });
+      const counts = countsOf(browser, folder, core.member.clock.wallMs());
+      rows.push({ name, ...counts, ...statusOf(browser, new QueueLayout(folder)), ...(await recordsOf(browser, budget, folder)) });
       await budget.maybeYield();
     }
     const namespaces = page === undefined ? await namespacesOf(core, budget, reader, kind) : [];

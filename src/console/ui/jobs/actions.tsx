@@ -1,4 +1,4 @@
-/** Retry, run now, cancel and discard. The member builds each transaction, and the page commits it. */
+/** The actions on a queue. The member builds each transaction, and the page commits it. */
 import { useEffect, useState } from "preact/hooks";
 import { fromBase64 } from "../bytes/byte-text.ts";
 import type { JobAction, JobRow, JobState, QueueName } from "../contract.ts";
@@ -15,10 +15,10 @@ type Button = keyof typeof texts.jobActions;
 const BUTTONS: Readonly<Record<JobState, readonly Button[]>> = {
   waiting: ["cancel"],
   delayed: ["run", "cancel"],
-  active: [],
+  active: ["abort"],
   dead: ["retry", "discard"],
 };
-const ACTIONS: Readonly<Record<Button, JobAction>> = { retry: "retry", run: "run", cancel: "remove", discard: "remove" };
+const ACTIONS: Readonly<Record<Button, JobAction>> = { retry: "retry", run: "run", cancel: "remove", discard: "remove", abort: "abort" };
 
 /** An action that awaits confirmation. `job` stays as the user saw it. */
 export interface Task {
@@ -67,6 +67,24 @@ export function TaskDialog({ queue, task: { button, job }, report, close }: Dial
   };
   return (
     <ConfirmDialog title={`${verb} ${id}?`} verb={verb} run={run} close={close}>
+      <p>{effect}</p>
+      {ACTIONS[button] === "remove" && job.blockedJobs !== undefined && <p>{texts.unblocks}</p>}
+    </ConfirmDialog>
+  );
+}
+
+export type Pausing = keyof typeof texts.pausing;
+
+export function PauseDialog({ queue, action, report, close }: DialogProps & { readonly action: Pausing }) {
+  const { verb, done, effect } = texts.pausing[action];
+  const name = inWords(fromBase64(queue.name));
+  const run = async (): Promise<void> => {
+    const { txn = {} } = await call("pauseTxn", { ...queue, paused: action === "pause" });
+    await callV3("kv/txn", txn);
+    report(`${done} ${name}.`);
+  };
+  return (
+    <ConfirmDialog title={`${verb} ${name}?`} verb={verb} run={run} close={close}>
       <p>{effect}</p>
     </ConfirmDialog>
   );

@@ -2,7 +2,7 @@
 import { ago, duration, size } from "../bytes/amounts.ts";
 import { fromBase64, toText } from "../bytes/byte-text.ts";
 import { isSecret, recognise } from "../bytes/values.ts";
-import type { JobRow, KeyRow } from "../contract.ts";
+import type { Bytes, JobRow, KeyRow } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
 import { route } from "../member/route.ts";
@@ -46,14 +46,29 @@ export function JobList({ label, jobs, choose, showsState = false }: JobListProp
 }
 
 /** A component of its own, so that the clock does not render the whole list every second. */
-function Summary({ job: { line, attempts = 0, failedAt, dueAt } }: { readonly job: JobRow }) {
+function Summary({ job: { line, blockedJobs, attempts = 0, failedAt, dueAt } }: { readonly job: JobRow }) {
   const parts = [
-    line !== undefined && `${texts.jobKey.toLowerCase()} ${inWords(fromBase64(line))}`,
+    line !== undefined && (
+      <>
+        {texts.jobKey.toLowerCase()} <KeyLink line={line} />
+      </>
+    ),
+    blockedJobs !== undefined && <strong class="warning">{texts.blocks(blockedJobs)}</strong>,
     attempts > 0 && texts.attemptCount(attempts),
     failedAt !== undefined && `${texts.failedAt.toLowerCase()} ${fromNow(failedAt)}`,
     dueAt !== undefined && `${texts.dueAt.toLowerCase()} ${fromNow(dueAt)}`,
   ];
-  return <>{parts.filter(Boolean).join(" · ")}</>;
+  return <>{parts.filter(Boolean).flatMap((part, at) => (at === 0 ? [part] : [" · ", part]))}</>;
+}
+
+/** Leads to all jobs of the key. */
+export function KeyLink({ line }: { readonly line: Bytes }) {
+  const find = fromBase64(line);
+  return (
+    <a href={addressOf({ ...route.value, find, job: undefined })}>
+      <u>{inWords(find)}</u>
+    </a>
+  );
 }
 
 export function fromNow(time: number): string {

@@ -1,4 +1,5 @@
 /** One job in full. It follows the job through its states. */
+import type { ComponentChild } from "preact";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { type ByteText, fromBase64 } from "../bytes/byte-text.ts";
 import type { JobRow, KeyRow, QueueName } from "../contract.ts";
@@ -11,7 +12,7 @@ import { inWords } from "../parts/commands.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { JobButtons, type Task } from "./actions.tsx";
-import { fromNow } from "./job-list.tsx";
+import { fromNow, KeyLink } from "./job-list.tsx";
 import { msgpackAsJson } from "./msgpack.ts";
 import { StackTrace } from "./stack-trace.tsx";
 import { texts } from "./texts.ts";
@@ -66,6 +67,12 @@ export function JobView({ queue, id, choose, changed }: JobViewProps) {
               <StackTrace text={job.stack} />
             </>
           )}
+          {job.metadata !== undefined && (
+            <>
+              <h3>{texts.metadata}</h3>
+              <FactList facts={job.metadata} />
+            </>
+          )}
           <h3>{texts.payload}</h3>
           {job.payload === undefined ? <p class="muted">{texts.noPayload}</p> : <Payload row={job.payload} />}
         </>
@@ -74,16 +81,21 @@ export function JobView({ queue, id, choose, changed }: JobViewProps) {
   );
 }
 
-function Facts({ job: { state, line, attempts, dueAt, failedAt } }: { readonly job: JobRow }) {
+function Facts({ job: { state, line, isOrdered, blockedJobs, attempts, createdAt, dueAt, failedAt } }: { readonly job: JobRow }) {
   const when = (time: number | undefined): string | undefined =>
     time === undefined ? undefined : `${zonedMoment(time, memberNow.value)} (${fromNow(time)})`;
   const facts = [
-    [texts.jobState, texts.jobCounts[state]],
-    [texts.jobKey, line && inWords(fromBase64(line))],
+    [texts.jobState, texts.jobCounts[state] + (blockedJobs === undefined ? "" : `, ${texts.blocks(blockedJobs)}`)],
+    [isOrdered ? texts.orderedKey : texts.jobKey, line && <KeyLink line={line} />],
     [texts.attempts, attempts],
+    [texts.createdAt, when(createdAt)],
     [texts.dueAt, when(dueAt)],
     [texts.failedAt, when(failedAt)],
-  ].filter(([, fact]) => fact !== undefined);
+  ] as const;
+  return <FactList facts={facts.filter(([, fact]) => fact !== undefined)} />;
+}
+
+function FactList({ facts }: { readonly facts: readonly (readonly [name: string, fact: ComponentChild])[] }) {
   return (
     <dl class="facts">
       {facts.map(([name, fact]) => (

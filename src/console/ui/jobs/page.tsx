@@ -2,7 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { count } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64, typed } from "../bytes/byte-text.ts";
-import { JOB_STATES, type JobState, type JobsResponse, type JobsRow } from "../contract.ts";
+import { JOB_LISTS, JOB_STATES, type JobListName, type JobsResponse, type JobsRow } from "../contract.ts";
 import { addressOf } from "../member/address.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import type { Fresh } from "../member/polling.ts";
@@ -17,8 +17,8 @@ import { texts } from "./texts.ts";
 
 const EVERY_MS = 2000;
 const SHOWN = 200;
-const { waiting, delayed, active, dead, workers } = texts.jobCounts;
-const QUEUE_COUNTS = [waiting, delayed, active, dead, workers];
+const { waiting, delayed, active, dead, blocking, workers } = texts.jobCounts;
+const QUEUE_COUNTS = [waiting, delayed, active, dead, blocking, workers];
 
 export function JobsPage() {
   const { prefix, view } = route.value;
@@ -122,7 +122,8 @@ function Row({ row, href, children }: { readonly row: JobsRow; readonly href: st
       <th scope="row">
         <a class="name" href={href}>
           <KeyName bytes={name} />
-        </a>
+        </a>{" "}
+        {row.isPaused && <strong class="warning">{texts.paused}</strong>}
       </th>
       {children}
       <td class={row.workers === 0 ? "number warning" : "number"}>{row.workers === 0 ? texts.noWorkers : count(row.workers)}</td>
@@ -130,24 +131,25 @@ function Row({ row, href, children }: { readonly row: JobsRow; readonly href: st
   );
 }
 
-function queueAddress(prefix: ByteText, row: JobsRow, tab: JobState): string {
+function queueAddress(prefix: ByteText, row: JobsRow, tab: JobListName): string {
   return addressOf({ page: "jobs", prefix, view: fromBase64(row.name), tab });
 }
 
 function QueueCells({ row, prefix }: { readonly row: JobsRow; readonly prefix: ByteText }) {
+  const counts = { ...row, blocking: row.blockedKeys };
   return (
     <>
-      {JOB_STATES.map((state) => (
+      {JOB_LISTS.map((state) => (
         <td key={state} class="number">
-          {row[state] === 0 ? (
+          {counts[state] === 0 ? (
             0
           ) : (
             <a
-              class={state === "dead" ? "bad" : undefined}
+              class={state === "dead" || state === "blocking" ? "bad" : undefined}
               href={queueAddress(prefix, row, state)}
-              aria-label={`${texts.jobsIn(texts.jobCounts[state])} of ${shown(fromBase64(row.name))}: ${count(row[state])}`}
+              aria-label={`${texts.jobLists[state]} of ${shown(fromBase64(row.name))}: ${count(counts[state])}`}
             >
-              <u>{count(row[state])}</u>
+              <u>{count(counts[state])}</u>
             </a>
           )}
         </td>

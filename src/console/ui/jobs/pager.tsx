@@ -1,13 +1,13 @@
 /** Moves through the jobs of one state, a page at a time. */
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
-import type { JobState } from "../contract.ts";
+import type { JobListName } from "../contract.ts";
 import { texts } from "./texts.ts";
 
 export const PER_PAGE = 20;
 
 interface PagerProps {
-  readonly state: JobState;
+  readonly state: JobListName;
   /** The position of the page's first job. */
   readonly rank: number;
   readonly total: number;
@@ -22,7 +22,7 @@ export function Pager({ state, rank, total, move, children }: PagerProps) {
   useEffect(() => {
     if (rank > last) move(last);
   }, [rank, last]);
-  if (total === 0) return <p class="muted">{texts.noJobsIn(texts.jobCounts[state])}</p>;
+  if (total === 0) return <p class="muted">{texts.emptyList(texts.jobLists[state])}</p>;
   const steps = [
     [texts.first, 0],
     [texts.previous, Math.max(0, rank - PER_PAGE)],

@@ -2,14 +2,14 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { count } from "../bytes/amounts.ts";
 import { type ByteText, shown, toBase64, typed } from "../bytes/byte-text.ts";
-import { JOB_STATES, type JobCounts, type JobRow, type JobState, type QueueName } from "../contract.ts";
+import { JOB_LISTS, type JobListName, type JobRow, type QueueName } from "../contract.ts";
 import { addressOf } from "../member/address.ts";
 import { useResponse } from "../member/polling.ts";
 import { go, route } from "../member/route.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
-import { AllDeadDialog, type DeadJobs, type Task, TaskDialog } from "./actions.tsx";
+import { AllDeadDialog, type DeadJobs, PauseDialog, type Pausing, type Task, TaskDialog } from "./actions.tsx";
 import { JobList } from "./job-list.tsx";
 import { JobView } from "./job-view.tsx";
 import { Pager, PER_PAGE } from "./pager.tsx";
@@ -22,7 +22,7 @@ const ALL_DEAD = ["retryAllTxn", "discardAllTxn"] as const;
 export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonly name: ByteText }) {
   const { tab, job, find } = route.value;
   // In earlier releases, a queue's address had no tab and showed its dead jobs.
-  const state = JOB_STATES.find((one) => one === tab) ?? "dead";
+  const state = JOB_LISTS.find((one) => one === tab) ?? "dead";
   const queue: QueueName = { prefix: toBase64(prefix), name: toBase64(name) };
   const [position, setPosition] = useState({ state, rank: 0 });
   const rank = position.state === state ? position.rank : 0;
@@ -31,10 +31,13 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
   // The tabs and the pager stay while another page loads, so that they keep the focus.
   const latest = useRef(value);
   latest.current = value ?? latest.current;
-  const counts = latest.current?.counts;
+  const counts = latest.current && { ...latest.current.counts, blocking: latest.current.blockedKeys };
+  const isPaused = latest.current?.isPaused === true;
+  const toggle = isPaused ? "resume" : "pause";
 
   const [task, setTask] = useState<Task>();
   const [dead, setDead] = useState<DeadJobs>();
+  const [pausing, setPausing] = useState<Pausing>();
   const [changed, setChanged] = useState<readonly JobRow[]>([]);
   const [searches, setSearches] = useState(0);
   const [outcome, setOutcome] = useState<{ readonly text: string }>();
@@ -43,7 +46,7 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
     setChanged(task === undefined ? [...changed] : [...changed, task.job]);
     reload();
   };
-  const label = texts.jobCounts[state];
+  const label = texts.jobLists[state];
   return (
     <div class="page queue-page">
       <header class="tools">
@@ -55,11 +58,17 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
         </h1>
         {prefix !== "" && <span class="name muted">{shown(prefix)}</span>}
         {counts !== undefined && <span class={counts.workers === 0 ? "warning" : "muted"}>{texts.workerCount(counts.workers)}</span>}
+        {isPaused && <strong class="warning">{texts.paused}</strong>}
         <a href={addressOf({ page: "keys", prefix: `${prefix}holdfast/queues/${name}/` })}>{texts.showKeys}</a>
+        {counts !== undefined && (
+          <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setPausing(toggle))}>
+            {texts.pausing[toggle].verb}
+          </button>
+        )}
         {outcome !== undefined && <Outcome outcome={outcome} />}
       </header>
       <div class={job === undefined ? "two-panels" : "two-panels opened"}>
-        <section class="panel job-panel" aria-label={find === undefined ? texts.jobsIn(label) : texts.searchResults}>
+        <section class="panel job-panel" aria-label={find === undefined ? label : texts.searchResults}>
           <div class="tabs">
             <Tabs counts={counts} current={find === undefined ? state : undefined} />
             <SearchField onSearch={() => setSearches(searches + 1)} />
@@ -85,25 +94,35 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
             </Pager>
           )}
           {value === undefined && error === undefined && find === undefined && <Loading />}
-          {state !== "dead" && value?.jobs.some(({ line }) => line !== undefined) && <p class="muted">{texts.keyedLast}</p>}
-          {value !== undefined && <JobList label={texts.jobsIn(label)} jobs={value.jobs} choose={setTask} />}
+          {state !== "dead" && value?.jobs.some(({ line }) => line !== undefined) && (
+            <p class="muted">{state === "blocking" ? texts.blockedBy : texts.keyedLast}</p>
+          )}
+          {value !== undefined && <JobList label={label} jobs={value.jobs} choose={setTask} showsState={state === "blocking"} />}
         </section>
         {job !== undefined && <JobView key={job} queue={queue} id={job} choose={setTask} changed={changed} />}
       </div>
       {task !== undefined && <TaskDialog queue={queue} task={task} report={report} close={() => setTask(undefined)} />}
       {dead !== undefined && <AllDeadDialog queue={queue} dead={dead} report={report} close={() => setDead(undefined)} />}
+      {pausing !== undefined && <PauseDialog queue={queue} action={pausing} report={report} close={() => setPausing(undefined)} />}
     </div>
   );
 }
 
-function Tabs({ counts, current }: { readonly counts: JobCounts | undefined; readonly current: JobState | undefined }) {
+interface TabsProps {
+  readonly counts: Readonly<Record<JobListName, number>> | undefined;
+  readonly current: JobListName | undefined;
+}
+
+function Tabs({ counts, current }: TabsProps) {
   const { page, prefix, view } = route.value;
   return (
     <nav aria-label={texts.jobStates}>
-      {JOB_STATES.map((tab) => (
+      {JOB_LISTS.map((tab) => (
         <a key={tab} href={addressOf({ page, prefix, view, tab })} aria-current={tab === current ? "page" : undefined}>
           {texts.jobCounts[tab]}{" "}
-          <span class={tab === "dead" && counts?.dead ? "number bad" : "number"}>{counts && count(counts[tab])}</span>
+          <span class={(tab === "dead" || tab === "blocking") && counts?.[tab] ? "number bad" : "number"}>
+            {counts && count(counts[tab])}
+          </span>
         </a>
       ))}
     </nav>

@@ -1,4 +1,7 @@
-/** Finds a job by its exact ID in any state, and dead jobs by text in their ID or error. */
+/**
+ * Finds a job by its exact ID, and the jobs of an exact key. If no job has that key, it also finds
+ * dead jobs by text in their ID or error.
+ */
 import { useEffect, useState } from "preact/hooks";
 import { type ByteText, toText } from "../bytes/byte-text.ts";
 import type { JobRow, QueueName } from "../contract.ts";
@@ -8,6 +11,7 @@ import type { Task } from "./actions.tsx";
 import { JobList } from "./job-list.tsx";
 import { texts } from "./texts.ts";
 import { useJob } from "./use-job.ts";
+import { useKeyJobs } from "./use-key-jobs.ts";
 
 const STEP = 20;
 
@@ -30,12 +34,16 @@ interface SearchResultsProps {
 export function SearchResults({ queue, text, choose, changed }: SearchResultsProps) {
   const exact = useJob(queue, text, changed);
   const [wanted, setWanted] = useState(STEP);
-  const { jobs: dead, left, error } = useDeadJobs(queue, toText(text) ?? text, wanted);
-  const [same] = exact.value?.jobs ?? [];
+  const keyed = useKeyJobs(queue, text, wanted, changed);
+  const isText = keyed.value?.jobs.length === 0;
+  const { jobs: dead, left, error } = useDeadJobs(queue, toText(text) ?? text, isText ? wanted : 0);
   const isCurrent = (job: JobRow): boolean => !changed.some(({ key, modRevision }) => key === job.key && modRevision === job.modRevision);
-  const jobs = [...(same === undefined ? [] : [same]), ...dead.filter(({ id }) => id !== same?.id)].filter(isCurrent);
-  const isSearching = exact.value === undefined || (left !== 0 && dead.length < wanted);
-  const failure = exact.error ?? error;
+  const found = isText ? dead.filter(isCurrent) : (keyed.value?.jobs ?? []);
+  const [same] = exact.value?.jobs ?? [];
+  const jobs = [...(same === undefined ? [] : [same]), ...found.filter(({ id }) => id !== same?.id)];
+  const hasMore = isText ? left !== 0 && dead.length >= STEP : keyed.value?.next !== undefined;
+  const isSearching = exact.value === undefined || keyed.value === undefined || (isText && left !== 0 && dead.length < wanted);
+  const failure = exact.error ?? keyed.error ?? error;
   return (
     <>
       <ErrorMessage error={failure} />
@@ -45,8 +53,8 @@ export function SearchResults({ queue, text, choose, changed }: SearchResultsPro
             {isSearching ? texts.searching(left) : `${texts.jobsFound(jobs.length)} ${left ? texts.notSearched(left) : ""}`}
           </span>
         )}
-        {left !== 0 && dead.length >= STEP && (
-          <button type="button" class="at-end" aria-disabled={isSearching} onClick={() => setWanted(dead.length + STEP)}>
+        {hasMore && (
+          <button type="button" class="at-end" aria-disabled={isSearching} onClick={() => isSearching || setWanted(wanted + STEP)}>
             {texts.searchOn}
           </button>
         )}

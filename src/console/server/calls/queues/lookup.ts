@@ -28,7 +28,8 @@ export const job: ConsoleHandler = async (core, request, context): Promise<JobRe
     const unhinted = forms.find((form) => view.find(layout.jobs + form) !== undefined);
     if (unhinted === undefined) return { jobs: [] };
     // In key order, so that one cursor serves all folders.
-    for (const folder of [layout.activeKeyed, layout.ready, layout.timed, layout.waiting]) {
+    const { activeKeyed, activeOrdered, ready, timedOrdered, timed, unsorted, waitingOrdered, waiting } = layout;
+    for (const folder of [activeKeyed, activeOrdered, ready, timedOrdered, timed, unsorted, waitingOrdered, waiting]) {
       const result = await scan(view, folder, unhinted, page?.key);
       if (result.jobs.length > 0 || result.next !== undefined) return result;
     }
@@ -41,6 +42,7 @@ async function seek(view: QueueView, id: string): Promise<KnownChange | undefine
   return (
     view.find(layout.dead + id) ??
     view.find(layout.deadKeyed + id) ??
+    view.find(layout.deadOrdered + id) ??
     view.find(layout.readyKeyIn(id)) ??
     view.find(await view.hintedKey(id)) ??
     seekActive(view, id)

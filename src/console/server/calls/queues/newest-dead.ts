@@ -4,7 +4,6 @@
  * A scan of the index finds a window of that order around the requested page. Later calls only
  * apply the changes since then, so an open page does not scan again with every poll.
  */
-import type { KeyString } from "../../../../base/bytes/bytes.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
 import type { QueueView } from "./queue-view.ts";
 
@@ -13,7 +12,6 @@ const MARGIN = 500;
 const WINDOWS_MAX = 16;
 /** For more changes than these, a scan is as cheap. */
 const CHANGES_MAX = 4096;
-const SCANNED_KEYS = 1024;
 
 /** The dead jobs whose mod revisions are from `oldest` to `newest`, as of `revision`. */
 interface Window {
@@ -86,11 +84,6 @@ async function scanned(view: QueueView, rank: number): Promise<Window> {
   return { queue: view.layout.prefix, revision: view.browser.revision, oldest, newest, rank: newer, jobs: jobs.sort(newestFirst) };
 }
 
-async function eachDead({ browser, dead }: QueueView, visit: (job: KnownChange) => void): Promise<void> {
-  for (let [from, to] = dead; ; ) {
-    const jobs = await browser.keys(from, to, SCANNED_KEYS);
-    for (const job of jobs) visit(job);
-    if (jobs.length < SCANNED_KEYS) return;
-    from = `${jobs.at(-1)?.key}\0` as KeyString;
-  }
+async function eachDead(view: QueueView, visit: (job: KnownChange) => void): Promise<void> {
+  for await (const jobs of view.deadBatches()) for (const job of jobs) visit(job);
 }

@@ -1,10 +1,11 @@
 /** Reads the jobs of one work queue at one revision. The client's `QueueLayout` names their keys. */
-import { type KeyString, utf8Text } from "../../../../base/bytes/bytes.ts";
+import { EMPTY_BYTES, type KeyString, utf8Text } from "../../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../../base/bytes/range-end.ts";
 import { type DeadRecord, jobRecord } from "../../../../client/concurrency/jobs/job-record.ts";
-import { QueueLayout, sortableTime } from "../../../../client/concurrency/jobs/layout.ts";
+import { QueueLayout } from "../../../../client/concurrency/jobs/layout.ts";
+import { stateOf, stateRanges } from "../../../../client/concurrency/jobs/states.ts";
 import type { KnownChange, StoreBrowser } from "../../../../mvcc/index.ts";
-import { JOB_STATES, type JobRow, type JobState } from "../../../ui/contract.ts";
+import type { JobListName, JobRow, JobState, QueueStatus } from "../../../ui/contract.ts";
 import type { ConsoleContext } from "../../console.contract.ts";
 import { type CallBudget, rowsOf, withReadView } from "../call-budget.ts";
 import { type ConsoleCore, Reader } from "../console-core.ts";
@@ -16,7 +17,13 @@ const RECORD_BYTES_MAX = 16 * 1024;
 const PAYLOAD_BYTES = 1024;
 /** The largest value that a Date can hold. */
 const NUMBER_MAX = 8.64e15;
-const SEGMENTS_BEFORE_ID = new Map(Object.entries({ ready: 1, active: 1, timed: 2, waiting: 2, "active-keyed": 2 }));
+const SCANNED_KEYS = 1024;
+const SEGMENTS_BEFORE_ID = new Map<string, number>([
+  ...["dead", "dead-keyed", "dead-ordered"].map((folder) => [folder, 0] as const),
+  ...["ready", "active"].map((folder) => [folder, 1] as const),
+  ...["timed", "waiting", "active-keyed"].map((folder) => [folder, 2] as const),
+  ...["unsorted", "timed-ordered", "waiting-ordered", "active-ordered"].map((folder) => [folder, 2] as const),
+]);
 
 export type KeyRange = readonly [from: KeyString, to: KeyString];
 
@@ -50,11 +57,27 @@ export function rangeOf(folder: string): KeyRange {
   return [folder as KeyString, endOfPrefix(folder as KeyString)];
 }
 
+function countIn(browser: StoreBrowser, folders: readonly string[]): number {
+  return folders.reduce((sum, folder) => sum + browser.countNow(...rangeOf(folder)), 0);
+}
+
+export function statusOf(browser: StoreBrowser, { paused, deadOrdered, timedOrdered }: QueueLayout): QueueStatus {
+  return { isPaused: browser.find(paused as KeyString) !== undefined, blockedKeys: countIn(browser, [deadOrdered, timedOrdered]) };
+}
+
+type RecordFields = Pick<JobRow, "attempts" | "error" | "stack" | "failedAt" | "createdAt" | "metadata">;
+
 /** Any client can write a job's keys, so nothing is assumed of their values. */
-export function recordIn(value: Uint8Array | undefined): Pick<JobRow, "attempts" | "error" | "stack" | "failedAt"> {
+export function recordIn(value: Uint8Array | undefined): RecordFields {
   if (value === undefined || value.length > RECORD_BYTES_MAX) return {};
-  const { attempt, error, stack, failedAt } = jobRecord<DeadRecord>(value);
-  return { attempts: numberIn(attempt), error: textIn(error), stack: textIn(stack), failedAt: numberIn(failedAt) };
+  const { attempt, error, stack, failedAt, createdAt, metadata } = jobRecord<DeadRecord>(value);
+  const times = { failedAt: numberIn(failedAt), createdAt: numberIn(createdAt) };
+  return { attempts: numberIn(attempt), error: textIn(error), stack: textIn(stack), ...times, metadata: textsIn(metadata) };
+}
+
+function textsIn(value: unknown): JobRow["metadata"] {
+  const texts = typeof value === "object" ? Object.entries(value ?? {}).filter(([, text]) => typeof text === "string") : [];
+  return texts.length === 0 ? undefined : (texts as [string, string][]);
 }
 
 function textIn(value: unknown): string | undefined {
@@ -78,24 +101,26 @@ export class QueueView {
     this.nowMs = nowMs;
   }
 
-  /** Both folders of dead jobs, which are adjacent. */
+  /** The folders of dead jobs, which are adjacent. */
   get dead(): KeyRange {
     return [this.layout.deadKeyed as KeyString, rangeOf(this.layout.dead)[1]];
   }
 
-  rangesOf(state: JobState): readonly KeyRange[] {
-    const { ready, timed, waiting, active, activeKeyed } = this.layout;
-    if (state === "dead") return [this.dead];
-    if (state === "active") return [active, activeKeyed].map(rangeOf);
-    const byTime = [ready, timed].map(rangeOf).map(([from, to]): KeyRange => {
-      const firstDelayed = (from + sortableTime(this.nowMs + 1)) as KeyString;
-      return state === "waiting" ? [from, firstDelayed] : [firstDelayed, to];
-    });
-    return state === "waiting" ? [...byTime, rangeOf(waiting)] : byTime;
+  rangesOf(list: JobListName): readonly KeyRange[] {
+    if (list === "dead") return [this.dead];
+    if (list === "blocking") return [this.layout.deadOrdered, this.layout.timedOrdered].map(rangeOf);
+    const ranges = Object.values(stateRanges(this.layout, this.nowMs)).flat();
+    return ranges.filter(([state]) => state === list).map(([, from, to]) => [from as KeyString, to as KeyString]);
   }
 
   stateOf(key: string): JobState {
-    return JOB_STATES.find((state) => this.rangesOf(state).some(([from, to]) => from <= key && key < to)) ?? "waiting";
+    return stateOf(this.layout, key, this.nowMs);
+  }
+
+  /** A worker would take a key with more or fewer slashes for another job's. */
+  isJob(key: string): boolean {
+    const [folder = "", ...rest] = key.slice(this.layout.prefix.length).split("/");
+    return key.startsWith(this.layout.prefix) && SEGMENTS_BEFORE_ID.get(folder) === rest.length - 1 && !rest.includes("");
   }
 
   /**
@@ -124,7 +149,7 @@ export class QueueView {
   }
 
   /** One page of the jobs in a state. Those with a key follow those without. */
-  async page(state: JobState, rank: number, limit: number): Promise<KnownChange[]> {
+  async page(state: JobListName, rank: number, limit: number): Promise<KnownChange[]> {
     const found: KnownChange[] = [];
     let skipped = 0;
     for (const range of this.rangesOf(state)) {
@@ -136,6 +161,24 @@ export class QueueView {
 
   lineOf(key: string, value: Uint8Array | undefined): string | undefined {
     return this.layout.lineOf(key, value?.subarray(0, RECORD_BYTES_MAX));
+  }
+
+  placeOf(key: string, value: Uint8Array | undefined): string {
+    return this.layout.placeOf(key, jobRecord<DeadRecord>(value?.subarray(0, RECORD_BYTES_MAX) ?? EMPTY_BYTES));
+  }
+
+  /** The value, cut to a length that is safe to parse. */
+  async recordAt(change: KnownChange): Promise<Uint8Array> {
+    return (await this.valueOf(change))?.subarray(0, RECORD_BYTES_MAX) ?? EMPTY_BYTES;
+  }
+
+  async *deadBatches(): AsyncGenerator<readonly KnownChange[]> {
+    for (let [from, to] = this.dead; ; ) {
+      const jobs = await this.browser.keys(from, to, SCANNED_KEYS);
+      yield jobs;
+      if (jobs.length < SCANNED_KEYS) return;
+      from = `${jobs.at(-1)?.key}\0` as KeyString;
+    }
   }
 
   async valueOf(change: KnownChange): Promise<Uint8Array | undefined> {
@@ -169,10 +212,17 @@ export class QueueView {
         modRevision: String(main),
         ...recordIn(value),
         line: line && encoded(plainId(line)),
+        isOrdered: this.layout.isOrdered(key),
+        blockedJobs: line !== undefined && this.layout.blocksLine(key) ? this.#waitingIn(line) : undefined,
         dueAt: state === "waiting" || state === "delayed" ? numberIn(this.layout.dueAtOf(key)) : undefined,
         payload: payload && (await rowsOf(this.browser, this.budget, [payload], PAYLOAD_BYTES))[0],
       });
     }
     return rows;
+  }
+
+  #waitingIn(line: string): number {
+    const { waiting, waitingOrdered } = this.layout;
+    return countIn(this.browser, [`${waiting}${line}/`, `${waitingOrdered}${line}/`]);
   }
 }

@@ -1,24 +1,34 @@
 /**
- * The calls `jobTxn`, `retryAllTxn` and `discardAllTxn` build the transactions of the client's
- * `WorkQueue`, and write nothing. The page commits them through `call/kv/txn`, so permissions, the
- * read-only mode and the audit log apply as to any other write.
+ * The calls `jobTxn`, `pauseTxn`, `retryAllTxn` and `discardAllTxn` build the transactions of the
+ * client's `WorkQueue`, and write nothing. The page commits them through `call/kv/txn`, so
+ * permissions, the read-only mode and the audit log apply as to any other write.
  */
-import { base64Text, type KeyString } from "../../../../base/bytes/bytes.ts";
-import type { Compare, DeleteOp, Op, PutOp } from "../../../../client/txn.ts";
+import { EMPTY_BYTES, type KeyString } from "../../../../base/bytes/bytes.ts";
+import { OutdatedWorkerError } from "../../../../client/concurrency/errors.ts";
+import { isOutdatedWorker } from "../../../../client/concurrency/jobs/job-record.ts";
+import { op } from "../../../../client/txn.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
-import { JOB_ACTIONS, type JobAction, type JobTxnResponse } from "../../../ui/contract.ts";
+import { JOB_ACTIONS, type JobAction, type JobState, type JobTxnResponse } from "../../../ui/contract.ts";
 import { notBefore } from "../browse.ts";
 import type { ConsoleHandler } from "../console-core.ts";
-import { encoded, Fields, nextPage, wrongRequest } from "../request.ts";
-import { layoutIn, type QueueView, withQueue } from "./queue-view.ts";
+import { Fields, nextPage, wrongRequest } from "../request.ts";
+import { layoutIn, type QueueView, rangeOf, withQueue } from "./queue-view.ts";
+import { inRetryOrder, type PlacedJob } from "./retry-order.ts";
+import { guarded, type Write } from "./txn-json.ts";
 
 const BATCH_JOBS_MAX = 100;
-/** Each ID appears four times in the transaction, which must stay far below the request limit. */
-const BATCH_KEY_BYTES_MAX = 64 * 1024;
+/** The JSON of a batch, which must stay far below the request limit. */
+const BATCH_CHARACTERS_MAX = 256 * 1024;
 /** A nested transaction's operations count towards the limit of the outer one. */
-const OPS_PER_JOB = 3;
+const OPS_PER_JOB = 5;
 
-type Write = Op<never, never>;
+/** A delayed job may have become due since the page showed it. */
+const STATES_OF: Readonly<Record<JobAction, readonly JobState[]>> = {
+  retry: ["dead"],
+  run: ["delayed", "waiting"],
+  remove: ["delayed", "waiting", "dead"],
+  abort: ["active"],
+};
 
 export const jobTxn: ConsoleHandler = async (core, request, context): Promise<JobTxnResponse> => {
   const fields = new Fields(request);
@@ -27,22 +37,38 @@ export const jobTxn: ConsoleHandler = async (core, request, context): Promise<Jo
   const key = fields.bytes("key") ?? "";
   const modRevision = fields.revision("modRevision");
   fields.end();
-  const ready = [layout.ready, layout.timed, layout.waiting];
-  const dead = [layout.dead, layout.deadKeyed];
-  const folders = { retry: dead, run: ready, remove: [...ready, ...dead] }[action];
-  if (!folders.some((folder) => key.startsWith(folder))) throw wrongRequest(`"${action}" does not apply to this key`);
   return withQueue(core, context, layout, async (view) => {
-    if (!isJob(view, key)) throw wrongRequest("this key does not belong to a job; edit it on the Keys page");
+    if (!view.isJob(key)) throw wrongRequest("this key does not belong to a job of this queue; edit it on the Keys page");
+    if (!STATES_OF[action].includes(view.stateOf(key))) throw wrongRequest(`"${action}" does not apply to this key`);
     const entry = view.find(key);
     if (entry === undefined || entry.main !== modRevision) return {};
-    return { txn: guarded(entry, await writesOf(view, action, entry)) };
+    if (action !== "abort") return { txn: guarded([entry], await writesOf(view, action, entry, view.nowMs)) };
+    const worker = view.find(layout.workerKeyOf(key));
+    if (worker === undefined) return {};
+    await rejectOutdated(view, "abort", [worker]);
+    return { txn: guarded([entry, worker], [layout.abort(key, entry.main)]) };
   });
 };
+
+export const pauseTxn: ConsoleHandler = async (core, request, context): Promise<JobTxnResponse> => {
+  const fields = new Fields(request);
+  const layout = layoutIn(fields);
+  const paused = fields.flag("paused", true);
+  fields.end();
+  return withQueue(core, context, layout, async (view) => {
+    if (paused) await rejectOutdated(view, "pause", await view.keys(rangeOf(layout.workers), 0, Number.POSITIVE_INFINITY));
+    return { txn: guarded([], [paused ? op.put(layout.paused, EMPTY_BYTES) : op.delete(layout.paused)]) };
+  });
+};
+
+async function rejectOutdated(view: QueueView, call: "pause" | "abort", workers: readonly KnownChange[]): Promise<void> {
+  for (const worker of workers) if (isOutdatedWorker(await view.recordAt(worker))) throw new OutdatedWorkerError(call, worker.key);
+}
 
 export const retryAllTxn: ConsoleHandler = (...call) => allDeadTxn("retry", ...call);
 export const discardAllTxn: ConsoleHandler = (...call) => allDeadTxn("remove", ...call);
 
-async function allDeadTxn(action: JobAction, ...[core, request, context]: Parameters<ConsoleHandler>): Promise<JobTxnResponse> {
+async function allDeadTxn(action: "retry" | "remove", ...[core, request, context]: Parameters<ConsoleHandler>): Promise<JobTxnResponse> {
   const fields = new Fields(request);
   const layout = layoutIn(fields);
   const upTo = fields.revision("upTo");
@@ -51,48 +77,46 @@ async function allDeadTxn(action: JobAction, ...[core, request, context]: Parame
   if (upTo === undefined) throw wrongRequest('"upTo" is required');
   const limit = Math.max(1, Math.min(BATCH_JOBS_MAX, core.member.config.maxTxnOps - OPS_PER_JOB));
   return withQueue(core, context, layout, async (view) => {
-    const [dead, to] = view.dead;
-    let from = notBefore(dead, page?.key);
-    let bytes = 0;
+    const from = page?.key ?? ("" as KeyString);
+    // All batches use one due time, because members with different clocks may build them.
+    const dueAt = page?.numbers[0] ?? Math.floor(view.nowMs);
+    // One more than the batch, which is where the next batch begins.
+    const jobs = await (action === "retry"
+      ? inRetryOrder(core.member.state.store, view, upTo, from, limit + 1)
+      : inKeyOrder(view, from, limit + 1));
     const success: object[] = [];
-    for (const entry of await view.keys([from, to], 0, limit)) {
-      if (bytes > BATCH_KEY_BYTES_MAX) break;
-      if (entry.main <= upTo && isJob(view, entry.key)) success.push({ request_txn: guarded(entry, await writesOf(view, action, entry)) });
-      bytes += entry.key.length;
-      from = `${entry.key}\0` as KeyString;
+    let taken = 0;
+    for (let characters = 0; taken < Math.min(limit, jobs.length) && characters < BATCH_CHARACTERS_MAX; taken++) {
+      const entry = view.find(jobs[taken]?.key);
+      if (entry === undefined || entry.main > upTo || !view.isJob(entry.key)) continue;
+      const txn = guarded([entry], await writesOf(view, action, entry, dueAt));
+      success.push({ request_txn: txn });
+      characters += JSON.stringify(txn).length;
       await view.budget.maybeYield();
     }
-    const isLast = (await view.browser.keyAt(from, to, 0)) === undefined;
-    return { ...(success.length === 0 ? {} : { txn: { success } }), ...(isLast ? {} : { next: nextPage(view.browser.revision, from) }) };
+    const next = jobs[taken]?.position;
+    return {
+      ...(success.length === 0 ? {} : { txn: { success } }),
+      ...(next === undefined ? {} : { next: nextPage(view.browser.revision, next, dueAt) }),
+    };
   });
 }
 
-/** A worker would take a key with more or fewer slashes for another job's. */
-function isJob(view: QueueView, key: string): boolean {
-  return /^(dead|dead-keyed|ready\/[^/]+|(timed|waiting)\/[^/]+\/[^/]+)\/[^/]+$/.test(key.slice(view.layout.prefix.length));
+async function inKeyOrder(view: QueueView, from: KeyString, limit: number): Promise<PlacedJob[]> {
+  const [dead, to] = view.dead;
+  return (await view.keys([notBefore(dead, from), to], 0, limit)).map(({ key }) => ({ key, position: key }));
 }
 
-async function writesOf(view: QueueView, action: JobAction, entry: KnownChange): Promise<readonly Write[]> {
-  const { layout, nowMs } = view;
-  const value = (await view.valueOf(entry)) ?? new Uint8Array();
-  if (action === "remove") return layout.remove(entry.key, value);
-  if (action === "retry") return layout.revive(entry.key, value, nowMs);
+async function writesOf(
+  view: QueueView,
+  action: Exclude<JobAction, "abort">,
+  entry: KnownChange,
+  dueAt: number,
+): Promise<readonly Write[]> {
+  const { layout } = view;
+  const record = await view.recordAt(entry);
+  if (action === "remove") return layout.remove(entry.key, record);
+  if (action === "retry") return layout.revive(entry.key, record, dueAt);
   // A job that has become due meanwhile keeps its place in the queue.
-  return view.stateOf(entry.key) === "waiting" ? [] : (layout.reschedule(entry.key, value, nowMs, nowMs) ?? []);
-}
-
-/** In the JSON form of `/v3/kv/txn`. */
-function guarded({ key, main }: KnownChange, writes: readonly Write[]): object {
-  return { compare: [{ key: encoded(key), result: "EQUAL", target: "MOD", mod_revision: String(main) }], success: writes.map(requestOf) };
-}
-
-/** The layout's writes are puts of bytes, single deletes, and transactions that compare values. */
-function requestOf(write: Write): object {
-  if (write.op === "txn") return { request_txn: { compare: write.if.map(sameValue), success: (write.do as Write[]).map(requestOf) } };
-  const key = encoded((write as PutOp | DeleteOp).key as KeyString);
-  return write.op === "put" ? { request_put: { key, value: base64Text(write.value as Uint8Array) } } : { request_delete_range: { key } };
-}
-
-function sameValue({ key, to }: Compare): object {
-  return { key: encoded(key as KeyString), result: "EQUAL", target: "VALUE", value: base64Text(to as Uint8Array) };
+  return view.stateOf(entry.key) === "waiting" ? [] : (layout.reschedule(entry.key, record, dueAt, dueAt) ?? []);
 }
