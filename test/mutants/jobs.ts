@@ -1,9 +1,31 @@
 import type { Mutant } from "./mutant.ts";
 
+const JOBS = "src/client/concurrency/jobs";
+
 export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: "claim-ignores-taken-line",
     breaks: "two jobs of one key never hold valid claims at once",
-    edits: [{ file: "src/client/concurrency/jobs/moves.ts", from: "conditions.push(compare.absent(layout.taken + line));", to: "" }],
+    edits: [{ file: `${JOBS}/moves.ts`, from: "conditions.push(compare.absent(layout.taken + line));", to: "" }],
+  },
+  {
+    name: "line-floor-never-lowered",
+    breaks: "a job that is due before the last head of its key runs",
+    edits: [{ file: `${JOBS}/line-heads.ts`, from: 'type === "put" && key < (this.#floors.get(line) ?? "")', to: "false" }],
+  },
+  {
+    name: "retry-frees-ordered-line",
+    breaks: "later ordered jobs wait for the retry of an earlier one",
+    edits: [{ file: `${JOBS}/policy.ts`, from: "record), keepsLine: layout.isOrdered(job.key) }", to: "record) }" }],
+  },
+  {
+    name: "dead-job-frees-ordered-line",
+    breaks: "later ordered jobs wait for a dead one",
+    edits: [{ file: `${JOBS}/policy.ts`, from: "keepsLine: this.layout.isOrdered(job.key),", to: "" }],
+  },
+  {
+    name: "ordered-head-ignores-unsorted",
+    breaks: "ordered jobs run in the order of their commits, whatever their producers' clocks show",
+    edits: [{ file: `${JOBS}/lines.ts`, from: "Math.min(revision, this.#unsorted.oldestRevision - 1)", to: "revision" }],
   },
 ];

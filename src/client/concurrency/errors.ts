@@ -69,11 +69,11 @@ export class QueueFullError extends RpcError {
   }
 }
 
-/** A worker of a release up to 0.6.0 would ignore the call, so nothing was changed. */
+/** A worker of a release up to 0.6.0 ignores `pause` and `abort`. A call that throws this changes nothing. */
 export class OutdatedWorkerError extends ClientError {
   constructor(call: "pause" | "abort", workerKey: string) {
     const finding = `the worker ${workerKey} runs holdfast 0.6.0 or earlier, which ignores ${call}()`;
-    super("outdated-worker", GrpcCode.FailedPrecondition, `${finding}; upgrade or stop that worker, and try again`);
+    super("outdated-worker", GrpcCode.FailedPrecondition, `${finding}; upgrade or stop that worker`);
     this.name = "OutdatedWorkerError";
   }
 }

@@ -3,7 +3,7 @@ import { schedule, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 
-const ONCE = { attempts: 1, onError: () => undefined };
+const ONCE = { attempts: 1, onError: () => undefined, onGiveUp: () => undefined };
 const fail = (): Promise<never> => Promise.reject(new Error("no route"));
 
 function valuesIn(text: string): Record<string, number> {
@@ -42,6 +42,22 @@ it.each([undefined, "k"])(
     });
   },
 );
+
+it("exports completions, their time, blocked keys and a pause", async () => {
+  await using etcd = await startTestEtcd();
+  const queue = new WorkQueue(etcd.client, "q", ONCE);
+  for (const value of ["returns", "finishes", "dies", "waits"]) await queue.add(value, { key: "k", ordered: true });
+  const worker = queue.work(({ value, finish }) => (value === "dies" ? fail() : value === "finishes" ? finish() : undefined));
+  await eventually("the job is dead", async () => (await queue.counts()).dead === 1);
+  await worker.close();
+  await queue.pause();
+  await etcd.advance(60_000);
+  const values = valuesIn(await etcd.server.metrics.text());
+  const read = (name: string): number | undefined => values[`queue_${name}{queue="q"}`];
+  expect(["completions_total", "blocked_keys", "paused", "waiting_jobs", "dead_jobs"].map(read)).toEqual([2, 1, 1, 1, 1]);
+  expect(read("run_seconds_total")).toBeGreaterThan(0);
+  expect(read("oldest_job_age_seconds")).toBeGreaterThanOrEqual(60);
+});
 
 it.each([
   ["basic", { 'queue_waiting_jobs{queue=""}': 2 }],

@@ -1,22 +1,21 @@
 /** A role that covers only the folders of release 0.5.0 suffices for jobs without a key. */
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { createClient, type EtcdClient } from "../../../src/client/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 
-const PREFIX = "holdfast/queues/q/";
-
-async function enableAuth({ auth }: EtcdClient, first: string, writable: string): Promise<void> {
+async function enableAuth({ auth }: EtcdClient, first: string, writable: string, queue = "q"): Promise<void> {
+  const prefix = `holdfast/queues/${queue}/`;
   for (const name of ["root", "manager", "worker"]) {
     await auth.addRole(name);
     await auth.addUser(name, "secret");
     await auth.grantRole(name, name);
     for (const folder of ["jobs/", "ready/", "active/", "dead/", "due/", "workers/", "added/", "failures"])
-      await auth.grantPermission(name, { type: "READWRITE", key: PREFIX + folder, prefix: true });
+      await auth.grantPermission(name, { type: "READWRITE", key: prefix + folder, prefix: true });
   }
   // A worker has always watched the range from `ready/`.
-  await auth.grantPermission("worker", { type: "READ", key: PREFIX + first, end: `${PREFIX}workers0` });
-  await auth.grantPermission("worker", { type: "READWRITE", key: PREFIX + writable, prefix: true });
+  await auth.grantPermission("worker", { type: "READ", key: prefix + first, end: `${prefix}workers0` });
+  await auth.grantPermission("worker", { type: "READWRITE", key: prefix + writable, prefix: true });
   await auth.enable();
 }
 
@@ -38,9 +37,11 @@ it.each([
   expect([await queue.reschedule("c", { delayMs: 1000 }), await queue.cancel("c")]).toEqual([true, true]);
 
   const errors: unknown[] = [];
-  const working = new WorkQueue(worker, "q", { attempts: 1, onError: (error) => errors.push(error) }).work(async ({ id }) => {
-    throw new Error((await queue.get(id))?.state);
-  });
+  const working = new WorkQueue(worker, "q", { attempts: 1, onError: (error) => errors.push(error), onGiveUp: () => undefined }).work(
+    async ({ id }) => {
+      throw new Error((await queue.get(id))?.state);
+    },
+  );
   await expect.poll(() => queue.counts(), { timeout: 10_000 }).toEqual({ waiting: 0, delayed: 0, active: 0, dead: 2, workers: 1 });
   await working.close();
   expect(errors).toMatchObject([{ message: "active" }, { message: "active" }]);
@@ -58,4 +59,23 @@ it("runs jobs if the check of the permissions exceeds --max-txn-ops", async () =
   await using worker = new WorkQueue(client, "q").work(({ value }) => values.push(value));
   await worker.ready;
   await expect.poll(() => values, { timeout: 10_000 }).toEqual(["a"]);
+});
+
+it.each([
+  ["worker", { key: "k" }],
+  ["worker", { key: "k", delayMs: 60_000 }],
+  ["worker", { key: "k", ordered: true }],
+  ["manager", { key: "k", ordered: true }],
+])("warns a %s whose role hides a job with %o", async (username, options) => {
+  // A warning is emitted once for each queue.
+  const name = [username, ...Object.keys(options)].join("-");
+  await using etcd = await startTestEtcd({ listen: true, config: { bcryptCost: 4 } });
+  await new WorkQueue(etcd.client, name).add("", options);
+  await enableAuth(etcd.client, "ready/", "active/", name);
+  await using client = createClient({ endpoints: etcd.endpoints, credentials: { username, password: "secret" } });
+  using warned = vi.spyOn(process, "emitWarning").mockReturnValue();
+  const queue = new WorkQueue(client, name);
+  await using _worker = username === "worker" ? queue.work(() => undefined) : undefined;
+  if (username === "manager") expect(await queue.deadLetters()).toEqual([]);
+  await expect.poll(() => warned.mock.calls, { timeout: 10_000 }).toMatchObject([[expect.any(String), { code: "HOLDFAST_JOBS_HIDDEN" }]]);
 });

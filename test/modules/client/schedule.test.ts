@@ -3,6 +3,7 @@ import { type ScheduleOptions, schedule } from "../../../src/client/concurrency/
 import { standardCron, Timetable } from "../../../src/client/concurrency/schedule/timetable.ts";
 import type { EtcdClient } from "../../../src/client/index.ts";
 import { type FaultRun, faultRun, startTestEtcd } from "../../../src/testing/index.ts";
+import { skewed } from "../../support/skewed-client.ts";
 
 function times(cron: string, timeZone: string, from: string, count: number): string[] {
   const timetable = new Timetable(cron, timeZone);
@@ -61,22 +62,6 @@ async function simulated<T>(body: (run: FaultRun, second: (date: Date) => number
 }
 
 const MONTH_MS = 30 * 86_400_000;
-
-/** A client whose wall clock differs from the others'. */
-function skewed(client: EtcdClient, offsetMs: () => number): EtcdClient {
-  const clock: EtcdClient["clock"] = {
-    monotonicMs: () => client.clock.monotonicMs(),
-    wallMs: () => client.clock.wallMs() + offsetMs(),
-    timer: (ms, fn) => client.clock.timer(ms, fn),
-  };
-  return new Proxy(client, {
-    get(target, name) {
-      const value = name === "clock" ? clock : Reflect.get(target, name);
-      if (name === "raw" || name === "withTextKeys") return () => skewed(value.call(target), offsetMs);
-      return typeof value === "function" ? value.bind(target) : value;
-    },
-  });
-}
 
 const EVERY_10_S = "*/10 * * * * *";
 

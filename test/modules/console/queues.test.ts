@@ -51,7 +51,7 @@ async function txnFor(queue: QueueName, action: JobAction, job: JobRow | undefin
 /** The keys below `prefix`, with the times and the prefix taken out. */
 async function keysOf(prefix: string): Promise<string[]> {
   const { kvs } = await client.range(prefix, { prefix: true });
-  const lines = kvs.map(({ key, value }) => `${key.slice(prefix.length)} ${value}`.replace(/\d{13,15}(-\w{4})?/g, "TIME"));
+  const lines = kvs.map(({ key, value }) => `${key.slice(prefix.length)} ${value}`.replace(/(\d{13,15}-?)+\w{0,4}/g, "TIME"));
   return lines.filter((line) => !line.startsWith("added/")).sort();
 }
 

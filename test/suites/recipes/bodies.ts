@@ -20,6 +20,7 @@ import { type EtcdClient, op } from "../../../src/client/index.ts";
 import type { FaultRun } from "../../../src/testing/index.ts";
 import { check, isExpected, settle, untilOver } from "./checks.ts";
 import { keyedJobs } from "./keyed-jobs.ts";
+import { orderedJobs } from "./ordered-jobs.ts";
 import { rateLimits, schedules, workQueues } from "./service-bodies.ts";
 
 /** Sessions that are lost are replaced. */
@@ -521,5 +522,6 @@ export const BODIES: Readonly<Record<string, (run: FaultRun) => Promise<number>>
   schedules,
   "work-queues": workQueues,
   "keyed-jobs": keyedJobs,
+  "ordered-jobs": orderedJobs,
   "rate-limits": rateLimits,
 };

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { IS_FULL } from "../../support/amounts.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
-import { runKeyedJobs } from "./keyed-jobs.ts";
+import { runEarlierJob, runKeyedJobs } from "./keyed-jobs.ts";
 
 const timeout = 600_000;
 const SEEDS = 20;
@@ -14,4 +14,14 @@ it("the check detects a claim that ignores a taken line", { timeout }, async () 
     "test/suites/recipes/keyed-jobs.ts",
   );
   await expect(faulty.runKeyedJobs(SEEDS)).rejects.toThrow("hold claims at once");
+});
+
+it("runs a job that is due before the last head of its key", { timeout }, runEarlierJob);
+
+it("the check detects a worker that reads a line only from its last head on", { timeout }, async () => {
+  const faulty = await importFaulty<{ runEarlierJob: typeof runEarlierJob }>(
+    ["line-floor-never-lowered"],
+    "test/suites/recipes/keyed-jobs.ts",
+  );
+  await expect(faulty.runEarlierJob()).rejects.toThrow("the earlier job has run");
 });

@@ -2,6 +2,7 @@
 import { WorkQueue } from "../../../src/client/concurrency/index.ts";
 import type { EtcdClient } from "../../../src/client/index.ts";
 import { type FaultRun, faultRun } from "../../../src/testing/index.ts";
+import { skewed } from "../../support/skewed-client.ts";
 import { check, settle, untilOver } from "./checks.ts";
 import { killReplicas, Ledger, TTL_SECONDS } from "./service-bodies.ts";
 
@@ -47,6 +48,21 @@ export async function keyedJobs(run: FaultRun): Promise<number> {
 /** A mutant's bundle needs its own copy of the simulator too. */
 export async function runKeyedJobs(seeds: number): Promise<void> {
   for (let seed = 1; seed <= seeds; seed += 1) await faultRun({ seed, durationMs: 5000, body: keyedJobs });
+}
+
+/** A worker remembers where a line's last head was. A slow clock adds a job before that position. */
+export async function runEarlierJob(): Promise<void> {
+  const body = async (run: FaultRun): Promise<void> => {
+    const queue = new WorkQueue(run.client(), "q");
+    const ran: string[] = [];
+    queue.work(({ value }) => ran.push(value));
+    await queue.add("first", { key: "k" });
+    await settle(run, "the first job has run", async () => ran.length === 1);
+    const slow = skewed(run.client(), () => -60_000);
+    await new WorkQueue(slow, "q").add("earlier", { key: "k" });
+    await settle(run, "the earlier job has run", async () => ran.length === 2);
+  };
+  await faultRun({ seed: 1, members: 1, faults: [], body });
 }
 
 /** Replays the history. A claim is valid exactly as long as its key exists. */

@@ -13,7 +13,7 @@ import { type CallOptions, linked } from "../../deadline.ts";
 import { LeaseLostError } from "../../lease.ts";
 import { op } from "../../txn.ts";
 import type { WatchEvent } from "../../watch.ts";
-import { JobLostError } from "../errors.ts";
+import { JobLostError, OutdatedWorkerError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
 import type { Session } from "../session.ts";
@@ -21,7 +21,7 @@ import { Attempt, type AttemptHost } from "./attempt.ts";
 import type { ReadyJob } from "./choice.ts";
 import type { Consumer } from "./consumer.ts";
 import type { IsolatedWorker, Suspect } from "./isolation.ts";
-import { type AbortRecord, type ActiveRecord, jobRecord, WORKER_LEVEL, type WorkerRecord } from "./job-record.ts";
+import { type AbortRecord, type ActiveRecord, isOutdatedWorker, jobRecord, WORKER_LEVEL, type WorkerRecord } from "./job-record.ts";
 import type { ActiveJob, QueueLayout } from "./layout.ts";
 import { Lines } from "./lines.ts";
 import { type Claim, Moves } from "./moves.ts";
@@ -191,6 +191,8 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       if (event.type === "put") this.#abort(decodeRecord<AbortRecord>(event.kv.value));
     } else if (key.startsWith(this.#layout.workers)) {
       this.#owner.registration?.onWorkersChanged();
+      if (this.#isPaused && event.type === "put" && isOutdatedWorker(event.kv.value))
+        this.policy.report(new OutdatedWorkerError("pause", key));
       this.#workers = this.#workers.filter((other) => other !== key);
       if (event.type === "put") this.#workers = [...this.#workers, key].sort();
       else if (key === this.workerKey) this.#lose(new LeaseLostError({ lease: this.#session.lease.id, end: "expired" }));

@@ -1,0 +1,140 @@
+/** Ordered keys, the order of retries, and postponed jobs. */
+import { describe, expect, it } from "vitest";
+import { keyStringOf } from "../../../src/base/bytes/bytes.ts";
+import { ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
+import { NonRetryableError, RetryAfterError, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { InvalidUseError } from "../../../src/client/index.ts";
+import { type FaultRun, faultRun } from "../../../src/testing/index.ts";
+import { skewed } from "../../support/skewed-client.ts";
+
+const quiet = { onError: () => undefined, onGiveUp: () => undefined };
+const key = "customer/7 é";
+const ordered = { key, ordered: true };
+const simulated = (body: (run: FaultRun) => Promise<void>): Promise<unknown> => faultRun({ seed: 1, members: 1, faults: [], body });
+const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at + 1));
+
+describe("an ordered key", () => {
+  it("waits for a retry while other keys continue, and leaves no keys", () =>
+    simulated(async (run) => {
+      const client = run.client();
+      const queue = new WorkQueue(client, "q", quiet);
+      await client.txn().do(queue.addOp("z", ordered), queue.addOp("y", ordered)).commit();
+      await new WorkQueue(
+        skewed(client, () => -60_000),
+        "q",
+      ).add("x", ordered);
+      const log: string[] = [];
+      queue.work(({ value }) => (log.push(value) === 1 ? Promise.reject(new Error("down")) : undefined));
+      await run.sleep(500);
+      await queue.add("other", { key: "other", ordered: true });
+      expect(await queue.counts()).toMatchObject({ delayed: 1 });
+      await run.sleep(2000);
+      expect(log).toEqual(["z", "other", "z", "y", "x"]);
+      const { keys } = await client.keys("holdfast/", { prefix: true });
+      expect(keys.filter((one) => !/added|workers|failures/.test(one.key))).toEqual([]);
+    }));
+
+  it.each([
+    ["dead", "retry", "a a b"],
+    ["dead", "discard", "a b"],
+    ["dead", "cancel", "a b"],
+    ["delayed", "cancel", "a b"],
+    ["delayed", "reschedule", "a a b"],
+  ] as const)("is blocked by a %s job until %s", (state, action, expected) =>
+    simulated(async (run) => {
+      const queue = new WorkQueue(run.client(), "q", { ...quiet, attempts: state === "dead" ? 1 : 2, backoffMs: 60_000 });
+      for (const id of "ab") await queue.add("", { id, ...ordered });
+      const log: string[] = [];
+      queue.work(({ id }) => (log.push(id) === 1 ? Promise.reject(new Error("down")) : undefined));
+      await run.sleep(500);
+      expect([await queue.get("a"), await queue.reschedule("b", { delayMs: 0 })]).toMatchObject([{ state, ...ordered }, false]);
+      expect(await queue.reschedule("a", { delayMs: 120_000 })).toBe(state === "delayed");
+      await run.sleep(500);
+      expect(log).toEqual(["a"]);
+      expect(await (action === "reschedule" ? queue.reschedule("a", { delayMs: 0 }) : queue[action]("a"))).toBe(true);
+      await run.sleep(500);
+      expect(log.join(" ")).toBe(expected);
+    }),
+  );
+
+  it("first runs the jobs that were added without the option", () =>
+    simulated(async (run) => {
+      const queue = new WorkQueue(run.client(), "q");
+      for (const id of "abc") await queue.add("", { id, key });
+      for (const id of "de") await queue.add("", { id, ...ordered });
+      const log: string[] = [];
+      queue.work(({ id }) => log.push(id), { concurrency: 4 });
+      await run.sleep(1000);
+      expect(log.join("")).toBe("abcde");
+    }));
+
+  it.each(["active", "delayed"])("keeps its order after a restore, if its first job was %s", (state) =>
+    simulated(async (run) => {
+      const client = run.client().raw();
+      const queue = new WorkQueue(client.text(), "q", { ...quiet, backoffMs: 60_000 });
+      for (const id of "ba") await queue.add("", { id, key: "k", ordered: true });
+      queue.work(() => (state === "active" ? new Promise(() => undefined) : Promise.reject(new Error("down"))));
+      await run.sleep(500);
+      const copy = client.namespace("copy/");
+      for (const { key: bytes, value, lease } of (await client.range("holdfast/", { prefix: true })).kvs)
+        if (ownedAs(keyStringOf(bytes), lease) === undefined) await copy.put(restoredKey(keyStringOf(bytes)), value);
+      const log: string[] = [];
+      new WorkQueue(copy.text(), "q").work(({ id }) => log.push(id));
+      await run.sleep(500);
+      expect(log).toEqual(["b", "a"]);
+    }),
+  );
+
+  it("rejects invalid options", () =>
+    simulated(async (run) => {
+      const queue = new WorkQueue(run.client(), "q");
+      for (const options of [{ ordered: true }, { key, ordered: "yes" }, { ...ordered, delayMs: 1 }, { ...ordered, runAt: new Date() }])
+        await expect(queue.add("", options as never)).rejects.toThrow(InvalidUseError);
+    }));
+});
+
+describe.each([undefined, key])("the retries of jobs with the key %s keep their order", (key) => {
+  it("if they are due at the same time", () =>
+    simulated(async (run) => {
+      const queue = new WorkQueue(run.client(), "q", quiet);
+      await Promise.all(numbers(12).map((id) => queue.add("", { id, key })));
+      const runAt = new Date(Date.now() + 1000);
+      const log: string[] = [];
+      queue.work(({ id, attempt }) => (attempt > 1 ? log.push(id) : Promise.reject(new RetryAfterError("429", { runAt }))));
+      await run.sleep(2000);
+      expect(log).toEqual(numbers(12));
+    }));
+
+  it.each(["deadLetters", "deadLetters during a pause", "list"])("if they come from %s", (source) =>
+    simulated(async (run) => {
+      const queue = new WorkQueue(run.client(), "q", quiet);
+      const values = numbers(source === "deadLetters" ? 40 : 12);
+      await Promise.all(values.map((value) => queue.add(value, { key, id: source === "deadLetters" ? undefined : value })));
+      let log: string[] | undefined;
+      queue.work(({ value }) => log?.push(value) ?? Promise.reject(new NonRetryableError("down")));
+      await run.sleep(2000);
+      log = [];
+      if (source.endsWith("pause")) await queue.pause();
+      for await (const job of source === "list" ? queue.list({ state: "dead" }) : await queue.deadLetters()) await queue.retry(job);
+      await queue.resume();
+      await run.sleep(2000);
+      expect(log).toEqual(values);
+    }),
+  );
+});
+
+it("postpones a job without using an attempt or a redelivery, and without a report", () =>
+  simulated(async (run) => {
+    const errors: unknown[] = [];
+    const queue = new WorkQueue(run.client(), "q", { attempts: 1, redeliveries: 0, onError: (error) => errors.push(error) });
+    for (const id of "ab") await queue.add("", { id, ...ordered });
+    const log: string[] = [];
+    queue.work(({ id, attempt }) => {
+      if (log.push(id + attempt) < 3) throw new RetryAfterError("over the limit", { delayMs: 1000, usesAttempt: false });
+    });
+    await run.sleep(500);
+    expect(await queue.get("a")).toMatchObject({ state: "delayed", attempts: 0, error: undefined });
+    await run.sleep(2500);
+    expect([log, errors]).toEqual([["a1", "a1", "a1", "b1"], []]);
+    expect(() => new RetryAfterError("", { delayMs: 1, usesAttempt: 0 as never })).toThrow(InvalidUseError);
+  }));
