@@ -475,7 +475,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.press("Enter");
       await page.sees(page.page.getByRole("row", { name: /^nightly 0 3 1 1 \* Europe\/Berlin .*:00 [A-Z]{3}.* never/ }));
       await page.sees(page.page.getByRole("row", { name: /^odd / }));
-      await page.sees(page.page.getByRole("row", { name: /^mails 0 .*1 0 .*2 1$/ }));
+      await page.sees(page.page.getByRole("row", { name: /^mails 0 .*1 0 .*2 0 1$/ }));
       await page.tabTo(page.page.getByRole("link", { name: "Dead jobs of mails: 2" }));
       await page.press("Enter");
       await page.sees(MARKUP[1] as string);
