@@ -58,14 +58,14 @@ export function ownedAs(key: string, lease: bigint): LeftOut | undefined {
   return /holdfast\/schedules\/[^/]+\//.test(key) ? "schedule" : undefined;
 }
 
-/** A job that was running or blocked its line returns to the front, because no worker has it now. */
+/** A job that was running or blocked its line returns to the front, because no worker has it. */
 export function restoredKey(key: string): string {
   const job = jobKeyOf(key);
   if (job === undefined || (job.folder !== "active" && job.line === undefined)) return key;
   return `${job.queue}${job.line ?? "ready"}/${"0".repeat(15)}-0000/${job.id}`;
 }
 
-/** Distinguishes the jobs that were deleted by mistake from those that their workers have finished. */
+/** Distinguishes the jobs that were deleted by mistake from those that have finished. */
 export class JobFates {
   /** True once all deletions up to the present are known. A job without one has then not finished. */
   isComplete = false;

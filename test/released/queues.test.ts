@@ -26,7 +26,7 @@ describe("a queue with a worker of 0.6.0", { timeout: 120_000 }, () => {
     using old = await releasedQueue(etcd, CHECKOUT);
     const log: string[] = [];
     await old.work(({ id }) => log.push(`old ${id}`)).ready;
-    const queue = new WorkQueue(etcd.client, "q", { ...OPTIONS, onGiveUp: () => undefined });
+    const queue = new WorkQueue(etcd.client, "q", OPTIONS);
     for (const id of "ab") await queue.add("", { id, key, ordered: true });
     await queue.add("", { id: "plain", metadata: { trace: "1" } });
     await eventually("the released worker has run the plain job", async () => (await queue.get("plain")) === undefined);

@@ -20,7 +20,7 @@ import type { TxnAdmission } from "../../server/member/add-ons.contract.ts";
 import type { Usage } from "../../server/space/pressure.ts";
 import type { SpaceView } from "../../server/space/space-guard.ts";
 
-/** Below this share of the quota and the memory, every job is accepted. Autopilot compacts earlier. */
+/** Below this share of the quota and memory, every job is accepted. Autopilot compacts earlier. */
 const JOBS_SHARE = 0.85;
 /** No job may take this last part, because there may be any number of short queues. */
 const WORKERS_SHARE = 0.01;

@@ -69,7 +69,7 @@ export class QueueFullError extends RpcError {
   }
 }
 
-/** A worker of a release up to 0.6.0 ignores `pause` and `abort`. A call that throws this changes nothing. */
+/** A worker up to 0.6.0 ignores `pause` and `abort`. A call that throws this changes nothing. */
 export class OutdatedWorkerError extends ClientError {
   constructor(call: "pause" | "abort", workerKey: string) {
     const finding = `the worker ${workerKey} runs holdfast 0.6.0 or earlier, which ignores ${call}()`;

@@ -207,19 +207,25 @@ describe("a job that is given up", () => {
     await eventually("the hook is called", () => onGiveUp.mock.calls.length === 1);
   });
 
-  it("causes a warning by default, and if the hook fails", () =>
+  it("causes a warning by default, unless onError has received its error, and if the hook fails", () =>
     simulated(async (run) => {
       using warned = vi.spyOn(process, "emitWarning").mockReturnValue();
       const fail = () => Promise.reject(new NonRetryableError("no"));
-      const queue = new WorkQueue(run.client(), "q", { ...quiet, onGiveUp: fail });
-      await queue.add("", { id: "a" });
-      queue.work(fail);
-      await run.sleep(500);
-      schedule(run.client(), "s", "* * * * * *", fail, { onError: quiet.onError });
+      const { onError } = quiet;
+      for (const [name, options] of Object.entries({ plain: {}, handled: { onError }, broken: { onError, onGiveUp: fail } })) {
+        const queue = new WorkQueue(run.client(), name, options);
+        await queue.add("", { id: "a" });
+        queue.work(fail);
+        await run.sleep(500);
+      }
+      const task = schedule(run.client(), "s", "* * * * * *", obey, { onError, redeliveries: 0, overlap: "skip" });
       await run.sleep(1500);
-      expect(warned.mock.calls.slice(0, 2).map(([text]) => text)).toEqual([
-        "queue q: gave up a, and onGiveUp threw NonRetryableError: no",
-        expect.stringMatching(/^schedule s: gave up \S+Z: NonRetryableError: no$/),
+      await task.close({ graceMs: 0 });
+      expect(warned.mock.calls.map(([text]) => text)).toEqual([
+        "queue plain: attempt 1 of a failed: NonRetryableError: no",
+        "queue plain: gave up a: NonRetryableError: no",
+        "queue broken: gave up a, and onGiveUp threw NonRetryableError: no",
+        expect.stringMatching(/^schedule s: gave up \S+Z: interrupted/),
       ]);
     }));
 });

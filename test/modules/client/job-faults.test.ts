@@ -7,7 +7,7 @@ import type { EtcdClient } from "../../../src/client/index.ts";
 import { type FaultRun, faultRun, startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 
-const quiet = { onError: () => undefined, onGiveUp: () => undefined };
+const quiet = { onError: () => undefined };
 async function simulated(body: (run: FaultRun) => Promise<void>): Promise<void> {
   await faultRun({ seed: 1, members: 1, faults: [], settleMs: 600_000, body });
 }

@@ -6,7 +6,7 @@ import { InvalidUseError } from "../../../src/client/index.ts";
 import { type FaultRun, faultRun, startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 
-const quiet = { onError: () => undefined, onGiveUp: () => undefined };
+const quiet = { onError: () => undefined };
 const key = "customer/7 é";
 async function simulated(body: (run: FaultRun) => Promise<void>): Promise<void> {
   await faultRun({ seed: 1, members: 1, faults: [], body });

@@ -6,7 +6,7 @@ import { startTestEtcd, type TestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { faultyClient } from "./support.ts";
 
-const quiet = { onError: () => undefined, onGiveUp: () => undefined };
+const quiet = { onError: () => undefined };
 const PREFIX = "holdfast/queues/q/";
 
 /** Returns the number of requests that finding the job takes. A scan of `ready` takes three or more. */

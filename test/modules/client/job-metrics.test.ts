@@ -3,7 +3,7 @@ import { schedule, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 
-const ONCE = { attempts: 1, onError: () => undefined, onGiveUp: () => undefined };
+const ONCE = { attempts: 1, onError: () => undefined };
 const fail = (): Promise<never> => Promise.reject(new Error("no route"));
 
 function valuesIn(text: string): Record<string, number> {

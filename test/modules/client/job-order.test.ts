@@ -7,7 +7,7 @@ import { InvalidUseError } from "../../../src/client/index.ts";
 import { type FaultRun, faultRun } from "../../../src/testing/index.ts";
 import { skewed } from "../../support/skewed-client.ts";
 
-const quiet = { onError: () => undefined, onGiveUp: () => undefined };
+const quiet = { onError: () => undefined };
 const key = "customer/7 é";
 const ordered = { key, ordered: true };
 const simulated = (body: (run: FaultRun) => Promise<void>): Promise<unknown> => faultRun({ seed: 1, members: 1, faults: [], body });

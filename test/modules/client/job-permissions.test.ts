@@ -37,11 +37,9 @@ it.each([
   expect([await queue.reschedule("c", { delayMs: 1000 }), await queue.cancel("c")]).toEqual([true, true]);
 
   const errors: unknown[] = [];
-  const working = new WorkQueue(worker, "q", { attempts: 1, onError: (error) => errors.push(error), onGiveUp: () => undefined }).work(
-    async ({ id }) => {
-      throw new Error((await queue.get(id))?.state);
-    },
-  );
+  const working = new WorkQueue(worker, "q", { attempts: 1, onError: (error) => errors.push(error) }).work(async ({ id }) => {
+    throw new Error((await queue.get(id))?.state);
+  });
   await expect.poll(() => queue.counts(), { timeout: 10_000 }).toEqual({ waiting: 0, delayed: 0, active: 0, dead: 2, workers: 1 });
   await working.close();
   expect(errors).toMatchObject([{ message: "active" }, { message: "active" }]);

@@ -6,7 +6,7 @@ import { type FaultRun, faultRun, startTestEtcd } from "../../../src/testing/ind
 import { importFaulty } from "../../support/faulty-code.ts";
 import { eventually } from "../../support/waiting.ts";
 
-const quiet = { onError: () => undefined, onGiveUp: () => undefined };
+const quiet = { onError: () => undefined };
 const simulated = (body: (run: FaultRun) => Promise<void>): Promise<unknown> => faultRun({ seed: 1, members: 1, faults: [], body });
 
 it("gives a job and a scheduled run up for a NonRetryableError of another copy of the package", async () => {

@@ -7,7 +7,7 @@ import { eventually } from "../../support/waiting.ts";
 import { failureOf, faultyClient, WAYS } from "./support.ts";
 
 const EMPTY = { waiting: 0, delayed: 0, active: 0, dead: 0 };
-const quiet = { onError: () => undefined, onGiveUp: () => undefined };
+const quiet = { onError: () => undefined };
 const never = (): Promise<never> => new Promise(() => undefined);
 
 /** A client that stands for another process. Closing it is like killing that process. */

@@ -50,7 +50,7 @@ export async function runKeyedJobs(seeds: number): Promise<void> {
   for (let seed = 1; seed <= seeds; seed += 1) await faultRun({ seed, durationMs: 5000, body: keyedJobs });
 }
 
-/** A worker remembers where a line's last head was. A slow clock adds a job before that position. */
+/** A worker remembers where a line's last head was. A slow clock adds a job before it. */
 export async function runEarlierJob(): Promise<void> {
   const body = async (run: FaultRun): Promise<void> => {
     const queue = new WorkQueue(run.client(), "q");

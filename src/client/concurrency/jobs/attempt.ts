@@ -122,7 +122,7 @@ export class Attempt<V, K> {
     this.#stop({ kind: "aborted", error }, error);
   }
 
-  /** Calls the handler. Returns undefined if that has ended the claim with `finish`. Never rejects. */
+  /** Calls the handler. Returns undefined if its `finish` has ended the claim. Never rejects. */
   async run(): Promise<Ending | undefined> {
     const { policy, client } = this.#host;
     const { handler, timeoutMs } = this.#options;
@@ -201,7 +201,7 @@ export class Attempt<V, K> {
     this.#host.policy.report(error, this.job);
   }
 
-  /** Decides the outcome. If handlers must not overlap, the claim lasts until this one has ended. */
+  /** Decides the outcome. If handlers must not overlap, the claim lasts until this one ends. */
   #stop(verdict: Outcome, reason: unknown): void {
     const { timeoutMs, isExclusive } = this.#options;
     const isLingering = this.#verdict !== undefined;

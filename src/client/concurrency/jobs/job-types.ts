@@ -9,7 +9,7 @@ import type { RetryOptions } from "./policy.ts";
 export interface JobOrigin {
   /** The option `key`, if the job was added with one. */
   readonly key?: string;
-  /** True if the job was added with `ordered`. It then blocks its key while it is delayed or dead. */
+  /** True for an ordered job, which blocks its key while it is delayed or dead. */
   readonly ordered?: boolean;
   /** The option `metadata`, if the job was added with it. */
   readonly metadata?: Readonly<Record<string, string>>;
@@ -41,8 +41,8 @@ export interface JobOptions extends DueOptions {
   readonly key?: string | undefined;
   /**
    * The ordered jobs of a key run strictly in the order in which they were committed. Such a job
-   * blocks its key while it waits for a retry, and while it is dead. It needs `key`, and cannot have
-   * a delay. Default false.
+   * blocks its key while it waits for a retry, and while it is dead. It needs `key`, and cannot
+   * have a delay. Default false.
    */
   readonly ordered?: boolean | undefined;
   /** Strings for the handler, such as a trace context. At most 1,024 bytes as JSON. */

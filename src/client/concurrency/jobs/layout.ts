@@ -158,7 +158,7 @@ export class QueueLayout {
     return this.isOrdered(key) ? this.retryKey(key, record, record.dueAt, false) : this.readyKey(id, record.dueAt, 0, line);
   }
 
-  /** Where a job moves from `timed`, `timed-ordered` or `unsorted`, given that key's mod revision. */
+  /** Where a job moves from `timed`, `timed-ordered` or `unsorted`, given its mod revision. */
   waitingKey(key: string, revision: number): string {
     const [position, line, id] = [this.#segment(key, 1), this.#segment(key, 2), this.idOf(key)];
     if (key.startsWith(this.timed)) return `${this.waiting}${line}/${position}/${id}`;
@@ -237,7 +237,7 @@ export class QueueLayout {
     return key.slice(this.prefix.length).split("/")[index] ?? "";
   }
 
-  /** The first `ready` key of a job with a generated ID. For other IDs, it may be any key or none. */
+  /** The first `ready` key of a job with a generated ID. For other IDs, it is any key or none. */
   readyKeyIn(id: string): string | undefined {
     const [, dueAt, order = ""] = POSITION_IN_ID.exec(id) ?? [];
     return dueAt === undefined ? undefined : this.readyKey(id, Number.parseInt(dueAt, 36), Number.parseInt(order, 36));
@@ -297,7 +297,7 @@ export class QueueLayout {
     return [op.delete(key), op.delete(this.jobs + id), op.delete(this.due + id), ...this.unblock(key, this.lineOf(key, value))];
   }
 
-  /** Frees the line that `key` blocks, if any. A restore leaves `taken` out, so its value is checked. */
+  /** Frees the line that `key` blocks. After a restore, `taken` can belong to another job. */
   unblock(key: string, line = this.lineOf(key)): Writes {
     if (!this.blocksLine(key)) return [];
     const taken = this.taken + line;

@@ -198,7 +198,7 @@ export class LineHeads {
     }
   }
 
-  /** In `waiting`, only the due time counts, because an interrupted job returns without its order. */
+  /** In `waiting`, only the due time counts: an interrupted job returns without its order. */
   #setFloor(line: string, key: string): void {
     if (this.#floors.size >= LINES_MAX) this.#floors.clear();
     this.#floors.set(line, this.#isOrdered ? key : `${this.#folder}${line}/${sortableTime(this.#host.layout.dueAtOf(key) || 0)}`);

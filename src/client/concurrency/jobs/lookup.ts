@@ -50,7 +50,7 @@ export class JobLookup {
       found("active", await this.#search(active, id, at)) ??
       found("active", await this.#search(activeKeyed, id, at).catch(ignoreDenied)) ??
       found("active", await this.#search(activeOrdered, id, at).catch(ignoreDenied)) ??
-      // An earlier release wrote no hint. Until its first claim, the key has the payload's revision.
+      // Earlier releases wrote no hint. Until its claim, the key has the payload's revision.
       found("ready", await this.#search(ready, id, { ...at, minModRevision: added, maxModRevision: added })) ??
       found("ready", await this.#search(ready, id, at)) ??
       // A restored job, or one from a very long transaction, has no hint either.

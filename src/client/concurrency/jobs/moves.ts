@@ -112,7 +112,7 @@ export class Moves {
     const conditions = [compare.modRevision(job.key, "=", job.revision)];
     if (deadWorkerKey !== undefined) conditions.push(compare.absent(deadWorkerKey));
     const moveWith = (writes: readonly Op[]): TxnOp => {
-      // A job that is given up must be reported even if the response is lost. Its record shows that.
+      // If the response is lost, the stored record shows whether this move gave the job up.
       const record = givenUp && (writes.at(-1) as PutOp);
       const isRecorded = record === undefined ? [] : [op.txn({ if: [compare.value(record.key, "=", record.value)] })];
       return op.txn({ if: conditions, do: [...this.#layout.release(job, keepsLine), ...writes], else: isRecorded });

@@ -51,7 +51,7 @@ export interface RetryOptions {
   readonly onError?: ((error: unknown, attempt: FailedAttempt | undefined) => void) | undefined;
   /**
    * Called when a job is given up for any reason, in the process that has stored that. Default:
-   * emit a process warning.
+   * emit a process warning, unless your own `onError` has received the job's last error.
    */
   readonly onGiveUp?: ((job: GivenUpJob) => unknown) | undefined;
 }
@@ -109,7 +109,11 @@ export class JobPolicy {
 
   constructor(layout: QueueLayout, kind: JobKind, options: RetryOptions) {
     const { title } = kind;
-    const warnOfLoss: RetryOptions["onGiveUp"] = ({ id, error }) => warn("HOLDFAST_JOB_GIVEN_UP", `${title}: gave up ${id}: ${error}`);
+    const warnOfLoss: RetryOptions["onGiveUp"] = ({ id, reason, error }) => {
+      // Programs pass `onError` to keep the failures of their handlers off stderr.
+      const isReported = options.onError !== undefined && (reason === "attempts" || reason === "non-retryable");
+      if (!isReported) warn("HOLDFAST_JOB_GIVEN_UP", `${title}: gave up ${id}: ${error}`);
+    };
     const warnAbout: RetryOptions["onError"] = (error, job) =>
       warn("HOLDFAST_JOB_ERROR", `${title}: ${job === undefined ? "" : `attempt ${job.attempt} of ${job.id} failed: `}${summaryOf(error)}`);
     this.layout = layout;

@@ -1,4 +1,4 @@
-/** Moves the jobs of a folder into their lines when they are due, whether or not a handler is free. */
+/** Moves the jobs of a folder into their lines when they are due, even if no handler is free. */
 import type { Clock, Timer } from "../../../base/clock.ts";
 import type { ReadyJob } from "./choice.ts";
 import { BATCH_MAX, type Moves } from "./moves.ts";

@@ -50,7 +50,7 @@ const WORK_OPTIONS = new OptionNames<WorkOptions>({ concurrency: true, timeoutMs
 const RESCHEDULE_OPTIONS = new OptionNames<CallOptions & DueOptions>({ ...CALL_NAMES, runAt: true, delayMs: true });
 const DEAD_LETTER_OPTIONS = new OptionNames<DeadLetterOptions>({ ...CALL_NAMES, limit: true, after: true });
 const LIST_OPTIONS = new OptionNames<ListOptions>({ ...CALL_NAMES, state: true, key: true });
-/** Dead letters that are retried within this time share a due time, so they sort by their places. */
+/** Dead letters that are retried within this time share a due time, and so sort by place. */
 const RETRY_GROUP_MS = 10_000;
 
 /**

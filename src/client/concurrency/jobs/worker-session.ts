@@ -75,7 +75,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   #workers: string[] = [];
   readonly #held = new Set<string>();
   readonly #attempts = new Set<Attempt<V, K>>();
-  /** The revisions of the claims to abort, by ID. A request can arrive before the handler starts. */
+  /** The revisions of the claims to abort, by ID. A request can precede the handler's start. */
   readonly #aborted = new Map<string, number | undefined>();
   #dispatchDue = false;
   #isPaused = false;
