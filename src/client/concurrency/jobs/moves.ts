@@ -2,7 +2,7 @@
 import { isRpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import type { KeyValue } from "../../coding.ts";
-import { compare, type Op, op, type PutOp, type TxnOp } from "../../txn.ts";
+import { type Compare, compare, type Op, op, type PutOp, type TxnOp } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
 import { Counter } from "../counter.ts";
 import { untilAnswered } from "../outages.ts";
@@ -26,6 +26,7 @@ export interface Claim {
 interface Move extends TxnOp {
   /** The same move with less to store. */
   readonly lean?: TxnOp;
+  readonly isClaim?: true;
 }
 
 interface MoveResult {
@@ -35,6 +36,7 @@ interface MoveResult {
   readonly revision: number;
   /** An earlier request may have made the move. */
   readonly wasResent: boolean;
+  readonly wasPaused: boolean;
 }
 
 export class Moves {
@@ -74,22 +76,18 @@ export class Moves {
     const payloadKey = layout.jobs + id;
     const ops: Op[] = [op.get(payloadKey), op.delete(ready.key), op.put(key, encodeRecord(record))];
     if (last.hinted === true) ops.push(op.delete(layout.due + id));
-    const conditions = [
-      compare.modRevision(ready.key, "=", from),
-      compare.exists(layout.workers + this.#worker),
-      compare.absent(layout.paused),
-    ];
+    const conditions = [compare.modRevision(ready.key, "=", from), compare.exists(layout.workers + this.#worker)];
     if (line !== undefined) {
       conditions.push(compare.absent(layout.taken + line));
       ops.push(op.put(layout.taken + line, layout.isOrdered(key) ? utf8Bytes(id) : EMPTY_BYTES));
     }
-    const claim = op.txn({ if: conditions, do: ops, else: [op.get(key), op.get(layout.paused)] });
-    const { succeeded, results, revision } = await this.#batcher.submit(claim);
-    const [found, paused] = results as (KeyValue<Uint8Array> | undefined)[];
+    const claim: Move = { op: "txn", if: conditions, do: ops, else: [op.get(key)], isClaim: true };
+    const { succeeded, results, revision, wasPaused } = await this.#batcher.submit(claim);
+    const found = results[0] as KeyValue<Uint8Array> | undefined;
     if (succeeded) return { job: { id, line, key, revision, record }, payload: found };
     if (found === undefined || jobRecord<ActiveRecord>(found.value).from !== from) {
-      // The job is still ready, so no watch event would offer it again.
-      if (paused !== undefined) ready.tried = false;
+      // The job may still be ready, and no watch event would then offer it again.
+      if (wasPaused) ready.tried = false;
       return undefined;
     }
     // An earlier request made the claim, and its response was lost.
@@ -150,21 +148,38 @@ export class Moves {
     });
   }
 
-  async #commit(moves: readonly TxnOp[]): Promise<MoveResult[]> {
+  /** A claim requires that the queue is not paused. One condition for the whole batch is faster. */
+  async #commit(moves: readonly Move[]): Promise<MoveResult[]> {
     const { clock } = this.#client;
-    const txn = this.#client.txn().do(...moves);
-    const sentMs = clock.monotonicMs();
     let requests = 0;
-    const { results, revision } = await untilAnswered(clock, this.#stopped, (options) => {
-      requests += 1;
-      return txn.commit(options);
-    });
+    const send = (conditions: readonly Compare<never, never>[], ops: readonly TxnOp[]) => {
+      const txn = this.#client
+        .txn()
+        .if(...conditions)
+        .do(...ops);
+      return untilAnswered(clock, this.#stopped, (options) => {
+        requests += 1;
+        return txn.commit(options);
+      });
+    };
+    const isRunning = compare.absent(this.#layout.paused);
+    const sentMs = clock.monotonicMs();
+    let response = await send(moves.some(({ isClaim }) => isClaim) ? [isRunning] : [], moves);
+    const wasPaused = !response.succeeded;
+    if (wasPaused)
+      response = await send(
+        [],
+        moves.map((move) => (move.isClaim ? { ...move, if: [...move.if, isRunning] } : move)),
+      );
     this.writeMs = clock.monotonicMs() - sentMs;
-    return (results as readonly MoveResult[]).map((one) => ({
-      succeeded: one.succeeded,
-      results: one.results,
+    const { revision } = response;
+    const wasResent = requests > (wasPaused ? 2 : 1);
+    return (response.results as readonly MoveResult[]).map(({ succeeded, results }) => ({
+      succeeded,
+      results,
       revision,
-      wasResent: requests > 1,
+      wasResent,
+      wasPaused,
     }));
   }
 }
