@@ -3,9 +3,11 @@ import { describe, expect, it } from "vitest";
 import { keyStringOf } from "../../../src/base/bytes/bytes.ts";
 import { ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
 import { NonRetryableError, RetryAfterError, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { LINES_MAX } from "../../../src/client/concurrency/jobs/line-heads.ts";
 import { InvalidUseError } from "../../../src/client/index.ts";
-import { type FaultRun, faultRun } from "../../../src/testing/index.ts";
+import { type FaultRun, faultRun, startTestEtcd } from "../../../src/testing/index.ts";
 import { skewed } from "../../support/skewed-client.ts";
+import { eventually } from "../../support/waiting.ts";
 
 const quiet = { onError: () => undefined };
 const key = "customer/7 é";
@@ -84,6 +86,25 @@ describe("an ordered key", () => {
       expect(log).toEqual(["b", "a"]);
     }),
   );
+
+  it("keeps its order among more keys and unsorted jobs than a worker remembers", { timeout: 120_000 }, async () => {
+    await using etcd = await startTestEtcd();
+    const keys = numbers(LINES_MAX + 100);
+    for (const [value, offsetMs] of Object.entries({ a: 0, b: -60_000 })) {
+      const producer = new WorkQueue(
+        skewed(etcd.client, () => offsetMs),
+        "q",
+      );
+      await Promise.all(keys.map((key) => producer.add(value, { key, ordered: true })));
+    }
+    const queue = new WorkQueue(etcd.client, "q");
+    const logs: Record<string, string> = {};
+    await using _worker = queue.work(({ key = "", value }) => Object.assign(logs, { [key]: (logs[key] ?? "") + value }), {
+      concurrency: 100,
+    });
+    await eventually("all jobs have run", () => Object.values(logs).join("").length === 2 * keys.length);
+    expect(new Set(Object.values(logs))).toEqual(new Set(["ab"]));
+  });
 
   it("rejects invalid options", () =>
     simulated(async (run) => {

@@ -99,6 +99,11 @@ export class Attempt<V, K> {
     return this.#controller.signal;
   }
 
+  /** The handler must stop, and the attempt still waits for it. */
+  get isLingering(): boolean {
+    return this.#verdict !== undefined && this.#resolve !== undefined;
+  }
+
   /** Signals the handler to stop. If it succeeds anyway, the job is still acknowledged. */
   abort(reason: unknown): void {
     this.#abortReason ??= reason;
@@ -204,10 +209,10 @@ export class Attempt<V, K> {
   /** Decides the outcome. If handlers must not overlap, the claim lasts until this one ends. */
   #stop(verdict: Outcome, reason: unknown): void {
     const { timeoutMs, isExclusive } = this.#options;
-    const isLingering = this.#verdict !== undefined;
+    const isFirst = this.#verdict === undefined;
     this.#verdict = verdict;
     if (!isExclusive && this.job.line === undefined) this.#end(verdict);
-    else if (!isLingering && this.#resolve !== undefined) {
+    else if (isFirst && this.isLingering) {
       this.#timer?.cancel();
       this.#timer = this.#host.client.clock.timer(Math.max(LINGER.timeouts * timeoutMs, LINGER.minMs), () => this.#end(verdict));
     }

@@ -28,6 +28,10 @@ export class Consumer<V, K> {
     return this.closing ? 0 : Math.max(0, Math.min(this.options.concurrency, this.limit.value) - this.busy);
   }
 
+  get lingering(): number {
+    return [...this.running].filter(({ isLingering }) => isLingering).length;
+  }
+
   begin(): void {
     this.busy += 1;
     this.#unsettled += 1;
@@ -36,7 +40,7 @@ export class Consumer<V, K> {
   settle(): void {
     this.#unsettled -= 1;
     if (this.#unsettled === 0) this.#onSettled?.();
-    if (this.#unsettled === this.running.size) this.#onWritten?.();
+    if (this.#onWritten !== undefined && this.#unsettled === this.lingering) this.#onWritten();
   }
 
   /** Stops taking jobs. Resolves when the outcomes of all its jobs are written. Call it once. */
@@ -48,11 +52,11 @@ export class Consumer<V, K> {
     });
   }
 
-  /** Resolves when all outcomes are written, except for those of running handlers. Call it once. */
+  /** Resolves when all outcomes are written, except for those of lingering handlers. Call it once. */
   written(): Promise<void> {
     return new Promise((resolve) => {
       this.#onWritten = resolve;
-      if (this.#unsettled === this.running.size) resolve();
+      if (this.#unsettled === this.lingering) resolve();
     });
   }
 }

@@ -111,7 +111,7 @@ export class Dispatcher<V, K> {
       await settlesWithin(clock, STOP_MS, settled);
       await settlesWithin(clock, RETURN_MS, consumer.written());
     }
-    if (consumer.running.size === 0) return this.#remove(consumer, reason);
+    if (consumer.lingering === 0) return this.#remove(consumer, reason);
     // The remaining handlers hold their keys, so the session must outlast them.
     settled.then(() => this.#remove(consumer, reason)).catch((error: unknown) => this.#policy.report(error));
   }
