@@ -1,8 +1,8 @@
 /**
  * An Express service that delivers each customer's webhooks in order. While one webhook fails, that
- * customer's later ones wait, and other customers are not delayed. All replicas have these settings:
+ * customer's later ones wait, and other customers are not delayed.
  *
- *     WEBHOOK_URL=https://hooks.example.com node webhooks.js    # delivers to WEBHOOK_URL/<customer>
+ *     WEBHOOK_URL=https://hooks.example.com node webhooks.js  # posts to WEBHOOK_URL/<customer>
  *
  * For several machines, also set PEERS to their host names, and CLUSTER_SECRET to the output of
  * `holdfastutl secret generate`. CONSOLE_PASSWORD enables the console at /holdfast/console/.

@@ -7,7 +7,7 @@
  */
 
 const WAIT_MS_MAX = 2000;
-/** A test may repair its mock between two calls of `advance`, so each restores part of the limit. */
+/** A test may repair its mock between two calls of `advance`, so each one raises the limit. */
 const RESTORED_SPAN_SHARE = 1 / 100;
 
 interface Call {

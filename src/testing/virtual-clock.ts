@@ -145,7 +145,7 @@ export class VirtualClock implements Clock {
 
   /**
    * Advances time in steps of 20 ms, and skips idle time. The event loop runs between steps, so
-   * sessions stay alive and jobs run. It waits up to two real seconds for a handler or health check.
+   * sessions stay alive and jobs run. It waits up to two real seconds for a running handler.
    * Resolves when all due timers have fired. Work that they started may still be running.
    * @throws InvalidUseError if `ms` is infinite
    */
