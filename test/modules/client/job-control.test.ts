@@ -14,7 +14,9 @@ import { eventually } from "../../support/waiting.ts";
 import { faultyClient } from "./support.ts";
 
 const quiet = { onError: () => undefined, onGiveUp: () => undefined };
-const simulated = (body: (run: FaultRun) => Promise<void>): Promise<unknown> => faultRun({ seed: 1, members: 1, faults: [], body });
+async function simulated(body: (run: FaultRun) => Promise<void>): Promise<void> {
+  await faultRun({ seed: 1, members: 1, faults: [], body });
+}
 const hang = (): Promise<never> => new Promise(() => undefined);
 const obey = ({ signal }: Pick<Job, "signal">): Promise<never> =>
   new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));

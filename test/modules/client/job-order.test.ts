@@ -12,7 +12,9 @@ import { eventually } from "../../support/waiting.ts";
 const quiet = { onError: () => undefined };
 const key = "customer/7 é";
 const ordered = { key, ordered: true };
-const simulated = (body: (run: FaultRun) => Promise<void>): Promise<unknown> => faultRun({ seed: 1, members: 1, faults: [], body });
+async function simulated(body: (run: FaultRun) => Promise<void>): Promise<void> {
+  await faultRun({ seed: 1, members: 1, faults: [], body });
+}
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at + 1));
 
 describe("an ordered key", () => {
