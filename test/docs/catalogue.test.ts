@@ -13,7 +13,7 @@ const table = ["failure-catalogue", "guarantees"].map((page) => readFileSync(joi
 /** How many rows each part has; they are numbered from 1. */
 const COUNTS = {
   ...{ BR: 28, BM: 13, BW: 23, BS: 10, BV: 12, BT: 11, BL: 10, BA: 12, BG: 10, BH: 2 },
-  ...{ K: 12, W: 12, L: 11, X: 5, C: 8, I: 20, J: 11, E: 8 },
+  ...{ K: 12, W: 12, L: 11, X: 6, C: 8, I: 20, J: 11, E: 8 },
 } as const;
 const FAULTS = 25;
 

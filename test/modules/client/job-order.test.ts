@@ -64,12 +64,11 @@ describe("an ordered key", () => {
   it("first runs the jobs that were added without the option", () =>
     simulated(async (run) => {
       const queue = new WorkQueue(run.client(), "q");
-      for (const id of "abc") await queue.add("", { id, key });
-      for (const id of "de") await queue.add("", { id, ...ordered });
+      for (const id of numbers(12)) await queue.add("", { id, key, ordered: Number(id) > 8 });
       const log: string[] = [];
-      queue.work(({ id }) => log.push(id), { concurrency: 4 });
-      await run.sleep(1000);
-      expect(log.join("")).toBe("abcde");
+      for (const _ of "123") new WorkQueue(run.client(), "q").work(({ id }) => run.sleep(100).then(() => log.push(id)));
+      await run.sleep(3000);
+      expect(log).toEqual(numbers(12));
     }));
 
   it.each(["active", "delayed"])("keeps its order after a restore, if its first job was %s", (state) =>
