@@ -96,7 +96,7 @@ const imports = sources.flatMap(importsOf);
 /** The folders of `src`, from lowest to highest. Each imports only lower ones, even for types. */
 const LAYERS = [
   ...["base", "raft", "api", "storage", "mvcc", "lease", "watch", "auth", "net", "server", "config", "client"],
-  ...["add-ons", "observability", "transports", "console", "proxy", "embed", "cli", "fastify", "testing", "index.ts"],
+  ...["add-ons", "observability", "transports", "console", "proxy", "embed", "cli", "mount", "fastify", "testing", "index.ts"],
 ];
 
 /** A root is a folder of `src`, or of one of its groups. */
@@ -203,7 +203,10 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     jobs: "entry",
     transports: "all",
     "console/ui": ["src/console/ui/contract.ts"],
-    client: ["src/client/concurrency/jobs/layout.ts", "src/client/txn.ts"],
+    client: [
+      ...["job-record", "layout", "states"].map((file) => `src/client/concurrency/jobs/${file}.ts`),
+      ...["src/client/concurrency/errors.ts", "src/client/txn.ts"],
+    ],
   },
   client: { base: "all", api: "all", "grpc-client": "entry", tls: "entry" },
   proxy: {
@@ -255,7 +258,8 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     config: "entry",
     embed: "entry",
   },
-  fastify: { base: "all", client: "entry", embed: "entry" },
+  mount: { client: "entry", embed: "entry" },
+  fastify: { base: "all", client: "entry", embed: "entry", mount: "all" },
   testing: {
     base: "all",
     api: "entry",

@@ -43,6 +43,22 @@ it.each([undefined, "k"])(
   },
 );
 
+it("exports completions, their time, blocked keys and a pause", async () => {
+  await using etcd = await startTestEtcd();
+  const queue = new WorkQueue(etcd.client, "q", ONCE);
+  for (const value of ["returns", "finishes", "dies", "waits"]) await queue.add(value, { key: "k", ordered: true });
+  const worker = queue.work(({ value, finish }) => (value === "dies" ? fail() : value === "finishes" ? finish() : undefined));
+  await eventually("the job is dead", async () => (await queue.counts()).dead === 1);
+  await worker.close();
+  await queue.pause();
+  await etcd.advance(60_000);
+  const values = valuesIn(await etcd.server.metrics.text());
+  const read = (name: string): number | undefined => values[`queue_${name}{queue="q"}`];
+  expect(["completions_total", "blocked_keys", "paused", "waiting_jobs", "dead_jobs"].map(read)).toEqual([2, 1, 1, 1, 1]);
+  expect(read("run_seconds_total")).toBeGreaterThan(0);
+  expect(read("oldest_job_age_seconds")).toBeGreaterThanOrEqual(60);
+});
+
 it.each([
   ["basic", { 'queue_waiting_jobs{queue=""}': 2 }],
   ["extensive", { 'queue_waiting_jobs{queue="a"}': 1 }],

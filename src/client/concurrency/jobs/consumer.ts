@@ -17,6 +17,7 @@ export class Consumer<V, K> {
   /** Like {@link busy}, but also counts jobs whose outcome is being written. */
   #unsettled = 0;
   #onSettled: (() => void) | undefined;
+  #onWritten: (() => void) | undefined;
 
   constructor(options: ConsumerOptions<V, K>, limit: StallLimit) {
     this.limit = limit;
@@ -27,6 +28,10 @@ export class Consumer<V, K> {
     return this.closing ? 0 : Math.max(0, Math.min(this.options.concurrency, this.limit.value) - this.busy);
   }
 
+  get lingering(): number {
+    return [...this.running].filter(({ isLingering }) => isLingering).length;
+  }
+
   begin(): void {
     this.busy += 1;
     this.#unsettled += 1;
@@ -35,6 +40,7 @@ export class Consumer<V, K> {
   settle(): void {
     this.#unsettled -= 1;
     if (this.#unsettled === 0) this.#onSettled?.();
+    if (this.#onWritten !== undefined && this.#unsettled === this.lingering) this.#onWritten();
   }
 
   /** Stops taking jobs. Resolves when the outcomes of all its jobs are written. Call it once. */
@@ -43,6 +49,14 @@ export class Consumer<V, K> {
     return new Promise((resolve) => {
       this.#onSettled = resolve;
       if (this.#unsettled === 0) resolve();
+    });
+  }
+
+  /** Resolves when all outcomes are written, except for those of lingering handlers. Call it once. */
+  written(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onWritten = resolve;
+      if (this.#unsettled === this.lingering) resolve();
     });
   }
 }
