@@ -32,9 +32,13 @@ parentPort.on("message", ({ from, to, isLast }) => {
 parentPort.postMessage(undefined);
 `;
 
-/** Hashes on this thread if the stream is short, or another thread does not fit or cannot start. */
+/** A thread takes about 10 MB, so a process has at most one. */
+let current: ThreadedHash | undefined;
+
+/** Hashes on this thread if the stream is short, or no other thread is available. */
 export async function sha256Of(streamBytes: number): Promise<StreamHash> {
-  const threaded = streamBytes >= THREADED_BYTES_MIN && hasMemoryForWorker() ? await ThreadedHash.start() : undefined;
+  const threaded =
+    current === undefined && streamBytes >= THREADED_BYTES_MIN && hasMemoryForWorker() ? await ThreadedHash.start() : undefined;
   if (threaded !== undefined) return threaded;
   const hash = createHash("sha256");
   return { update: (bytes) => void hash.update(bytes), digest: async () => hash.digest(), close: () => undefined };
@@ -51,10 +55,11 @@ class ThreadedHash implements StreamHash {
 
   static async start(): Promise<ThreadedHash | undefined> {
     try {
-      const hash = new ThreadedHash();
-      await hash.#nextResponse();
-      return hash;
+      current = new ThreadedHash();
+      await current.#nextResponse();
+      return current;
     } catch {
+      current = undefined;
       return undefined;
     }
   }
@@ -84,6 +89,7 @@ class ThreadedHash implements StreamHash {
   }
 
   close(): void {
+    if (current === this) current = undefined;
     void this.#worker.terminate();
   }
 

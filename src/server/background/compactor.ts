@@ -106,8 +106,8 @@ export class CompactionRunner {
     state.writer.flushed().then(
       () => {
         const bytes = unconvertedBytes(state.backend);
+        this.#options.logger.info({ "unconverted-bytes": bytes }, "the store has format 3");
         if (bytes === 0 || this.#running || this.#stopped || this.#paused) return;
-        this.#options.logger.info({ bytes }, "converting the store to format 3");
         this.#reclaim();
       },
       // The writer has already reported the failure.

@@ -41,6 +41,9 @@ export interface PublisherOptions {
   state(): State;
   leader(): MemberId;
   hasEtcdPeer(): boolean;
+  /** The cluster has an etcd member, or its migration from etcd is not finished. */
+  isAmongEtcd(): boolean;
+  peersAllowFormat3(): Promise<boolean>;
   /** Why the member ended, once it has. */
   stopped(): EtcdError | undefined;
 }
@@ -143,10 +146,17 @@ export class Publisher {
     });
   }
 
+  /** etcd's protocol drops `storeUpgrade`, so among etcd members each one chooses for itself. */
+  async #chooseStoreFormat(): Promise<void> {
+    const { config, booted } = this.#options;
+    if (config.storeUpgrade !== "always" && !(booted.fresh && (await this.#options.peersAllowFormat3()))) return;
+    this.#throwIfStopped();
+    this.#options.state().useFormat3();
+  }
+
   async #publish(): Promise<void> {
-    const { config, booted, memberId, proposals, logger, timers } = this.#options;
-    // etcd's protocol drops `storeUpgrade`, so among etcd members each one chooses for itself.
-    if (this.#options.hasEtcdPeer() && (booted.fresh || config.storeUpgrade === "always")) this.#options.state().useFormat3();
+    const { config, memberId, proposals, logger, timers } = this.#options;
+    if (config.storeUpgrade !== undefined && this.#options.isAmongEtcd()) await this.#chooseStoreFormat();
     const memberAttributes = api.MemberAttributes.create({ name: config.name, clientUrls: [...config.advertiseClientUrls] });
     for (;;) {
       this.#throwIfStopped();

@@ -10,7 +10,6 @@ import type { Logger } from "../../base/logger.ts";
 import type { ConfState, SnapshotMetadata } from "../../raft/index.ts";
 import type { StoreFormat } from "../../storage/backend/index.ts";
 import { BoltFile, sourceOf } from "../../storage/etcd-compat/bolt/index.ts";
-import { sourceFormatOf } from "./backup-contents.ts";
 import { readContents } from "./database-contents.ts";
 import { SnapshotCorruptError } from "./errors.ts";
 import { readClusterMetadata, withMembers } from "./etcd-metadata.ts";
@@ -27,7 +26,6 @@ export interface EtcdStateOptions {
   readonly signal: AbortSignal;
   /** The members that the receiver knows, for records that the database lacks. */
   readonly knownMembers: readonly MemberRecord[];
-  /** Default: that of the sender. */
   readonly storeFormat?: StoreFormat | undefined;
   readonly openStore: (index: number, sizeBytes: number) => Promise<IncomingStore>;
 }
@@ -63,12 +61,11 @@ export async function takeEtcdState(
       );
     const members = membersOf(expected.confState, [...metadata.members, ...options.knownMembers]);
     const contents = await readContents(database, options);
-    const { storeFormat = sourceFormatOf(database) } = options;
     const store = await openStore(index, contents.rowBytes);
     try {
       await fillStore(
         store.backend,
-        { file: database, contents, metadata: { ...withMembers(metadata, members), etcdRules: true, storeFormat } },
+        { file: database, contents, metadata: { ...withMembers(metadata, members), etcdRules: true, storeFormat: options.storeFormat } },
         options,
       );
       return { store, sizeBytes };

@@ -36,6 +36,8 @@ import { StateSource } from "./state-source.ts";
 import { decideSwap, finishSwap, removeSpools } from "./swap.ts";
 
 export interface SnapshotsOptions {
+  /** For a new member that receives a snapshot in etcd's format. See `state/store-format.ts`. */
+  peersAllowFormat3?(): Promise<boolean>;
   readonly config: ServerConfig;
   readonly ports: ServerDependencies;
   readonly wal: WriteAheadLog;
@@ -454,9 +456,10 @@ export class Snapshots {
     if (config.inMemory) return Promise.reject(new SnapshotCorruptError("a member in memory takes no state of etcd"));
     const options = { ...ports, directory: snapshotDirectory(config), signal: this.#abort.signal, openStore: this.#openStore };
     const { membership, usesFormat3, appliedIndex } = this.#options.state();
-    // An earlier release may have run this member, unless it is new.
-    const storeFormat = usesFormat3 ? 3 : appliedIndex > 0 ? 2 : undefined;
-    return this.#receiver.receiveOther(() => takeEtcdState(chunks, metadata, { ...options, knownMembers: membership.list(), storeFormat }));
+    return this.#receiver.receiveOther(async () => {
+      const isFormat3 = usesFormat3 || (appliedIndex === 0 && (await this.#options.peersAllowFormat3?.()) === true);
+      return takeEtcdState(chunks, metadata, { ...options, knownMembers: membership.list(), storeFormat: isFormat3 ? 3 : 2 });
+    });
   }
 
   async #handToRaft(message: SnapshotRequest, received: ReceivedState): Promise<void> {

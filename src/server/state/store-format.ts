@@ -5,8 +5,8 @@
  * snapshot. No response depends on it, so members need not agree: an earlier release ignores it.
  *
  * Invariant: a cluster that an earlier release has run gets the row only from `--upgrade-store`.
- * Until then, that release can open every member's store. A member that joins etcd members counts
- * as a new cluster.
+ * Until then, that release can open every member's store. In a migration from etcd, a new member
+ * therefore takes the row only if each of its peers runs etcd or has the row.
  */
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { type BackendRow, FORMAT_3_KEY } from "../../storage/backend/index.ts";

@@ -114,7 +114,15 @@ const storeFormat: Check = ({ members }) => {
   }
   if (converting.length > 0) {
     const summary = `The store on ${namesOf(converting)} is being converted to format 3, and ${most(converting)} of values are left.`;
-    findings.push(finding("store-conversion", "note", converting, summary, "If that amount does not fall, free some disk space."));
+    findings.push(
+      finding(
+        "store-conversion",
+        "note",
+        converting,
+        summary,
+        "If that amount does not fall, free some disk space and restart the member.",
+      ),
+    );
   }
   return findings;
 };

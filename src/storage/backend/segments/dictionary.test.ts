@@ -8,7 +8,7 @@ import { MemoryBackend } from "../memory.ts";
 import { FORMAT_3_KEY } from "../row-spaces.ts";
 import { recoverSegments } from "./recover.ts";
 
-const ROWS = 160;
+const ROWS = 400;
 const ROW_BYTES = 8000;
 const SECRET = "a secret 7f3c9e1d0b85a246";
 
@@ -39,7 +39,7 @@ function secretsIn({ disk }: Machine): number {
 
 it("a defragmentation removes a deleted row from the dictionary too", async () => {
   const { machine, backend } = await storeOf(3);
-  expect(secretsIn(machine)).toBe(3);
+  expect(secretsIn(machine)).toBe(4);
   await write(backend, revision(1));
   await backend.defragment();
   expect(secretsIn(machine)).toBe(0);
@@ -64,6 +64,18 @@ it.for(["active", "sealed"])("a damaged spot in the %s segment costs only the ro
   expect(mostLost).toBeGreaterThan(0);
   // A stored row has more than 1,500 bytes. The loss of the dictionary would cost over a hundred rows.
   expect(mostLost).toBeLessThanOrEqual(Math.ceil(spot.length / 1500) + 1);
+});
+
+it("a damaged start of the active segment does not cost its later rows", async () => {
+  const { machine, backend } = await storeOf(3);
+  const expected = await contentsOf(backend);
+  await backend.close();
+  const { disk, catalog } = machine;
+  await (await disk.open(disk.filesBelow(DIRECTORY)[0] as string)).write(0, new Uint8Array(256 << 10));
+  const target = new MemoryBackend();
+  await recoverSegments({ disk, directory: DIRECTORY, catalog: new MemoryBackend(catalog), isCatalogWhole: true }, target);
+  const found = await contentsOf(target);
+  expect([...expected].filter(([key, checksum]) => found.get(key) !== checksum).length).toBeLessThan(ROWS / 4);
 });
 
 it("reclaims convert a store of format 2, and wait while disk space is short", async () => {

@@ -8,12 +8,15 @@
  * 2. A row refers to the dictionary only after two copies, whose frames are {@link COPY_GAP_BYTES}
  *    apart. A sealed segment ends with one more. Damage that reaches all of its copies has
  *    therefore reached all such rows too.
+ * 3. Another copy follows whenever the segment has grown by {@link COPY_GROWTH}. So damage that
+ *    reaches all copies in the active segment has also reached about a quarter of its rows.
  */
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import { DICTIONARY_BYTES_MAX } from "./lz4.ts";
 import type { Segment } from "./segment.ts";
 
-export const COPY_GAP_BYTES: number = 64 << 10;
+const COPY_GAP_BYTES = 64 << 10;
+const COPY_GROWTH = 4;
 /** One large value must not fill the dictionary. */
 const SAMPLE_BYTES_MAX = 12 << 10;
 /** Consecutive rows are often of one kind, so a sample is followed by this many times its size. */
@@ -25,14 +28,16 @@ export class DictionaryWriter {
   #sampledBytes = 0;
   #bytesToSkip = 0;
   #copies: number;
-  /** An offset after the first copy. */
-  #gapStart: number | undefined;
+  /** The offset from which the next copy is due. The gap counts from the frame after the first copy. */
+  #dueAt: number | undefined;
   #isEnding = false;
 
   /** Continues with the dictionary that the segment has loaded, if any. */
   constructor(segment: Segment) {
     this.#segment = segment;
-    this.#copies = segment.table.dictionaryBlocks().length;
+    const copies = segment.table.dictionaryBlocks();
+    this.#copies = copies.length;
+    if (copies.length >= 2) this.#dueAt = COPY_GROWTH * segment.table.offset(copies.at(-1) as number);
   }
 
   /** The dictionary for the next rows. It is empty until enough copies are stored. */
@@ -57,10 +62,11 @@ export class DictionaryWriter {
   /** The copy with which the frame at that offset must start, if one is due. */
   copyFor(frameOffset: number): Uint8Array | undefined {
     const { dictionary } = this.#segment;
-    if (this.#copies === 1) this.#gapStart ??= frameOffset;
-    const isSecondDue = this.#copies === 1 && frameOffset - (this.#gapStart as number) >= COPY_GAP_BYTES;
-    if (dictionary.length === 0 || !(this.#copies === 0 || isSecondDue || this.#isEnding)) return undefined;
+    if (dictionary.length === 0) return undefined;
+    if (this.#copies === 1) this.#dueAt ??= frameOffset + COPY_GAP_BYTES;
+    if (frameOffset < (this.#dueAt ?? 0) && !this.#isEnding) return undefined;
     this.#copies += 1;
+    this.#dueAt = this.#copies === 1 ? undefined : COPY_GROWTH * frameOffset;
     return dictionary;
   }
 
