@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { parsePath } from "../../../src/add-ons/continuous-backup/format/names.ts";
 import * as api from "../../../src/api/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { someOf } from "../../support/amounts.ts";
@@ -182,6 +183,9 @@ describe("a damaged backup", { timeout: 600_000 }, () => {
     const backupRecipient = isEncrypted ? [recipient] : [];
     let member = await site.start("old", { backupRecipient, backupSnapshotInterval: 1 });
     await archived(member);
+    // Only a later object can show that a snapshot is missing, so none may still be uploading.
+    const newestChange = parsePath(site.objects().findLast((path) => path.endsWith(".changes")) ?? "");
+    await eventually("the newest point has a snapshot", () => member.server.backupStatus?.lastSnapshotMs === newestChange?.timeMs);
     const states = [await stateOfMember(member), ...(await writeEach(member, ["1"]))];
     await eventually("a second snapshot", () => site.objects().some((path) => /-r2-.*snapshot$/.test(path)));
     await member.close();

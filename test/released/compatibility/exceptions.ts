@@ -152,6 +152,13 @@ export const EXCEPTIONS: readonly Exception[] = [
     },
   },
   {
+    reason: "The test expects that the first entries of a cluster cause no snapshot, at an interval of 1 ms.",
+    notRun: {
+      fc63867c: ["names each damaged object, and restores only what the cluster had"],
+      f2ac547e: ["names each damaged object, and restores only what the cluster had"],
+    },
+  },
+  {
     reason: "The test expects the whole timeout in `grpc-timeout`, where every release sends the time that is left.",
     notRun: {
       "0bc424f": ["HTTP/JSON > says what is wrong when something else answers"],
