@@ -58,8 +58,13 @@ export function ownedAs(key: string, lease: bigint): LeftOut | undefined {
   return /holdfast\/schedules\/[^/]+\//.test(key) ? "schedule" : undefined;
 }
 
-/** A job that was running or blocked its line returns to the front, because no worker has it. */
-export function restoredKey(key: string): string {
+/**
+ * A job that was running or blocked its line returns to the front, because no worker has it. An
+ * unsorted job gets the place of the revision that added it, because the restore gives it a new one.
+ */
+export function restoredKey(key: string, modRevision: number): string {
+  const [, queue, folder, position, line, id] = KEYED_JOB_KEY.exec(key) ?? [];
+  if (folder === "unsorted") return `${queue}waiting-ordered/${line}/${String(modRevision).padStart(16, "0")}-${position}/${id}`;
   const job = jobKeyOf(key);
   if (job === undefined || (job.folder !== "active" && job.line === undefined)) return key;
   return `${job.queue}${job.line ?? "ready"}/${"0".repeat(15)}-0000/${job.id}`;

@@ -73,7 +73,10 @@ export class PrefixRestore {
     }
     if ([...left.keys()].some((name) => jobs.leftOut(name) === "finished")) jobs.isComplete = await this.#readDeletions(point);
     for (const [name, archived] of left) {
-      const [key, leftOut] = [bytesOfKey(restoredKey(name) as KeyString), ownedAs(name, archived.lease) ?? jobs.leftOut(name)];
+      const [key, leftOut] = [
+        bytesOfKey(restoredKey(name, archived.modRevision) as KeyString),
+        ownedAs(name, archived.lease) ?? jobs.leftOut(name),
+      ];
       differences.push({ kind: alive.get(archived.lease) === true ? "deleted" : "expired", key, archived, modRevision: 0, leftOut });
     }
     return { differences: differences.sort((a, b) => Buffer.compare(a.key, b.key)), equal };

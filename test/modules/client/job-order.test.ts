@@ -4,7 +4,7 @@ import { keyStringOf } from "../../../src/base/bytes/bytes.ts";
 import { ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
 import { NonRetryableError, RetryAfterError, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { LINES_MAX } from "../../../src/client/concurrency/jobs/line-heads.ts";
-import { InvalidUseError } from "../../../src/client/index.ts";
+import { type EtcdClient, InvalidUseError } from "../../../src/client/index.ts";
 import { type FaultRun, faultRun, startTestEtcd } from "../../../src/testing/index.ts";
 import { skewed } from "../../support/skewed-client.ts";
 import { eventually } from "../../support/waiting.ts";
@@ -14,6 +14,10 @@ const key = "customer/7 é";
 const ordered = { key, ordered: true };
 async function simulated(body: (run: FaultRun) => Promise<void>): Promise<void> {
   await faultRun({ seed: 1, members: 1, faults: [], body });
+}
+async function restore(from: EtcdClient<Uint8Array, Uint8Array>, to: EtcdClient<Uint8Array, Uint8Array>): Promise<void> {
+  for (const { key: bytes, value, lease, modRevision } of (await from.range("holdfast/", { prefix: true })).kvs)
+    if (ownedAs(keyStringOf(bytes), lease) === undefined) await to.put(restoredKey(keyStringOf(bytes), modRevision), value);
 }
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at + 1));
 
@@ -71,6 +75,41 @@ describe("an ordered key", () => {
       expect(log).toEqual(numbers(12));
     }));
 
+  it("does not overtake the jobs without the option if the first of them is interrupted", () =>
+    simulated(async (run) => {
+      const queue = new WorkQueue(run.client(), "q");
+      for (const id of "ab") await queue.add("", { id, key });
+      const first = queue.work(({ signal }) => new Promise((_, reject) => signal.addEventListener("abort", reject)));
+      await run.sleep(500);
+      await queue.add("", { id: "c", ...ordered });
+      await run.sleep(500);
+      await first.close({ graceMs: 10 });
+      // During the pause, the worker finds the first job of both kinds.
+      await queue.pause();
+      const log: string[] = [];
+      queue.work(({ id }) => log.push(id));
+      await run.sleep(500);
+      await queue.resume();
+      await run.sleep(1000);
+      expect(log).toEqual(["a", "b", "c"]);
+    }));
+
+  it("keeps its order after a restore of jobs that no worker had sorted", () =>
+    simulated(async (run) => {
+      const client = run.client().raw();
+      for (const [id, offsetMs] of Object.entries({ a: 0, b: -60_000 }))
+        await new WorkQueue(
+          skewed(client.text(), () => offsetMs),
+          "q",
+        ).add("", { id, key: "k", ordered: true });
+      const copy = client.namespace("copy/");
+      await restore(client, copy);
+      const log: string[] = [];
+      new WorkQueue(copy.text(), "q").work(({ id }) => log.push(id));
+      await run.sleep(500);
+      expect(log).toEqual(["a", "b"]);
+    }));
+
   it.each(["active", "delayed"])("keeps its order after a restore, if its first job was %s", (state) =>
     simulated(async (run) => {
       const client = run.client().raw();
@@ -79,8 +118,7 @@ describe("an ordered key", () => {
       queue.work(() => (state === "active" ? new Promise(() => undefined) : Promise.reject(new Error("down"))));
       await run.sleep(500);
       const copy = client.namespace("copy/");
-      for (const { key: bytes, value, lease } of (await client.range("holdfast/", { prefix: true })).kvs)
-        if (ownedAs(keyStringOf(bytes), lease) === undefined) await copy.put(restoredKey(keyStringOf(bytes)), value);
+      await restore(client, copy);
       const log: string[] = [];
       new WorkQueue(copy.text(), "q").work(({ id }) => log.push(id));
       await run.sleep(500);

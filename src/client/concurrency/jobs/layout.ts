@@ -158,6 +158,11 @@ export class QueueLayout {
     return this.isOrdered(key) ? this.retryKey(key, record, record.dueAt, false) : this.readyKey(id, record.dueAt, 0, line);
   }
 
+  /** Whether `frontKey` may have made this `waiting` key. */
+  isFrontKey(key: string): boolean {
+    return this.#segment(key, 2).slice(TIME_DIGITS + 1) === sortableOrder(0);
+  }
+
   /** Where a job moves from `timed`, `timed-ordered` or `unsorted`, given its mod revision. */
   waitingKey(key: string, revision: number): string {
     const [position, line, id] = [this.#segment(key, 1), this.#segment(key, 2), this.idOf(key)];

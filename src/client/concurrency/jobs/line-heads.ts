@@ -188,8 +188,9 @@ export class LineHeads {
     if (first === undefined) return;
     // A key that was restored from another cluster can name a future revision.
     const added = this.#isOrdered ? Math.min(layout.revisionIn(first.key), first.modRevision) : 0;
-    // When a program begins to order a key, the jobs that are already waiting go first.
-    if (unordered !== undefined && unordered.modRevision < added) return;
+    // When a program begins to order a key, the jobs that are already waiting go first. One that was
+    // interrupted since then has a newer revision.
+    if (unordered !== undefined && (unordered.modRevision < added || layout.isFrontKey(unordered.key))) return;
     if (added > this.#sortedUpTo) this.#early.set(line, added);
     else if (added > sortedUpTo) this.#stale.add(line);
     else {

@@ -13,7 +13,7 @@ it("restores data and the jobs of a deleted queue, but no lock and no finished j
     ...["active/ff/running", "jobs/running"].map((key) => deleted(7, QUEUE + key)),
     ...[`${QUEUE}workers/ff`, "lock/ff", "session"].map((key) => deleted(7, key, "255")),
   ];
-  expect(planUndo(all, all).map(({ last }) => targetOf(last.key))).toEqual([
+  expect(planUndo(all, all).map(({ last }) => targetOf(last.key, last.modRevision))).toEqual([
     `${QUEUE}jobs/running`,
     `${QUEUE}ready/000000000000000-0000/running`,
     "session",

@@ -4,8 +4,8 @@ import type { ByteText } from "../bytes/byte-text.ts";
 import type { DeletedKey } from "../contract.ts";
 
 /** The key that is written for a deleted key, which is in base64. */
-export function targetOf(key: string): ByteText {
-  return restoredKey(atob(key)) as ByteText;
+export function targetOf(key: string, modRevision: string | undefined): ByteText {
+  return restoredKey(atob(key), Number(modRevision ?? 0)) as ByteText;
 }
 
 /** The chosen keys to write, in order. With `all` deleted keys, finished jobs are left out too. */
@@ -17,5 +17,6 @@ export function planUndo(chosen: readonly DeletedKey[], all: readonly DeletedKey
   const isData = ({ last, revision }: DeletedKey): boolean =>
     (ownedAs(atob(last.key), BigInt(last.lease ?? 0)) ?? jobs?.leftOut(atob(last.key), Number(revision))) === undefined;
   // In this order, a job has its payload before a worker sees it.
-  return chosen.filter(isData).sort((a, b) => (targetOf(a.last.key) < targetOf(b.last.key) ? -1 : 1));
+  const target = ({ last }: DeletedKey): ByteText => targetOf(last.key, last.modRevision);
+  return chosen.filter(isData).sort((a, b) => (target(a) < target(b) ? -1 : 1));
 }

@@ -205,14 +205,14 @@ export interface Restored {
 /** Restores deleted keys to their last values, in batches. Reports the number processed so far. */
 export async function restore(
   keys: readonly DeletedKey[],
-  targetOf: (key: string) => ByteText,
+  targetOf: (key: string, modRevision: string | undefined) => ByteText,
   onProgress: (through: number) => void,
 ): Promise<Omit<Restored, "leftOut">> {
   let [restored, kept] = [0, 0];
   for (const step of steps(keys)) {
     const reads = step.map(({ revision, last }) => ({ request_range: { key: last.key, revision: String(BigInt(revision) - 1n) } }));
     const values = ((await txn({ success: reads })).responses ?? []).flatMap(({ response_range: range }) => range?.kvs ?? []);
-    const puts = values.map((raw) => ({ key: targetOf(raw.key), value: fromBase64(raw.value ?? "") }));
+    const puts = values.map((raw) => ({ key: targetOf(raw.key, raw.mod_revision), value: fromBase64(raw.value ?? "") }));
     const all = await txn({
       compare: puts.map(({ key }) => ({ key: toBase64(key), result: "EQUAL", ...absent })),
       success: puts.map(({ key, value }) => putNew(key, value)),
