@@ -16,6 +16,7 @@ import { type EtcdServer, startEtcd } from "../../../../src/embed/start-etcd.ts"
 import { type BackendRow, createBatch, isLinkKey, openStoreDirectory, slicesOf } from "../../../../src/storage/backend/index.ts";
 import { call } from "../../../released/json-api.ts";
 import { type PackedFiles, unpackFiles } from "../../../released/packed-files.ts";
+import { eventually } from "../../../support/waiting.ts";
 import { damageSegment } from "../../../support/wal-damage.ts";
 import { recordingIo } from "../ctl/support.ts";
 import { Bench, contentOf, fill } from "./support.ts";
@@ -147,7 +148,10 @@ describe("a store that has lost its applied index", () => {
     const server = await start(dataDir, { snapshotCount: 2, maxWals: 1 });
     // The log does not begin at the beginning any more, so that the store is needed.
     for (let i = 0; i < 24; i++) await server.client.put("large", new Uint8Array(1_000_000).fill(i));
-    expect(readdirSync(join(dataDir, "member/wal"))).not.toContain("0000000000000000-0000000000000000.wal");
+    await eventually("the first WAL file is purged", async () => {
+      await server.client.put("filler", "");
+      return !readdirSync(join(dataDir, "member/wal")).includes("0000000000000000-0000000000000000.wal");
+    });
     // All but the first of them are written to the store as one batch.
     await Promise.all(Array.from({ length: 40 }, (_, i) => server.client.put("counter", String(i))));
     const before = await contentOf(server);
