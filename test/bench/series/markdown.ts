@@ -1,4 +1,4 @@
-/** The tables of docs/reference/performance.md. Each cell has the median, and then every value. */
+/** Prints the figures as Markdown tables. Each cell has the median, and then every value. */
 import { median } from "../run/samples.ts";
 import { distinct, type Figure } from "./figures.ts";
 
