@@ -2,11 +2,11 @@
  * Reads single rows from segments.
  *
  * A blocking read of a small block from the page cache takes a tenth of the time of a job in the
- * thread pool. Small blocks are therefore read on this thread, until such reads start to wait for
- * the disk.
+ * thread pool. Small blocks are therefore read on this thread, while `BlockingReads` allows it.
  */
 import { copyBytes } from "../../../base/bytes/bytes.ts";
 import type { WantedRows } from "../backend.ts";
+import { BlockingReads } from "./blocking-reads.ts";
 import { isBrotli } from "./blocks.ts";
 import type { BlockCodec } from "./codec.ts";
 import { type BlockPlace, type Segment, uncompressed } from "./segment.ts";
@@ -15,11 +15,6 @@ import type { RowPlace, SegmentList } from "./segment-list.ts";
 const BLOCKING_BYTES_MAX = 32 << 10;
 /** Larger rows are decompressed into new memory. */
 const PLAIN_BUFFER_BYTES = 128 << 10;
-/** A slower read is assumed to have waited for the disk. */
-const CACHED_READ_MS = 0.1;
-/** After waits of this length, no read blocks for `REST_FACTOR` times as long. */
-const WAITS_MS_MAX = 2;
-const REST_FACTOR = 5;
 /** The work of one event-loop iteration. */
 const STEP_BYTES = 1 << 20;
 /** Leaves threads of the pool to the WAL. */
@@ -43,8 +38,7 @@ export class RowReader {
   readonly #plainBuffer = new Uint8Array(PLAIN_BUFFER_BYTES);
   /** A request that reads row by row often reads neighbours. `plain` may be in a buffer above. */
   #last: (BlockPlace & { readonly plain: Uint8Array }) | undefined;
-  #waitsMs = 0;
-  #restsUntilMs = Number.NEGATIVE_INFINITY;
+  readonly #blocking = new BlockingReads();
 
   constructor(options: RowReaderOptions) {
     this.#options = options;
@@ -119,15 +113,10 @@ export class RowReader {
   #tryNow({ segment, block }: BlockPlace): Uint8Array | undefined {
     const { nowMs } = this.#options;
     const startMs = nowMs();
-    if (startMs < this.#restsUntilMs || segment.table.storedBytes(block) > BLOCKING_BYTES_MAX) return undefined;
+    if (!this.#blocking.isAllowed(startMs) || segment.table.storedBytes(block) > BLOCKING_BYTES_MAX) return undefined;
     this.#last = undefined;
     const bytes = segment.storedNow(block, this.#storedBuffer);
-    const endMs = nowMs();
-    if (endMs - startMs > CACHED_READ_MS) this.#waitsMs += endMs - startMs;
-    if (this.#waitsMs > WAITS_MS_MAX) {
-      this.#restsUntilMs = endMs + REST_FACTOR * this.#waitsMs;
-      this.#waitsMs = 0;
-    }
+    this.#blocking.record(startMs, nowMs());
     return bytes;
   }
 }
