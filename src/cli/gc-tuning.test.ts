@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { growingPercent, isQuietLoad, mayYoungGrow } from "./gc-tuning.ts";
+import { collectsOften, growingPercent, isQuietLoad, mayYoungGrow } from "./gc-tuning.ts";
 
 test("a small heap may grow by 64 MB between collections, and a large one uses V8's default", () => {
   const MB = 1024 * 1024;
@@ -17,6 +17,12 @@ test("a small heap may grow by 64 MB between collections, and a large one uses V
 
 test("a member that is starved of CPU does not count as quiet", () => {
   expect([isQuietLoad(0.05, 0.1), isQuietLoad(0.05, 0.95), isQuietLoad(0.3, 0.3)]).toEqual([true, false, false]);
+});
+
+test("only a small member without a lasting load collects often", () => {
+  const MB = 1024 * 1024;
+  expect([collectsOften(0, 100 * MB), collectsOften(1000, 100 * MB)]).toEqual([true, true]);
+  expect([collectsOften(1500, 100 * MB), collectsOften(0, 300 * MB)]).toEqual([false, false]);
 });
 
 test("a burst grows only a small young generation, and a lasting load grows any", () => {

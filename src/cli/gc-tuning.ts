@@ -5,9 +5,9 @@
  * - Any steady load or short burst would grow the young generation, which rarely shrinks again.
  * - Under a light load, V8 would let 64 MB of unused buffers accumulate, and the C library would
  *   keep their pages.
- * - Node 20 runs a full collection when allocations since the last reach a share of the heap size,
- *   and it counts off-heap memory, which holds all keys and values. With a small heap, that costs a
- *   fifth of the rate of 8 KB writes. A fixed allowance makes those collections rare.
+ * - V8 runs a full collection when allocations since the last reach a share of the heap size, and
+ *   it counts off-heap memory, which holds all keys and values. With a small heap, 8 KB writes
+ *   would cause ten a second. A fixed allowance makes those collections rare.
  */
 
 import { lateBuiltin } from "../base/system/builtin.ts";
@@ -23,6 +23,8 @@ const HEAP_BYTES_MIN = 8 * 1024 * 1024;
 /** Below this V8 needs no help: it lets a heap grow by about as much. */
 const PERCENT_MIN = 60;
 const LOOK_MS = 500;
+/** In a larger process, 64 MB of garbage matter less than the time that it takes to avoid them. */
+const SMALL_PROCESS_BYTES_MAX = 256 * 1024 * 1024;
 /** A member that uses less of a CPU can afford frequent collections, and stays smaller with them. */
 const QUIET = { cpuShare: 0.15, loopShare: 0.5, busyMsMax: 1500, percent: 10 };
 /** A young generation of more than `bytes` is enough, until a member has been busy for `busyMs`. */
@@ -34,9 +36,9 @@ const YOUNG = { bytes: 3 * 1024 * 1024, busyMs: 15_000 };
 const YOUNG_BYTES_MAX = 128 * 1024 * 1024;
 /**
  * Free pages are returned after each `quietMs` without load, and soon after a burst that has made
- * the process grow. That blocks the thread, but in so small a process only for milliseconds.
+ * the process grow. That blocks the thread, but in a small process only for milliseconds.
  */
-const TRIM = { quietMs: 60_000, afterBurstMs: 5000, burstBytes: 32 * 1024 * 1024, residentBytesMax: 256 * 1024 * 1024 };
+const TRIM = { quietMs: 60_000, afterBurstMs: 5000, burstBytes: 32 * 1024 * 1024 };
 
 /** A member that is starved of CPU uses little of it too, but its event loop is rarely idle. */
 export function isQuietLoad(cpuShare: number, loopShare: number): boolean {
@@ -54,6 +56,11 @@ export function growingPercent(heapBytes: number, memory: number): number {
   return percent < PERCENT_MIN ? 0 : percent;
 }
 
+/** Frequent full collections keep a small member small, unless it is under a lasting load. */
+export function collectsOften(busyMs: number, residentBytes: number): boolean {
+  return busyMs < QUIET.busyMsMax && residentBytes <= SMALL_PROCESS_BYTES_MAX;
+}
+
 type V8 = typeof import("node:v8");
 
 /**
@@ -66,7 +73,6 @@ export function tuneCollections(): void {
   const v8 = lateBuiltin<V8>("node:v8");
   const memory = memoryBytes();
   const limitBytes = heapLimitBytes();
-  const isNode20 = process.versions.v8.startsWith("11.");
   const setYoungFactor = flagSetter(v8, "--semi-space-growth-factor", 2);
   const setOldPercent = flagSetter(v8, "--heap-growing-percent", 0);
   let cpu = process.cpuUsage();
@@ -84,15 +90,14 @@ export function tuneCollections(): void {
     const usedBytes = v8.getHeapStatistics().used_heap_size;
     setYoungFactor(mayYoungGrow(youngBytes(v8), busyMs, limitBytes - usedBytes) ? 2 : 1);
     const percent = growingPercent(usedBytes, memory);
-    if (busyMs < QUIET.busyMsMax) setOldPercent(Math.min(QUIET.percent, percent));
-    else setOldPercent(isNode20 ? percent : 0);
+    const residentBytes = readResidentBytes() ?? Number.POSITIVE_INFINITY;
+    setOldPercent(collectsOften(busyMs, residentBytes) ? Math.min(QUIET.percent, percent) : percent);
     sinceBusyMs = isQuiet ? sinceBusyMs + LOOK_MS : 0;
     if (!isQuiet) return;
     quietMs += LOOK_MS;
     const isPeriodic = quietMs % TRIM.quietMs === 0;
     if (!isPeriodic && sinceBusyMs !== TRIM.afterBurstMs) return;
-    const residentBytes = readResidentBytes() ?? Number.POSITIVE_INFINITY;
-    if (residentBytes > TRIM.residentBytesMax || (!isPeriodic && residentBytes < trimmedBytes + TRIM.burstBytes)) return;
+    if (residentBytes > SMALL_PROCESS_BYTES_MAX || (!isPeriodic && residentBytes < trimmedBytes + TRIM.burstBytes)) return;
     returnFreePages();
     trimmedBytes = readResidentBytes() ?? 0;
   }, LOOK_MS).unref();
