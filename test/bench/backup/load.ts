@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import * as api from "../../../src/api/index.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
-import { Connection } from "../large/connection.ts";
+import { Connection } from "../grpc-client.ts";
 
 /** Base64 of random bytes, of which every other 32 bytes repeat. It compresses to about a half. */
 const POOL = Buffer.from(

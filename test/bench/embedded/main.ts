@@ -15,7 +15,7 @@ import type { EtcdClient } from "../../../src/client/index.ts";
 import { goProgram, runGo } from "../../suites/foreign/go-program.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { etcdKind, processorMs, threadMs } from "../../support/server-process.ts";
-import { inFlight } from "../run/calls.ts";
+import { inFlight } from "../in-flight.ts";
 import { recordFigure } from "../series/figures.ts";
 
 const { values: options } = parseArgs({

@@ -10,8 +10,8 @@ import { freePorts } from "../../support/free-ports.ts";
 import { etcdKind, holdfastKind, residentBytes, type ServerKind } from "../../support/server-process.ts";
 import { onSmallMachine } from "../../support/small-machine.ts";
 import { sleep } from "../../support/waiting.ts";
+import { inFlight } from "../in-flight.ts";
 import { noise } from "../large/requests.ts";
-import { inFlight } from "../run/calls.ts";
 import { Target } from "../run/targets.ts";
 import { recordFigure } from "../series/figures.ts";
 

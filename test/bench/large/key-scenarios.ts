@@ -1,7 +1,7 @@
 /** The scenarios with generated keys and incompressible values. */
 import { spawn } from "node:child_process";
-import { inFlight } from "../run/calls.ts";
-import { Connection } from "./connection.ts";
+import { Connection } from "../grpc-client.ts";
+import { inFlight } from "../in-flight.ts";
 import { ALL_KEYS, compact, expectCount, fillKeys, keyOf, PAGE, put, range, scattered, throughput } from "./requests.ts";
 import { GB, type Scenario } from "./scenario.ts";
 import { secondsOf } from "./server.ts";

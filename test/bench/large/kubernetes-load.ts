@@ -8,8 +8,8 @@
  */
 import * as api from "../../../src/api/index.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
+import { Connection } from "../grpc-client.ts";
 import { Latencies } from "../run/samples.ts";
-import { Connection } from "./connection.ts";
 import { mix } from "./objects/index.ts";
 import { PODS, type Registry } from "./registry.ts";
 import { PAGE, prefixRange, range } from "./requests.ts";

@@ -1,7 +1,7 @@
 /** The scenarios with Kubernetes objects. */
 import { eventually, sleep } from "../../support/waiting.ts";
-import { inFlight } from "../run/calls.ts";
-import { Connection } from "./connection.ts";
+import { Connection } from "../grpc-client.ts";
+import { inFlight } from "../in-flight.ts";
 import { KubernetesLoad, type LoadResult, P99_LIMIT_MS, Watcher, WRITES_PER_NODE_SECOND, within } from "./kubernetes-load.ts";
 import { pod } from "./objects/index.ts";
 import { PODS, Registry } from "./registry.ts";

@@ -1,7 +1,7 @@
 /** The objects of a Kubernetes cluster in one store, written as the API server writes them. */
 import * as api from "../../../src/api/index.ts";
-import { inFlight } from "../run/calls.ts";
-import type { Connection } from "./connection.ts";
+import type { Connection } from "../grpc-client.ts";
+import { inFlight } from "../in-flight.ts";
 import { event, type KubernetesObject, kindOfWrite, mix, nodeLease, pod } from "./objects/index.ts";
 import { compact, encode, FILLERS, prefixRange, putOp, revisionOf, scattered } from "./requests.ts";
 

@@ -1,8 +1,8 @@
 /** The requests that several workloads share. */
 import { createCipheriv } from "node:crypto";
 import * as api from "../../../src/api/index.ts";
-import { inFlight } from "../run/calls.ts";
-import type { Connection } from "./connection.ts";
+import type { Connection } from "../grpc-client.ts";
+import { inFlight } from "../in-flight.ts";
 
 /** The default of `--max-txn-ops`. */
 const PUTS_PER_TXN = 128;

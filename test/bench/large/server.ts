@@ -3,8 +3,8 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { residentBytes, type ServerKind } from "../../support/server-process.ts";
 import { sleep } from "../../support/waiting.ts";
+import { Connection } from "../grpc-client.ts";
 import { Target } from "../run/targets.ts";
-import { Connection } from "./connection.ts";
 import { range } from "./requests.ts";
 
 /** The only setting that is not a default, apart from the log level. Both servers get it. */

@@ -3,7 +3,7 @@ import { get as getHttp } from "node:http";
 import { get as getHttps } from "node:https";
 import * as api from "../../../src/api/index.ts";
 import { credentialsFor } from "../../support/requests.ts";
-import { Connection } from "../large/connection.ts";
+import { Connection } from "../grpc-client.ts";
 import { DEADLINE_MS } from "./noise.ts";
 
 const CALL_INTERVAL_MS = 20;

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createSecureContext } from "node:tls";
 import * as api from "../../../src/api/index.ts";
 import { sleep } from "../../support/waiting.ts";
-import { Connection } from "../large/connection.ts";
+import { Connection } from "../grpc-client.ts";
 import { ALL_KEYS, encode, keyOf, PAGE, put } from "../large/requests.ts";
 import { DEADLINE_MS, LISTED_KEYS, type NoiseOrder, type NoiseResult } from "./noise.ts";
 

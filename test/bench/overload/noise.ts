@@ -3,9 +3,9 @@ import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import * as api from "../../../src/api/index.ts";
 import { type Credentials, credentialsFor } from "../../support/requests.ts";
-import { Connection } from "../large/connection.ts";
+import { Connection } from "../grpc-client.ts";
+import { inFlight } from "../in-flight.ts";
 import { keyOf, putOp } from "../large/requests.ts";
-import { inFlight } from "../run/calls.ts";
 
 /** The concurrency that saturates a member, and the unit of the rate. */
 export const LOADS = {

@@ -8,7 +8,7 @@ import { connect as connectSocket, type Socket } from "node:net";
 import { connect as connectSecurely } from "node:tls";
 import * as api from "../../../src/api/index.ts";
 import type { Credentials } from "../../support/requests.ts";
-import { Connection as GrpcConnection } from "../large/connection.ts";
+import { Connection as GrpcConnection } from "../grpc-client.ts";
 import type { Call } from "./operations.ts";
 
 /** Called with false when the server refused, or the connection is gone. */

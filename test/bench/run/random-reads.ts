@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient, op } from "../../../src/client/index.ts";
 import { goProgram, runGo } from "../../suites/foreign/go-program.ts";
-import { inFlight } from "./calls.ts";
+import { inFlight } from "../in-flight.ts";
 import { calm } from "./calm.ts";
 import { keyOf } from "./operations.ts";
 import type { BenchOptions } from "./options.ts";

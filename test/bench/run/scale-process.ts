@@ -2,10 +2,10 @@
  * A client process for the scale suites: many watchers, or many leases, over gRPC streams. Its own
  * cost is the same for every server.
  */
-import type { ClientHttp2Session } from "node:http2";
 import * as api from "../../../src/api/index.ts";
 import { sleep } from "../../support/waiting.ts";
-import { inFlight, openSession, Stream, unary } from "./calls.ts";
+import { Connection } from "../grpc-client.ts";
+import { inFlight } from "../in-flight.ts";
 
 export interface WatchJob {
   readonly kind: "watch";
@@ -58,8 +58,9 @@ const IN_FLIGHT = 16;
 const DEADLINE_MS = 120_000;
 const EXPIRING_TTL = 5;
 
-function open(url: string): ClientHttp2Session {
-  return openSession(url, (error) => process.send?.({ kind: "failed", reason: `the connection: ${error.message}` } satisfies ScaleAnswer));
+/** The streams stay open until this process exits. */
+function onStreamEnd(): void {
+  process.send?.({ kind: "failed", reason: "a stream has ended" } satisfies ScaleAnswer);
 }
 
 /** Resolves when `done` says so; it is asked after every turn of {@link poke}. */
@@ -129,19 +130,18 @@ function scan(message: Buffer): void {
 }
 
 async function watch(job: WatchJob): Promise<void> {
-  const sessions = Array.from({ length: Math.min(CONNECTIONS, job.streams) }, () => open(job.url));
-  const streams = Array.from(
-    { length: job.streams },
-    (_, n) =>
-      new Stream(sessions[n % sessions.length] as ClientHttp2Session, "/etcdserverpb.Watch/Watch", (message) => {
-        scan(message);
-        progress.poke();
-      }),
+  const sessions = Array.from({ length: Math.min(CONNECTIONS, job.streams) }, () => new Connection(job.url));
+  const onMessage = (message: Buffer): void => {
+    scan(message);
+    progress.poke();
+  };
+  const streams = Array.from({ length: job.streams }, (_, n) =>
+    sessions[n % sessions.length]?.stream("Watch/Watch", onMessage, onStreamEnd),
   );
   const keys = Math.max(1, Math.round(job.watchers / job.matching));
   for (let n = 0; n < job.watchers; n += 1) {
     const createRequest = api.WatchCreateRequest.create({ key: watchedKey(n % keys) });
-    streams[n % streams.length]?.send(api.WatchRequest.encode(api.WatchRequest.create({ createRequest })));
+    streams[n % streams.length]?.(api.WatchRequest.encode(api.WatchRequest.create({ createRequest })));
   }
   await progress.until("all watchers exist", () => created === job.watchers);
   watching = { url: job.url, matching: job.watchers / keys, keys };
@@ -150,29 +150,28 @@ async function watch(job: WatchJob): Promise<void> {
 async function deliver(job: DeliverJob): Promise<ScaleAnswer> {
   if (watching === undefined) throw new Error("nobody watches");
   const { url, matching, keys } = watching;
-  const session = open(url);
+  using session = new Connection(url);
   const before = delivered;
   const wanted = before + job.puts * matching;
   const value = Buffer.alloc(job.valueBytes, "v");
   const start = performance.now();
   const all = progress.until("every event is delivered", () => delivered >= wanted);
   await inFlight(job.puts, IN_FLIGHT, async (n) => {
-    await unary(session, "/etcdserverpb.KV/Put", api.PutRequest.encode(api.PutRequest.create({ key: watchedKey(n % keys), value })));
+    await session.call("KV/Put", api.PutRequest.encode(api.PutRequest.create({ key: watchedKey(n % keys), value })), () => true);
   });
   await all;
   const elapsedMs = performance.now() - start;
-  session.close();
   return { kind: "delivered", events: delivered - before, elapsedMs };
 }
 
 // -- leases ----------------------------------------------------------------------------------------------------------------------------------
 
 async function lease(job: LeaseJob): Promise<ScaleAnswer> {
-  const sessions = Array.from({ length: CONNECTIONS }, () => open(job.url));
-  const sessionOf = (n: number): ClientHttp2Session => sessions[n % sessions.length] as ClientHttp2Session;
+  const sessions = Array.from({ length: CONNECTIONS }, () => new Connection(job.url));
+  const sessionOf = (n: number): Connection => sessions[n % sessions.length] as Connection;
   const grant = async (n: number, ttl: number): Promise<bigint> => {
     const request = api.LeaseGrantRequest.encode(api.LeaseGrantRequest.create({ ttl }));
-    return api.LeaseGrantResponse.decode(await unary(sessionOf(n), "/etcdserverpb.Lease/LeaseGrant", request)).id;
+    return sessionOf(n).call("Lease/LeaseGrant", request, (message) => api.LeaseGrantResponse.decode(message).id);
   };
   const ids: bigint[] = [];
   const started = performance.now();
@@ -184,15 +183,15 @@ async function lease(job: LeaseJob): Promise<ScaleAnswer> {
   // Renewals, evenly spread over a third of the TTL.
   let [renewals, refusedRenewals, slowestRenewalMs, ended] = [0, 0, 0, false];
   const waiting: number[][] = sessions.map(() => []);
-  const streams = sessions.map(
-    (session, n) =>
-      new Stream(session, "/etcdserverpb.Lease/LeaseKeepAlive", (message) => {
-        const answer = api.LeaseKeepAliveResponse.decode(message);
-        renewals += 1;
-        if (Number(answer.ttl) <= 0) refusedRenewals += 1;
-        slowestRenewalMs = Math.max(slowestRenewalMs, performance.now() - (waiting[n]?.shift() ?? 0));
-      }),
-  );
+  const streams = sessions.map((session, n) => {
+    const onMessage = (message: Buffer): void => {
+      const answer = api.LeaseKeepAliveResponse.decode(message);
+      renewals += 1;
+      if (Number(answer.ttl) <= 0) refusedRenewals += 1;
+      slowestRenewalMs = Math.max(slowestRenewalMs, performance.now() - (waiting[n]?.shift() ?? 0));
+    };
+    return session.stream("Lease/LeaseKeepAlive", onMessage, onStreamEnd);
+  });
   const messages = ids.map((id) => api.LeaseKeepAliveRequest.encode(api.LeaseKeepAliveRequest.create({ id })));
   const periodMs = (job.ttl * 1000) / 3;
   const renew = async (): Promise<void> => {
@@ -202,7 +201,7 @@ async function lease(job: LeaseJob): Promise<ScaleAnswer> {
       for (; sent < due; sent += 1) {
         const n = sent % ids.length;
         waiting[n % streams.length]?.push(performance.now());
-        streams[n % streams.length]?.send(messages[n] as Uint8Array);
+        streams[n % streams.length]?.(messages[n] as Uint8Array);
       }
       await sleep(10);
     }
@@ -213,14 +212,13 @@ async function lease(job: LeaseJob): Promise<ScaleAnswer> {
   await sleep(Math.max(0, job.durationMs - (performance.now() - started)));
   ended = true;
   await renewing;
-  for (const stream of streams) stream.close();
   return { kind: "leased", result: { grantsPerSecond, renewals, refusedRenewals, slowestRenewalMs, ...result } };
 }
 
 /** Leases that nobody renews: when their keys go. */
 async function expire(
   job: LeaseJob,
-  sessions: readonly ClientHttp2Session[],
+  sessions: readonly Connection[],
   grant: (n: number, ttl: number) => Promise<bigint>,
 ): Promise<{ latestExpiryMs: number; medianExpiryMs: number; early: number }> {
   const prefix = "/scale/expiring/";
@@ -229,8 +227,8 @@ async function expire(
   const late: number[] = [];
   let [early, watchExists] = [0, false];
   const seen = new Condition();
-  const [session] = sessions as [ClientHttp2Session];
-  const events = new Stream(session, "/etcdserverpb.Watch/Watch", (message) => {
+  const [session] = sessions as [Connection];
+  const onMessage = (message: Buffer): void => {
     const now = performance.now();
     const response = api.WatchResponse.decode(message);
     if (response.created) watchExists = true;
@@ -241,13 +239,13 @@ async function expire(
       late.push(now - time.to - EXPIRING_TTL * 1000);
     }
     seen.poke();
-  });
+  };
   const createRequest = api.WatchCreateRequest.create({
     key: Buffer.from(prefix),
     rangeEnd: Buffer.from("/scale/expiring0"),
     filters: [api.FilterType.NOPUT],
   });
-  events.send(api.WatchRequest.encode(api.WatchRequest.create({ createRequest })));
+  session.open("Watch/Watch", api.WatchRequest.encode(api.WatchRequest.create({ createRequest })), onMessage, onStreamEnd, false);
   await seen.until("the keys are watched", () => watchExists);
   await inFlight(job.expiring, 64, async (n) => {
     const from = performance.now();
@@ -255,10 +253,9 @@ async function expire(
     const key = `${prefix}${n}`;
     begun.set(key, { from, to: performance.now() });
     const request = api.PutRequest.create({ key: Buffer.from(key), lease: id });
-    await unary(sessions[n % sessions.length] as ClientHttp2Session, "/etcdserverpb.KV/Put", api.PutRequest.encode(request));
+    await (sessions[n % sessions.length] as Connection).call("KV/Put", api.PutRequest.encode(request), () => true);
   });
   await seen.until("every key without a renewal is gone", () => late.length >= job.expiring);
-  events.close();
   late.sort((a, b) => a - b);
   return { latestExpiryMs: late.at(-1) ?? 0, medianExpiryMs: late[late.length >> 1] ?? 0, early };
 }

@@ -7,7 +7,7 @@ import { freePorts } from "../../support/free-ports.ts";
 import type { Member } from "../../support/process-cluster.ts";
 import { etcdKind, holdfastKind, type ServerKind } from "../../support/server-process.ts";
 import { sleep } from "../../support/waiting.ts";
-import { Connection } from "../large/connection.ts";
+import { Connection } from "../grpc-client.ts";
 import { fillKeys } from "../large/requests.ts";
 import { Target } from "../run/targets.ts";
 import { recordFigure } from "../series/figures.ts";

@@ -2,7 +2,7 @@
 import * as api from "../../../src/api/index.ts";
 import type { Member, ProcessCluster } from "../../support/process-cluster.ts";
 import { sleep } from "../../support/waiting.ts";
-import type { Connection } from "../large/connection.ts";
+import type { Connection } from "../grpc-client.ts";
 import { ALL_KEYS, compact, keyOf, range } from "../large/requests.ts";
 
 export interface Scene {

@@ -4,7 +4,7 @@
  */
 import * as api from "../../../src/api/index.ts";
 import { sleep } from "../../support/waiting.ts";
-import { Connection } from "../large/connection.ts";
+import { Connection } from "../grpc-client.ts";
 import type { Latencies, ProbeCommand } from "./probe.ts";
 
 const INTERVAL_MS = 10;

@@ -4,7 +4,7 @@ import * as api from "../../../src/api/index.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient } from "../../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
-import { Connection } from "../../bench/large/connection.ts";
+import { Connection } from "../../bench/grpc-client.ts";
 import { ALL_KEYS, put, range } from "../../bench/large/requests.ts";
 import { fillForNoise } from "../../bench/overload/noise.ts";
 import { prepareBuild } from "../../support/built.ts";

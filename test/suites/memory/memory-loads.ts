@@ -7,7 +7,7 @@ import { type IncomingMessage, request } from "node:http";
 import { createInterface } from "node:readline";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient, op } from "../../../src/client/index.ts";
-import { inFlight } from "../../bench/run/calls.ts";
+import { inFlight } from "../../bench/in-flight.ts";
 import { connect } from "../../support/etcd-contents.ts";
 import { PATIENT } from "./memory-shapes.ts";
 

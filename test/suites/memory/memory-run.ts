@@ -9,7 +9,7 @@ import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { withOwnProcessDefaults } from "../../../src/cli/own-process.ts";
-import { inFlight } from "../../bench/run/calls.ts";
+import { inFlight } from "../../bench/in-flight.ts";
 import { connect } from "../../support/etcd-contents.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";

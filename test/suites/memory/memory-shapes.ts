@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { type EtcdClient, op } from "../../../src/client/index.ts";
-import { inFlight } from "../../bench/run/calls.ts";
+import { inFlight } from "../../bench/in-flight.ts";
 
 export const PATIENT = { timeoutMs: 600_000 };
 const TXN_PUTS = 128;

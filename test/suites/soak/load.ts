@@ -1,9 +1,9 @@
 /** A mixed load whose live data stays constant. Any failed request rejects. */
 import * as api from "../../../src/api/index.ts";
 import { seededRandom } from "../../../src/base/random.ts";
-import type { Connection } from "../../bench/large/connection.ts";
+import type { Connection } from "../../bench/grpc-client.ts";
+import { inFlight } from "../../bench/in-flight.ts";
 import { ALL_KEYS, compact, encode, expectCount, keyOf, noise, putOp, range, revisionOf } from "../../bench/large/requests.ts";
-import { inFlight } from "../../bench/run/calls.ts";
 
 const KEYS = 2000;
 /** Most writes go to these, so that the other keys survive many compactions. */

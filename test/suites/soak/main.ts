@@ -9,7 +9,7 @@
 import { cpSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { Connection } from "../../bench/large/connection.ts";
+import { Connection } from "../../bench/grpc-client.ts";
 import { secondsOf } from "../../bench/large/server.ts";
 import { SERVER } from "../../support/built.ts";
 import { freePorts } from "../../support/free-ports.ts";

@@ -5,7 +5,7 @@
  */
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { credentialsFor } from "../../support/requests.ts";
+import { credentialsFor } from "../support/requests.ts";
 
 const [DATA, HEADERS, RST_STREAM, SETTINGS, PING, WINDOW_UPDATE] = [0, 1, 3, 4, 6, 8];
 const [END_STREAM, ACK, END_HEADERS] = [1, 1, 4];
@@ -36,6 +36,14 @@ interface Stream {
 function uint32(value: number): Buffer {
   const bytes = Buffer.allocUnsafe(4);
   bytes.writeUInt32BE(value);
+  return bytes;
+}
+
+function framed(request: Uint8Array): Buffer {
+  const bytes = Buffer.allocUnsafe(MESSAGE_HEADER + request.length);
+  bytes[0] = 0;
+  bytes.writeUInt32BE(request.length, 1);
+  bytes.set(request, MESSAGE_HEADER);
   return bytes;
 }
 
@@ -102,10 +110,7 @@ export class Connection implements Disposable {
       setImmediate(onEnd);
       return;
     }
-    const unsent = Buffer.allocUnsafe(MESSAGE_HEADER + request.length);
-    unsent[0] = 0;
-    unsent.writeUInt32BE(request.length, 1);
-    unsent.set(request, MESSAGE_HEADER);
+    const unsent = framed(request);
     const id = this.#nextId;
     this.#nextId += 2;
     const stream: Stream = { id, onMessage, onEnd, halfCloses, unsent, credit: 0, unacknowledged: 0, buffer: EMPTY, buffered: 0 };
@@ -113,6 +118,23 @@ export class Connection implements Disposable {
     this.#sending.add(stream);
     this.#frame(HEADERS, END_HEADERS, id, this.#headerBlocks.get(method) ?? this.#headerBlock(method));
     this.#sendData();
+  }
+
+  /** Returns a function that sends a request on one stream. The first request opens the stream. */
+  stream(method: string, onMessage: Stream["onMessage"], onEnd: Stream["onEnd"]): (request: Uint8Array) => void {
+    let id: number | undefined;
+    return (request) => {
+      if (id === undefined) {
+        id = this.#nextId;
+        this.open(method, request, onMessage, onEnd, false);
+        return;
+      }
+      const stream = this.#streams.get(id);
+      if (stream === undefined) return;
+      stream.unsent = Buffer.concat([stream.unsent, framed(request)]);
+      this.#sending.add(stream);
+      this.#sendData();
+    };
   }
 
   [Symbol.dispose](): void {
