@@ -115,12 +115,8 @@ async function* batchesOf(
   { defer, signal, onRows }: FillOptions,
 ): AsyncGenerator<BackendBatch, void, undefined> {
   let batch = createBatch();
-  // The backend changes its format after the batch with this row, so that must be the first.
-  if (metadata.storeFormat !== 2) {
-    batch.put(...FORMAT_3_ROW);
-    yield batch;
-    batch = createBatch();
-  }
+  // Batches before the one with this row would have format 2.
+  if (metadata.storeFormat !== 2) batch.put(...FORMAT_3_ROW);
   const etcdRows = new EtcdRows();
   for await (const { keys, values } of slicesOf(file, "key", { defer, signal })) {
     for (let i = 0; i < keys.length; i += 1) {

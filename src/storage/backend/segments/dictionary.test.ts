@@ -97,6 +97,15 @@ it("reclaims convert a store of format 2, and wait while disk space is short", a
   expect(await contentsOf(converted)).toEqual(expected);
 });
 
+it("a copy needs no conversion if its first batch has values and the row that chooses format 3", async () => {
+  const backend = await new Machine().open();
+  const batch = createBatch();
+  batch.put(FORMAT_3_KEY, Uint8Array.of(1));
+  batch.put(revision(1), prose(seededRandom(1), ROW_BYTES));
+  await backend.write(batch);
+  expect(backend.formatStatus?.()).toEqual({ format: 3, brotliBytes: 0 });
+});
+
 it("does not rewrite a segment again because its dictionary is most of it", async () => {
   const machine = new Machine();
   const backend = await machine.open(Number.POSITIVE_INFINITY);

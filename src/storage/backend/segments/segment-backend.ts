@@ -19,12 +19,12 @@
  * 6. After a file was deleted from outside, sealing and reclaiming are put off. They would make the
  *    store fail, and the member could no longer copy it from the open files.
  * 7. An LZ4 block is written only after a durable catalog says format 3, which earlier releases
- *    reject. Without the row {@link FORMAT_3_KEY}, the store stays readable for them.
+ *    reject. Until a batch has the row {@link FORMAT_3_KEY}, the store stays readable for them.
  */
 import { assert } from "../../../base/assert.ts";
 import { Serializer } from "../../../base/async/serializer.ts";
 import { ByteArena } from "../../../base/bytes/byte-arena.ts";
-import { bytesOfKey, compareBytes, copyBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
+import { bytesOfKey, compareBytes, copyBytes, EMPTY_BYTES, equalBytes, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
 import { compareBytes as compareShort } from "../../../base/bytes/bytes-portable.ts";
 import type {
   Backend,
@@ -267,20 +267,23 @@ export class SegmentBackend implements Backend {
     if (batch.operations.length === 0) return;
     this.#isWriting = true;
     try {
+      if (this.#isUpgradeDue(batch)) await this.#change((writer) => this.#upgrade(writer));
       await this.#change(async (writer) => {
         await this.#apply(await writer.append(this.#ascending(batch.operations)));
         const { sizeBytes, table } = this.#active;
         const isFull = sizeBytes >= this.#segmentBytes || this.#unsavedRows.size >= UNSAVED_ROWS_MAX;
         if (table.bytes >= PLAIN_BYTES_MAX || (isFull && (await this.deletedFile()) === undefined)) await this.#sealActive(writer);
       });
-      if (this.#isUpgradeDue) await this.#change((writer) => this.#upgrade(writer));
     } finally {
       this.#isWriting = false;
     }
   }
 
-  get #isUpgradeDue(): boolean {
-    return this.#format === 2 && this.#otherRows.valueBytes(FORMAT_3_KEY) !== undefined;
+  /** The batch with the row already uses format 3, so that a copy of a store needs no conversion. */
+  #isUpgradeDue(batch: BackendBatch): boolean {
+    if (this.#format === 3) return false;
+    for (const { key } of batch.listedOperations ?? batch.operations) if (equalBytes(key, FORMAT_3_KEY)) return true;
+    return this.#otherRows.valueBytes(FORMAT_3_KEY) !== undefined;
   }
 
   async #upgrade(writer: SegmentWriter): Promise<void> {
