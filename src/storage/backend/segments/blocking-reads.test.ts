@@ -26,11 +26,18 @@ function simulate(durationOf: (read: number) => number): { rejected: number; blo
 }
 
 test("cached reads keep blocking if the thread is sometimes preempted during one", () => {
-  expect(simulate((read) => (read % 500 === 499 ? 4 : CACHED_MS)).rejected).toBe(0);
+  expect(simulate((read) => (read % 1000 === 999 ? 4 : CACHED_MS)).rejected).toBe(0);
 });
 
 test.each([0.2, 1, 10])("reads that wait %d ms for the disk block for a sixth of the time", (waitMs) => {
   expect(simulate(() => waitMs).blockedShare).toBeLessThan(0.17);
+});
+
+test.each([
+  [20, 0.5],
+  [200, 5],
+])("if one in %i reads waits %d ms, reads block for less than a quarter of the time", (period, waitMs) => {
+  expect(simulate((read) => (read % period === 0 ? waitMs : CACHED_MS)).blockedShare).toBeLessThan(0.25);
 });
 
 test("a long time of cached reads allows only a short run of waits", () => {

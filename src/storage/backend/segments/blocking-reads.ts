@@ -3,15 +3,16 @@
  * waits for the disk should not, but only its duration tells them apart.
  *
  * A read is also slow if the kernel runs another process meanwhile, which the thread pool would not
- * avoid. So each fast read earns the time that it has saved, and slow reads spend that credit.
+ * avoid. So each fast read earns a little credit, which slow reads spend.
  *
- * Invariant: waits for the disk take at most a sixth of the time, plus the saved time.
+ * Invariant: on average, slow reads take at most a sixth of the time, plus the credit. That does not
+ * limit a single read, so a hung disk blocks the event loop.
  */
 
 /** A slower read is assumed to have waited. */
 const CACHED_READ_MS = 0.1;
-/** The CPU time of a job in the thread pool. */
-const SAVED_MS = 0.03;
+/** Less than this thread needs for a job in the thread pool. */
+const EARNED_MS = 0.005;
 /** About two time slices of the kernel. */
 const CREDIT_MS_MAX = 8;
 /** After waits of this length without credit, no read blocks for `REST_FACTOR` times as long. */
@@ -28,7 +29,7 @@ export class BlockingReads {
 
   record(startMs: number, endMs: number): void {
     const tookMs = endMs - startMs;
-    this.#creditMs = Math.min(CREDIT_MS_MAX, this.#creditMs + (tookMs > CACHED_READ_MS ? -tookMs : SAVED_MS));
+    this.#creditMs = Math.min(CREDIT_MS_MAX, this.#creditMs + (tookMs > CACHED_READ_MS ? -tookMs : EARNED_MS));
     if (this.#creditMs >= -DEBT_MS_MAX) return;
     this.#restsUntilMs = endMs - REST_FACTOR * this.#creditMs;
     this.#creditMs = 0;

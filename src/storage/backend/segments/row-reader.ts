@@ -3,6 +3,7 @@
  *
  * A blocking read of a small block from the page cache takes a tenth of the time of a job in the
  * thread pool. Small blocks are therefore read on this thread, while `BlockingReads` allows it.
+ * Only `readNow` always blocks.
  */
 import { copyBytes } from "../../../base/bytes/bytes.ts";
 import type { WantedRows } from "../backend.ts";
