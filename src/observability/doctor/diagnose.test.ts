@@ -104,7 +104,7 @@ describe("one member of three", () => {
     [{ status: { storeBytes: 5e8 } }, "note fragmentation"],
     [{ vitals: { store: { format: 2, brotliBytes: 4e7 } } }, undefined],
     [{ vitals: { store: { format: 2, brotliBytes: 6e7 } } }, "note store-format", "60"],
-    [{ vitals: { store: { format: 3, brotliBytes: 6e7 } } }, "note store-conversion", "60"],
+    [{ vitals: { store: { format: 3, brotliBytes: 6e6 } } }, "note store-conversion", "6"],
     [{ vitals: growing(8) }, undefined],
     [{ vitals: growing(6) }, "warning quota-forecast", "in about 5 d 23 h"],
     [{ vitals: growing(6, 120) }, "note quota-forecast"],

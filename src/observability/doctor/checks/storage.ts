@@ -104,12 +104,12 @@ const storeFormat: Check = ({ members }) => {
   const slowBytes = ({ vitals }: MemberReport): number => vitals?.store?.brotliBytes ?? 0;
   const most = (some: readonly MemberReport[]): string => size(Math.max(...some.map(slowBytes)));
   const old = members.filter((member) => member.vitals?.store?.format === 2 && slowBytes(member) >= SLOW_ROWS_MIN_BYTES);
-  const converting = members.filter((member) => member.vitals?.store?.format === 3 && slowBytes(member) >= SLOW_ROWS_MIN_BYTES);
+  const converting = members.filter((member) => member.vitals?.store?.format === 3 && slowBytes(member) > 0);
   const findings: Finding[] = [];
   if (old.length > 0) {
     const summary = `The store on ${namesOf(old)} has format 2, in which ${most(old)} of values are slow to read.`;
     const advice =
-      "When you no longer need a rollback to 0.6.0 or earlier, restart one member with --upgrade-store. All members then convert online.";
+      "When you no longer need a rollback to 0.6.0 or earlier, restart one member with --upgrade-store (upgradeStore: true). All members then convert online.";
     findings.push(finding("store-format", "note", old, summary, advice));
   }
   if (converting.length > 0) {
