@@ -19,10 +19,10 @@ test("a member that is starved of CPU does not count as quiet", () => {
   expect([isQuietLoad(0.05, 0.1), isQuietLoad(0.05, 0.95), isQuietLoad(0.3, 0.3)]).toEqual([true, false, false]);
 });
 
-test("only a small member without a lasting load collects often", () => {
-  const MB = 1024 * 1024;
-  expect([collectsOften(0, 100 * MB), collectsOften(1000, 100 * MB)]).toEqual([true, true]);
-  expect([collectsOften(1500, 100 * MB), collectsOften(0, 300 * MB)]).toEqual([false, false]);
+test("a member collects often only without a lasting load, and if it is small or short of memory", () => {
+  const often = (busyMs: number, residentMb: number, memoryMb: number): boolean => collectsOften(busyMs, residentMb * 1e6, memoryMb * 1e6);
+  expect([often(0, 100, 8000), often(1000, 100, 8000), often(0, 300, 512)]).toEqual([true, true, true]);
+  expect([often(1500, 100, 8000), often(0, 300, 8000), often(1500, 300, 512)]).toEqual([false, false, false]);
 });
 
 test("a burst grows only a small young generation, and a lasting load grows any", () => {

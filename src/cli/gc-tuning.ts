@@ -56,9 +56,9 @@ export function growingPercent(heapBytes: number, memory: number): number {
   return percent < PERCENT_MIN ? 0 : percent;
 }
 
-/** Frequent full collections keep a small member small, unless it is under a lasting load. */
-export function collectsOften(busyMs: number, residentBytes: number): boolean {
-  return busyMs < QUIET.busyMsMax && residentBytes <= SMALL_PROCESS_BYTES_MAX;
+/** A member without a lasting load trades CPU time for memory, if it is small or short of memory. */
+export function collectsOften(busyMs: number, residentBytes: number, memory: number): boolean {
+  return busyMs < QUIET.busyMsMax && (residentBytes <= SMALL_PROCESS_BYTES_MAX || residentBytes > memory / 2);
 }
 
 type V8 = typeof import("node:v8");
@@ -91,7 +91,7 @@ export function tuneCollections(): void {
     setYoungFactor(mayYoungGrow(youngBytes(v8), busyMs, limitBytes - usedBytes) ? 2 : 1);
     const percent = growingPercent(usedBytes, memory);
     const residentBytes = readResidentBytes() ?? Number.POSITIVE_INFINITY;
-    setOldPercent(collectsOften(busyMs, residentBytes) ? Math.min(QUIET.percent, percent) : percent);
+    setOldPercent(collectsOften(busyMs, residentBytes, memory) ? Math.min(QUIET.percent, percent) : percent);
     sinceBusyMs = isQuiet ? sinceBusyMs + LOOK_MS : 0;
     if (!isQuiet) return;
     quietMs += LOOK_MS;
