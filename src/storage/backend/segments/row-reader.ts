@@ -18,6 +18,8 @@ const BLOCKING_BYTES_MAX = 32 << 10;
 const PLAIN_BUFFER_BYTES = 128 << 10;
 /** The work of one event-loop iteration. */
 const STEP_BYTES = 1 << 20;
+/** Reading a small block takes as long as decompressing this much. */
+const BLOCK_BYTES_MIN = 8 << 10;
 /** Leaves threads of the pool to the WAL. */
 const PARALLEL_READS = 2;
 
@@ -78,7 +80,7 @@ export class RowReader {
     try {
       for (let from = 0, to = 0; from < all.length; from = to) {
         if (from > 0) await this.#options.yieldNow();
-        for (let bytes = 0; to < all.length && bytes < STEP_BYTES; to += 1) bytes += sizeOf(all[to] as Wanted);
+        for (let bytes = 0; to < all.length && bytes < STEP_BYTES; to += 1) bytes += Math.max(BLOCK_BYTES_MIN, sizeOf(all[to] as Wanted));
         await this.#step(all.slice(from, to), take);
       }
     } finally {

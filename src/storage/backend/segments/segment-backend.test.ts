@@ -20,6 +20,7 @@ import type { Backend, BackendBatch } from "../backend.ts";
 import { createBatch } from "../batch.ts";
 import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError } from "../errors.ts";
 import { MemoryBackend, MemoryStorage } from "../memory.ts";
+import { FORMAT_3_KEY } from "../row-spaces.ts";
 import { inThreadCodec, threadedCodec } from "./codec.ts";
 import { recoverSegments } from "./recover.ts";
 import { SegmentBackend } from "./segment-backend.ts";
@@ -309,6 +310,25 @@ describe("a store of segments", () => {
     }
     expect(catalog.getSync(Buffer.from("rl49999"))).toBeDefined();
     expect(yields).toBeGreaterThan(50);
+  });
+
+  it("reads many small rows in slices", async () => {
+    const disk = new ModelDisk();
+    await disk.makeDirectory(DIRECTORY);
+    let yields = 0;
+    const yieldNow = async (): Promise<void> => {
+      yields += 1;
+    };
+    const catalog = new MemoryBackend();
+    const backend = await SegmentBackend.open({ disk, directory: DIRECTORY, catalog, codec: inThreadCodec, nowMs: () => 0, yieldNow });
+    const keys = Array.from({ length: 1000 }, (_, n) => revision(n + 1));
+    const batch = createBatch();
+    batch.put(FORMAT_3_KEY, Uint8Array.of(1));
+    for (const key of keys) batch.put(key, Buffer.alloc(600, "v"));
+    await backend.write(batch);
+    yields = 0;
+    expect(await backend.getMany(keys)).not.toContain(undefined);
+    expect(yields).toBeGreaterThanOrEqual(7);
   });
 
   it("compresses text, and reads no value to open the store or report sizes", async () => {
