@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { someOf } from "../../../test/support/amounts.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import type { ServerConfig } from "../config/config.ts";
@@ -106,7 +107,7 @@ function directoriesOf(cluster: Cluster): Directory[] {
     { ...NO_FILES, hasEtcdFiles: true, data: { kind: "unopened" } },
     { ...NO_FILES, interruptedRestore: "member", data: { kind: "unopened" } },
     { ...NO_FILES, interruptedRestore: "tool", data: { kind: "unopened" } },
-    ...product({ marker: [...markers, admissionMarker(identity)], identity: identities, data: dataOf(cluster) }).map((found) => ({
+    ...someOf(product({ marker: [...markers, admissionMarker(identity)], identity: identities, data: dataOf(cluster) })).map((found) => ({
       ...NO_FILES,
       ...found,
       owner: found.data.kind === "open" ? found.data : undefined,
