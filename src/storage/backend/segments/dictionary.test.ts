@@ -97,6 +97,23 @@ it("reclaims convert a store of format 2, and wait while disk space is short", a
   expect(await contentsOf(converted)).toEqual(expected);
 });
 
+it("rows that are written after the choice of format 3 never count as unconverted", async () => {
+  const { machine, backend } = await storeOf(2);
+  // This leaves an active segment without Brotli blocks.
+  await backend.defragment();
+  const before = backend.formatStatus?.().brotliBytes;
+  await write(backend, FORMAT_3_KEY, Uint8Array.of(1));
+  await write(backend, revision(ROWS + 1), prose(seededRandom(2), ROW_BYTES));
+  await backend.close();
+  expect((await machine.open()).formatStatus?.()).toEqual({ format: 3, brotliBytes: before });
+});
+
+it("a deletion of the row that chooses format 3 leaves a store in format 2", async () => {
+  const backend = await new Machine().open();
+  await write(backend, FORMAT_3_KEY);
+  expect(backend.formatStatus?.().format).toBe(2);
+});
+
 it("a copy needs no conversion if its first batch has values and the row that chooses format 3", async () => {
   const backend = await new Machine().open();
   const batch = createBatch();

@@ -83,6 +83,10 @@ const REWRITE_BYTES = 1 << 20;
 const CONVERSION_FREE_BYTES_MIN = 128 << 20;
 const NEW_HEAD: CatalogHead = { activeId: 1, syncedBytes: 0, nextId: 2, lz4FromId: undefined };
 
+function formatOf(lz4FromId: number | undefined): StoreFormat {
+  return lz4FromId === undefined ? 2 : 3;
+}
+
 export class SegmentBackend implements Backend {
   readonly #options: SegmentBackendOptions;
   readonly #segments = new SegmentList();
@@ -240,7 +244,7 @@ export class SegmentBackend implements Backend {
   }
 
   get #format(): StoreFormat {
-    return this.#lz4FromId === undefined ? 2 : 3;
+    return formatOf(this.#lz4FromId);
   }
 
   #hasBrotli({ id, table }: Segment): boolean {
@@ -282,13 +286,16 @@ export class SegmentBackend implements Backend {
   /** The batch with the row already uses format 3, so that a copy of a store needs no conversion. */
   #isUpgradeDue(batch: BackendBatch): boolean {
     if (this.#format === 3) return false;
-    for (const { key } of batch.listedOperations ?? batch.operations) if (equalBytes(key, FORMAT_3_KEY)) return true;
+    for (const { type, key } of batch.listedOperations ?? batch.operations)
+      if (type === "put" && equalBytes(key, FORMAT_3_KEY)) return true;
     return this.#otherRows.valueBytes(FORMAT_3_KEY) !== undefined;
   }
 
   async #upgrade(writer: SegmentWriter): Promise<void> {
     if ((await this.deletedFile()) !== undefined) return;
-    await this.#saveCatalog(writer, [], this.formatStatus().brotliBytes > 0 ? this.#nextId : 0);
+    // Only its ID shows that a segment needs no conversion, so LZ4 rows begin a new one.
+    if (this.formatStatus().brotliBytes > 0) return this.#sealActive(writer, this.#nextId);
+    await this.#saveCatalog(writer, [], 0);
     this.#writer = new SegmentWriter(this.#options, this.#active, 3);
   }
 
@@ -381,14 +388,14 @@ export class SegmentBackend implements Backend {
     return new SegmentWriter(this.#options, this.#active, this.#format);
   }
 
-  async #sealActive(writer: SegmentWriter): Promise<void> {
+  async #sealActive(writer: SegmentWriter, lz4FromId = this.#lz4FromId): Promise<void> {
     const full = this.#active;
     await writer.seal();
-    this.#writer = await SegmentWriter.create(this.#options, this.#nextId++, this.#format);
+    this.#writer = await SegmentWriter.create(this.#options, this.#nextId++, formatOf(lz4FromId));
     this.#active = this.#writer.segment;
     const isEmpty = full.table.rows === 0;
     if (!isEmpty) this.#unsavedSegments.add(full);
-    await this.#saveCatalog(this.#writer, isEmpty ? [full] : []);
+    await this.#saveCatalog(this.#writer, isEmpty ? [full] : [], lz4FromId);
   }
 
   /** Saves all that the catalog lacks, and then deletes the files of the dropped segments. */
@@ -430,8 +437,7 @@ export class SegmentBackend implements Backend {
     if ((await this.deletedFile()) !== undefined) return;
     const active = this.#active;
     const garbageBytes = active.sizeBytes - neededBytes(active);
-    const isSparse = garbageBytes > ACTIVE_GARBAGE_BYTES_MAX && garbageBytes > active.sizeBytes / 4;
-    const sealsEarly = isSparse || (this.#format === 3 && this.#hasBrotli(active));
+    const sealsEarly = garbageBytes > ACTIVE_GARBAGE_BYTES_MAX && garbageBytes > active.sizeBytes / 4;
     if (sealsEarly) {
       await this.#change(async (writer) => {
         if (this.#active === active) await this.#sealActive(writer);
