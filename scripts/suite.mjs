@@ -1,6 +1,6 @@
 /**
  * `npm run suite -- <name> [options]` runs a test suite that is too long for `npm test`. Without a
- * name it lists them. test/README.md describes each.
+ * name it lists them. test/suites.md describes each.
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";

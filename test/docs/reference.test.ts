@@ -15,7 +15,7 @@ const PAGES = [
   "CONTRIBUTING.md",
   "SECURITY.md",
   "examples/README.md",
-  "test/README.md",
+  "test/suites.md",
   "test/conformance/README.md",
   "test/failure-catalogue.md",
   "test/guarantee-tests.md",

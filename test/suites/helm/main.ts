@@ -1,6 +1,6 @@
 /**
  * `npm run suite -- helm [SCENARIO...]` runs the chart and the plain manifests under a real control
- * plane. test/README.md says what it needs.
+ * plane. test/suites.md says what it needs.
  */
 import assert from "node:assert/strict";
 import { mkdtempSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
  * Replaces the etcd of a kubeadm control plane with the release, and rolls it back, by running the
- * commands of docs/guides/replacing-etcd.md. test/README.md describes the trial.
+ * commands of docs/guides/replacing-etcd.md. test/suites.md describes the trial.
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";

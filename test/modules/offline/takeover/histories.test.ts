@@ -1,5 +1,5 @@
 /**
- * A fixed dozen of the generated histories (test/README.md). `npm run suite --
+ * A fixed dozen of the generated histories (test/suites.md). `npm run suite --
  * histories` runs any number.
  */
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";

@@ -1,5 +1,5 @@
 /**
- * `npm run suite -- disasters [--only NAME,NAME] [--keep]`. test/README.md describes it.
+ * `npm run suite -- disasters [--only NAME,NAME] [--keep]`. test/suites.md describes it.
  */
 import { runSuite } from "../suite.ts";
 import { SCENARIOS } from "./scenarios.ts";

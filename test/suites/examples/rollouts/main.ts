@@ -1,4 +1,4 @@
-/** `npm run suite -- rollouts [--only NAME,NAME] [--keep]`. test/README.md describes it. */
+/** `npm run suite -- rollouts [--only NAME,NAME] [--keep]`. test/suites.md describes it. */
 import { runSuite } from "../suite.ts";
 import { SCENARIOS } from "./scenarios.ts";
 
