@@ -31,6 +31,11 @@ export class OwnRemoval {
     this.#options = options;
   }
 
+  /** Another member knows of the removal, so this member stops when its grace period ends. */
+  get isKnown(): boolean {
+    return this.#known;
+  }
+
   /** `isKnown` is true if another member reported the removal or is the leader. */
   onRemoved(isKnown: boolean): void {
     this.#known ||= isKnown;

@@ -40,6 +40,7 @@ interface Options {
   /** What the applied state has as the peer's role. */
   readonly peer?: "voter" | "learner" | "demoted" | "removed" | "unknown" | "alone";
   readonly isLeader?: boolean;
+  readonly isLeaving?: boolean;
 }
 
 function membershipWith(peer: Options["peer"]): Membership {
@@ -56,7 +57,7 @@ function membershipWith(peer: Options["peer"]): Membership {
 
 /** A follower whose log has one founding entry, then `entries`. */
 function follower(entries: readonly Entry[], options: Options) {
-  const { commit, term, compacted, own = FOUNDED_EMPTY, peer = "voter", isLeader = false } = options;
+  const { commit, term, compacted, own = FOUNDED_EMPTY, peer = "voter", isLeader = false, isLeaving = false } = options;
   const storage = new MemoryStorage();
   storage.append([entry(1, 1), ...entries]);
   storage.setHardState({ term, vote: NO_MEMBER, commit });
@@ -80,6 +81,7 @@ function follower(entries: readonly Entry[], options: Options) {
     save: () => undefined,
     saveFork: () => undefined,
     isLeader: () => isLeader,
+    isLeaving: () => isLeaving,
     state: () => state,
     onStateLost: () => events.push("heals"),
     onFatal: ({ failure }) => events.push(failure),
@@ -219,8 +221,8 @@ describe("a majority of another history", () => {
   const OTHER = history(mark(3, 2, 8), true);
   const FROM_LEADER = { ...heartbeat(2, 0), from: 3n as MemberId };
 
-  function outnumbered() {
-    const member = follower([entry(2, 2), entry(3, 2, 7)], { commit: 3, term: 2, own: OWN, peer: "alone" });
+  function outnumbered(isLeaving = false) {
+    const member = follower([entry(2, 2), entry(3, 2, 7)], { commit: 3, term: 2, own: OWN, peer: "alone", isLeaving });
     member.admit(heartbeat(2, 0), { history: OTHER });
     const isStoppedAt = (nowMs: number): boolean => {
       member.time.nowMs = nowMs;
@@ -232,6 +234,10 @@ describe("a majority of another history", () => {
 
   test("stops a member three election timeouts after its start", () => {
     expect([2999, 3000].map(outnumbered().isStoppedAt)).toEqual([false, true]);
+  });
+
+  test("does not stop a member that is about to exit after its removal", () => {
+    expect(outnumbered(true).isStoppedAt(10_000)).toBe(false);
   });
 
   test("stops a member only after it has applied the committed entries", () => {

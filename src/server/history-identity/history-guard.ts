@@ -35,6 +35,8 @@ export interface HistoryGuardOptions extends Omit<OwnIdentityOptions, "log"> {
   readonly electionMs: number;
   readonly raft: Pick<RawNode, "log" | "term" | "leader" | "hears" | "quarantined">;
   isLeader(): boolean;
+  /** This member was removed from the cluster, and is about to stop for that reason. */
+  isLeaving(): boolean;
   state(): Pick<State, "membership" | "appliedIndex" | "appliedTerm">;
   /**
    * This member has lost acknowledged state. It must be in quarantine or stopped when this returns.
@@ -210,7 +212,8 @@ export class HistoryGuard {
       if (this.#relationTo(id, peer) === "other" && !isBlank(peer.stamp?.history)) foreign.push(id);
     }
     if (this.#mayLearnNewerVoters(foreign)) this.#learningMs = this.#options.clock.monotonicMs();
-    if (foreign.length > 0) this.#onOtherHistories(foreign);
+    // After this member's removal, the others make up a new identity if none of them has one.
+    if (foreign.length > 0 && !this.#options.isLeaving()) this.#onOtherHistories(foreign);
   }
 
   #note(from: MemberId, text: string | undefined): Peer | undefined {
