@@ -26,14 +26,15 @@ export class OwnRemoval {
   readonly #options: OwnRemovalOptions;
   #sinceMs: number | undefined;
   #known = false;
+  #hasLeft = false;
 
   constructor(options: OwnRemovalOptions) {
     this.#options = options;
   }
 
-  /** Another member knows of the removal, so this member stops when its grace period ends. */
-  get isKnown(): boolean {
-    return this.#known;
+  /** Another member knows of the removal, and the last grace period has not ended. */
+  get isLeaving(): boolean {
+    return this.#known && !this.#hasLeft;
   }
 
   /** `isKnown` is true if another member reported the removal or is the leader. */
@@ -52,6 +53,7 @@ export class OwnRemoval {
         this.#leaveSoon(sinceMs);
         return;
       }
+      this.#hasLeft = true;
       this.#options.leave();
     });
   }

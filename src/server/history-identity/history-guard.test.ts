@@ -17,6 +17,7 @@ import { FOUNDED_EMPTY } from "./new-identity.ts";
 const [SELF, PEER] = [1n as MemberId, 2n as MemberId];
 const HEAD = { from: PEER, to: SELF } as const;
 const LIMIT = 1 << 20;
+const NO_BATCH = { put: () => undefined, delete: () => undefined } as unknown as BackendBatch;
 
 /** With `id` 0 it is a leader's empty entry. */
 function entry(index: number, term: number, id = 0, leaderTerm = 0): Entry {
@@ -45,11 +46,10 @@ interface Options {
 
 function membershipWith(peer: Options["peer"]): Membership {
   const membership = new Membership({ learnersMax: 1 });
-  const batch = { put: () => undefined, delete: () => undefined } as unknown as BackendBatch;
   for (const id of peer === "unknown" ? [SELF] : peer === "alone" ? [PEER] : [SELF, PEER]) {
     const member = { id, name: "", peerUrls: [], clientUrls: [], isLearner: id === PEER && peer === "learner" };
-    membership.apply({ action: "add", member, requestId: 0n }, batch);
-    if (id === PEER && peer === "removed") membership.apply({ action: "remove", member, requestId: 0n }, batch);
+    membership.apply({ action: "add", member, requestId: 0n }, NO_BATCH);
+    if (id === PEER && peer === "removed") membership.apply({ action: "remove", member, requestId: 0n }, NO_BATCH);
   }
   membership.follow({ ...EMPTY_CONF, learners: peer === "demoted" || peer === "learner" ? [PEER] : [] });
   return membership;
@@ -236,8 +236,15 @@ describe("a majority of another history", () => {
     expect([2999, 3000].map(outnumbered().isStoppedAt)).toEqual([false, true]);
   });
 
-  test("does not stop a member that is about to exit after its removal", () => {
-    expect(outnumbered(true).isStoppedAt(10_000)).toBe(false);
+  test.each([
+    { isLeaving: true, isInLog: true, isStopped: false },
+    { isLeaving: true, isInLog: false, isStopped: true },
+    { isLeaving: false, isInLog: true, isStopped: true },
+  ])("stops a removed member: $isStopped (grace period: $isLeaving, removal in its log: $isInLog)", ({ isLeaving, isInLog, isStopped }) => {
+    const { state, isStoppedAt } = outnumbered(isLeaving);
+    const member = { id: SELF, name: "", peerUrls: [], clientUrls: [], isLearner: false };
+    if (isInLog) for (const action of ["add", "remove"] as const) state.membership.apply({ action, member, requestId: 0n }, NO_BATCH);
+    expect(isStoppedAt(10_000)).toBe(isStopped);
   });
 
   test("stops a member only after it has applied the committed entries", () => {

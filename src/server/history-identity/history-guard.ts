@@ -35,7 +35,7 @@ export interface HistoryGuardOptions extends Omit<OwnIdentityOptions, "log"> {
   readonly electionMs: number;
   readonly raft: Pick<RawNode, "log" | "term" | "leader" | "hears" | "quarantined">;
   isLeader(): boolean;
-  /** This member was removed from the cluster, and is about to stop for that reason. */
+  /** This member is in the grace period that follows its removal. */
   isLeaving(): boolean;
   state(): Pick<State, "membership" | "appliedIndex" | "appliedTerm">;
   /**
@@ -212,8 +212,10 @@ export class HistoryGuard {
       if (this.#relationTo(id, peer) === "other" && !isBlank(peer.stamp?.history)) foreign.push(id);
     }
     if (this.#mayLearnNewerVoters(foreign)) this.#learningMs = this.#options.clock.monotonicMs();
-    // After this member's removal, the others make up a new identity if none of them has one.
-    if (foreign.length > 0 && !this.#options.isLeaving()) this.#onOtherHistories(foreign);
+    // After this member's removal, the others make up a new identity if none of them has one. Only
+    // its own log proves the removal, because a peer of another history can report one too.
+    if (this.#options.isLeaving() && state().membership.isRemoved(memberId)) return;
+    if (foreign.length > 0) this.#onOtherHistories(foreign);
   }
 
   #note(from: MemberId, text: string | undefined): Peer | undefined {

@@ -45,7 +45,7 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     save: (history) => booted.identity?.setHistoryIdentity(history),
     saveFork: (finding) => booted.identity?.setFork(finding),
     isLeader: () => driver.isLeader,
-    isLeaving: () => ownRemoval.isKnown,
+    isLeaving: () => ownRemoval.isLeaving,
     state: () => member.state,
     onStateLost: (reason) => assembled().quarantine.enter(reason),
     onFatal: (error) => member.shutdown.fail(error),
