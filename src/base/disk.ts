@@ -55,9 +55,15 @@ export interface DiskFile {
   read(position: number, length: number): Promise<Uint8Array>;
   /**
    * Fills `into` on the calling thread and returns how many bytes it read: fewer only at the end of
-   * the file. For many small reads from the page cache. Absent where that is not cheaper.
+   * the file. It may wait for the disk, so a serving member must not use it. Absent where it is not
+   * cheaper than `read`.
    */
   readonly readNow?: ((position: number, into: Uint8Array) => number) | undefined;
+  /**
+   * Fills `into` on the calling thread if that needs no wait for the disk. Otherwise it returns
+   * false, and may have changed `into`. Use `read` then, which also reports any error.
+   */
+  readonly readCached?: ((position: number, into: Uint8Array) => boolean) | undefined;
   /**
    * Writes everything (short writes are retried inside). The bytes may be reused once the promise
    * has settled.

@@ -15,13 +15,13 @@ import { TreeIndex } from "./key-index/tree-index.ts";
 import { rowBytes } from "./requests/write-txn.ts";
 import { bumpMark } from "./rows/bump-mark.ts";
 import { walkUnchecked } from "./rows/change-walk.ts";
+import { RangeCache } from "./rows/range-cache.ts";
 import { RecentChanges } from "./rows/recent-changes.ts";
 import { isRowKey, isTombstoneKey, mainOf, subOf, TOMBSTONE_KEY_BYTES } from "./rows/revision.ts";
 import { CHECKSUM_BYTES } from "./rows/row.ts";
 import { RowList } from "./rows/row-list.ts";
 import { Rows } from "./rows/rows.ts";
 import { ValueCache } from "./rows/value-cache.ts";
-import { WireCache } from "./rows/wire-cache.ts";
 import { restoreIndex } from "./saved-index.ts";
 import type { Attachment, MvccOptions } from "./types.ts";
 
@@ -41,7 +41,7 @@ export interface RowTotals {
 /** The state rebuilt from the rows. */
 export interface Opened {
   readonly index: TreeIndex;
-  readonly wire: WireCache;
+  readonly wire: RangeCache;
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly compactFinished: Revision;
@@ -75,7 +75,7 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   const onLease = (key: KeyString, lease: LeaseId): void => attachments?.set(key, lease);
   const tree = saved === undefined ? undefined : await restoreIndex(saved.blocks, { list, removedUpTo }, slicer, onKeys, onLease);
   const index = new TreeIndex(tree);
-  const wire = new WireCache(options.rangeCacheBytesMax ?? options.cacheBytesMax, index);
+  const wire = new RangeCache(options.rangeCacheBytesMax ?? options.cacheBytesMax, index);
   wire.keepsAll = options.hasSlowRows === true;
   const rows = new Rows({
     backend,

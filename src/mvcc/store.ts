@@ -48,7 +48,7 @@ import type { TreeIndex } from "./key-index/tree-index.ts";
 import { FIRST_REVISION, type Opened, type RowTotals, readAll } from "./open.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./requests/checks.ts";
 import { LongTxn } from "./requests/long-txn.ts";
-import { Needs, type Prefetched } from "./requests/prefetch.ts";
+import { Prefetcher } from "./requests/prefetch.ts";
 import { RangeRead, rangeSingle } from "./requests/range.ts";
 import { type CursorParts, encodeNow, isEncodable, RangeCursor } from "./requests/range-cursor.ts";
 import { lowestRevision, readOnlyTxn, readOnlyTxnNow } from "./requests/read-only-txn.ts";
@@ -58,15 +58,14 @@ import { scanCost, scannedKeys } from "./requests/scan-cost.ts";
 import { Stretch } from "./requests/stretch.ts";
 import { weightOf } from "./requests/weight.ts";
 import { WriteTxn, type WriteTxnParts } from "./requests/write-txn.ts";
+import { Caches } from "./rows/caches.ts";
 import type { ChangeEvent } from "./rows/change-event.ts";
 import type { ChangeList } from "./rows/changes.ts";
 import { CompactionHashes, HistoryHash, type RevisionHash } from "./rows/hash.ts";
 import { RecentChanges } from "./rows/recent-changes.ts";
 import type { RevisionPosition } from "./rows/revision.ts";
-import type { StoredPair } from "./rows/row.ts";
-import { LOAD_CHUNK_ROWS, missing, Rows } from "./rows/rows.ts";
+import { Rows } from "./rows/rows.ts";
 import { ValueCache } from "./rows/value-cache.ts";
-import { KEPT_SECONDS } from "./rows/wire-cache.ts";
 import { saveIndex } from "./saved-index.ts";
 import { StoreBrowser, type Turn } from "./store-browser.ts";
 import type { CursorOptions, LeaseView, MvccOptions, Prepared, PrepareOptions, ReadOptions, WriteOutcome } from "./types.ts";
@@ -78,11 +77,13 @@ const RECENT_REVISIONS_MAX = 256;
 const RECENT_SHARE = 8;
 /** The free buffers for responses take up to 1/BUFFERS_SHARE of the value cache's size. */
 const BUFFERS_SHARE = 16;
-const SHRUNK_CACHE_SHARE = 0.25;
 /** Hashing this much takes a fraction of a second. */
 const HASHED_BYTES_MAX = 64 << 20;
 
 export class MvccStore {
+  readonly caches: Caches;
+  /** The applier must prefetch the rows of a write request before it executes the request. */
+  readonly prefetcher: Prefetcher;
   readonly #index: TreeIndex;
   readonly #rows: Rows;
   readonly #recent: RecentChanges;
@@ -109,8 +110,6 @@ export class MvccStore {
   readonly #hashedBytesMax: number;
   #appendedRows: number;
   #appendedBytes: number;
-  #cacheSeconds = 0;
-  #cachesAgedAtMs = 0;
 
   /**
    * Builds the index from all rows in revision order, or from `saved` and the rows written after
@@ -145,13 +144,12 @@ export class MvccStore {
       cache: new ValueCache(options.cacheBytesMax),
       recent: this.#recent,
       wire: opened.wire,
+      onBlockingRead: options.onBlockingRead,
     });
-    this.#parts = {
-      index: this.#index,
-      rows: this.#rows,
-      arena: new ByteArena(),
-    };
+    this.caches = new Caches(opened.wire, this.#rows.cache, options.nowMs);
     this.#history = { index: this.#index, rows: this.#rows };
+    this.prefetcher = new Prefetcher(this.#history, this);
+    this.#parts = { ...this.#history, arena: new ByteArena(), prefetcher: this.prefetcher };
     this.#cursorParts = {
       ...this.#history,
       readers: this.#readers,
@@ -218,34 +216,6 @@ export class MvccStore {
   get tableBytes(): number {
     const { list, backend } = this.#rows;
     return this.#index.columnBytes + this.#index.keyCapacity + list.bytes + (backend.tableBytes?.() ?? 0);
-  }
-
-  /** The memory that the value cache and the range cache hold. */
-  get cacheBytes(): number {
-    return this.#rows.cache.bytes + this.#rows.wire.bytes;
-  }
-
-  /** Limits both caches to a part of their size, or ends that. */
-  shrinkCaches(isShrunk: boolean): void {
-    const share = isShrunk ? SHRUNK_CACHE_SHARE : 1;
-    this.#rows.cache.limit(share);
-    this.#rows.wire.limit(share);
-  }
-
-  /** Releases the memory of cached values that are no longer read. Call it about once a second or more. */
-  ageCaches(): void {
-    const { cache, wire } = this.#rows;
-    const nowMs = this.#nowMs();
-    if (nowMs - this.#cachesAgedAtMs < 1000) return;
-    this.#cachesAgedAtMs = nowMs;
-    this.#cacheSeconds += 1;
-    wire.age();
-    if (this.#cacheSeconds % KEPT_SECONDS.used === 0 && !wire.keepsAll) cache.age();
-  }
-
-  /** Ends the option `hasSlowRows`. */
-  endSlowRows(): void {
-    this.#rows.wire.keepsAll = false;
   }
 
   /** The rows that `open` had to read, plus all that were written since. It only grows. */
@@ -345,36 +315,25 @@ export class MvccStore {
   }
 
   /**
-   * The pair put at that position, from memory or, blocking the thread briefly, from the disk.
-   * Undefined if it was compacted away (decided by the compacted revision, not by how far the
-   * removal has come). @throws RowCorruptError
+   * The key-value at a position that is visible at an uncompacted revision. Undefined if it would
+   * have to wait for the disk: use `rowsAt`. @throws RowCorruptError
    */
-  rowAt(position: RevisionPosition): KeyValue | undefined {
-    const { main, sub, place } = position;
+  rowNow({ main, sub, place = 0 }: RevisionPosition): KeyValue | undefined {
     this.#rows.keepsPrevious = true;
-    return this.#unlessCompacted(this.#rows.tryLoadNow(main, sub, place, false), main, sub);
+    // History is rarely read twice, and would evict the values that are.
+    return this.#rows.loadQuickly(main, sub, place, false)?.keyValue;
   }
 
-  /** The same for many, in their order, in slices. @throws RowCorruptError */
-  async rowsAt(positions: readonly RevisionPosition[]): Promise<(KeyValue | undefined)[]> {
-    this.#rows.keepsPrevious = true;
-    const slicer = this.#backgroundSlicer();
-    const result: (KeyValue | undefined)[] = [];
-    for (let from = 0; from < positions.length; from += LOAD_CHUNK_ROWS) {
-      const some = positions.slice(from, from + LOAD_CHUNK_ROWS);
-      const rows = await this.#rows.tryLoadMany(
-        some.map((position) => position.main),
-        some.map((position) => position.sub),
-        // History is rarely read twice, and would evict the values that are.
-        false,
-        some.map((position) => position.place ?? 0),
-      );
-      some.forEach(({ main, sub }, i) => {
-        result.push(this.#unlessCompacted(rows[i], main, sub));
-      });
-      if (slicer.due) await slicer.pause();
-    }
-    return result;
+  /** A few key-values that are visible at pinned revisions, in their order. @throws RowCorruptError */
+  async rowsAt(positions: readonly RevisionPosition[]): Promise<KeyValue[]> {
+    const [mains, subs] = [positions.map(({ main }) => main), positions.map(({ sub }) => sub)];
+    return (await this.#rows.loadMany(mains, subs, false)).map(({ keyValue }) => keyValue);
+  }
+
+  /** Until the result is called, later compactions keep the rows that are visible at `revision`. */
+  pin(revision: Revision): () => void {
+    this.#readers.enter(revision);
+    return () => this.#readers.leave(revision);
   }
 
   /** The size of the key-value at that position, without reading it. 0 if it has been removed. */
@@ -427,7 +386,7 @@ export class MvccStore {
     });
   }
 
-  // -- writes: synchronous, called by the applier only --
+  // -- writes: synchronous, called by the applier only. See `Write` for `isAnswered`. --
 
   /**
    * Field validation before replication. @throws key-not-provided, value-provided, lease-provided
@@ -450,27 +409,11 @@ export class MvccStore {
   }
 
   /**
-   * Loads the uncached rows that these requests will read, and holds them until `release()`.
-   * Undefined if nothing is missing. If an earlier request in the group changes what a later one
-   * reads, that request falls back to a blocking read. Not for requests executed in slices. @throws
-   * RowCorruptError
-   */
-  prefetch(requests: readonly (PutRequest | DeleteRangeRequest | TxnRequest)[]): Promise<Prefetched> | undefined {
-    const needs = new Needs(this.#index, this.#rows, this.#revision, this.#compactRevision);
-    for (const request of requests) {
-      if ("compare" in request) needs.addTxn(request);
-      else if ("rangeEnd" in request) needs.addDelete(request);
-      else needs.addPut(request);
-    }
-    return needs.load(this.#slicer({}));
-  }
-
-  /**
    * Executes at revision + 1. @throws lease-not-found, key-not-found (before any change);
    * ExecutionFailedError: stop the instance
    */
-  put(request: PutRequest, leases: LeaseView, batch: BackendBatch): WriteOutcome<PutResponse> {
-    const txn = this.#writeTxn(leases, batch);
+  put(request: PutRequest, leases: LeaseView, batch: BackendBatch, isAnswered = true): WriteOutcome<PutResponse> {
+    const txn = this.#writeTxn(leases, batch, isAnswered);
     try {
       txn.checkPut(request);
       return this.#commit(txn, txn.put(request), batch);
@@ -483,8 +426,8 @@ export class MvccStore {
    * Executes at revision + 1; without a match nothing changes and no revision is consumed. @throws
    * ExecutionFailedError: stop the instance
    */
-  deleteRange(request: DeleteRangeRequest, batch: BackendBatch): WriteOutcome<DeleteRangeResponse> {
-    const txn = this.#writeTxn(undefined, batch);
+  deleteRange(request: DeleteRangeRequest, batch: BackendBatch, isAnswered = true): WriteOutcome<DeleteRangeResponse> {
+    const txn = this.#writeTxn(undefined, batch, isAnswered);
     try {
       return this.#commit(txn, txn.deleteRange(request), batch);
     } catch (error) {
@@ -496,8 +439,8 @@ export class MvccStore {
    * Executes at revision + 1. @throws future-revision, compacted, lease-not-found, key-not-found
    * (before any change); ExecutionFailedError: stop the instance
    */
-  txn(request: TxnRequest, leases: LeaseView, batch: BackendBatch): WriteOutcome<TxnResponse> {
-    const txn = this.#writeTxn(leases, batch);
+  txn(request: TxnRequest, leases: LeaseView, batch: BackendBatch, isAnswered = true): WriteOutcome<TxnResponse> {
+    const txn = this.#writeTxn(leases, batch, isAnswered);
     this.#rows.openMain = this.#revision + 1;
     this.#rows.open = txn;
     try {
@@ -511,7 +454,7 @@ export class MvccStore {
 
   /** Deletes exactly these keys (a lease's, ascending) in one revision; absent ones are skipped. */
   deleteKeys(keys: readonly KeyString[], batch: BackendBatch): WriteOutcome<undefined> {
-    const txn = this.#writeTxn(undefined, batch);
+    const txn = this.#writeTxn(undefined, batch, false);
     for (const key of keys) txn.deleteKey(key);
     return this.#commit(txn, undefined, batch);
   }
@@ -783,9 +726,9 @@ export class MvccStore {
     return this.#slicer({ signal: options?.signal, nextSlice: options?.nextSlice ?? this.#nextBackgroundSlice });
   }
 
-  #writeTxn(leases: LeaseView | undefined, batch: BackendBatch): WriteTxn {
+  #writeTxn(leases: LeaseView | undefined, batch: BackendBatch, isAnswered: boolean): WriteTxn {
     assert(this.#halfWay === undefined, "another request is still executing");
-    return new WriteTxn(this.#parts, leases, batch, this.#revision, this.#compactRevision);
+    return new WriteTxn(this.#parts, leases, batch, this.#revision, this.#compactRevision, isAnswered);
   }
 
   #commit<Response>(txn: WriteTxn, response: Response, batch: BackendBatch): WriteOutcome<Response> {
@@ -803,12 +746,6 @@ export class MvccStore {
     this.#appendedRows += events.length;
     this.#appendedBytes += bytes;
     this.#recent.push(this.#revision, events, batch);
-  }
-
-  #unlessCompacted(pair: StoredPair | undefined, main: number, sub: number): KeyValue | undefined {
-    if (main > this.#compactRevision) return (pair ?? missing(main, sub)).keyValue;
-    if (pair === undefined) return undefined;
-    return this.#index.isKept(pair.keyString, main, sub, this.#compactRevision) ? pair.keyValue : undefined;
   }
 }
 

@@ -110,6 +110,8 @@ export interface MvccOptions {
   readonly rangeCacheBytesMax?: number | undefined;
   /** The backend compresses many rows together, so the caches also keep values that were not read. */
   readonly hasSlowRows?: boolean | undefined;
+  /** A write request has read a row that was not prefetched, and may have waited for the disk. */
+  readonly onBlockingRead?: (() => void) | undefined;
   /** Resolves in a later event-loop iteration. Long scans use it to yield. */
   readonly yieldNow: () => Promise<void>;
   /** Like `yieldNow`, for work that no write waits for. Default: `yieldNow`. */

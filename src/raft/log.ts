@@ -187,7 +187,7 @@ export class RaftLog {
 
   /**
    * Entries in [from, to), at least one, at most `bytesMax` of payload unless the first alone is
-   * larger; undefined when compacted.
+   * larger. Undefined if they are compacted, and empty while the storage loads applied ones.
    */
   slice(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] | undefined {
     assert(from < to && to <= this.#last + 1, "a read is outside the log");

@@ -357,6 +357,10 @@ export class Raft {
     if (this.role !== "leader") this.#campaignIfAllowed(false);
   }
 
+  reportLoaded(): void {
+    if (this.role === "leader") this.#appendsDue = true;
+  }
+
   reportUnreachable(id: MemberId): void {
     const peer = this.role === "leader" ? this.tracker.progress(id) : undefined;
     if (peer === undefined || id === this.id) return;

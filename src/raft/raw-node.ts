@@ -97,6 +97,8 @@ export interface RaftNode {
   campaign(): void;
   /** The last message to the peer may be lost. Its progress goes from "replicate" to "probe". */
   reportUnreachable(peer: MemberId): void;
+  /** The storage has loaded entries that it could not return before. */
+  reportLoaded(): void;
   /**
    * The peer's process has exited. If it was the leader, an election starts without the usual
    * timeout.
@@ -228,6 +230,10 @@ export class RawNode implements RaftNode {
 
   reportUnreachable(peer: MemberId): void {
     this.#raft.reportUnreachable(peer);
+  }
+
+  reportLoaded(): void {
+    this.#raft.reportLoaded();
   }
 
   reportEnded(peer: MemberId): void {

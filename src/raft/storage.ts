@@ -14,7 +14,8 @@ export interface RaftStorage {
   initialState(): { hardState: HardState; confState: ConfState };
   /**
    * Entries in [from, to), at least one, cut when the payload passes `bytesMax`. Throws
-   * InvariantError outside [firstIndex, lastIndex + 1].
+   * InvariantError outside [firstIndex, lastIndex + 1]. It may return none if `from` is applied and
+   * has to be read from a disk. The driver then calls `reportLoaded` when it is in memory.
    */
   entries(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[];
   /**

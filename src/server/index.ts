@@ -10,7 +10,14 @@ export {
 export { LEASE_TTL_SECONDS_MAX } from "../lease/lease-row.ts";
 export { DataDirectoryLockedError } from "../storage/backend/index.ts";
 export { forwardingServices, type ServiceName, servicesFrom } from "./calls/every-method.ts";
-export type { CallContext, CallHealth, HealthService, Services, WatchSession } from "./calls/services.contract.ts";
+export {
+  type CallContext,
+  type CallHealth,
+  type HealthService,
+  type Services,
+  takesWire,
+  type WatchSession,
+} from "./calls/services.contract.ts";
 export type { ServerConfig, ServerDependencies } from "./config/config.ts";
 export { memberIdOf } from "./config/ids.ts";
 export { holdsMember } from "./directory/holds-member.ts";

@@ -35,11 +35,6 @@ const HISTORY_BYTES_PER_ROOM = 4;
  * The work between two yields during catch-up: events delivered plus watchers visited, about 2 ms.
  */
 export const SLICE_WORK = 2000;
-/**
- * Up to this many previous key-values are looked up synchronously. More are read in an asynchronous
- * batch.
- */
-const PREVIOUS_NOW_MAX = 32;
 
 export interface CatchUpParts {
   readonly state: HubState;
@@ -188,13 +183,13 @@ export class CatchUpRounds {
         continue;
       }
       if (excess !== undefined) {
-        for (const events of [matching, missing]) events.length = events.findIndex(({ revision }) => revision >= excess);
+        matching.length = matching.findIndex(({ revision }) => revision >= excess);
         // The cached events would keep all their previous values alive.
         if (recent) this.#recent.clear(this.#state.notified + 1);
       }
-      if (missing.length > PREVIOUS_NOW_MAX) {
+      while (missing.length > 0 && this.#previous.congested !== undefined) {
         this.#flush();
-        await this.#previous.lookUp(missing);
+        await this.#previous.congested;
         if (this.#state.generation !== generation) return;
         work = 0;
         // New revisions were cached during the wait. Only a fresh batch can bring a watcher up to
@@ -229,7 +224,7 @@ export class CatchUpRounds {
   }
 
   #formFor(watcher: Watcher): (event: WatchEvent) => SharedEvent {
-    return watcher.has(WatchOption.prevKv) ? this.#previous.lookUpOne : (event) => event.plain;
+    return watcher.has(WatchOption.prevKv) ? this.#previous.lookUp : (event) => event.plain;
   }
 
   /** Queues the prepared events and advances the watcher past them. */

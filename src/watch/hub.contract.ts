@@ -12,7 +12,7 @@ import type { Taps } from "./taps.ts";
 
 export type WatchSource = Pick<
   MvccStoreInterface,
-  "revision" | "compactRevision" | "history" | "viewRevision" | "bytesAt" | "rowAt" | "rowsAt"
+  "revision" | "compactRevision" | "history" | "viewRevision" | "bytesAt" | "rowNow" | "rowsAt" | "pin"
 >;
 
 /** The state that a hub shares with its parts. */

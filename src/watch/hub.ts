@@ -29,7 +29,7 @@ import { headerOf } from "./progress.ts";
 import { type Selection, Selections } from "./selection.ts";
 import { type StreamHost, WatchStream } from "./stream.ts";
 import { Taps } from "./taps.ts";
-import { WatchEvent } from "./watch-event.ts";
+import { type SharedEvent, WatchEvent } from "./watch-event.ts";
 import { type Watcher, WatchOption } from "./watcher.ts";
 import { WatcherSet } from "./watcher-set.ts";
 
@@ -59,6 +59,8 @@ export class WatchHub implements WatchHubInterface {
   #isHandingOut = false;
   /** Streams that requested progress while a revision was being delivered. */
   readonly #progressAsked = new Set<WatchStream>();
+  /** Streams whose next response has a pending event. */
+  readonly #awaitingPrevious = new Set<WatchStream>();
   /** Emptied and reused by each notification. */
   readonly #buckets: Bucket<Watcher>[] = [];
 
@@ -68,7 +70,7 @@ export class WatchHub implements WatchHubInterface {
     this.#state = { source: options.source, generation: 0, notified: options.source.revision, eventsTotal: 0 };
     this.#watchers = new WatcherSet(options.onLagging);
     const catchingUp = { ...options, yieldNow: options.nextCatchUpSlice ?? options.yieldNow };
-    this.#previous = new PreviousValues(this.#state, catchingUp);
+    this.#previous = new PreviousValues(this.#state, options, () => this.#onPreviousLoaded());
     const { catchUpRevisionsMax, recentEventsBytesMax = RECENT_EVENTS_BYTES_MAX } = options;
     this.#recent = new RecentRevisions(catchUpRevisionsMax, recentEventsBytesMax, this.#state.notified + 1);
     this.#large = new LargeRevisions(catchingUp, this.#state, this.#watchers, () => this.#flush());
@@ -204,6 +206,7 @@ export class WatchHub implements WatchHubInterface {
         if (watcher.next <= this.#state.notified) this.#watchers.lag(watcher);
       }
     }
+    this.#previous.onRestored();
     this.#flush();
   }
 
@@ -244,6 +247,7 @@ export class WatchHub implements WatchHubInterface {
     this.#closed = true;
     this.#state.generation += 1;
     this.#large.giveUp();
+    this.#previous.close();
     for (const stream of [...this.#streams]) stream.close();
     this.#recent.clear(this.#state.notified + 1);
     this.#readableStreams = [];
@@ -332,7 +336,12 @@ export class WatchHub implements WatchHubInterface {
   #handOutTo(watchers: readonly Watcher[], selections: Selections, header: ResponseHeader): void {
     for (const watcher of watchers) {
       if (watcher.state !== "synced" || watcher.next > header.revision) continue;
-      const selection = selections.of(watcher) ?? selections.select(watcher, this.#previous.lookUpOne);
+      if (watcher.has(WatchOption.prevKv) && this.#previous.congested !== undefined) {
+        watcher.next = header.revision;
+        this.#watchers.lag(watcher);
+        continue;
+      }
+      const selection = selections.of(watcher) ?? selections.select(watcher, this.#previous.lookUp);
       if (selection.events.length > 0) this.#handOut(watcher, header, selection, selections);
     }
   }
@@ -349,6 +358,12 @@ export class WatchHub implements WatchHubInterface {
     watcher.next = header.revision;
     stream.unsynced += 1;
     this.#watchers.setAside(watcher);
+  }
+
+  #onPreviousLoaded(): void {
+    for (const stream of this.#awaitingPrevious) stream.wake();
+    this.#awaitingPrevious.clear();
+    this.#flush();
   }
 
   #makeHost(): StreamHost {
@@ -373,6 +388,11 @@ export class WatchHub implements WatchHubInterface {
       },
       remove: (watcher) => this.#watchers.remove(watcher),
       resume: (stream) => this.#watchers.resume(stream),
+      mustWait: (stream, { events }) => {
+        const isPending = this.#previous.hasPending && events.some((event) => (event as SharedEvent).isPending);
+        if (isPending) this.#awaitingPrevious.add(stream);
+        return isPending;
+      },
       readable: (stream) => this.#readableStreams.push(stream),
       flush: () => this.#flush(),
       countPending: (events) => {
@@ -381,6 +401,7 @@ export class WatchHub implements WatchHubInterface {
       closed: (stream) => {
         this.#streams.delete(stream);
         this.#progressAsked.delete(stream);
+        this.#awaitingPrevious.delete(stream);
       },
     };
   }

@@ -70,6 +70,8 @@ export interface StreamHost {
   remove(watcher: Watcher): void;
   /** Resumes the stream's stalled watchers after its queue has drained. */
   resume(stream: WatchStream): void;
+  /** True if an event of the response is pending. The hub then wakes the stream after a load. */
+  mustWait?(stream: WatchStream, response: WatchResponse): boolean;
   /** Marks the stream as readable. The next `flush` notifies its owner. */
   readable(stream: WatchStream): void;
   flush(): void;
@@ -219,7 +221,7 @@ export class WatchStream implements WatchStreamInterface {
     let events = 0;
     for (let at = this.#head; at < this.#queue.length && (taken.length === 0 || bytes < bytesMax); at += 1) {
       const one = this.#queue[at] as WatchResponse | LargeAnswer;
-      if (one instanceof LargeAnswer) break;
+      if (one instanceof LargeAnswer || this.#host.mustWait?.(this, one) === true) break;
       bytes += this.#sizes[at] as number;
       if (one instanceof EventsAnswer) objectBytes += one.objectBytes;
       if (one.events.length === 0) this.#controlUnread -= 1;
@@ -250,7 +252,7 @@ export class WatchStream implements WatchStreamInterface {
 
   /** A piece of a large revision has been read from the store. */
   readonly #makeReadable = (): void => {
-    this.#wake();
+    this.wake();
     this.#host.flush();
   };
 
@@ -492,7 +494,7 @@ export class WatchStream implements WatchStreamInterface {
     this.#queue.push(one);
     this.#sizes.push(bytes);
     this.#count(bytes);
-    this.#wake();
+    this.wake();
   }
 
   #count(bytes: number): void {
@@ -501,7 +503,8 @@ export class WatchStream implements WatchStreamInterface {
     if (wasPooled || this.#budget.isPooled) this.#host.backlogs?.update(this, this.#budget.isPooled);
   }
 
-  #wake(): void {
+  /** Marks the stream as readable if its owner waits for a response. */
+  wake(): void {
     if (!this.#awaited) return;
     this.#awaited = false;
     this.#host.readable(this);

@@ -26,18 +26,32 @@ const CHANGE_OBJECT_BYTES = 800;
 export class SharedEvent implements Event {
   readonly type: EventType;
   readonly kv: KeyValue;
-  readonly prevKv: KeyValue | undefined;
+  prevKv: KeyValue | undefined;
+  /** True while `prevKv` is being loaded. The event must not be sent until then. */
+  isPending: boolean;
   /** Bytes it takes in a response, with its tag and length. */
   readonly responseBytes: number;
   /** The number of responses that hold this event. */
   uses = 0;
   #wire: Uint8Array | undefined;
 
-  constructor(type: EventType, kv: KeyValue, prevKv: KeyValue | undefined) {
+  /** `previous` is the previous key-value, or its encoded size if it is pending. */
+  constructor(type: EventType, kv: KeyValue, previous: KeyValue | number | undefined) {
     this.type = type;
     this.kv = kv;
+    this.isPending = typeof previous === "number";
+    this.prevKv = typeof previous === "number" ? undefined : previous;
+    this.responseBytes = eventBytes(
+      type === EventType.PUT,
+      keyValueBytes(kv),
+      typeof previous === "object" ? keyValueBytes(previous) : previous,
+    );
+  }
+
+  /** Undefined if the previous key-value was compacted. `responseBytes` is then too large. */
+  completeWith(prevKv: KeyValue | undefined): void {
     this.prevKv = prevKv;
-    this.responseBytes = eventBytes(type === EventType.PUT, keyValueBytes(kv), prevKv === undefined ? undefined : keyValueBytes(prevKv));
+    this.isPending = false;
   }
 
   get wire(): Uint8Array | undefined {
@@ -92,9 +106,15 @@ export class WatchEvent {
     return this.#withPrevious;
   }
 
+  /** As `setPrevious`, for a key-value of this encoded size that has yet to be loaded. */
+  expectPrevious(bytes: number): SharedEvent {
+    this.#withPrevious = new SharedEvent(this.isPut ? EventType.PUT : EventType.DELETE, this.#change.kv, bytes);
+    return this.#withPrevious;
+  }
+
   /** The approximate memory use. */
   get bytes(): number {
     const { key, value } = this.#change.kv;
-    return CHANGE_OBJECT_BYTES + key.length + value.length + (this.#withPrevious?.prevKv?.value.length ?? 0);
+    return CHANGE_OBJECT_BYTES + (this.#withPrevious?.responseBytes ?? key.length + value.length);
   }
 }

@@ -22,6 +22,7 @@ import { REPLACE_SCENARIOS } from "./scenarios/replace.ts";
 import { RESTART_SCENARIOS } from "./scenarios/restart.ts";
 import { SECURE_SCENARIOS } from "./scenarios/secure.ts";
 import { SLOW_DISK_SCENARIOS } from "./scenarios/slow-disk.ts";
+import { SLOW_READ_SCENARIOS } from "./scenarios/slow-reads.ts";
 import { THROUGHPUT_SCENARIOS } from "./scenarios/throughput.ts";
 import { UPGRADE_SCENARIOS } from "./scenarios/upgrade.ts";
 import { UPGRADE_TTL_SCENARIO } from "./scenarios/upgrade-ttl.ts";
@@ -32,6 +33,7 @@ const SCENARIOS: readonly Scenario[] = [
   ...PARTITION_SCENARIOS,
   ...DISK_FULL_SCENARIOS,
   ...SLOW_DISK_SCENARIOS,
+  ...SLOW_READ_SCENARIOS,
   ...MEMBERSHIP_SCENARIOS,
   ...RESTART_SCENARIOS,
   ...MISTAKE_SCENARIOS,

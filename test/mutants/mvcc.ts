@@ -2,6 +2,11 @@ import type { Mutant } from "./mutant.ts";
 
 export const MVCC_MUTANTS: readonly Mutant[] = [
   {
+    name: "prefetch-ignores-own-changes",
+    breaks: "a transaction's range reads only prefetched rows, also after the transaction has deleted earlier keys",
+    edits: [{ file: "src/mvcc/requests/prefetch.ts", from: "limit: limit + this.#changedKeys", to: "limit" }],
+  },
+  {
     name: "compaction-removes-tombstone-at-c",
     breaks: "a watch from the compacted revision sees a deletion made exactly there",
     edits: [{ file: "src/mvcc/key-index/key-index.ts", from: "return version !== 0 || main === revision;", to: "return version !== 0;" }],

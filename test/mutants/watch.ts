@@ -7,6 +7,11 @@ const GOES_ON = "if (watcher.next <= everyoneHas) watcher.next = everyoneHas + 1
 
 export const WATCH_MUTANTS: readonly Mutant[] = [
   {
+    name: "pending-event-is-sent",
+    breaks: "an event waits for its previous key-value",
+    edits: [{ file: HUB, from: "        return isPending;", to: "        return false;" }],
+  },
+  {
     name: "progress-bypasses-queue",
     breaks: "a progress response comes behind all events up to its revision",
     edits: [

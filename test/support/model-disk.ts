@@ -60,6 +60,8 @@ export interface DiskFaults {
   syncLies?: boolean | undefined;
   /** Writes store a part only and report success: what a caller sees who ignores short writes. */
   shortWrites?: { readonly of: number; readonly outOf: number } | undefined;
+  /** No file is in the page cache, for any path. */
+  coldReads?: boolean | undefined;
   /** No file can be opened (EMFILE). */
   noDescriptors?: boolean | undefined;
   /** Only these paths have the faults above; default all. */
@@ -72,6 +74,8 @@ export interface ModelDiskOptions {
   readonly onEvent?: (event: DiskEvent) => void;
   /** Holds back the completion (and effect) of a sync. */
   readonly delay?: (event: DiskEvent) => Promise<void> | undefined;
+  /** Holds back an asynchronous read. */
+  readonly readDelay?: (event: DiskEvent) => Promise<void> | undefined;
   /** Called when the process dies because of `dieAt`, before the operation fails. */
   readonly onDeath?: () => void;
 }
@@ -275,6 +279,7 @@ export class ModelDisk implements Disk {
   #root = new Directory();
   #random: Random;
   #onEvent: ((event: DiskEvent) => void) | undefined;
+  readonly #readDelay: ModelDiskOptions["readDelay"];
   #delay: ((event: DiskEvent) => Promise<void> | undefined) | undefined;
   #onDeath: (() => void) | undefined;
   /** Handles of an earlier one are dead. */
@@ -287,6 +292,7 @@ export class ModelDisk implements Disk {
     this.#random = options.random ?? seededRandom(1);
     this.#onEvent = options.onEvent;
     this.#delay = options.delay;
+    this.#readDelay = options.readDelay;
     this.#onDeath = options.onDeath;
   }
 
@@ -636,8 +642,18 @@ export class ModelDisk implements Disk {
     };
     return {
       read: async (position, length) => {
-        check("read", length);
+        const event = check("read", length);
+        const wait = this.#readDelay?.(event);
+        if (wait === undefined) return file.read(position, length);
+        await wait;
+        this.#assertAlive(generation);
         return file.read(position, length);
+      },
+      readCached: (position, into) => {
+        if (this.faults.coldReads === true || position + into.length > file.sizeBytes) return false;
+        check("read", into.length);
+        into.set(file.read(position, into.length));
+        return true;
       },
       readNow: (position, into) => {
         check("read", into.length);

@@ -14,9 +14,10 @@ import {
   TxnRequest,
   type TxnResponse,
 } from "../../src/api/index.ts";
+import { Slicer } from "../../src/base/async/slicer.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
-import { type LeaseView, MvccStore, type WriteOutcome } from "../../src/mvcc/index.ts";
+import { type LeaseView, MvccStore, type WriteOutcome, type WriteRequest } from "../../src/mvcc/index.ts";
 import { type BackendBatch, createBatch } from "../../src/storage/backend/index.ts";
 import { FakeBackend } from "./fake-backend.ts";
 import { latin1 } from "./mvcc-requests.ts";
@@ -197,11 +198,18 @@ export class MvccHarness {
     for (let next = from; next <= this.store.revision; ) {
       const page = await this.store.history(next, this.store.revision, { revisionsMax: 2, bytesMax: 1000 });
       for (const { type, kv, previous } of page.events) {
-        const before = previous === undefined ? undefined : this.store.rowAt(previous);
+        const before =
+          previous === undefined || kv.modRevision <= this.store.compactRevision ? undefined : (await this.store.rowsAt([previous]))[0];
         result.push(`${type} ${name(kv.key)}@${kv.modRevision}${before === undefined ? "" : ` was @${before.modRevision}`}`);
       }
       next = page.next;
     }
     return result;
   }
+}
+
+/** Loads the rows of requests whose clients wait. False if the first must execute in slices. */
+export function prefetch(store: MvccStore, requests: readonly WriteRequest[]): Promise<boolean> {
+  const writes = requests.map((request) => ({ request, isAnswered: true }));
+  return store.prefetcher.load(writes, new Slicer({ nowMs: () => 0, yieldNow: () => Promise.resolve() }));
 }

@@ -15,6 +15,7 @@ import { WirePair } from "../../src/mvcc/rows/wire-pair.ts";
 import { type Backend, type BackendBatch, createBatch } from "../../src/storage/backend/index.ts";
 import { wholeRange } from "./encoded-range.ts";
 import { FakeBackend } from "./fake-backend.ts";
+import { prefetch } from "./mvcc-harness.ts";
 import { ModelError, type ModelEvent, MvccModel } from "./mvcc-model.ts";
 import { AWKWARD_KEYS, isReadOnly, RequestMaker } from "./mvcc-requests.ts";
 
@@ -174,10 +175,6 @@ export class MvccTwin {
     return this.#store;
   }
 
-  get syncReads(): number {
-    return this.#fake.syncReads;
-  }
-
   /** Throws at the first difference, naming seed and step. */
   async run(): Promise<void> {
     await this.#open();
@@ -198,6 +195,9 @@ export class MvccTwin {
       saved,
       cacheBytesMax: this.#options.cacheBytesMax ?? 6000,
       pieceBytes: 200,
+      onBlockingRead: () => {
+        throw new Mismatch("a write read a row that was not prefetched");
+      },
       yieldNow: () => new Promise((resolve) => setImmediate(resolve)),
       // Time flies: every look at the clock is a slice's end.
       nowMs: () => {
@@ -374,20 +374,20 @@ export class MvccTwin {
   ): Promise<void> {
     if (long !== undefined && this.#random.chance({ of: 1, outOf: 4 })) {
       const done = await this.#writeLong(long);
-      this.#compareWrite(request, this.store.revision - (done.changed ? 1 : 0), done.outcome, outcome(model));
+      await this.#compareWrite(request, this.store.revision - (done.changed ? 1 : 0), done.outcome, outcome(model));
       return;
     }
-    const prefetched =
-      typeof request === "object" && request !== null && "key" in request && (request.key as Uint8Array).length === 0
-        ? undefined
-        : this.#random.chance({ of: 1, outOf: 3 }) && !Array.isArray(request)
-          ? await this.store.prefetch([request as TxnRequest])
-          : undefined;
+    const { prefetcher } = this.store;
+    if (!Array.isArray(request) && !prefetcher.holdNow(request as TxnRequest, true)) {
+      prefetcher.release();
+      this.counts.prefetch = (this.counts.prefetch ?? 0) + 1;
+      await prefetch(this.store, [request as TxnRequest]);
+    }
     const before = this.store.revision;
     const actual = outcome(store);
     const expected = outcome(model);
-    prefetched?.release();
-    this.#compareWrite(request, before, actual, expected);
+    prefetcher.release();
+    await this.#compareWrite(request, before, actual, expected);
   }
 
   /** In slices. Until it is committed everybody sees the state before it, which is the model's. */
@@ -415,7 +415,7 @@ export class MvccTwin {
     return { outcome: { response, events: [...events], revision }, changed: events.length > 0 };
   }
 
-  #compareWrite(request: unknown, before: number, actual: unknown, expected: unknown): void {
+  async #compareWrite(request: unknown, before: number, actual: unknown, expected: unknown): Promise<void> {
     if (typeof actual !== "object" || actual === null || "refused" in actual) {
       this.#same(`request ${JSON.stringify(plain(request))}`, actual, expected);
       return;
@@ -425,7 +425,7 @@ export class MvccTwin {
     this.#same(`request ${JSON.stringify(plain(request))}`, response, wanted.response);
     this.#same("revision", revision, this.#model.revision);
     if (events.length > 0 && revision !== before + 1) throw new Mismatch("a change takes one revision");
-    this.#compareEvents(events, wanted.events);
+    await this.#compareEvents(events, wanted.events);
     for (const { type, key, kv } of events) {
       if (type === "put" && kv.lease !== 0n) this.#attachments.set(key, kv.lease);
       else this.#attachments.delete(key);
@@ -436,11 +436,15 @@ export class MvccTwin {
    * Events with their previous pairs looked up. Where the pair is compacted by now the store may
    * say so.
    */
-  #compareEvents(events: readonly MvccEvent[], expected: readonly ModelEvent[]): void {
-    const seen = events.map(({ type, kv, key, previous }) => {
+  async #compareEvents(events: readonly MvccEvent[], expected: readonly ModelEvent[]): Promise<void> {
+    const positions = events.map(({ kv, previous }) => (kv.modRevision - 1 < this.#model.compactRevision ? undefined : previous));
+    const rows = (await this.store.rowsAt(positions.filter((position) => position !== undefined))).values();
+    const seen = events.map(({ type, kv, key }, i) => {
       if (plain(kv.key) !== key) throw new Mismatch("an event names its key twice differently");
-      const compacted = kv.modRevision - 1 < this.#model.compactRevision;
-      return { type, kv, prevKv: previous === undefined || compacted ? undefined : this.store.rowAt(previous) };
+      const position = positions[i];
+      const prevKv = position && rows.next().value;
+      this.#same("a previous pair that is in memory", (position && this.store.rowNow(position)) ?? prevKv, prevKv);
+      return { type, kv, prevKv };
     });
     const wanted = expected.map((event) =>
       event.kv.modRevision - 1 < this.#model.compactRevision ? { ...event, prevKv: undefined } : event,
@@ -526,7 +530,7 @@ export class MvccTwin {
       if (from <= model.revision) throw new Mismatch(`history ${from} to ${upTo} should have been refused`);
       return;
     }
-    this.#compareEvents(events, expected as ModelEvent[]);
+    await this.#compareEvents(events, expected as ModelEvent[]);
   }
 
   async #hash(): Promise<void> {

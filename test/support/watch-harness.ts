@@ -60,7 +60,11 @@ export class RecordedStream {
   /** Takes once. */
   take(bytesMax = 1 << 20): WatchResponse[] {
     const responses = this.stream.take(bytesMax);
-    for (const response of responses) this.record.response(response);
+    // A transport encodes a response now, so what is set in its events later must not count.
+    for (const response of responses) {
+      const events = response.events.map(({ type, kv, prevKv }) => ({ type, kv, prevKv }));
+      this.record.response({ ...response, events });
+    }
     this.taken.push(...responses);
     return responses;
   }

@@ -86,6 +86,9 @@ export class MemberSource implements WatchSource {
   reads = 0;
   rowsNow = 0;
   rowsLater = 0;
+  readonly pins = new Set<{ readonly revision: Revision }>();
+  /** Whether reading the row would wait for the disk. */
+  isCold: (position: RevisionPosition) => boolean = () => false;
   /** Awaited by every read before it answers. */
   gate: () => Promise<void> = () => Promise.resolve();
 
@@ -126,14 +129,28 @@ export class MemberSource implements WatchSource {
     return this.history_.row(position, this.compactRevision)?.value.length ?? 0;
   }
 
-  rowAt(position: RevisionPosition): KeyValue | undefined {
+  rowNow(position: RevisionPosition): KeyValue | undefined {
+    if (this.isCold(position)) return undefined;
     this.rowsNow += 1;
-    return this.history_.row(position, this.compactRevision);
+    return this.#row(position);
   }
 
-  async rowsAt(positions: readonly RevisionPosition[]): Promise<(KeyValue | undefined)[]> {
+  async rowsAt(positions: readonly RevisionPosition[]): Promise<KeyValue[]> {
     this.rowsLater += positions.length;
     await this.gate();
-    return positions.map((position) => this.history_.row(position, this.compactRevision));
+    return positions.map((position) => this.#row(position));
+  }
+
+  pin(revision: Revision): () => void {
+    const pin = { revision };
+    this.pins.add(pin);
+    return () => this.pins.delete(pin);
+  }
+
+  /** A compaction removes its rows immediately, except for those that are pinned. */
+  #row(position: RevisionPosition): KeyValue {
+    const row = this.history_.row(position, Math.min(this.compactRevision, ...Array.from(this.pins, ({ revision }) => revision)));
+    if (row === undefined) throw new Error(`the row ${position.main}/${position.sub} was compacted`);
+    return row;
   }
 }

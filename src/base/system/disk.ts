@@ -1,8 +1,10 @@
 import * as fs from "node:fs";
 import { type FileHandle, link, mkdir, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import type { Disk, DiskFile } from "../disk.ts";
+import { systemCachedRead } from "./cached-read.ts";
 import { fileIdOf } from "./file-id.ts";
 import { openFile } from "./open-file.ts";
+import { ReadSlots } from "./read-slots.ts";
 import { flushDirectory, IS_WINDOWS, rejectDirectory, retryWhileShared } from "./windows.ts";
 
 /**
@@ -97,26 +99,43 @@ export function readNow(fd: number, position: number, into: Uint8Array): number 
   return done;
 }
 
+/** Created on first use, because a command sets the pool's size after it has loaded this module. */
+let readSlots: ReadSlots | undefined;
+
 class SystemFile implements DiskFile {
   readonly #handle: FileHandle;
+  #hasCachedReads = true;
 
   constructor(handle: FileHandle) {
     this.#handle = handle;
   }
 
   async read(position: number, length: number): Promise<Uint8Array> {
-    const buffer = Buffer.allocUnsafe(length);
-    let done = 0;
-    while (done < length) {
-      const { bytesRead } = await this.#handle.read(buffer, done, length - done, position + done);
-      if (bytesRead === 0) break;
-      done += bytesRead;
+    readSlots ??= new ReadSlots(process.env.UV_THREADPOOL_SIZE);
+    const waiting = readSlots.take();
+    if (waiting !== undefined) await waiting;
+    try {
+      const buffer = Buffer.allocUnsafe(length);
+      let done = 0;
+      while (done < length) {
+        const { bytesRead } = await this.#handle.read(buffer, done, length - done, position + done);
+        if (bytesRead === 0) break;
+        done += bytesRead;
+      }
+      return buffer.subarray(0, done);
+    } finally {
+      readSlots.release();
     }
-    return buffer.subarray(0, done);
   }
 
   readNow(position: number, into: Uint8Array): number {
     return readNow(this.#handle.fd, position, into);
+  }
+
+  readCached(position: number, into: Uint8Array): boolean {
+    const outcome = this.#hasCachedReads ? systemCachedRead()?.(this.#handle.fd, position, into) : undefined;
+    if (outcome === "unsupported") this.#hasCachedReads = false;
+    return outcome === "read";
   }
 
   async write(position: number, bytes: Uint8Array): Promise<void> {

@@ -5,6 +5,7 @@ import { requirePackage } from "./require.ts";
 export interface Koffi {
   load(library: null): { func(prototype: string): (...args: unknown[]) => number };
   errno(): number;
+  address(bytes: Uint8Array): bigint;
   readonly os: { readonly errno: Readonly<Record<string, number>> };
 }
 

@@ -33,6 +33,7 @@ export function serverDependencies(context: EmbedContext, lockTimeoutMs: number)
         guard,
         upgrade: context.logger,
         segmentBytes: segmentBytesFor(config.quotaBackendBytes),
+        onDiskRead: (ms) => context.metrics.diskReadSeconds.observe(ms / 1000),
       });
       await closeFilesToOthers(directory);
       return backend;
@@ -80,6 +81,7 @@ function withoutSync(disk: Disk): Disk {
       return {
         read: (position, length) => file.read(position, length),
         readNow: file.readNow?.bind(file),
+        readCached: file.readCached?.bind(file),
         write: (position, bytes) => file.write(position, bytes),
         writeNow: (position, bytes) => file.writeNow(position, bytes),
         sync: nothing,

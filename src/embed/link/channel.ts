@@ -8,7 +8,7 @@ import { concatBytes } from "../../base/bytes/bytes.ts";
 import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import { nextTurn } from "../../base/system/next-turn.ts";
 import { type Channel, type CallContext as ClientContext, UnavailableError } from "../../client/index.ts";
-import { type CallContext as ServiceContext, type Services, servicesFrom, type WatchSession } from "../../server/index.ts";
+import { type CallContext as ServiceContext, type Services, servicesFrom, takesWire, type WatchSession } from "../../server/index.ts";
 import { type ErrorFacts, errorFrom } from "./errors.ts";
 import { CAN_BE_CANCELED, RequestKind, ResponseKind, TAKES_PIECES } from "./frames.ts";
 import type { Link } from "./link.ts";
@@ -83,7 +83,7 @@ class UnaryResponse extends Waiting<object> {
   /** A caller that forwards the key-values gets them undecoded. */
   override range(range: api.EncodedRange, scheduler: Scheduler | undefined): void {
     const { header, more, count } = range;
-    if (this.context?.takesWire === true) this.resolve(range);
+    if (takesWire(this.context ?? {})) this.resolve(range);
     else {
       const pause = (): Promise<void> => scheduler?.pause(this.context ?? {}) ?? nextTurn();
       decodedKeyValues(range.pieces, pause).then((kvs) => this.resolve({ header, kvs, more, count }), this.reject);
@@ -295,14 +295,12 @@ export class ThreadChannel implements Channel {
   /** Sends what is in the writer. */
   #begin(kind: number, waiting: UnaryResponse | undefined, method: object, context: CallerContext): number {
     const call = this.#number(waiting);
-    const { token, requireLeader, commonName, takesParts, deadlineMs = 0 } = context;
+    const { token, requireLeader, commonName, deadlineMs = 0 } = context;
     const ending = endingOf(context);
     const facts: ContextFacts | undefined =
-      token === undefined && commonName === undefined && requireLeader !== true && takesParts !== true
-        ? undefined
-        : { token, requireLeader, commonName, takesParts };
+      token === undefined && commonName === undefined && requireLeader !== true ? undefined : { token, requireLeader, commonName };
     this.#link.send(
-      kind | (ending === undefined ? 0 : CAN_BE_CANCELED) | (context.takesPieces === true ? TAKES_PIECES : 0),
+      kind | (ending === undefined ? 0 : CAN_BE_CANCELED) | (context.form === "pieces" ? TAKES_PIECES : 0),
       call,
       (METHODS.get(method) as number) | (this.#flows.positionOf(context.flow) << METHOD_BITS),
       writer.view(),

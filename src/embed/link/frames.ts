@@ -24,7 +24,7 @@ export const RequestKind = {
 } as const;
 /** Added to a kind: a `cancel` may follow. */
 export const CAN_BE_CANCELED = 16;
-/** Added to a kind: the caller's context `takesPieces`. */
+/** Added to a kind: the caller takes responses in pieces. */
 export const TAKES_PIECES = 32;
 /**
  * Frames from the member. A large or multi-message response is a series of `part`s and a `last`. A

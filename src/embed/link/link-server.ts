@@ -106,7 +106,7 @@ export class LinkServer {
     const facts = extra === undefined ? undefined : (JSON.parse(extra) as ContextFacts);
     const deadlineMs = leftMs === 0 ? 0 : performance.now() + leftMs;
     const context = new ((kind & CAN_BE_CANCELED) === 0 ? CrossedCall : CancelableCall)(facts, deadlineMs, flow);
-    context.takesPieces = (kind & TAKES_PIECES) !== 0;
+    if ((kind & TAKES_PIECES) !== 0) context.form = "pieces";
     if (context instanceof CancelableCall) this.#cancelable[call] = context;
     return context;
   }

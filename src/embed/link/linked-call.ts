@@ -5,7 +5,7 @@ import type { Flow } from "../../base/scheduler/flow.ts";
 import type { CallContext } from "../../server/index.ts";
 
 /** The parts of a context that cross as text. */
-export type ContextFacts = Pick<CallContext, "token" | "requireLeader" | "commonName" | "takesParts">;
+export type ContextFacts = Pick<CallContext, "token" | "requireLeader" | "commonName">;
 
 const NO_FACTS: ContextFacts = {};
 
@@ -14,23 +14,19 @@ export class CrossedCall implements CallContext {
   readonly token: string | undefined;
   readonly requireLeader: boolean | undefined;
   readonly commonName: string | undefined;
-  readonly takesParts: boolean | undefined;
   readonly deadlineMs: number;
   readonly flow: Flow | undefined;
-  readonly isEncoded = true;
-  readonly takesWire = true;
-  takesPieces = false;
+  form: "wire" | "pieces" = "wire";
   /** Time spent in deliberate queueing. */
   waitedMs = 0;
   /** The pool's bytes for the response. */
   private carried: Carried | undefined;
 
-  constructor({ token, requireLeader, commonName, takesParts }: ContextFacts = NO_FACTS, deadlineMs = 0, flow?: Flow) {
+  constructor({ token, requireLeader, commonName }: ContextFacts = NO_FACTS, deadlineMs = 0, flow?: Flow) {
     this.flow = flow;
     this.token = token;
     this.requireLeader = requireLeader;
     this.commonName = commonName;
-    this.takesParts = takesParts;
     this.deadlineMs = deadlineMs;
   }
 

@@ -38,7 +38,7 @@ export const SUB = LEAF_KEYS_MAX + 1;
 export const CREATE = LEAF_KEYS_MAX + 2;
 export const VERSION = LEAF_KEYS_MAX + 3;
 /**
- * Offset of slot 0's place: the location of its newest change in the `WireCache`, or 0 for none.
+ * Offset of slot 0's place: the location of its newest change in the `RangeCache`, or 0 for none.
  * A deleted key uses this and its quad differently (`key-changes.ts`).
  */
 export const PLACE = LEAF_KEYS_MAX * (1 + QUAD);

@@ -12,6 +12,9 @@ import type { StoredPair } from "../rows/row.ts";
 import { LOAD_CHUNK_ROWS, type Rows } from "../rows/rows.ts";
 import { endOf, RANGE_NOW_PAIRS_MAX } from "./range.ts";
 
+/** The values that a compare over a range loads at a time. */
+const COMPARED_BYTES_MAX = 4 << 20;
+
 /** True if the target is stored in the row rather than in the index. */
 function needsRow(compare: Compare): boolean {
   return compare.target === CompareTarget.VALUE || compare.target === CompareTarget.LEASE;
@@ -167,7 +170,14 @@ async function allHoldInRange(
   let next: KeyString | undefined = from;
   while (next !== undefined) {
     const positions = new PositionList();
-    next = index.collectSlice(next, to, revision, positions, LOAD_CHUNK_ROWS, LOAD_CHUNK_ROWS);
+    next = index.collectSlice(
+      next,
+      to,
+      revision,
+      positions,
+      byRow ? rowsFitting(index, rows, next, to, revision) : LOAD_CHUNK_ROWS,
+      LOAD_CHUNK_ROWS,
+    );
     let pairs: StoredPair[] | undefined;
     if (byRow) {
       const mains: number[] = [];
@@ -186,6 +196,17 @@ async function allHoldInRange(
     }
   }
   return seen || compares.every(holdsForNone);
+}
+
+/** How many rows from `from` on may be in memory together. At least one. */
+function rowsFitting(index: TreeIndex, rows: Rows, from: KeyString, to: KeyString | undefined, revision: number): number {
+  const positions = new PositionList();
+  index.collectSlice(from, to, revision, positions, LOAD_CHUNK_ROWS, LOAD_CHUNK_ROWS);
+  for (let i = 0, bytes = 0; i < positions.length; i += 1) {
+    bytes += rows.bytesAt(positions.mainAt(i), positions.subAt(i));
+    if (bytes > COMPARED_BYTES_MAX) return Math.max(1, i);
+  }
+  return LOAD_CHUNK_ROWS;
 }
 
 /** Rows that the evaluation would read: what a prefetch must have. */

@@ -7,6 +7,7 @@ import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,
   type KeyValue,
+  type PutRequest,
   RangeRequest,
   type RangeResponse,
   type RequestOp,
@@ -37,8 +38,6 @@ export class LongTxn extends WriteTxn {
   readonly changes = new ManyChanges();
   readonly rows: ManyRows;
   readonly #slicer: Slicer;
-  /** True if a client is waiting for the response, so reads must be executed too. */
-  #isAnswered: boolean;
   readonly #budget: AnswerBudget;
   /** Why the response is incomplete. */
   refusal: EtcdError | undefined;
@@ -51,10 +50,9 @@ export class LongTxn extends WriteTxn {
     options: { slicer: Slicer; isAnswered: boolean; budget: AnswerBudget },
   ) {
     const rows = new ManyRows();
-    super(parts, leases, rows, before, compacted);
+    super(parts, leases, rows, before, compacted, options.isAnswered);
     this.rows = rows;
     this.#slicer = options.slicer;
-    this.#isAnswered = options.isAnswered;
     this.#budget = options.budget;
   }
 
@@ -89,7 +87,7 @@ export class LongTxn extends WriteTxn {
     const response = emptyResponseOp();
     if (requestRange !== undefined) response.responseRange = await this.#read(requestRange);
     else if (requestPut !== undefined) {
-      response.responsePut = this.put(this.#isAnswered ? requestPut : { ...requestPut, prevKv: false });
+      response.responsePut = await this.#withRow(requestPut, () => this.put(requestPut));
       this.#charge(response.responsePut.prevKv);
     } else if (requestDeleteRange !== undefined) response.responseDeleteRange = await this.deleteMany(requestDeleteRange);
     else if (requestTxn !== undefined) response.responseTxn = await this.#run(requestTxn, false);
@@ -97,14 +95,19 @@ export class LongTxn extends WriteTxn {
   }
 
   async #read(request: RangeRequest): Promise<RangeResponse> {
-    if (!this.#isAnswered) return { header: responseHeader(this.revision), kvs: [], more: false, count: 0 };
-    if (request.rangeEnd.length === 0) {
-      const single = this.range(request);
-      this.#charge(single.kvs[0]);
-      return single;
+    return (this.isAnswered ? await this.#readMany(request, this.readRevision(request), this.revision) : undefined) ?? this.emptyRange();
+  }
+
+  /** Runs an operation on a single key, once the row that it reads is in memory. */
+  async #withRow<Response>(request: PutRequest | DeleteRangeRequest, run: () => Response): Promise<Response> {
+    const { prefetcher } = this.parts;
+    const { isAnswered } = this;
+    try {
+      if (!prefetcher.holdNow(request, isAnswered)) await prefetcher.load([{ request, isAnswered }], this.#slicer);
+      return run();
+    } finally {
+      prefetcher.release();
     }
-    const response = await this.#readMany(request, this.readRevision(request), this.revision);
-    return response ?? { header: responseHeader(this.revision), kvs: [], more: false, count: 0 };
   }
 
   /**
@@ -132,13 +135,13 @@ export class LongTxn extends WriteTxn {
   #dropResponse(error: unknown): void {
     if (!EtcdError.is(error) || error.reason !== "answer-too-large") throw error;
     this.refusal = error;
-    this.#isAnswered = false;
+    this.isAnswered = false;
   }
 
   /** As `deleteRange`. */
   async deleteMany(request: DeleteRangeRequest): Promise<DeleteRangeResponse> {
     if (request.rangeEnd.length === 0) {
-      const single = this.deleteRange({ ...request, prevKv: request.prevKv && this.#isAnswered });
+      const single = await this.#withRow(request, () => this.deleteRange(request));
       this.#charge(single.prevKvs[0]);
       return single;
     }
@@ -146,7 +149,7 @@ export class LongTxn extends WriteTxn {
     const from = keyStringOf(request.key);
     const to = endOf(request.rangeEnd, from);
     const all = RangeRequest.create({ key: request.key, rangeEnd: request.rangeEnd });
-    const prevKvs = (request.prevKv && this.#isAnswered ? (await this.#readMany(all, NEWEST, 0))?.kvs : undefined) ?? [];
+    const prevKvs = (request.prevKv && this.isAnswered ? (await this.#readMany(all, NEWEST, 0))?.kvs : undefined) ?? [];
     const list = this.#beginDeleting();
     const removed = { push: (key: KeyString): void => this.#deleted(list, key) };
     for (let next: KeyString | undefined = from; next !== undefined; ) {

@@ -55,8 +55,8 @@ function withoutValue({ key, createRevision, modRevision, version, lease }: KeyV
 }
 
 /**
- * Reads a single key, which needs no sort or limit. Undefined if that would wait for the disk,
- * unless `load` is set. `revision` is NEWEST inside a transaction.
+ * Reads a single key, which needs no sort or limit. Undefined if that would wait for the disk. A
+ * write transaction has prefetched the row, and sets `load`. Its `revision` may be NEWEST.
  */
 export function rangeSingle(
   index: TreeIndex,
@@ -176,7 +176,7 @@ export class RangeRead {
     return this.#response(headerRevision, count, kvs);
   }
 
-  /** Builds a response of any size for a transaction, reading from disk where needed. */
+  /** Builds a response of any size for a write transaction, from the rows that `needs` names. */
   now(headerRevision: number): RangeResponse {
     const rows = this.#rows;
     if (this.#request.countOnly) return this.#response(headerRevision, this.#countNow(), []);
@@ -198,7 +198,8 @@ export class RangeRead {
   needs(mains: number[], subs: number[], places: number[]): void {
     if (this.#request.countOnly || this.#fromIndex) return;
     this.#walk(this.#fetchMax, ALL);
-    if (!this.#sortsByValue) {
+    // If the limit cuts before the sort, an earlier operation can make any examined row a result.
+    if (!this.#sortsByValue && (this.#fetchMax === ALL || this.#request.sortTarget === SortTarget.KEY)) {
       this.#sortNow();
       this.#cut();
     }

@@ -12,9 +12,9 @@ import { visibleChange } from "../key-index/key-changes.ts";
 import { QUAD } from "../key-index/key-index.ts";
 import { beginAt, CREATE, endAt, type Leaf, MAIN, ownKeyAt, PLACE, SUB, VERSION } from "../key-index/tree-node.ts";
 import { walkLeaves } from "../key-index/tree-walks.ts";
+import { frameBytes, writeFrameHead } from "../rows/range-slab.ts";
 import { keyOnlyBytes, writeKeyHead, writeRevisions } from "../rows/row.ts";
 import { Gaps } from "../rows/rows.ts";
-import { frameBytes, writeFrameHead } from "../rows/wire-slab.ts";
 
 /** Key-values between two clock checks: about 0.2 ms of work. */
 export const STRETCH_PAIRS_MAX = 1024;

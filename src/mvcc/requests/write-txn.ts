@@ -35,6 +35,7 @@ import type { Rows } from "../rows/rows.ts";
 import type { LeaseView } from "../types.ts";
 import { allHoldNow, decide } from "./compare.ts";
 import { KeyRanges } from "./key-ranges.ts";
+import { type Prefetcher, readsPrevious } from "./prefetch.ts";
 import { endOf, RangeRead, rangeSingle, responseHeader } from "./range.ts";
 
 /** Counted for every row besides its key and value. */
@@ -50,6 +51,7 @@ export interface WriteTxnParts {
   readonly index: TreeIndex;
   readonly rows: Rows;
   readonly arena: ByteArena;
+  readonly prefetcher: Prefetcher;
 }
 
 /**
@@ -83,6 +85,8 @@ export class WriteTxn {
   /** The store's revision before this request; changes are made at the next one. */
   protected readonly before: number;
   protected readonly compacted: number;
+  /** False if no client of this member waits for the response, which then lacks all key-values. */
+  protected isAnswered: boolean;
   /** Decisions of the transaction tree, consumed in order. */
   #path: readonly boolean[] = [];
   #step = 0;
@@ -95,7 +99,15 @@ export class WriteTxn {
    */
   #keepsDeleted = false;
 
-  constructor(parts: WriteTxnParts, leases: LeaseView | undefined, batch: BackendBatch, before: number, compacted: number) {
+  constructor(
+    parts: WriteTxnParts,
+    leases: LeaseView | undefined,
+    batch: BackendBatch,
+    before: number,
+    compacted: number,
+    isAnswered: boolean,
+  ) {
+    this.isAnswered = isAnswered;
     this.parts = parts;
     this.leases = leases;
     this.batch = batch;
@@ -165,7 +177,7 @@ export class WriteTxn {
     let value = request.value;
     let lease = request.lease;
     let prevKv: KeyValue | undefined;
-    if (request.prevKv || request.ignoreValue || request.ignoreLease) {
+    if (readsPrevious(request, this.isAnswered)) {
       const present = index.find(key) && index.version !== 0 ? rows.loadNow(index.main, index.sub, index.place) : undefined;
       if (request.prevKv) prevKv = present?.keyValue;
       if (request.ignoreValue) value = present?.valueBytes ?? EMPTY_BYTES;
@@ -188,15 +200,16 @@ export class WriteTxn {
     const sub = this.count;
     const from = keyStringOf(request.key);
     const prevKvs: KeyValue[] = [];
+    const returnsDeleted = request.prevKv && this.isAnswered;
     if (request.rangeEnd.length === 0) {
-      if (request.prevKv && index.find(from) && index.version !== 0)
+      if (returnsDeleted && index.find(from) && index.version !== 0)
         prevKvs.push(rows.loadNow(index.main, index.sub, index.place).keyValue);
       const deleted = index.remove(from, main, sub);
       if (deleted) this.#bury(from, sub, this.#previous(from, main));
       return { header: responseHeader(this.revision), deleted: deleted ? 1 : 0, prevKvs };
     }
     const to = endOf(request.rangeEnd, from);
-    if (request.prevKv) {
+    if (returnsDeleted) {
       // Read before changing anything, so that an unreadable row cannot leave a partial change.
       const present = new PositionList();
       index.collectSlice(from, to, NEWEST, present, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
@@ -224,6 +237,7 @@ export class WriteTxn {
   }
 
   range(request: RangeRequest): RangeResponse {
+    if (!this.isAnswered) return this.emptyRange();
     const { index, rows } = this.parts;
     const revision = this.readRevision(request);
     if (request.rangeEnd.length === 0) {
@@ -231,6 +245,10 @@ export class WriteTxn {
       if (single !== undefined) return single;
     }
     return new RangeRead(index, rows, request, revision).now(this.revision);
+  }
+
+  protected emptyRange(): RangeResponse {
+    return { header: responseHeader(this.revision), kvs: [], more: false, count: 0 };
   }
 
   /** The requested past revision, or NEWEST, which includes this transaction's changes. */

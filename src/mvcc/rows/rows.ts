@@ -11,12 +11,12 @@ import type { AnswerBudget } from "../answer-budget.ts";
 import { RowCorruptError } from "../errors.ts";
 import type { TreeIndex } from "../key-index/tree-index.ts";
 import type { ChangeEvent } from "./change-event.ts";
+import type { RangeCache } from "./range-cache.ts";
 import type { RecentChanges } from "./recent-changes.ts";
 import { ROW_KEY_BYTES, rowKey, rowKeyIn, writePosition } from "./revision.ts";
 import { CHECKSUM_BYTES, RowReader, type StoredPair } from "./row.ts";
 import type { RowList } from "./row-list.ts";
-import type { ValueCache } from "./value-cache.ts";
-import type { WireCache } from "./wire-cache.ts";
+import { cacheKey, type ValueCache } from "./value-cache.ts";
 
 /**
  * Rows per `getMany`: enough to keep the backend busy, few enough that decoding them takes about a
@@ -46,15 +46,23 @@ export class Gaps {
   }
 }
 
-/** Rows that a prefetch holds, by main and sub revision. */
-export type PinnedRows = Map<number, Map<number, StoredPair>>;
+export interface RowsOptions {
+  readonly backend: Backend;
+  readonly index: TreeIndex;
+  readonly list: RowList;
+  readonly cache: ValueCache;
+  readonly recent: RecentChanges;
+  readonly wire: RangeCache;
+  /** See `MvccOptions`. */
+  readonly onBlockingRead?: (() => void) | undefined;
+}
 
 export class Rows {
   readonly backend: Backend;
   readonly list: RowList;
   readonly cache: ValueCache;
   readonly recent: RecentChanges;
-  readonly wire: WireCache;
+  readonly wire: RangeCache;
   readonly reader = new RowReader();
   /**
    * The request that is being executed, at `openMain`: later operations of a transaction read
@@ -65,14 +73,17 @@ export class Rows {
   /** True once a watcher has requested `prev_kv`. */
   keepsPrevious = false;
   readonly #index: TreeIndex;
-  readonly #pinned = new Set<PinnedRows>();
+  readonly #onBlockingRead: (() => void) | undefined;
+  /** The rows that the `Prefetcher` holds. */
+  readonly #held = new Map<number | string, StoredPair>();
   /** For pairs out of the range cache. */
   readonly #arena = new ByteArena();
   readonly #keys = new ByteArena();
   readonly #key = this.#keys.take(ROW_KEY_BYTES);
 
-  constructor(options: { backend: Backend; index: TreeIndex; list: RowList; cache: ValueCache; recent: RecentChanges; wire: WireCache }) {
+  constructor(options: RowsOptions) {
     this.#index = options.index;
+    this.#onBlockingRead = options.onBlockingRead;
     this.backend = options.backend;
     this.list = options.list;
     this.cache = options.cache;
@@ -125,6 +136,7 @@ export class Rows {
       const sub = subs[slot] as number;
       if (checksums[slot] === NOT_READ) missing(main, sub);
       this.reader.readApart(checksums[slot] as number, target, starts[slot] as number, ends[slot] as number, main, sub, false);
+      this.#countMiss((ends[slot] as number) - (starts[slot] as number));
       onRow?.(slot);
     }
   }
@@ -149,10 +161,6 @@ export class Rows {
     return true;
   }
 
-  #keep(main: number, sub: number, pair: StoredPair): void {
-    if (!this.offer(pair.keyString, main, sub, pair.wireBytes)) this.cache.add(main, sub, pair);
-  }
-
   /** While rows are slow to read, watchers with `prev_kv` need large values cached when written. */
   keepNew(main: number, sub: number, pair: StoredPair): void {
     if (this.keepsPrevious && this.wire.keepsAll && !this.wire.keeps(pair.wireLength)) this.cache.add(main, sub, pair);
@@ -161,45 +169,32 @@ export class Rows {
   #peek(main: number, sub: number): StoredPair | undefined {
     const event = this.open !== undefined && main === this.openMain ? this.open.changeAt(sub) : this.recent.at(main, sub);
     if (event !== undefined) return event.pair;
+    const held = this.#held.size === 0 ? undefined : this.#held.get(cacheKey(main, sub));
+    if (held !== undefined) return held;
     const cached = this.cache.get(main, sub);
-    if (cached !== undefined || this.#pinned.size === 0) return cached;
-    for (const pinned of this.#pinned) {
-      const found = pinned.get(main)?.get(sub);
-      if (found !== undefined) return found;
-    }
-    return undefined;
+    if (cached !== undefined) this.cache.hits += 1;
+    return cached;
   }
 
   /**
-   * The pair put at that position; blocks the thread for a read if it is not in memory. Undefined
-   * if a compaction has removed the row. `keep` puts what was read into the cache.
+   * As `peek`, but it also reads the row if that needs no wait for the disk. `keep` puts what was
+   * read into the cache. @throws RowCorruptError
    */
-  tryLoadNow(main: number, sub: number, place = 0, keep = true): StoredPair | undefined {
-    const known = this.peek(main, sub, place);
-    if (known !== undefined) return known;
-    const row = this.backend.getSync(rowKey(main, sub));
-    if (row === undefined) return this.list.has(main, sub) ? missing(main, sub) : undefined;
-    const pair = this.#decode(row, main, sub);
-    if (keep) this.#keep(main, sub, pair);
-    return pair;
-  }
-
-  /**
-   * As `peek`, but it also reads the row if that takes only microseconds.
-   * @throws RowCorruptError
-   */
-  loadQuickly(main: number, sub: number, place: number): StoredPair | undefined {
+  loadQuickly(main: number, sub: number, place: number, keep = true): StoredPair | undefined {
     const known = this.peek(main, sub, place);
     const row = known === undefined ? this.backend.getQuickly?.(this.#keyOf(main, sub)) : undefined;
-    if (row === undefined) return known;
-    const pair = this.#decode(row, main, sub);
-    this.#keep(main, sub, pair);
-    return pair;
+    return row === undefined ? known : this.#decode(row, main, sub, keep);
   }
 
-  /** As `tryLoadNow`, for a row that the index knows. @throws RowCorruptError */
+  /**
+   * A row that a write request reads, which the `Prefetcher` should hold. If it does not, this blocks
+   * the thread for a read, and reports that. @throws RowCorruptError
+   */
   loadNow(main: number, sub: number, place = 0): StoredPair {
-    return this.tryLoadNow(main, sub, place) ?? missing(main, sub);
+    const known = this.peek(main, sub, place);
+    if (known !== undefined) return known;
+    this.#onBlockingRead?.();
+    return this.#decode(this.backend.getSync(rowKey(main, sub)) ?? missing(main, sub), main, sub, true);
   }
 
   /**
@@ -243,24 +238,33 @@ export class Rows {
     for (let n = 0; n < absent.length; n += 1) {
       const i = absent[n] as number;
       const row = rows[n];
-      if (row === undefined) continue;
-      const pair = this.#decode(row, mains[i] as number, subs[i] as number);
-      if (keep) this.#keep(mains[i] as number, subs[i] as number, pair);
-      pairs[i] = pair;
+      if (row !== undefined) pairs[i] = this.#decode(row, mains[i] as number, subs[i] as number, keep);
     }
   }
 
-  pin(rows: PinnedRows): void {
-    this.#pinned.add(rows);
+  isHeld(main: number, sub: number): boolean {
+    return this.#held.has(cacheKey(main, sub));
   }
 
-  unpin(rows: PinnedRows): void {
-    this.#pinned.delete(rows);
+  hold(main: number, sub: number, pair: StoredPair): void {
+    this.#held.set(cacheKey(main, sub), pair);
   }
 
-  #decode(row: Uint8Array, main: number, sub: number): StoredPair {
+  releaseHeld(): void {
+    this.#held.clear();
+  }
+
+  /** For a row from the backend. */
+  #decode(row: Uint8Array, main: number, sub: number, keep: boolean): StoredPair {
     this.reader.read(row, main, sub, false);
-    return this.reader.pair(row, main);
+    const pair = this.reader.pair(row, main);
+    this.#countMiss(pair.wireLength);
+    if (keep && !this.offer(pair.keyString, main, sub, pair.wireBytes)) this.cache.add(main, sub, pair);
+    return pair;
+  }
+
+  #countMiss(pairBytes: number): void {
+    (this.wire.keeps(pairBytes) ? this.wire : this.cache).misses += 1;
   }
 }
 

@@ -28,7 +28,7 @@ const SHARD_PAIRS = 1024;
 type Shard = Map<number | string, StoredPair>;
 
 /** Most rows are the first of their revision. Numbers are much faster to hash than strings. */
-function cacheKey(main: number, sub: number): number | string {
+export function cacheKey(main: number, sub: number): number | string {
   if (sub === 0) return main;
   return sub < 1024 && main < 2 ** 42 ? -(main * 1024 + sub) : `${main}/${sub}`;
 }
@@ -47,6 +47,9 @@ function shardCount(generationBytesMax: number): number {
 }
 
 export class ValueCache {
+  /** See `CacheStats`. */
+  hits = 0;
+  misses = 0;
   readonly #bytesMax: number;
   #generationBytesMax: number;
   readonly #arena = new ByteArena();

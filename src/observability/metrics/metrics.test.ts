@@ -24,6 +24,8 @@ function touchEverything(metrics: ServerMetrics): void {
   metrics.alarms.series("NOSPACE", "1a").inc();
   metrics.learnerPromoteFailures.series("membership: can only promote a learner member").inc();
   metrics.autopilotActions.series("promote").inc();
+  const cache = { bytes: 1, hits: 2, misses: 3 };
+  metrics.bind({ caches: () => ({ range: cache, value: cache }) });
   metrics.streamFailures.series("watch", "send").inc();
   metrics.setKnownPeers(LOCAL, [LOCAL, PEER]);
   const peers = metrics.peerObserver(LOCAL);
@@ -362,6 +364,9 @@ grpc_server_msg_sent_total counter
 grpc_server_started_total counter
 holdfast_autopilot_actions_total counter
 holdfast_build_info gauge
+holdfast_cache_bytes gauge
+holdfast_cache_hits_total counter
+holdfast_cache_misses_total counter
 holdfast_disk_slow gauge
 holdfast_disk_slow_leader_transfers_total counter
 holdfast_lease_paused_seconds_total counter
@@ -376,7 +381,9 @@ holdfast_quota_used_ratio gauge
 holdfast_scheduler_dropped_total counter
 holdfast_scheduler_wait_seconds_total counter
 holdfast_scheduler_waits_total counter
+holdfast_store_blocking_reads_total counter
 holdfast_store_damage_total counter
+holdfast_store_disk_read_duration_seconds histogram
 holdfast_store_scrub_bytes_total counter
 holdfast_store_scrub_passes_total counter
 holdfast_writes_stalled gauge

@@ -14,6 +14,7 @@ import { hexId, type MemberId } from "../../base/ids.ts";
 import type { SchedulerObserver } from "../../base/scheduler/scheduler.ts";
 import { buildCommit, HOLDFAST_VERSION } from "../../base/system/build-info.ts";
 import { requirePackage } from "../../base/system/require.ts";
+import type { CacheStats } from "../../mvcc/index.ts";
 import type { PeerObserver, SnapshotEvent } from "../../net/peer/observer.ts";
 import type { Pressure, Usage } from "../../server/space/pressure.ts";
 import { BackupMetrics } from "./backup.ts";
@@ -71,6 +72,8 @@ export interface MetricSources {
   readonly slowWatchers?: () => number;
   readonly pendingEvents?: () => number;
   readonly walBytesWritten?: () => number;
+  /** @internal */
+  readonly caches?: () => Readonly<Record<"range" | "value", CacheStats>>;
 }
 
 /** Services whose series exist from the start; those of the others appear with their first call. */
@@ -329,6 +332,21 @@ export class ServerMetrics {
   readonly backup = new BackupMetrics((family) => this.#register(family));
   /** @internal */
   readonly lastRecovery = this.#register(new LastRecoveryFamily());
+  readonly #cacheBytes = this.#gauges("holdfast_cache_bytes", "Memory that the cache holds.", ["cache"]);
+  readonly #cacheHits = this.#totals("holdfast_cache_hits_total", "Key-values that were read from the cache.", ["cache"]);
+  readonly #cacheMisses = this.#totals(
+    "holdfast_cache_misses_total",
+    "Key-values of a size for the cache that were read from the store's files.",
+    ["cache"],
+  );
+  /** @internal */
+  readonly diskReadSeconds = this.#histogram(
+    "holdfast_store_disk_read_duration_seconds",
+    "Reads of key-values that waited for the disk. Where the kernel cannot tell, all reads of key-values from files.",
+    B7,
+  );
+  /** @internal */
+  readonly blockingReads = this.#counter("holdfast_store_blocking_reads_total", "Reads that could block the event loop. Any is a bug.");
   readonly scrubBytes = this.#counter("holdfast_store_scrub_bytes_total", "Bytes of files and rows that the scrub has verified.");
   readonly scrubPasses = this.#counter("holdfast_store_scrub_passes_total", "Passes of the scrub that found no damage.");
   readonly damageFound = this.#counter("holdfast_store_damage_total", "Times that the running member found its data damaged.");
@@ -464,7 +482,14 @@ export class ServerMetrics {
     number(this.slowWatchers, sources.slowWatchers);
     number(this.pendingEvents, sources.pendingEvents);
     number(this.walWriteBytes, sources.walBytesWritten);
-    const { memberId, pressure, pool } = sources;
+    const { memberId, pressure, pool, caches } = sources;
+    if (caches !== undefined) {
+      for (const name of ["range", "value"] as const) {
+        number(this.#cacheBytes.series(name), () => caches()[name].bytes);
+        number(this.#cacheHits.series(name), () => caches()[name].hits);
+        number(this.#cacheMisses.series(name), () => caches()[name].misses);
+      }
+    }
     if (pressure !== undefined) {
       const share = (usage: Usage | undefined): number => (usage === undefined ? 0 : usage.usedBytes / usage.limitBytes);
       number(this.#quotaRatio, () => share(pressure().quota));
@@ -682,6 +707,11 @@ export class ServerMetrics {
 
   #gauges(name: string, help: string, labels: readonly string[]): Family<Gauge> {
     return this.#register(new Family({ name, help, type: "gauge", labels }, () => new Gauge()));
+  }
+
+  /** Counters whose values are read at each scrape. */
+  #totals(name: string, help: string, labels: readonly string[]): Family<Gauge> {
+    return this.#register(new Family({ name, help, type: "counter", labels }, () => new Gauge()));
   }
 
   #histograms(name: string, help: string, bounds: Float64Array, labels: readonly string[]): Family<Histogram> {

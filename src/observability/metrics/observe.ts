@@ -65,11 +65,13 @@ export function metricsObserver(metrics: ServerMetrics, memberId: () => bigint |
       metrics.putBytes.value += putBytes;
     },
     onRead: (kind, ok, ms) => {
-      metrics.observeRequest(kind, ok, ms / 1000);
-      if (kind !== "Range") return;
+      // As in etcd, each chunk of a RangeStream counts as a range, but not as a request.
+      if (kind !== "RangeStreamChunk") metrics.observeRequest(kind, ok, ms / 1000);
+      if (kind === "ReadonlyTxn") return;
       metrics.observeRange(ok, ms / 1000);
       if (ok) metrics.ranges.value += 1;
     },
+    onBlockingRead: () => metrics.blockingReads.inc(),
     onMembers: (members) => {
       const id = memberId();
       if (id !== undefined) metrics.setKnownPeers(id as MemberId, members);
@@ -197,6 +199,7 @@ export function bindMetrics(metrics: ServerMetrics, server: Server, hasClusterSe
     watchers: () => server.hub.stats.watchers,
     slowWatchers: () => server.hub.stats.slowWatchers,
     pendingEvents: () => server.hub.stats.pendingEvents,
+    caches: () => server.store.caches,
     walBytesWritten: () => server.walBytesWritten,
   });
 }

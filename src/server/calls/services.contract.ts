@@ -8,7 +8,32 @@ import type { LightEnding } from "../../base/async/abort-listeners.ts";
 import type { Carried } from "../../base/async/byte-pool.ts";
 import type { Flow } from "../../base/scheduler/flow.ts";
 
-export interface CallContext {
+/**
+ * A caller that takes one form also takes the earlier ones:
+ * - `lazy`: the response is only encoded, so its key-values need not be plain objects.
+ * - `wire`: the response to a range may be an `EncodedRange`.
+ * - `pieces`: an `EncodedRange` may have a `rest`. That needs `carry`, whose release ends the read.
+ *   A watch response may come as several `WatchResponsePart`s, each alone in its batch.
+ * @internal
+ */
+export type ResponseForm = "lazy" | "wire" | "pieces";
+
+/** @internal */
+export function takesWire({ form }: Pick<CallContext, "form">): boolean {
+  return form === "wire" || form === "pieces";
+}
+
+/** Earlier releases declared these, so programs may still set them. */
+interface FormerCallContext {
+  /** @deprecated Has no effect. */
+  readonly isEncoded?: boolean | undefined;
+  /** @deprecated Has no effect. */
+  readonly takesWire?: boolean | undefined;
+  /** @deprecated Has no effect. */
+  readonly takesParts?: boolean | undefined;
+}
+
+export interface CallContext extends FormerCallContext {
   /**
    * The caller went away or its deadline passed: the reason is an EtcdError (canceled / deadline
    * exceeded) or anything else (treated as canceled).
@@ -32,14 +57,8 @@ export interface CallContext {
   readonly requireLeader?: boolean | undefined;
   /** Metadata `client-api-version`, for metrics. */
   readonly clientApiVersion?: string | undefined;
-  /** True if the response is only encoded, so its key-values need not be plain objects. */
-  readonly isEncoded?: boolean | undefined;
-  /** It is sent in wire form: the response to a range may be an `EncodedRange`. */
-  readonly takesWire?: boolean | undefined;
-  /** @internal An `EncodedRange` may have a `rest`. Needs `carry`, whose release ends the read. */
-  readonly takesPieces?: boolean | undefined;
-  /** A watch response may come as several `WatchResponsePart`s, each alone in its batch. */
-  readonly takesParts?: boolean | undefined;
+  /** @internal The cheapest form of response that the caller takes. Default: plain objects. */
+  readonly form?: ResponseForm | undefined;
   /**
    * Takes over the pool's bytes for the next response. The transport releases them when that
    * response has left, or the call has ended. Undefined for a caller in this thread.

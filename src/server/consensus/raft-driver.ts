@@ -137,6 +137,7 @@ export class RaftDriver {
     this.#unappliedBytesMax = options.unappliedBytesMax ?? UNAPPLIED_BYTES_MAX;
     this.#raft = options.raft;
     this.#storage = options.storage;
+    this.#storage.onLoaded = () => this.#onEntriesLoaded();
     this.#wal = options.wal;
     this.#transport = options.transport;
     this.#clock = options.clock;
@@ -292,6 +293,12 @@ export class RaftDriver {
   reportUnreachable(peer: MemberId): void {
     if (this.#stopped) return;
     this.#guard(() => this.#raft.reportUnreachable(peer));
+    this.#schedulePump();
+  }
+
+  #onEntriesLoaded(): void {
+    if (this.#stopped) return;
+    this.#guard(() => this.#raft.reportLoaded());
     this.#schedulePump();
   }
 

@@ -19,6 +19,8 @@ export class ServerStorage extends MemoryStorage {
    * before the first one in memory. The log therefore has no gap.
    */
   #spill: SpillFile | undefined;
+  /** Called when entries that `entries` could not return have been read from the file. */
+  onLoaded: (() => void) | undefined;
 
   /** Undefined while no file is in use. */
   get spilledBytes(): number | undefined {
@@ -33,7 +35,7 @@ export class ServerStorage extends MemoryStorage {
   async spillBlock(file: DiskFile, index: LogIndex): Promise<boolean> {
     const from = super.firstIndex();
     if (from > index) return false;
-    this.#spill ??= new SpillFile(file, from - 1, super.term(from - 1) as Term);
+    this.#spill ??= new SpillFile(file, from - 1, super.term(from - 1) as Term, () => this.onLoaded?.());
     const spill = this.#spill;
     await spill.append(super.entries(from, index + 1, SPILL_BLOCK_BYTES));
     // A compaction or a snapshot may have dropped the file meanwhile.
@@ -52,7 +54,10 @@ export class ServerStorage extends MemoryStorage {
   override entries(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] {
     if (this.#spill === undefined || from >= super.firstIndex()) return super.entries(from, to, bytesMax);
     const block = this.#spill.read(from);
-    return block.slice(0, cutByBytes(block, 0, Math.min(block.length, to - from), bytesMax));
+    if (block.length === 0) return block;
+    const count = cutByBytes(block, 0, Math.min(block.length, to - from), bytesMax);
+    this.#spill.wasRead(from + count - 1);
+    return block.slice(0, count);
   }
 
   setSnapshotSource(offer: (from: LogIndex) => SnapshotMetadata | undefined): void {

@@ -82,6 +82,7 @@ function heldFile(file: DiskFile, lock: Hold): DiskFile {
   return {
     read: (position, length) => file.read(position, length),
     readNow: file.readNow?.bind(file),
+    readCached: file.readCached?.bind(file),
     write: async (position, bytes) => {
       lock.confirmLately();
       await file.write(position, bytes);

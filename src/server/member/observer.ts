@@ -11,8 +11,10 @@ export interface ServerObserver {
   onBackendCommit?(milliseconds: number): void;
   onApplied?(kind: string, ok: boolean, applyMs: number, requestMs: number | undefined): void;
   onOperations?(counts: OperationCounts): void;
-  /** A range or a read-only transaction has completed or failed. */
-  onRead?(kind: "Range" | "ReadonlyTxn", ok: boolean, milliseconds: number): void;
+  /** A range, a chunk of a RangeStream or a read-only transaction has completed or failed. */
+  onRead?(kind: ReadKind, ok: boolean, milliseconds: number): void;
+  /** A write has read a row on the event loop that was not prefetched. */
+  onBlockingRead?(): void;
   onMembers?(members: readonly MemberId[]): void;
   onLeaderChange?(leader: MemberId): void;
   onProposalFailed?(): void;
@@ -65,3 +67,5 @@ export type TimedWork =
   | "checkpoint-mark"
   | "snapshot-receive"
   | "snapshot-sync";
+
+export type ReadKind = "Range" | "RangeStreamChunk" | "ReadonlyTxn";

@@ -22,7 +22,7 @@ import type { ServerConfig } from "../config/config.ts";
 import type { RaftRequest } from "../consensus/raft-request.ts";
 import type { RequestIdGenerator } from "../consensus/request-id.ts";
 import type { ContinuousBackup, TxnAdmission } from "../member/add-ons.contract.ts";
-import type { TimedWork } from "../member/observer.ts";
+import type { ReadKind, TimedWork } from "../member/observer.ts";
 import type { Pressure } from "../space/pressure.ts";
 import type { SpaceGuard } from "../space/space-guard.ts";
 import type { State } from "../state/state.ts";
@@ -122,7 +122,7 @@ export interface ServiceCore {
   /** Resolves in a later event-loop iteration. */
   yieldNow(): Promise<void>;
   /** For metrics. */
-  onRead(kind: "Range" | "ReadonlyTxn", ok: boolean, milliseconds: number): void;
+  onRead(kind: ReadKind, ok: boolean, milliseconds: number): void;
   /** For metrics. */
   onTimed(work: TimedWork, milliseconds: number): void;
   /** For metrics: a learner was promoted by this leader, or why not. */

@@ -3,7 +3,7 @@ import { checkTxn, type Identity, requireRange } from "../../auth/index.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import { inSlices } from "../../base/async/steps.ts";
 import { returnsMany } from "../../mvcc/index.ts";
-import type { CallContext, KvService } from "../calls/services.contract.ts";
+import { type CallContext, type KvService, takesWire } from "../calls/services.contract.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { TxnAdmission } from "../member/add-ons.contract.ts";
 import { type Applied, txnHasPut } from "../state/state-machine.ts";
@@ -63,7 +63,7 @@ export function createKvService(core: KvCore): KvService {
       const checking = readerOf(request, context);
       const caller = checking === undefined ? undefined : await checking;
       context.flow?.setUser(caller?.username);
-      response = responses.readNow(request, context, context.takesWire === true) ?? (await responses.range(request, context));
+      response = responses.readNow(request, context, takesWire(context)) ?? (await responses.range(request, context));
       core.access.confirm(caller);
     } catch (error) {
       if (response instanceof api.EncodedRange) response.release();
@@ -134,7 +134,7 @@ export function createKvService(core: KvCore): KvService {
     if (expiring !== undefined) await expiring;
     const propose = (): Promise<Applied<api.DeleteRangeResponse>> => core.propose(raftRequest("delete-range", request), context);
     const { response, revision } = await (returnsMany(request) ? responses.write(request, context, propose) : propose());
-    if (context.isEncoded !== true) await inSlices(plainDeletion(response), core.state.slicer());
+    if (context.form === undefined) await inSlices(plainDeletion(response), core.state.slicer());
     response.header = core.header(revision);
     return response;
   }
@@ -196,7 +196,7 @@ export function createKvService(core: KvCore): KvService {
 
   function replicateTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
     const applied = core.propose<Applied<api.TxnResponse>>(raftRequest("txn", request), context);
-    return applied.then(context.isEncoded === true ? withHeader : plainWithHeader);
+    return applied.then(context.form === undefined ? plainWithHeader : withHeader);
   }
 
   async function plainWithHeader(applied: Applied<api.TxnResponse>): Promise<api.TxnResponse> {
@@ -239,7 +239,7 @@ export function createKvService(core: KvCore): KvService {
     }
     const response = responses.readNow(request, context, false) ?? (await responses.txn(request, context));
     core.access.confirm(caller);
-    if (context.isEncoded !== true) await inSlices(plainTxn(response), core.state.slicer());
+    if (context.form === undefined) await inSlices(plainTxn(response), core.state.slicer());
     response.header = core.header(response.header?.revision ?? core.state.store.revision);
     return response;
   }

@@ -17,7 +17,7 @@ import { inSlices, inSteps } from "../../base/async/steps.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type AnyRead, costOf, isEncodable, type MvccStore, OBJECT_COPIES, type ReadOptions } from "../../mvcc/index.ts";
-import type { CallContext } from "../calls/services.contract.ts";
+import { type CallContext, takesWire } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
 import { plainRange } from "./plain-key-values.ts";
 import { RangeTransfer, type TransferCore } from "./range-transfer.ts";
@@ -81,14 +81,12 @@ export class LargeResponses {
 
   /** The response in the cheapest form that the caller takes. */
   async range(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
-    return context.takesWire === true && isEncodable(request)
-      ? (await this.encoded(request, context)).response
-      : this.objects(request, context);
+    return takesWire(context) && isEncodable(request) ? (await this.encoded(request, context)).response : this.objects(request, context);
   }
 
   async objects(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
     const response = await this.#asObjects(request, context, (store, options) => store.range(request, options));
-    return context.isEncoded === true ? response : inSlices(plainRange(response), this.#core.scheduler.slicer(context));
+    return context.form !== undefined ? response : inSlices(plainRange(response), this.#core.scheduler.slicer(context));
   }
 
   txn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
@@ -98,7 +96,7 @@ export class LargeResponses {
   /** For a request that `isEncodable`. */
   encoded(request: api.RangeRequest, context: CallContext, forecast?: Forecast): Promise<EncodedRead> {
     const core = this.#core;
-    const isStreamed = context.takesPieces === true;
+    const isStreamed = context.form === "pieces";
     const cost = forecast?.cost ?? this.#costOf(request);
     return this.#scan(request, context, cost, async (store, options, granted): Promise<EncodedRead | Need> => {
       const cursor = await store.openRange(request, { ...options, isStreamed, count: forecast?.count });

@@ -34,7 +34,7 @@ export function checkRangeStream(request: api.RangeRequest): void {
  * Invariant: the chunks sent so far hold each key of the range before `key` exactly once.
  */
 export async function* streamRange(
-  core: Pick<ServiceCore, "config" | "state" | "access" | "header">,
+  core: Pick<ServiceCore, "config" | "clock" | "state" | "access" | "header" | "onRead">,
   responses: LargeResponses,
   request: api.RangeRequest,
   context: CallContext,
@@ -50,9 +50,9 @@ export async function* streamRange(
     const limit = Math.min(keysLimit, remaining);
     const part = { ...request, key, revision, limit };
     const isSorted = request.sortTarget !== api.SortTarget.KEY && limit < remaining && !request.countOnly;
-    const { response, length, nextKey } = await (isSorted
-      ? readSortedChunk(responses, part, context)
-      : readChunk(responses, part, context, forecast));
+    const { response, length, nextKey } = await timed(core, () =>
+      isSorted ? readSortedChunk(responses, part, context) : readChunk(responses, part, context, forecast),
+    );
     core.access.confirm(caller);
     first ??= { revision: response.header?.revision ?? core.state.store.revision, count: response.count };
     if (revision <= 0) revision = first.revision;
@@ -72,13 +72,24 @@ export async function* streamRange(
   }
 }
 
+async function timed({ clock, onRead }: Pick<ServiceCore, "clock" | "onRead">, read: () => Promise<Chunk>): Promise<Chunk> {
+  const startMs = clock.monotonicMs();
+  let chunk: Chunk | undefined;
+  try {
+    chunk = await read();
+    return chunk;
+  } finally {
+    onRead("RangeStreamChunk", chunk !== undefined, clock.monotonicMs() - startMs);
+  }
+}
+
 async function readChunk(
   responses: LargeResponses,
   request: api.RangeRequest,
   context: CallContext,
   forecast: Forecast | undefined,
 ): Promise<Chunk> {
-  if (context.takesPieces === true && isEncodable(request)) {
+  if (context.form === "pieces" && isEncodable(request)) {
     const { response, nextKey } = await responses.encoded(request, context, forecast);
     return { response, length: response.length, nextKey: nextKey === undefined ? undefined : bytesOfKey(nextKey) };
   }
@@ -94,7 +105,7 @@ async function readChunk(
 async function readSortedChunk(responses: LargeResponses, request: api.RangeRequest, context: CallContext): Promise<Chunk> {
   const inKeyOrder = { ...request, sortTarget: api.SortTarget.KEY, keysOnly: true };
   // Without `carry`, the keys leave the memory pool before the second read may wait for it.
-  const keys = await responses.objects(inKeyOrder, { flow: context.flow, signal: context.signal, isEncoded: context.isEncoded });
+  const keys = await responses.objects(inKeyOrder, { flow: context.flow, signal: context.signal, form: context.form });
   const lastKey = keys.kvs.at(-1)?.key;
   if (lastKey === undefined) return { response: keys, length: 0, nextKey: undefined };
   keys.kvs = [];

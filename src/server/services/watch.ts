@@ -67,14 +67,14 @@ class Session implements WatchSession {
     this.#core = core;
     this.#context = context;
     this.#beganDuringMigration = core.byEtcdRules;
-    const takesParts = context.takesParts === true;
+    const takesParts = context.form === "pieces";
     // Any other caller is a client on this machine, which collects a revision's events as objects.
     const objectBytesMax = takesParts ? undefined : core.config.limits?.responseBytesMax;
     const onHistoryRead = (events: number): void =>
       core.scheduler.charge(context.flow ?? core.scheduler.ownFlow, events * HISTORY_EVENT_MS);
     this.#stream = core.hub.openStream(() => this.#reader.wake(), { takesParts, objectBytesMax, pool: core.pool, onHistoryRead });
     // Responses within the process are cheap, so only encoded ones are throttled.
-    this.#reader = new WatchReader(this.#stream, (revision) => core.header(revision), context.isEncoded === true ? core.clock : undefined);
+    this.#reader = new WatchReader(this.#stream, (revision) => core.header(revision), context.form === undefined ? undefined : core.clock);
     // Add up to 10 % jitter, fixed per stream, so that streams do not all report together.
     this.#progressMs = core.config.watchProgressNotifyMs * (1 + jitter / 10);
     addAbortListener(context.signal, this.#onAbort);

@@ -24,7 +24,7 @@ function leader() {
     ...real,
     freeBytes: async () => space.freeBytes,
     open: async (path, options) => {
-      files.push(await real.open(path, options));
+      files.push(Object.assign(await real.open(path, options), { readNow: () => expect.unreachable("a blocking read") }));
       return files.at(-1) as DiskFile;
     },
   };
@@ -61,6 +61,16 @@ function leader() {
   return { directory, files, space, clock, storage, receiver, retention, written, checkpoint };
 }
 
+/** Reads entries as Raft does, which tries again when the storage reports a load. */
+async function loaded(storage: ServerStorage, from: LogIndex, to: LogIndex, bytesMax: number): Promise<readonly Entry[]> {
+  const entries = storage.entries(from, to, bytesMax);
+  if (entries.length > 0) return entries;
+  await new Promise<void>((resolve) => {
+    storage.onLoaded = resolve;
+  });
+  return storage.entries(from, to, bytesMax);
+}
+
 test("the entries after a snapshot outlast a long transfer, installation and catch-up, outside memory", async () => {
   const { directory, files, clock, storage, receiver, retention, written, checkpoint } = leader();
   await checkpoint(20);
@@ -78,7 +88,7 @@ test("the entries after a snapshot outlast a long transfer, installation and cat
   for (receiver.match = 20; receiver.match < written.length; ) {
     const from: LogIndex = receiver.match + 1;
     expect(storage.term(from - 1)).toBe(written[from - 2]?.term);
-    const entries = storage.entries(from, written.length + 1, 1500);
+    const entries = await loaded(storage, from, written.length + 1, 1500);
     expect(entries).toEqual(written.slice(from - 1, from - 1 + entries.length));
     expect(entries.reduce((sum, { data }) => sum + data.length, 0)).toBeLessThanOrEqual(1500);
     receiver.match += entries.length;
@@ -113,7 +123,7 @@ test.each(["is nearly full", "fails"])("if the disk %s, entries are held in memo
   const data = new Uint8Array(HELD_MEMORY_BYTES_MAX / 256);
   await checkpoint(250, data);
   expect(storage.firstIndex()).toBe(21);
-  expect(storage.entries(21, 22, 1)).toHaveLength(1);
+  expect(await loaded(storage, 21, 22, 1)).toHaveLength(1);
   await checkpoint(20, data);
   expect(storage.firstIndex()).toBe(296);
 });
@@ -124,7 +134,7 @@ test("a damaged entry in the file is not replicated", async () => {
   retention.hold(RECEIVER, 20);
   await checkpoint(20);
   await files[0]?.write(200, Uint8Array.of(0xff));
-  expect(() => storage.entries(21, 30, 1e6)).toThrow("log entry 21 is damaged");
+  await expect(loaded(storage, 21, 30, 1e6)).rejects.toThrow("is damaged");
 });
 
 test("a snapshot that replaces the log while entries are being moved leaves none of them", async () => {

@@ -187,7 +187,6 @@ export class LogRetention {
       await disk.remove(path);
     }
     const file = this.#file;
-    if (file.readNow === undefined) return;
     let isDone = false;
     while (!isDone && !this.#closed) isDone = !(await storage.spillBlock(file, this.#floor)) || !(await hasSpace());
   }

@@ -37,7 +37,7 @@ export function footprintOf({ state, config, pool }: Pick<MemberBase, "state" | 
   const attachedBytes = lessor.attachedCount * (ATTACHMENT_BYTES + Math.ceil(liveKeyBytes / Math.max(1, live)));
   const deleted = store.retainedDeletions;
   // A cache whose size the user has set never shrinks, so it counts like data.
-  const [cacheBytes, fixedBytes] = config.hasFixedCaches === true ? [0, store.cacheBytes] : [store.cacheBytes, 0];
+  const [cacheBytes, fixedBytes] = config.hasFixedCaches === true ? [0, store.caches.bytes] : [store.caches.bytes, 0];
   return {
     stored: {
       heapBytes: records * RECORD_BYTES + attachedBytes + indexHeapBytes(size, keyBytes),

@@ -131,7 +131,7 @@ export class SpaceGuard {
     if (shutdown.stopped !== undefined || !publisher.published) return;
     this.#memory?.update();
     const hasMemory = this.#plan.writes === "admit";
-    state.store.shrinkCaches(this.#plan.shrinksCaches && config.hasFixedCaches !== true);
+    state.store.caches.shrink(this.#plan.shrinksCaches && config.hasFixedCaches !== true);
     // A burst that a compaction is about to absorb deserves no warning.
     const isLasting = !state.store.compactionPending && this.#compactor?.foundNothing !== false;
     this.#warnings.quota(state.sizeInUse, this.#quotaBytes, isLasting);

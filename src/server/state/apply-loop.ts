@@ -145,23 +145,12 @@ export class ApplyLoop {
           entries = entries.slice(0, fitting);
           requests = requests.slice(0, fitting);
         }
-        const reads = stateMachine.reads(requests);
-        const loaded = reads.length === 0 ? undefined : state.store.prefetch(reads);
-        if (loaded !== undefined) {
-          this.#await(
-            loaded.then((pinned) => {
-              if (this.#closed) return undefined;
-              try {
-                this.#execute(state, entries, requests);
-              } finally {
-                pinned.release();
-              }
-              return this.#options.settled();
-            }),
-          );
+        const applied = stateMachine.execute(state, entries, requests, 0);
+        if (applied === 0) {
+          this.#await(this.#executeAfterPrefetch(state, entries, requests));
           return;
         }
-        this.#execute(state, entries, requests);
+        this.#applied(state, applied);
       } catch (error) {
         this.#fatal(error);
         return;
@@ -190,8 +179,13 @@ export class ApplyLoop {
    * Executes the head of the queue. Its offset may have changed during the prefetch, because `push`
    * rebuilds the queue.
    */
-  #execute(state: State, entries: readonly Entry[], requests: ReturnType<StateMachine["decode"]>): void {
-    this.#applied(state, this.#options.stateMachine.execute(state, entries, requests));
+  async #executeAfterPrefetch(state: State, entries: readonly Entry[], requests: ReturnType<StateMachine["decode"]>): Promise<void> {
+    const { stateMachine, settled } = this.#options;
+    const isLoaded = await stateMachine.prefetch(state, requests, this.#closing.signal);
+    if (this.#closed) return;
+    if (!isLoaded) return this.#executeLong(state, entries[0] as Entry, requests[0] as RaftRequest);
+    this.#applied(state, stateMachine.execute(state, entries, requests, 1));
+    await settled();
   }
 
   async #executeLong(state: State, entry: Entry, request: RaftRequest): Promise<void> {

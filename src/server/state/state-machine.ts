@@ -13,7 +13,15 @@ import { atOnce, inSlices, type Steps } from "../../base/async/steps.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { type LeaseId, type LogIndex, type MemberId, NO_LEASE, type Revision, type Term } from "../../base/ids.ts";
 import { encodeLeaseRow, leaseRowKey } from "../../lease/index.ts";
-import { BYTES_PER_KEY, type ExecutedEvent, type ManyEvents, type MvccEvent, type Prepared, weightOfKeys } from "../../mvcc/index.ts";
+import {
+  BYTES_PER_KEY,
+  type ExecutedEvent,
+  type ManyEvents,
+  type MvccEvent,
+  type Prepared,
+  type WriteRequest,
+  weightOfKeys,
+} from "../../mvcc/index.ts";
 import {
   type ConfChange,
   ConfChangeDecodeError,
@@ -75,8 +83,6 @@ export interface ApplySinks extends AuthSinks {
   onMemberAttributes(id: MemberId, request: bigint): void;
 }
 
-export type ReadingRequest = api.PutRequest | api.DeleteRangeRequest | api.TxnRequest;
-
 /** Result of a member change: all members after it. */
 export interface MembersResult {
   readonly members: readonly MemberRecord[];
@@ -125,20 +131,18 @@ export class StateMachine {
   }
 
   /**
-   * The requests whose execution may read rows; to be handed to `store.prefetch` before
-   * {@link execute}.
+   * Loads the rows of the first request, and those that the others will probably read. The next
+   * {@link execute} releases them. False if the first needs {@link executeLong}.
    */
-  reads(requests: readonly (RaftRequest | undefined)[]): ReadingRequest[] {
-    const reading: ReadingRequest[] = [];
-    for (const request of requests) {
-      if (request === undefined) continue;
-      if (request.kind === "put") {
-        if (request.body.prevKv || request.body.ignoreValue) reading.push(request.body);
-      } else if (request.kind === "txn" || (request.kind === "delete-range" && request.body.prevKv)) {
-        reading.push(request.body);
-      }
-    }
-    return reading;
+  async prefetch(state: State, requests: readonly (RaftRequest | undefined)[], signal: AbortSignal): Promise<boolean> {
+    const { prefetcher } = state.store;
+    const writes = requests.flatMap((one) => {
+      const request = one && readingBody(one);
+      return one === undefined || request === undefined ? [] : [{ request, isAnswered: this.#options.sinks.isAwaited(one.id) }];
+    });
+    const isLoaded = await prefetcher.load(writes, state.slicer(signal));
+    if (!isLoaded) prefetcher.release();
+    return isLoaded;
   }
 
   /**
@@ -160,17 +164,19 @@ export class StateMachine {
   /**
    * Applies consecutive entries, the first being `state.appliedIndex + 1`; `requests` is what
    * {@link decode} gave for them. Stops before one that has become long by what was applied before
-   * it. Returns how many were applied. Throws only when an invariant is broken: then the member
-   * stops.
+   * it. After the first `prefetched` entries, it also stops before one whose rows are not in memory.
+   * Returns how many were applied. Throws only when an invariant is broken: then the member stops.
    */
-  execute(state: State, entries: readonly Entry[], requests: readonly (RaftRequest | undefined)[]): number {
+  execute(state: State, entries: readonly Entry[], requests: readonly (RaftRequest | undefined)[], prefetched = entries.length): number {
     let applied: number;
     state.writer.beginEntries();
     try {
-      applied = this.#executeAll(state, entries, requests);
+      applied = this.#executeAll(state, entries, requests, prefetched);
     } catch (error) {
       state.writer.abandon(error instanceof Error ? error : new Error(String(error)));
       throw error;
+    } finally {
+      state.store.prefetcher.release();
     }
     state.writer.advance(state.appliedIndex, state.appliedTerm);
     return applied;
@@ -200,7 +206,8 @@ export class StateMachine {
       if (state.alarms.any) this.#checkAlarms(state, request);
       if (state.auth.enabled) await inSlices(checkPermissions(state, request), state.slicer(signal));
       // Only the permission check of the lease's keys was long, and its result is cached.
-      if (request.kind === "put" || this.fitting(state, [request]) === 1) {
+      const isShort = request.kind === "put" || this.fitting(state, [request]) === 1;
+      if (isShort && (await this.prefetch(state, [request], signal))) {
         this.execute(state, [entry], [request]);
         onApplied();
         return;
@@ -238,12 +245,13 @@ export class StateMachine {
     else waiter?.reject(refusal);
   }
 
-  #executeAll(state: State, entries: readonly Entry[], requests: readonly (RaftRequest | undefined)[]): number {
+  #executeAll(state: State, entries: readonly Entry[], requests: readonly (RaftRequest | undefined)[], prefetched: number): number {
     for (let i = 0; i < entries.length; i++) {
       const entry = entries[i] as Entry;
       const request = requests[i];
       assert(entry.index === state.appliedIndex + 1, "the entry's index does not follow the applied index");
       if (i > 0 && request !== undefined && canGrow(request) && weightOf(state, request) > ITERATION_WEIGHT) return i;
+      if (request !== undefined && !this.#holdRows(state, request) && i >= prefetched) return i;
       if (request !== undefined) this.#request(state, entry, request);
       else if (entry.type === "conf-change") this.#confChange(state, entry);
       else this.#options.sinks.onTermStart(entry.term);
@@ -257,6 +265,11 @@ export class StateMachine {
     return entries.length;
   }
 
+  #holdRows(state: State, request: RaftRequest): boolean {
+    const body = readingBody(request);
+    return body === undefined || state.store.prefetcher.holdNow(body, this.#options.sinks.isAwaited(request.id));
+  }
+
   #request(state: State, entry: Entry, request: RaftRequest): void {
     const started = this.#options.onApplied === undefined ? 0 : this.#options.nowMs();
     if (request.etcdMark !== 0) state.onEtcdMark(request.etcdMark);
@@ -264,7 +277,7 @@ export class StateMachine {
     let result: unknown;
     try {
       if (request.leaderTerm !== 0 && request.leaderTerm !== entry.term) throw rpcError("not-leader");
-      result = this.#dispatch(state, request, entry.index);
+      result = this.#dispatch(state, request, entry.index, waiter !== undefined);
     } catch (error) {
       // An RpcError is a deterministic result on every member. Any other error, such as an
       // unreadable row, is local and may leave the state half changed, so the member stops.
@@ -292,25 +305,25 @@ export class StateMachine {
     onOperations(counts);
   }
 
-  #dispatch(state: State, request: RaftRequest, index: LogIndex): unknown {
+  #dispatch(state: State, request: RaftRequest, index: LogIndex, isAnswered: boolean): unknown {
     const { alarms, auth } = state;
     if (alarms.any) this.#checkAlarms(state, request);
     if (auth.enabled) atOnce(checkPermissions(state, request));
     const batch = state.writer.batch;
     switch (request.kind) {
       case "put": {
-        const outcome = state.store.put(request.body, state.lessor, batch);
+        const outcome = state.store.put(request.body, state.lessor, batch, isAnswered);
         this.#events(state, outcome.revision, outcome.events);
         this.#checkQuota(state);
         return { response: outcome.response, revision: outcome.revision } satisfies Applied<api.PutResponse>;
       }
       case "delete-range": {
-        const outcome = state.store.deleteRange(request.body, batch);
+        const outcome = state.store.deleteRange(request.body, batch, isAnswered);
         this.#events(state, outcome.revision, outcome.events);
         return { response: outcome.response, revision: outcome.revision } satisfies Applied<api.DeleteRangeResponse>;
       }
       case "txn": {
-        const outcome = state.store.txn(request.body, state.lessor, batch);
+        const outcome = state.store.txn(request.body, state.lessor, batch, isAnswered);
         this.#events(state, outcome.revision, outcome.events);
         if (txnHasPut(request.body)) this.#checkQuota(state);
         this.#options.onOperations?.(countOperations(request.body, outcome.response));
@@ -531,6 +544,12 @@ function* leasesOf({ success, failure }: api.TxnRequest): Generator<LeaseId, voi
       else if (requestTxn !== undefined) yield* leasesOf(requestTxn);
     }
   }
+}
+
+/** Undefined for a request that certainly reads no row. */
+function readingBody({ kind, body }: RaftRequest): WriteRequest | undefined {
+  if (kind === "put") return body.prevKv || body.ignoreValue || body.ignoreLease ? body : undefined;
+  return kind === "txn" || (kind === "delete-range" && body.prevKv) ? body : undefined;
 }
 
 /** True if the weight depends on what is in the store. */

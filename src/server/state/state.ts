@@ -71,6 +71,7 @@ export interface StateOptions {
   readonly onIndexRefused?: (problem: string) => void;
   /** See `MvccOptions`. */
   readonly hashedBytesMax?: number | undefined;
+  readonly onBlockingRead?: (() => void) | undefined;
   readonly learnersMax: number;
   readonly pendingBytesMax?: number | undefined;
   readonly yieldNow: () => Promise<void>;
@@ -253,7 +254,7 @@ export class State {
   useFormat3(): void {
     if (!this.usesFormat3) this.writer.batch.put(...FORMAT_3_ROW);
     this.usesFormat3 = true;
-    this.store.endSlowRows();
+    this.store.caches.endSlowRows();
   }
 
   get storesDeadlines(): boolean {
@@ -391,6 +392,7 @@ async function readStore(
     onLinkKey: (key) => links.add(readUint64(key, 1), sequenceOfLink(key)),
     removeLinks,
     hashedBytesMax: options.hashedBytesMax,
+    onBlockingRead: options.onBlockingRead,
   });
   const end = chain.end();
   if (end.digests !== undefined && end.digests.revisions !== store.rowsDigest) {

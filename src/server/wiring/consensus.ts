@@ -183,7 +183,7 @@ function createDriver(member: Earlier, assembled: Assembled, raft: RawNode): Raf
         assembled().consensus.guard.tick();
         assembled().consensus.watchdog.tick();
         assembled().peers.tick();
-        member.state.store.ageCaches();
+        member.state.store.caches.age();
       },
     },
   });

@@ -12,6 +12,7 @@ type Earlier = Built<"shutdown">;
 
 /** Interval between progress log lines while a large store is opened. */
 const PROGRESS_MS = 1000;
+const BLOCKING_READ_LOG_MS = 60_000;
 
 /** `onFailed` is called when a write to the store fails. */
 export function stateOptionsOf(
@@ -21,6 +22,7 @@ export function stateOptionsOf(
   onFailed: (error: Error) => void,
 ): Omit<StateOptions, "backend"> {
   let loggedMs = deps.clock.monotonicMs();
+  let warnedMs = Number.NEGATIVE_INFINITY;
   return {
     valueCacheBytes: config.valueCacheBytes,
     rangeCacheBytes: config.rangeCacheBytes,
@@ -40,6 +42,13 @@ export function stateOptionsOf(
       if (now - loggedMs < PROGRESS_MS) return;
       loggedMs = now;
       deps.logger.info({ rows }, "restoring the key index");
+    },
+    onBlockingRead: () => {
+      observer?.onBlockingRead?.();
+      const now = deps.clock.monotonicMs();
+      if (now - warnedMs < BLOCKING_READ_LOG_MS) return;
+      warnedMs = now;
+      deps.logger.warn({}, "a write read a row that was not prefetched, which can block the event loop; please report this as a bug");
     },
     onBackendFailed: onFailed,
     ...(observer?.onBackendCommit === undefined ? {} : { onCommitMs: (ms: number) => observer?.onBackendCommit?.(ms) }),

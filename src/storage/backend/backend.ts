@@ -10,11 +10,9 @@
  */
 export interface Backend {
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
-  /**
-   * Blocks the thread for a read from the disk. For a few keys on the synchronous apply path only.
-   */
+  /** May block the thread for a read from the disk, which a serving member must avoid. */
   getSync(key: Uint8Array): Uint8Array | undefined;
-  /** Like `getSync` for a revision, but undefined if the read may take more than microseconds. */
+  /** Like `getSync` for a revision, but undefined if that would wait for the disk or take long. */
   getQuickly?(key: Uint8Array): Uint8Array | undefined;
   /** Returns the values in the order of `keys`, each as of some moment during the call. */
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;

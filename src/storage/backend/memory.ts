@@ -148,6 +148,10 @@ export class MemoryBackend implements Backend {
     return this.#tree.get(keyStringOf(key));
   }
 
+  getQuickly(key: Uint8Array): Uint8Array | undefined {
+    return this.getSync(key);
+  }
+
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     this.#assertUsable();
     return keys.map((key) => this.#tree.get(keyStringOf(key)));

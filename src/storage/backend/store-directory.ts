@@ -39,6 +39,8 @@ export interface StoreDirectoryOptions {
   /** With this, a store of format 1 is converted, which is logged here. */
   readonly upgrade?: Logger | undefined;
   readonly segmentBytes?: number | undefined;
+  /** See `BlockReaderOptions`. */
+  readonly onDiskRead?: ((milliseconds: number) => void) | undefined;
 }
 
 /**
@@ -85,7 +87,11 @@ async function formatOf(directory: string): Promise<1 | 2 | undefined> {
   return names.some((name) => LEVEL_DATA.test(name)) || (current !== undefined && !names.includes(FORMAT_2)) ? 1 : undefined;
 }
 
-async function openSegments(directory: string, { guard, segmentBytes }: StoreDirectoryOptions, catalog?: Backend): Promise<Backend> {
+async function openSegments(
+  directory: string,
+  { guard, segmentBytes, onDiskRead }: StoreDirectoryOptions,
+  catalog?: Backend,
+): Promise<Backend> {
   const disk = systemDisk();
   const clock = systemClock();
   return SegmentBackend.open({
@@ -96,6 +102,7 @@ async function openSegments(directory: string, { guard, segmentBytes }: StoreDir
     nowMs: () => clock.monotonicMs(),
     yieldNow: nextTurn,
     segmentBytes,
+    onDiskRead,
   });
 }
 

@@ -343,7 +343,8 @@ describe("errors of the disk", () => {
 
   test("BW22: a disk that stores less than it says is found out, or nothing is lost", async () => {
     const outcomes = { refused: 0, whole: 0 };
-    for (let seed = 1; seed <= 60; seed++) {
+    // A write repeats its first block, which repairs most of the short ones before it.
+    for (let seed = 1; seed <= 200; seed++) {
       const disk = new ModelDisk({ random: seededRandom(seed) });
       const list = steps(seed, 30).filter((step) => !("purge" in step));
       disk.faults.shortWrites = { of: 1, outOf: 40 };

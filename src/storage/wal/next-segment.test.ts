@@ -3,6 +3,7 @@ import { type DiskEvent, ModelDisk } from "../../../test/support/model-disk.ts";
 import { eventually } from "../../../test/support/waiting.ts";
 import { appended, confState, entries, TEST_METADATA } from "../../../test/support/wal-model.ts";
 import { Wal } from "./index.ts";
+import { BLOCK_BYTES } from "./record.ts";
 
 const DIRECTORY = "data/member/wal";
 const SEGMENT_BYTES = 2 << 20;
@@ -54,7 +55,7 @@ test.each([
   let zeroBytes = 0;
   const disk = new ModelDisk({
     onEvent: (event: DiskEvent) => {
-      if (event.path.endsWith(".tmp") && event.kind === "write" && event.bytes > 1000) zeroBytes += event.bytes;
+      if (event.path.endsWith(".tmp") && event.kind === "write" && event.bytes > BLOCK_BYTES) zeroBytes += event.bytes;
     },
   });
   const options = { disk, directory: DIRECTORY, segmentBytes: 1 << 19 };

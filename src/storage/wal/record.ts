@@ -166,7 +166,7 @@ export class RecordEncoder {
 
   /** `payloadBytes` must be the exact sum of the items' bytes. */
   start(payloadBytes: number): void {
-    const needed = recordBytes(payloadBytes) + BLOCK_BYTES;
+    const needed = recordBytes(payloadBytes);
     if (needed > this.#bytes.length || (this.#bytes.length > KEPT_BYTES_MAX && needed <= KEPT_BYTES_MAX)) {
       this.#bytes = new Uint8Array(2 ** Math.ceil(Math.log2(needed)));
       this.#view = new DataView(this.#bytes.buffer);
@@ -245,14 +245,6 @@ export class RecordEncoder {
     const crc = crc32In(bytes, 8, HEADER_BYTES, place.seed);
     view.setUint32(4, crc, true);
     return { bytes: bytes.subarray(0, total), crc };
-  }
-
-  /**
-   * Returns the finished record padded with zeros to `length` bytes. The padding must be less than
-   * a block.
-   */
-  padded(record: Uint8Array, length: number): Uint8Array {
-    return this.#bytes.fill(0, record.length, length).subarray(0, length);
   }
 
   #rawHardState(state: HardState): void {

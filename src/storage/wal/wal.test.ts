@@ -3,6 +3,7 @@ import { ModelDisk } from "../../../test/support/model-disk.ts";
 import { appended, confState, EMPTY_LOG, entries, entry, expectLog, member, TEST_METADATA } from "../../../test/support/wal-model.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import { readSnapshotFile, Wal, WalClosedError, WalCorruptError, WalExistsError, WalMissingError, writeSnapshotFile } from "./index.ts";
+import { BLOCK_BYTES } from "./record.ts";
 
 const directory = "data/member/wal";
 
@@ -518,3 +519,33 @@ async function reopen(disk: ModelDisk, gates: (() => void)[]): Promise<{ content
   await opening;
   return { contents: (opened as Awaited<ReturnType<typeof Wal.open>>).contents };
 }
+
+test("the event loop writes only whole blocks, for which the kernel never reads the disk", async () => {
+  const partial: string[] = [];
+  const disk = new ModelDisk();
+  const open = disk.open.bind(disk);
+  disk.open = async (path, options) => {
+    const file = await open(path, options);
+    const writeNow = (position: number, bytes: Uint8Array): void => {
+      if (position % BLOCK_BYTES !== 0 || bytes.length % BLOCK_BYTES !== 0) partial.push(`${bytes.length} bytes at ${position} of ${path}`);
+      file.writeNow(position, bytes);
+    };
+    return { ...file, writeNow };
+  };
+  const options = { disk, directory: "/wal", segmentBytes: 1 << 20 };
+  await (await Wal.create({ ...options, metadata: TEST_METADATA })).close();
+  // A new log's first block is a hole, which needs no read.
+  partial.length = 0;
+  const sizes = [10, 4000, 5000, 300_000, 1, 700_000, 100];
+  for (const [i, bytes] of sizes.entries()) {
+    const { wal } = await Wal.open(options);
+    await appended(wal, { entries: entries(i + 1, i + 1, 1, bytes) });
+    await wal.close();
+  }
+  expect(partial).toEqual([]);
+  const read = (await Wal.read(options)).entries;
+  const isIntact = sizes.map(
+    (bytes, i) => Buffer.compare(read[i]?.data ?? Buffer.of(), entries(i + 1, i + 1, 1, bytes)[0]?.data ?? Buffer.of()) === 0,
+  );
+  expect(isIntact).toEqual(sizes.map(() => true));
+});

@@ -19,11 +19,11 @@ import { NO_MEMBER } from "../../base/ids.ts";
 import { type Logger, silentLogger } from "../../base/logger.ts";
 import { parentOf } from "../../base/system/paths.ts";
 import type { Entry, HardState, SnapshotMetadata } from "../../raft/entry.ts";
+import { BlockWriter, readLastBlock } from "./block-writer.ts";
 import { WalClosedError, WalExistsError, WalFailedError } from "./errors.ts";
 import { InlineSyncPolicy, type SyncPlace } from "./inline-sync-policy.ts";
 import { closeQuietly, FILL_BYTES, FILL_ZEROS, isBulk, NextSegment } from "./next-segment.ts";
 import {
-  BLOCK_BYTES,
   entryBytes,
   HEADER_BYTES,
   hardStateBytes,
@@ -206,6 +206,7 @@ export class Wal implements WriteAheadLog {
   readonly #mayBlock: () => boolean;
   readonly #seed: number;
   readonly #encoder = new RecordEncoder();
+  readonly #blocks: BlockWriter;
 
   /** The state after the last accepted append, whether or not it has been written. */
   #hardState: HardState;
@@ -262,6 +263,7 @@ export class Wal implements WriteAheadLog {
     this.#crc = state.crc;
     this.#synced = { segment: state.active.segment.sequence, offset: state.active.offset };
     this.#active = state.active;
+    this.#blocks = new BlockWriter(state.written);
     this.#segments = [...state.segments];
     this.#next = new NextSegment({
       disk: options.disk,
@@ -320,6 +322,7 @@ export class Wal implements WriteAheadLog {
       entries: [],
       crc,
       active: { segment, file, sizeBytes: segmentBytes, start: bytes.length, offset: bytes.length, dirty: false },
+      written: bytes,
       segments: [segment],
     });
     wal.bytesWritten += bytes.length;
@@ -351,6 +354,7 @@ export class Wal implements WriteAheadLog {
         entries: contents.entries,
         crc: last.crc,
         active: { segment: last.segment, file: reader.file, sizeBytes: last.sizeMin, start: last.start, offset: last.end, dirty: false },
+        written: await readLastBlock(reader.file, last.end),
         segments: recovered.segments,
       });
       // Skip the mark if the log already ends in one, so that repeated opens do not grow the log.
@@ -620,25 +624,12 @@ export class Wal implements WriteAheadLog {
     });
     active.dirty = true;
     const startMs = this.#onWriteMs === undefined ? 0 : (this.#clock?.monotonicMs() ?? 0);
-    active.file.writeNow(active.offset, this.#toEndOfBlock(bytes));
+    this.#blocks.write(active, bytes);
     if (this.#clock !== undefined) this.#onWriteMs?.(this.#clock.monotonicMs() - startMs);
     active.offset += bytes.length;
     this.#unclaimed = type === "group";
     this.#crc = crc;
     this.bytesWritten += bytes.length;
-  }
-
-  /**
-   * Pads a record that starts a new block with zeros to the end of that block. For a partial write
-   * to an uncached block, the kernel first reads the whole block while this thread waits. The
-   * blocks of a preallocated segment were written long ago and may have left the cache.
-   */
-  #toEndOfBlock(record: Uint8Array): Uint8Array {
-    const { offset, sizeBytes } = this.#active;
-    const end = offset + record.length;
-    const blockEnd = Math.ceil(end / BLOCK_BYTES) * BLOCK_BYTES;
-    if (blockEnd - BLOCK_BYTES < offset || end >= sizeBytes) return record;
-    return this.#encoder.padded(record, Math.min(blockEnd, sizeBytes) - offset);
   }
 
   async #sync(): Promise<void> {
@@ -703,7 +694,7 @@ export class Wal implements WriteAheadLog {
       lastTerm: this.#writtenLastTerm,
     });
     const start = bytes.length;
-    next.file.writeNow(0, bytes);
+    this.#blocks.write({ file: next.file, offset: 0, sizeBytes: next.sizeBytes }, bytes);
     const startMs = this.#clock?.monotonicMs() ?? 0;
     await next.file.sync();
     this.#reportSync(startMs, "pool");
@@ -821,6 +812,8 @@ interface WalState {
   readonly entries: readonly Entry[];
   readonly crc: number;
   readonly active: Active;
+  /** The end of the active segment's records, from the start of a block. */
+  readonly written: Uint8Array;
   readonly segments: readonly SegmentName[];
 }
 

@@ -9,7 +9,7 @@ import type { Carried } from "../../base/async/byte-pool.ts";
 import { latin1Bytes, utf8TextStrict } from "../../base/bytes/bytes.ts";
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
 import { type Flow, flowFrom } from "../../base/scheduler/flow.ts";
-import type { CallContext } from "../../server/calls/services.contract.ts";
+import type { CallContext, ResponseForm } from "../../server/calls/services.contract.ts";
 import type { CallSpan } from "../tracing/tracer.ts";
 import type { CallParts } from "./call-parts.ts";
 import type { Timed } from "./deadline-wheel.ts";
@@ -73,8 +73,8 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
   private listener: (() => void) | undefined;
   private moreListeners: Set<() => void> | undefined;
 
-  get isEncoded(): boolean {
-    return true;
+  get form(): ResponseForm {
+    return "lazy";
   }
 
   deadlineMs = 0;

@@ -3,10 +3,11 @@
  * half-closed by the client, paused, over. Both directions have backpressure. Requests are
  * processed one by one, and responses are sent only as fast as the client reads them.
  */
+
 import { type LeaseKeepAliveRequest, rpcError, type WatchRequest } from "../../api/index.ts";
 import type { Carried } from "../../base/async/byte-pool.ts";
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
-import type { WatchSession } from "../../server/calls/services.contract.ts";
+import type { ResponseForm, WatchSession } from "../../server/calls/services.contract.ts";
 import type { CallSpan } from "../tracing/tracer.ts";
 import type { CallParts } from "./call-parts.ts";
 import type { Method } from "./methods.ts";
@@ -111,8 +112,11 @@ export abstract class StreamingCall extends RunningCall {
  * A watch stream. It continues until the client disconnects, even after the client half-closes it.
  */
 class WatchCall extends StreamingCall {
-  readonly takesParts = true;
   private session: WatchSession | undefined;
+
+  override get form(): ResponseForm {
+    return "pieces";
+  }
 
   get full(): boolean {
     return this.session?.congested === true;
@@ -199,7 +203,10 @@ class KeepAliveCall extends StreamingCall {
 /** One request, many responses. */
 class ServerStreamCall extends StreamingCall {
   readonly full = false;
-  readonly takesPieces = this.carrier.takesPieces === true;
+
+  override get form(): ResponseForm {
+    return this.carrier.takesPieces === true ? "pieces" : "lazy";
+  }
 
   /** Handles the only request. */
   override request(message: object): void {

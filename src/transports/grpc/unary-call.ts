@@ -1,8 +1,10 @@
 /** A unary gRPC call. This is the hot path, so it avoids all unnecessary work. */
+
 import { abortError, EncodedRange, encodePieces, isSlowToEncode, rpcError, undecodableRequest } from "../../api/index.ts";
 import { type Carried, requestKind, SMALL_BYTES, tooManyBytes } from "../../base/async/byte-pool.ts";
 import { concatBytes, copyBytes } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import type { ResponseForm } from "../../server/calls/services.contract.ts";
 import type { Method } from "../calls/methods.ts";
 import { RunningCall } from "../calls/running-call.ts";
 import { compress, decompress } from "./compression.ts";
@@ -46,12 +48,8 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
   }
 
   /** A compressed response must be encoded as a whole. */
-  get takesWire(): boolean {
-    return !this.gzip;
-  }
-
-  get takesPieces(): boolean {
-    return !this.gzip;
+  override get form(): ResponseForm {
+    return this.gzip ? "lazy" : "pieces";
   }
 
   data(bytes: Uint8Array, from: number, to: number): void {

@@ -1,12 +1,11 @@
 /** Members whose fsyncs are slow or hang. strace delays the system calls of the real process. */
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import * as api from "../../../src/api/index.ts";
 import { HELPED_AFTER } from "../../../src/server/consensus/transfer-backoff.ts";
 import type { Member, ProcessCluster } from "../../support/process-cluster.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
-import { type Scenario, ScenarioSkipped, type Stage } from "../scenario.ts";
+import type { Scenario, Stage } from "../scenario.ts";
+import { trace } from "../strace.ts";
 
 /** etcd's default. */
 const ELECTION_MS = 1000;
@@ -14,29 +13,10 @@ const TTL_SECONDS = 5;
 const LEASES_PER_MEMBER = 5;
 const HUNG_MS = 600_000;
 
-/** Delays each fsync of the member. Disposing of the result also ends a pending delay. */
-async function delayFsyncs(member: Member, ms: number): Promise<AsyncDisposable> {
+/** Delays each fsync of the member. */
+function delayFsyncs(member: Member, ms: number): Promise<AsyncDisposable> {
   const calls = "fsync,fdatasync";
-  const pid = String(member.process?.pid);
-  const strace = spawn("strace", [
-    "-f",
-    "-o",
-    "/dev/null",
-    "-p",
-    pid,
-    "-e",
-    `trace=${calls}`,
-    "-e",
-    `inject=${calls}:delay_enter=${ms * 1000}`,
-  ]);
-  const said = await once(strace, "spawn").then(async () => String(await once(strace.stderr, "data")), String);
-  if (!said.includes("attached")) throw new ScenarioSkipped(`strace cannot attach to a member: ${said.trim()}`);
-  strace.stderr.resume();
-  return {
-    async [Symbol.asyncDispose]() {
-      if (strace.kill("SIGKILL")) await once(strace, "exit");
-    },
-  };
+  return trace(member, ["-o", "/dev/null", "-e", `trace=${calls}`, "-e", `inject=${calls}:delay_enter=${ms * 1000}`]);
 }
 
 /** One client per member, each of which keeps leases alive and remembers its longest wait. */

@@ -53,13 +53,19 @@ export class StoreRack {
     for (const [id, storage] of copies) this.#stores.set(id, storage);
   }
 
-  async open(disk: Disk, directory: string, delay: BackendDelay, segmentBytes: number | undefined): Promise<SimBackend> {
+  async open(
+    disk: Disk,
+    directory: string,
+    delay: BackendDelay,
+    segmentBytes: number | undefined,
+    reads?: InlineReads,
+  ): Promise<SimBackend> {
     const storage = await this.#storageIn(disk, directory);
     const inner =
       segmentBytes === undefined
         ? new MemoryBackend(storage, () => Promise.resolve())
         : await openModelStore(disk, directory, storage, segmentBytes);
-    return new SimBackend(inner, disk, directory, delay);
+    return new SimBackend(inner, disk, directory, delay, reads);
   }
 
   async #storageIn(disk: Disk, directory: string): Promise<MemoryStorage> {
@@ -107,15 +113,24 @@ export class StoreRack {
  * Resolves when the disk of the machine has done that; undefined for at once. `bytes` are those
  * written. May throw, which then is the operation's error.
  */
-export type BackendDelay = (what: "write" | "checkpoint" | "read", bytes: number) => Promise<void> | undefined;
+export type BackendDelay = (what: "write" | "checkpoint" | "read" | "scan", bytes: number) => Promise<void> | undefined;
+
+/** The reads on the event loop of a member. */
+export interface InlineReads {
+  /** Whether the next row is in the page cache. */
+  isCached(): boolean;
+  onBlocking(): void;
+}
 
 export class SimBackend implements Backend {
   readonly #inner: Backend;
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #delay: BackendDelay;
+  readonly #reads: InlineReads | undefined;
 
-  constructor(inner: Backend, disk: Disk, directory: string, delay: BackendDelay) {
+  constructor(inner: Backend, disk: Disk, directory: string, delay: BackendDelay, reads: InlineReads | undefined) {
+    this.#reads = reads;
     this.#inner = inner;
     this.#disk = disk;
     this.#directory = directory;
@@ -127,7 +142,12 @@ export class SimBackend implements Backend {
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
+    this.#reads?.onBlocking();
     return this.#inner.getSync(key);
+  }
+
+  getQuickly(key: Uint8Array): Uint8Array | undefined {
+    return this.#reads?.isCached() === false ? undefined : this.#inner.getQuickly?.(key);
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
@@ -154,7 +174,11 @@ export class SimBackend implements Backend {
   }
 
   iterate(range: BackendRange): BackendIterator {
-    return this.#inner.iterate(range);
+    const rows = this.#inner.iterate(range);
+    return {
+      next: (limit, bytesMax) => this.#delay("scan", 0)?.then(() => rows.next(limit, bytesMax)) ?? rows.next(limit, bytesMax),
+      close: () => rows.close(),
+    };
   }
 
   /** What a process that dies meanwhile leaves is the store before the write or after it. */

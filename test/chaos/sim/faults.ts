@@ -174,6 +174,7 @@ export function inflict(world: World, fault: Fault, dice: Dice): void {
       return;
     case "hung-disk":
     case "slow-apply":
+    case "slow-reads":
       for (const machine of world.choose(fault.target, dice)) if (stall(world, machine, fault)) count();
       return;
     case "lose-log":

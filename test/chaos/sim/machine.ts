@@ -85,6 +85,8 @@ export interface MachineOptions {
   onDiskDeath(machine: Machine): void;
   /** The process changes something in directories that may be somebody else's. */
   onTrespass(machine: Machine, what: string): void;
+  /** The process has read a row in a way that can block its event loop. */
+  onBlockingRead(machine: Machine): void;
 }
 
 export interface LifePorts {
@@ -139,6 +141,8 @@ export class Machine {
   slowSyncMs = 0;
   /** Writes to the store take that long. */
   slowStoreWriteMs = 0;
+  /** Each read takes `readMs`, but ends at the time `until` at the latest. */
+  slowReads: { readonly readMs: number; readonly until: number } | undefined;
   /** Faults under way that make the disk fail. */
   diskFaults = 0;
   clientsCut: "no" | "all" | "answers" = "no";
@@ -170,6 +174,8 @@ export class Machine {
         if (options.scheduler.now - lostAt > LOCK_GRACE_MS && CHANGES.has(kind)) options.onTrespass(this, `${kind} of ${path}`);
       },
       delay: (event) => (event.kind === "sync" || event.kind === "sync-directory" ? this.#syncDelay() : undefined),
+      // The store's reads are delayed as a whole.
+      readDelay: ({ path }) => (path.includes("/db") || this.life === undefined ? undefined : this.#slowRead(this.life)),
     });
   }
 
@@ -223,7 +229,11 @@ export class Machine {
       openBackend: (directory, guard) => {
         const { storeSegmentBytes } = settings;
         const guarded = storeSegmentBytes === undefined ? undefined : guard?.(disk);
-        return this.stores.open(guarded ?? disk, directory, /\/db\.incoming-/.test(directory) ? limited : delay, storeSegmentBytes);
+        const reads = {
+          isCached: () => this.slowReads === undefined && this.#random.below(4) > 0,
+          onBlocking: () => this.#options.onBlockingRead(this),
+        };
+        return this.stores.open(guarded ?? disk, directory, /\/db\.incoming-/.test(directory) ? limited : delay, storeSegmentBytes, reads);
       },
       defer: (fn) => {
         scheduler.after(0, fn, life, Phase.deferred);
@@ -435,13 +445,19 @@ export class Machine {
     return this.#wait(life, ms);
   }
 
-  #backendDelay(life: Life, what: "write" | "checkpoint" | "read"): Promise<void> | undefined {
+  #backendDelay(life: Life, what: Parameters<BackendDelay>[0]): Promise<void> | undefined {
+    if (what === "scan" || (what === "read" && this.slowReads !== undefined)) return this.#slowRead(life);
     const { backendWriteMs, syncMs } = this.#options.disk;
     if (what === "checkpoint") return this.#wait(life, this.slowSyncMs + 2 * this.#latency(syncMs));
     if (what === "read") return this.#random.below(4) === 0 ? this.#wait(life, this.#latency(1)) : undefined;
     if (this.slowStoreWriteMs > 0) return this.#wait(life, this.slowStoreWriteMs);
     if (backendWriteMs === 0 && this.slowSyncMs === 0 && !this.isDiskHung) return undefined;
     return this.#wait(life, this.#latency(backendWriteMs) + (this.#random.below(10) === 0 ? this.slowSyncMs : 0));
+  }
+
+  #slowRead(life: Life): Promise<void> | undefined {
+    const { slowReads } = this;
+    return slowReads && this.#wait(life, Math.max(0.05, Math.min(slowReads.readMs, slowReads.until - this.#options.scheduler.now)));
   }
 
   /** Around `meanMs`, never nothing. */

@@ -374,7 +374,10 @@ function withShortApplyQueue(plan: Plan): Plan {
 
 function withStalls(plan: Plan, options: PlanOptions): Plan {
   const stalls = makeStallFaults(plan.seed, plan.durationMs, options);
-  const stalled = { ...plan, faults: [...plan.faults, ...stalls] };
+  const cold = stalls.some(({ kind }) => kind === "slow-reads")
+    ? withSettings(plan, { valueCacheBytes: plan.seed % 2 === 0 ? 0 : 2000 })
+    : plan;
+  const stalled = { ...cold, faults: [...plan.faults, ...stalls] };
   return stalls.some(({ kind }) => kind === "slow-apply") ? withShortApplyQueue(stalled) : stalled;
 }
 

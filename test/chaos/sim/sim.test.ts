@@ -104,6 +104,7 @@ describe("a plan that names a fault has it, and the members survive it", () => {
     ["trial leaders-move", { trial: "leaders-move" }],
     ["trial leaders-restart", { trial: "leaders-restart", members: 1 }],
     ["trial majority-wiped", { trial: "majority-wiped" }],
+    ["slow-reads", { faults: ["slow-reads"], members: 3, durationMs: 20_000 }],
     ["slow-apply", { faults: ["slow-apply"], members: 1, operator: "resize", durationMs: 20_000 }],
     ["wipe", { faults: ["wipe"], join: true, durationMs: 40_000 }],
     ...(["roll-back", "restore", "lose-log", "wipe", "clone", "lose-identity"] as const).map(

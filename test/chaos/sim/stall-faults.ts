@@ -13,17 +13,28 @@ export type StallFault =
    * a small `pendingBytesMax`, so the apply loop waits for those writes and the commit index runs
    * ahead of it.
    */
-  | { readonly kind: "slow-apply"; readonly at: number; readonly forMs: number; readonly target: Target; readonly writeMs: number };
+  | { readonly kind: "slow-apply"; readonly at: number; readonly forMs: number; readonly target: Target; readonly writeMs: number }
+  /**
+   * No file is in the page cache. Each read takes `readMs`, or hangs until the fault ends if that is
+   * sooner. Plans with this fault have small caches.
+   */
+  | { readonly kind: "slow-reads"; readonly at: number; readonly forMs: number; readonly target: Target; readonly readMs: number };
 
 export function makeStallFaults(seed: number, durationMs: number, options: PlanOptions): StallFault[] {
   const faults: StallFault[] = [];
-  for (const [number, kind] of (["hung-disk", "slow-apply"] as const).entries()) {
-    const dice = new Dice(seedFor(seed, 41 + number));
+  for (const [stream, kind] of [
+    [41, "hung-disk"],
+    [42, "slow-apply"],
+    [141, "slow-reads"],
+  ] as const) {
+    const dice = new Dice(seedFor(seed, stream));
     if (!isDrawn(kind, dice, options)) continue;
     const everyMs = options.faultsEveryMs ?? dice.pick([3000, 8000, 20_000]);
     for (let at = dice.between(0, everyMs); at < durationMs; at += dice.between(everyMs >> 1, everyMs * 2)) {
       const common = { at, forMs: dice.pick([1000, 4000, 12_000]), target: dice.weighted({ leader: 60, follower: 20, any: 20 }) };
-      faults.push(kind === "hung-disk" ? { kind, ...common } : { kind, ...common, writeMs: dice.pick([200, 1000, 4000]) });
+      if (kind === "hung-disk") faults.push({ kind, ...common });
+      else if (kind === "slow-apply") faults.push({ kind, ...common, writeMs: dice.pick([200, 1000, 4000]) });
+      else faults.push({ kind, ...common, readMs: dice.pick([15, 300, 12_000]) });
     }
   }
   return faults;
@@ -32,11 +43,24 @@ export function makeStallFaults(seed: number, durationMs: number, options: PlanO
 /** Returns false if the machine already has this fault. */
 export function stall(world: World, machine: Machine, fault: StallFault): boolean {
   if (fault.kind === "hung-disk") return hangDisk(world, machine, fault.forMs);
+  if (fault.kind === "slow-reads") return slowReads(world, machine, fault);
   if (machine.slowStoreWriteMs > 0) return false;
   world.trace(machine.name, `applies slowly (${fault.writeMs} ms per write to the store) for ${fault.forMs} ms`);
   machine.slowStoreWriteMs = fault.writeMs;
   world.after(fault.forMs, () => {
     machine.slowStoreWriteMs = 0;
+  });
+  return true;
+}
+
+function slowReads(world: World, machine: Machine, { forMs, readMs }: { readonly forMs: number; readonly readMs: number }): boolean {
+  if (machine.slowReads !== undefined) return false;
+  world.trace(machine.name, `reads slowly (${readMs} ms per read) for ${forMs} ms`);
+  machine.slowReads = { readMs, until: world.now + forMs };
+  machine.disk.faults.coldReads = true;
+  world.after(forMs, () => {
+    machine.slowReads = undefined;
+    machine.disk.faults.coldReads = false;
   });
   return true;
 }

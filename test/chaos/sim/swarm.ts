@@ -6,6 +6,7 @@ import type { PlanOptions } from "./plan.ts";
 const SHARES = {
   "hung-disk": 20,
   "slow-apply": 25,
+  "slow-reads": 25,
   "lose-log": 20,
   wipe: 20,
   "roll-back": 25,

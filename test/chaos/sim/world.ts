@@ -250,6 +250,7 @@ export class World implements History {
       hasClientUrls: plan.withoutClientUrls === undefined || (plan.withoutClientUrls === "odd" && index % 2 === 0),
       config: autopilotConfig(plan, index),
       onDiskDeath: (died) => this.#diskDeath(died),
+      onBlockingRead: ({ name }) => this.violate("blocking-read", `${name} has read a row on its event loop that may not be cached`),
       onTrespass: ({ name }, what) => this.violate("lock", `${name} has lost its lock, and still there is a ${what}`),
     });
     this.machines.push(machine);

@@ -72,6 +72,7 @@ export function liveImage(loop: Loop, onEvent: (event: MachineEvent, image: Imag
   const noting = (file: DiskFile): DiskFile => ({
     read: (position, length) => file.read(position, length),
     readNow: file.readNow,
+    readCached: file.readCached,
     write: (position, bytes) => {
       write = { position, bytes };
       return file.write(position, bytes);

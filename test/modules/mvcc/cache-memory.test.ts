@@ -19,7 +19,7 @@ async function filled(
       for (let n = 0; n < keys; n += 1) expect((await h.range(`k${n}`)).kvs[0]?.value.length).toBe(VALUE.length);
     },
     wait(seconds) {
-      for (const endMs = nowMs + 1000 * seconds; nowMs < endMs; nowMs += 500) h.store.ageCaches();
+      for (const endMs = nowMs + 1000 * seconds; nowMs < endMs; nowMs += 500) h.store.caches.age();
     },
   };
 }
@@ -28,31 +28,31 @@ it("releases written values after a few seconds, unless they are read", async ()
   const [unread, used] = [await filled(), await filled()];
   await used.read();
   for (const { wait } of [unread, used]) wait(11);
-  expect(unread.h.store.cacheBytes).toBe(16 * MIB);
-  expect(used.h.store.cacheBytes).toBeGreaterThan(26 * MIB);
+  expect(unread.h.store.caches.bytes).toBe(16 * MIB);
+  expect(used.h.store.caches.bytes).toBeGreaterThan(26 * MIB);
 });
 
 it("caches a value from the backend on its second read, and releases it when it is no longer read", async () => {
   const { h, read, wait } = await filled();
   await h.restart();
   await read();
-  expect(h.store.cacheBytes).toBe(0);
+  expect(h.store.caches.bytes).toBe(0);
   await read();
-  expect(h.store.cacheBytes).toBeGreaterThan(26 * MIB);
+  expect(h.store.caches.bytes).toBeGreaterThan(26 * MIB);
   for (let round = 0; round < 3; round += 1) {
     wait(20);
-    expect(h.store.cacheBytes).toBeGreaterThan(26 * MIB);
+    expect(h.store.caches.bytes).toBeGreaterThan(26 * MIB);
     await read();
   }
   wait(35);
-  expect(h.store.cacheBytes).toBe(16 * MIB);
+  expect(h.store.caches.bytes).toBe(16 * MIB);
   await read();
 });
 
 it("lets writes grow the cache only to 128 MiB", async () => {
   const h = await MvccHarness.open({ rangeCacheBytesMax: 256 * MIB });
   for (let n = 0; n < 5000; n += 1) h.put(`k${n}`, VALUE);
-  expect(h.store.cacheBytes).toBe(128 * MIB);
+  expect(h.store.caches.bytes).toBe(128 * MIB);
 });
 
 it("releases a large value that is no longer read", async () => {
@@ -60,16 +60,16 @@ it("releases a large value that is no longer read", async () => {
   h.put("large", "v".repeat(MIB));
   await h.restart();
   await h.range("large");
-  expect(h.store.cacheBytes).toBeGreaterThan(MIB);
+  expect(h.store.caches.bytes).toBeGreaterThan(MIB);
   wait(61);
-  expect(h.store.cacheBytes).toBe(0);
+  expect(h.store.caches.bytes).toBe(0);
 });
 
 it("keeps unread values while rows are slow to read", async () => {
   const { h, wait } = await filled({ hasSlowRows: true });
   wait(61);
-  expect(h.store.cacheBytes).toBeGreaterThan(26 * MIB);
-  h.store.endSlowRows();
+  expect(h.store.caches.bytes).toBeGreaterThan(26 * MIB);
+  h.store.caches.endSlowRows();
   wait(5);
-  expect(h.store.cacheBytes).toBe(16 * MIB);
+  expect(h.store.caches.bytes).toBe(16 * MIB);
 });

@@ -14,6 +14,7 @@ import { NO_LEASE } from "../../../src/base/ids.ts";
 import { MvccStore } from "../../../src/mvcc/index.ts";
 import { createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
 import { wholeRange } from "../../support/encoded-range.ts";
+import { prefetch } from "../../support/mvcc-harness.ts";
 
 const NO_LEASES = { exists: () => false, leaseOf: () => NO_LEASE };
 const KEYS = 12;
@@ -64,6 +65,7 @@ test.for<[string, (key: Uint8Array) => Partial<RequestOp>]>([
 
 test("a prefetch holds a limited number of bytes", async () => {
   const { store, rowsRead } = await filled();
-  await store.prefetch(Array.from({ length: KEYS }, (_, n) => DeleteRangeRequest.create({ key: Uint8Array.of(n + 1), prevKv: true })));
-  expect(rowsRead()).toBe(8);
+  const requests = Array.from({ length: KEYS }, (_, n) => DeleteRangeRequest.create({ key: Uint8Array.of(n + 1), prevKv: true }));
+  expect(await prefetch(store, requests)).toBe(true);
+  expect(rowsRead()).toBe(7);
 });

@@ -4,7 +4,13 @@ import { someOf } from "../../support/amounts.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
 
 /** Found by tests of their own, in `store.test.ts` and the sweep. */
-const ELSEWHERE = new Set(["compaction-ignores-readers", "skip-row-checksum", "skip-block-checksum", "revision-from-rows-only"]);
+const ELSEWHERE = new Set([
+  "compaction-ignores-readers",
+  "skip-row-checksum",
+  "skip-block-checksum",
+  "revision-from-rows-only",
+  "prefetch-ignores-own-changes",
+]);
 
 /** Seeds that were quick to find a fault, where the first is not. Any others would do, after a longer search. */
 const QUICK: Readonly<Record<string, number>> = { "compaction-removes-tombstone-at-c": 7, "nested-compare-sees-writes": 30 };

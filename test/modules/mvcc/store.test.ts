@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { CompareResult, CompareTarget, TxnRequest } from "../../../src/api/index.ts";
+import { CompareResult, CompareTarget, type RequestOp, TxnRequest } from "../../../src/api/index.ts";
 import { type KeyString, latin1Bytes } from "../../../src/base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
-import { ExecutionFailedError, RowCorruptError } from "../../../src/mvcc/index.ts";
-import { createBatch } from "../../../src/storage/backend/index.ts";
+import { ExecutionFailedError, type RevisionPosition, RowCorruptError } from "../../../src/mvcc/index.ts";
+import { type Backend, createBatch } from "../../../src/storage/backend/index.ts";
 import { wholeRange } from "../../support/encoded-range.ts";
 import { FakeBackend } from "../../support/fake-backend.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
@@ -15,6 +15,7 @@ import {
   MvccHarness,
   name,
   pairs,
+  prefetch,
   putOf,
   putOp,
   rangeOf,
@@ -245,7 +246,7 @@ describe("transactions", () => {
       const answers: unknown[] = [];
       for (const [i, h] of members.entries()) {
         const request = putOf(key, `${step}`, { prevKv: true, lease: step % 7 === 0 ? 2n : BigInt(step % 2) });
-        const pinned = i === 1 ? await h.store.prefetch([request]) : undefined;
+        if (i === 1) await prefetch(h.store, [request]);
         const run = (): unknown => {
           if (kind === 0) return h.store.put(request, h.leases, h.batch).response;
           if (kind === 1) return h.delete(key, end, { prevKv: true }).response;
@@ -257,7 +258,7 @@ describe("transactions", () => {
           }).response;
         };
         answers.push([reasonOf(() => answers.push(run())), h.store.revision]);
-        pinned?.release();
+        h.store.prefetcher.release();
         if (i === 1) await h.flush();
         if (i === 2 && step % 50 === 0) await h.restart();
       }
@@ -764,8 +765,8 @@ describe("rows", () => {
       TxnRequest.create({ compare: [compareOf("e", { target: 3, value: Buffer.from("value of e") })], success: [rangeOp("e")] }),
       putOf("plain"),
     ] as const;
-    const pinned = await h.store.prefetch(requests);
-    expect(pinned).toBeDefined();
+    expect(h.store.prefetcher.holdNow(requests[0], true)).toBe(false);
+    expect(await prefetch(h.store, requests)).toBe(true);
     expect(h.backend.manyReads).toBe(6);
     const [a, b, f, cd, e] = requests;
     expect(name(h.store.put(a, h.leases, h.batch).response.prevKv?.value ?? new Uint8Array(0))).toBe("value of a");
@@ -774,9 +775,32 @@ describe("rows", () => {
     expect(h.store.deleteRange(cd, h.batch).response.prevKvs.map((kv) => name(kv.value))).toEqual(["value of c", "value of d"]);
     expect(h.store.txn(e, h.leases, h.batch).response.succeeded).toBe(true);
     expect(h.backend.syncReads).toBe(0);
-    pinned?.release();
+    h.store.prefetcher.release();
     expect(await h.all()).toEqual(["a 2 8 2 ", "b 3 9 2 value of b", "e 6 6 1 value of e lease 7", "f 7 10 2 1 lease 7"]);
-    expect(h.store.prefetch([putOf("plain"), deleteOf("a", "z"), TxnRequest.create({ success: [putOp("x")] })])).toBeUndefined();
+    for (const request of [putOf("plain"), deleteOf("a", "z"), TxnRequest.create({ success: [putOp("x")] })])
+      expect(h.store.prefetcher.holdNow(request, true)).toBe(true);
+  });
+
+  it.for([
+    { mutants: [], blocks: false },
+    { mutants: ["prefetch-ignores-own-changes"], blocks: true },
+  ])("a prefetch covers the rows that a transaction's own changes move within a limit, with $mutants", async ({ mutants, blocks }) => {
+    const Harness = await harnessWith(...mutants);
+    const random = seededRandom(1);
+    const key = (): string => `k${random.below(10)}`;
+    let blockingReads = 0;
+    for (let round = 0; round < 300; round += 1) {
+      const h = await Harness.open({ cacheBytesMax: 0 });
+      for (let n = 0; n < 20; n += 1) h.put(key(), `${random.below(9)}`);
+      await h.flush();
+      const change = [putOp(key()), deleteOp(key()), deleteOp(key(), key())][random.below(3)] as RequestOp;
+      const range = rangeOp("k", "l", { limit: 1 + random.below(3), sortOrder: random.below(3), sortTarget: random.below(5) });
+      const request = TxnRequest.create({ success: [random.below(2) === 0 ? change : txnOp({ success: [change] }), range] });
+      await prefetch(h.store, [request]);
+      h.store.txn(request, h.leases, h.batch);
+      blockingReads += h.backend.syncReads;
+    }
+    expect(blockingReads > 0).toBe(blocks);
   });
 
   it("BW16: an altered, moved or missing row is never served", async () => {
@@ -965,26 +989,21 @@ describe("compaction", () => {
     expect([...h.backend.rows.keys()].filter((key) => key.startsWith("k")).length).toBe(1);
   });
 
-  it("a previous key-value is there exactly if its revision is not compacted, whatever has been removed yet", async () => {
-    const h = await MvccHarness.open();
-    const { events } = {
-      events: [...h.put("a", "1").events, ...h.put("a", "2").events, ...h.put("b", "1").events, ...h.put("a", "3").events],
-    };
-    const previous = events.map((event) => event.previous);
-    const found = async (): Promise<(number | undefined)[]> => {
-      const some = previous.filter((position) => position !== undefined);
-      const many = await h.store.rowsAt(some);
-      expect(some.map((position) => h.store.rowAt(position)?.modRevision)).toEqual(many.map((kv) => kv?.modRevision));
-      return many.map((kv) => kv?.modRevision);
-    };
-    expect(await found()).toEqual([2, 3]);
-    h.compact(4);
-    expect(await found()).toEqual([undefined, 3]);
+  it("a compaction removes the rows of a pinned revision only after it is unpinned", async () => {
+    const h = await MvccHarness.open({ cacheBytesMax: 0 });
+    h.put("a", "1");
+    const previous = h.put("a", "2").events[0]?.previous as RevisionPosition;
     await h.flush();
-    await h.finishCompaction(1);
-    expect(await found()).toEqual([undefined, 3]);
-    await h.compactAll(5);
-    expect(await found()).toEqual([undefined, undefined]);
+    await h.restart();
+    const unpin = h.store.pin(2);
+    h.compact(3);
+    await h.flush();
+    const compacted = h.finishCompaction(1);
+    await expect.poll(() => h.store.removalHeldUp !== undefined).toBe(true);
+    expect((await h.store.rowsAt([previous])).map(({ value }) => name(value))).toEqual(["1"]);
+    unpin();
+    await compacted;
+    expect(h.store.rowCount).toBe(1);
   });
 
   it("does nothing while rows it must look at are unwritten, and several may wait", async () => {
@@ -1164,10 +1183,9 @@ it("recent puts are read from memory, and so are previous values once one was re
   const backend = new FakeBackend();
   const h = await MvccHarness.open({ cacheBytesMax: 8 << 20 }, backend);
   let read = 0;
-  const { getSync } = backend;
-  backend.getSync = (key) => {
+  (backend as Backend).getQuickly = (key) => {
     read += 1;
-    return getSync.call(backend, key);
+    return backend.getSync(key);
   };
   /** What the key was before its second change, when the first is long over. */
   const replaced = async (key: string): Promise<string> => {
@@ -1177,7 +1195,7 @@ it("recent puts are read from memory, and so are previous values once one was re
     const response = h.store.rangeNow(rangeOf(key));
     expect(response?.kvs.map(({ value }) => name(value))).toEqual(["first"]);
     const [previous] = [...h.put(key, "second").events].map((event) => event.previous);
-    return previous === undefined ? "" : name(h.store.rowAt(previous)?.value ?? new Uint8Array(0));
+    return previous === undefined ? "" : name(h.store.rowNow(previous)?.value ?? new Uint8Array(0));
   };
   expect([await replaced("a"), read]).toEqual(["first", 1]);
   expect([await replaced("b"), read]).toEqual(["first", 1]);
@@ -1188,14 +1206,13 @@ it("a replaced value that only the range cache had is kept for prev_kv", async (
   const h = await MvccHarness.open({ cacheBytesMax: 1 << 20, rangeCacheBytesMax: 8 << 20 }, backend);
   const large = (text: string): string => text.repeat(3000);
   // This marks the store as watched with prev_kv.
-  await h.store.rowsAt([]);
+  h.store.rowNow({ main: 1, sub: 0 });
   h.txn({ success: ["a", "b", "c"].map((key) => putOp(key, large(key))) });
   for (let n = 0; n < 300; n += 1) h.put("other", `${n}`);
   await h.flush();
-  backend.getSync = () => expect.unreachable("read from the disk");
   // Without a watcher, a value of the same length would overwrite its predecessor in the range cache.
   const { events } = h.txn({ success: [putOp("a", large("x")), putOp("b", "short"), deleteOp("c")] });
-  const replaced = [...events].map(({ previous }) => previous && h.store.rowAt(previous));
+  const replaced = [...events].map(({ previous }) => previous && h.store.rowNow(previous));
   expect(replaced.map((kv) => kv && [name(kv.key), kv.modRevision, name(kv.value)])).toEqual(
     ["a", "b", "c"].map((key) => [key, 2, large(key)]),
   );

@@ -17,7 +17,7 @@ describe("BV12: the store against the naive model", () => {
     const twin = new MvccTwin({ seed: SEED + seed, steps: amount(16_000) * FACTOR, weights: { restart: 0.5 } });
     await twin.run();
     for (const step of ["restart", "compact", "compactSlice", "hash", "slowRange", "not now"]) expect(twin.counts[step]).toBeGreaterThan(0);
-    expect(twin.syncReads).toBeGreaterThan(0);
+    expect(twin.counts.prefetch).toBeGreaterThan(0);
   });
 
   it.each(someOf([5, 6]))("random requests on three keys, seed %i", async (seed) => {

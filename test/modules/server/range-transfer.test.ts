@@ -214,7 +214,7 @@ describe("the scheduler", { timeout: 120_000 }, () => {
     ["lists of three large values", firstItems(3)],
     ["gets of one large value", api.RangeRequest.create({ key: Buffer.from(keyOf(0)) })],
   ] as const)("starts few %s at a time, although they are cached", async ([, request]) => {
-    const context = (): CallContext => ({ flow: new Flow("a"), isEncoded: true, takesWire: true, carry: (bytes) => bytes.release() });
+    const context = (): CallContext => ({ flow: new Flow("a"), form: "wire", carry: (bytes) => bytes.release() });
     await member.client.raw().range("item/", { prefix: true, limit: 3 });
     await nextTurn();
     let done = 0;
@@ -236,7 +236,7 @@ describe("the scheduler", { timeout: 120_000 }, () => {
         return Scheduler.prototype.scan.apply(scheduler, args);
       });
       onTestFinished(() => [closed, scan].forEach((spy) => void spy.mockRestore()));
-      const { count } = await member.services.kv.range(request, { flow: new Flow("a"), isEncoded: true, takesWire: true });
+      const { count } = await member.services.kv.range(request, { flow: new Flow("a"), form: "wire" });
       expect(count).toBe(request.rangeEnd.length === 0 ? 1 : 100);
     },
   );

@@ -22,10 +22,13 @@ class Run {
   events = 0;
   #reading = false;
   readonly #pool: BytePool | undefined;
+  /** So many quarters of the previous key-values wait for the disk. */
+  readonly #coldQuarters: number;
 
   /** With a `pool`, the streams are rarely read, and compete for it. */
   constructor(seed: number, Harness = HubHarness, pool?: BytePool) {
     this.#pool = pool;
+    this.#coldQuarters = seed % 5;
     this.random = seededRandom(seed);
     this.harness = new Harness({
       // Drawn per seed, so that each run is extreme in other ways.
@@ -35,6 +38,7 @@ class Run {
       watchersPerStreamMax: this.pick([4, 50]),
       batching: { shouldBatch: () => seed % 2 === 0 || this.random.below(3) > 0 },
       yieldNow: async () => {
+        await Promise.resolve();
         this.interfere();
       },
     });
@@ -47,6 +51,7 @@ class Run {
 
   /** The member's reads take time, in which anything can happen. */
   listen(): void {
+    this.harness.member.isCold = () => this.random.below(4) < this.#coldQuarters;
     this.harness.member.gate = async () => {
       this.interfere();
     };
@@ -150,7 +155,7 @@ class Run {
     for (let idle = 0; idle < 2; ) {
       idle += 1;
       for (const stream of this.live) if (stream.drain().length > 0) idle = 0;
-      if (harness.hub.lagging) idle = 0;
+      if (harness.hub.lagging || harness.member.pins.size > 0) idle = 0;
       await harness.hub.catchUp();
     }
     harness.hub.check();
@@ -178,7 +183,7 @@ class Run {
         });
       }
       if (this.random.below(20) === 0) hub.check();
-      if (this.random.below(10) === 0) await Promise.resolve();
+      if (harness.member.pins.size > 0 || this.random.below(10) === 0) await Promise.resolve();
     }
     await round;
     return this.finish();

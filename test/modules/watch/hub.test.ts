@@ -324,7 +324,7 @@ describe("history", () => {
     expect(t.check(t.history.revision)).toEqual([]);
   });
 
-  it("looks previous key-values up together, and only where they are wanted", async () => {
+  it("looks previous key-values up once, and only where they are wanted", async () => {
     const t = new HubHarness();
     for (let n = 0; n < 200; n += 1) t.put(n % 2 === 0 ? "k" : "x", `${n}`);
     const s = t.open();
@@ -334,8 +334,7 @@ describe("history", () => {
     s.create({ key: "k", from: 2, prevKv: true });
     s.create({ key: "k", from: 2, prevKv: true });
     await t.settle();
-    expect(t.member.rowsNow).toBe(0);
-    expect(t.member.rowsLater).toBe(99);
+    expect([t.member.rowsNow, t.member.rowsLater]).toEqual([99, 0]);
     s.drain();
     expect(t.check(t.history.revision)).toEqual([]);
   });
@@ -793,13 +792,14 @@ describe("snapshot install", () => {
     s.create({ key: "k", from: 2, prevKv: true });
     const { member } = t;
     let calls = 0;
+    member.isCold = () => true;
     member.gate = async () => {
       calls += 1;
       // The history is read, its previous pairs are not.
       if (calls === 2) await failing();
     };
     await t.hub.catchUp();
-    expect(calls).toBe(2);
+    await expect.poll(() => [calls, t.member.rowsLater, t.member.pins.size]).toEqual([2, 98, 0]);
     await t.settle();
     s.drain();
     expect(t.check(100)).toEqual([]);

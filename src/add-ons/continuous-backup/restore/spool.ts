@@ -16,7 +16,11 @@ export async function openTemporaryFile(disk: Disk, path: string): Promise<DiskF
 }
 
 export async function sourceOf(file: DiskFile): Promise<BackupInput["source"]> {
-  return { sizeBytes: await file.sizeBytes(), read: (position, length) => file.read(position, length), readNow: file.readNow?.bind(file) };
+  return {
+    sizeBytes: await file.sizeBytes(),
+    read: (position, length) => file.read(position, length),
+    readCached: file.readCached?.bind(file),
+  };
 }
 
 const PIECE_BYTES = 2 * 1024 * 1024;

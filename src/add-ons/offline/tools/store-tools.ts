@@ -213,7 +213,8 @@ async function sourceOf(file: FileHandle): Promise<BoltSource> {
     }
     return bytes.subarray(0, filled);
   };
-  return { sizeBytes: size, read, readNow: (position, into) => readNow(file.fd, position, into) };
+  // An offline tool has nothing else to do, so it may wait for the disk.
+  return { sizeBytes: size, read, readCached: (position, into) => readNow(file.fd, position, into) === into.length };
 }
 
 /**

@@ -43,6 +43,7 @@ import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendRea
 import { MemoryBackend } from "../memory.ts";
 import { FORMAT_3_KEY, isSegmentKey, SEGMENT_KEYS } from "../row-spaces.ts";
 import { concatenated } from "../slices.ts";
+import { BlockReader, type BlockReaderOptions } from "./block-reader.ts";
 import { type CatalogHead, encodeChanges, loadCatalog } from "./catalog.ts";
 import type { Frame } from "./frame.ts";
 import { readJournal } from "./journal.ts";
@@ -56,13 +57,12 @@ import {
   PLAIN_BYTES_MAX,
   sparseShare,
 } from "./merge.ts";
-import { RowReader, type RowReaderOptions } from "./row-reader.ts";
 import { rethrowFor, Segment, type SegmentDirectory, segmentId, segmentName } from "./segment.ts";
 import { SegmentIterator } from "./segment-iterator.ts";
 import { type RowPlace, SegmentList } from "./segment-list.ts";
 import { addFrames, SegmentWriter } from "./segment-writer.ts";
 
-export interface SegmentBackendOptions extends SegmentDirectory, RowReaderOptions {
+export interface SegmentBackendOptions extends SegmentDirectory, BlockReaderOptions {
   /** Open. The store closes it, also when it fails to open. */
   readonly catalog: Backend;
   /** The size at which a segment is sealed. The default grows with the store. */
@@ -91,7 +91,7 @@ export class SegmentBackend implements Backend {
   readonly #options: SegmentBackendOptions;
   readonly #segments = new SegmentList();
   readonly #otherRows: MemoryBackend;
-  readonly #reader: RowReader;
+  readonly #reader: BlockReader;
   readonly #arena = new ByteArena();
   /** Everything that changes the active segment or the catalog. */
   readonly #changes = new Serializer();
@@ -128,7 +128,7 @@ export class SegmentBackend implements Backend {
   private constructor(options: SegmentBackendOptions) {
     this.#options = options;
     this.#otherRows = new MemoryBackend(undefined, options.yieldNow);
-    this.#reader = new RowReader(options);
+    this.#reader = new BlockReader(options);
   }
 
   async #load(): Promise<void> {
@@ -164,7 +164,7 @@ export class SegmentBackend implements Backend {
 
   getSync(key: Uint8Array): Uint8Array | undefined {
     this.#assertUsable();
-    return isSegmentKey(key) ? this.#getRow(key, (place) => this.#reader.readNow(place)) : this.#otherRows.getSync(key);
+    return isSegmentKey(key) ? this.#getRow(key, (place) => this.#reader.readBlocking(place)) : this.#otherRows.getSync(key);
   }
 
   getQuickly(key: Uint8Array): Uint8Array | undefined {

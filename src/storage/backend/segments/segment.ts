@@ -115,18 +115,31 @@ export class Segment {
     await this.file.close();
   }
 
-  /** The block as it is stored, read on this thread into `buffer` if it fits. */
-  storedNow(block: number, buffer?: Uint8Array): Uint8Array {
+  /** The block as it is stored, in `buffer`. Undefined if it does not fit, or needs the disk. */
+  storedIfCached(block: number, buffer: Uint8Array): Uint8Array | undefined {
+    const length = this.table.storedBytes(block);
+    if (length > buffer.length) return undefined;
+    const bytes = buffer.subarray(0, length);
+    return this.file.readCached?.(this.table.offset(block), bytes) === true ? this.#verified(block, bytes) : undefined;
+  }
+
+  /** The block as it is stored. This thread may wait for the disk. */
+  storedBlocking(block: number): Uint8Array {
     const { table, file } = this;
-    const length = table.storedBytes(block);
-    const bytes = buffer !== undefined && length <= buffer.length ? buffer.subarray(0, length) : allocateBytes(length);
+    const bytes = allocateBytes(table.storedBytes(block));
     assert(file.readNow !== undefined, "the store's disk has no blocking reads");
     try {
-      if (file.readNow(table.offset(block), bytes) !== length) throw segmentDamage(this.id, "is truncated");
+      if (file.readNow(table.offset(block), bytes) !== bytes.length) throw segmentDamage(this.id, "is truncated");
     } catch (error) {
       rethrowFor(this.id, error);
     }
     return this.#verified(block, bytes);
+  }
+
+  /** True if `stored` reads both blocks with one call. */
+  isNear(block: number, later: number): boolean {
+    const { table } = this;
+    return table.offset(later) - table.offset(block) - table.storedBytes(block) <= GAP_BYTES_MAX;
   }
 
   /** The result starts with the values of a verified block. See `decodeBlock`. */
@@ -142,7 +155,7 @@ export class Segment {
     const endOf = (block: number): number => table.offset(block) + table.storedBytes(block);
     const result: Uint8Array[] = [];
     for (let from = 0, to = 1; from < blocks.length; from = to, to += 1) {
-      while (to < blocks.length && table.offset(blocks[to] as number) - endOf(blocks[to - 1] as number) <= GAP_BYTES_MAX) to += 1;
+      while (to < blocks.length && this.isNear(blocks[to - 1] as number, blocks[to] as number)) to += 1;
       const offset = table.offset(blocks[from] as number);
       const length = endOf(blocks[to - 1] as number) - offset;
       const run = await this.file.read(offset, length).catch((error: unknown) => rethrowFor(this.id, error));

@@ -244,14 +244,14 @@ describe("reading a bbolt file", () => {
       readBytes += some.length;
       return some;
     };
-    const readNow = (at: number, into: Uint8Array): number => {
+    const readCached = (at: number, into: Uint8Array): boolean => {
       into.set(part(at, into.length));
-      return into.length;
+      return true;
     };
     const pages = new PageSource({
       sizeBytes: bytes.length,
       read: async (at, length) => part(at, length),
-      readNow: isSynchronous ? readNow : undefined,
+      readCached: isSynchronous ? readCached : undefined,
     });
     const random = seededRandom(1);
     for (let left = bytes.length / PAGE_BYTES; left > 0; left -= 1) {

@@ -12,14 +12,14 @@ import type { DiskFile } from "../../../base/disk.ts";
 import { BoltCorruptError } from "./format.ts";
 
 /** Where a database is read from. */
-export interface BoltSource extends Pick<DiskFile, "readNow"> {
+export interface BoltSource extends Pick<DiskFile, "readCached"> {
   readonly sizeBytes: number;
   /** Shorter than requested only at the end. Gives memory that it does not use again. */
   read(position: number, length: number): Promise<Uint8Array>;
 }
 
 export function sourceOf(file: DiskFile, sizeBytes: number): BoltSource {
-  return { sizeBytes, read: (position, length) => file.read(position, length), readNow: file.readNow?.bind(file) };
+  return { sizeBytes, read: (position, length) => file.read(position, length), readCached: file.readCached?.bind(file) };
 }
 
 const REGION_BYTES = 512 * 1024;
@@ -46,10 +46,9 @@ export class PageSource {
     if (from >= 0 && from + length <= this.#window.length) return this.#window.subarray(from, from + length);
     const region = Math.floor(position / REGION_BYTES);
     if (!this.#visited.has(region)) return this.#readRegion(region, position, length);
-    const { readNow } = this.#source;
-    if (readNow === undefined || length > REGION_BYTES) return this.#source.read(position, length).then((bytes) => whole(bytes, length));
-    const bytes = this.#arena.take(length);
-    return whole(bytes.subarray(0, readNow(position, bytes)), length);
+    const bytes = length > REGION_BYTES ? undefined : this.#arena.take(length);
+    if (bytes !== undefined && this.#source.readCached?.(position, bytes) === true) return bytes;
+    return this.#source.read(position, length).then((read) => whole(read, length));
   }
 
   async #readRegion(region: number, position: number, length: number): Promise<Uint8Array> {

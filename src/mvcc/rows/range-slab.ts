@@ -7,7 +7,7 @@ const ENTRIES_START = 256;
 export const NOTED_BYTES = Float64Array.BYTES_PER_ELEMENT + Uint32Array.BYTES_PER_ELEMENT;
 
 /** Stores entries back to back, with the start offset and revision of each. */
-export class WireSlab {
+export class RangeSlab {
   readonly bytes: Uint8Array;
   /** It is resizable only so that `release` needs no garbage collection. */
   readonly #memory: ArrayBuffer;

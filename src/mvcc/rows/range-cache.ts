@@ -24,7 +24,7 @@
 import { assert } from "../../base/assert.ts";
 import type { ByteArena } from "../../base/bytes/byte-arena.ts";
 import { type KeyString, keyStringIn } from "../../base/bytes/bytes.ts";
-import { frameBytes, keyFromIn, keyLengthAt, messageFrom, NOTED_BYTES, WireSlab, writeFrame } from "./wire-slab.ts";
+import { frameBytes, keyFromIn, keyLengthAt, messageFrom, NOTED_BYTES, RangeSlab, writeFrame } from "./range-slab.ts";
 
 const SLAB_BYTES_MAX = 512 * 1024;
 /** Even a small cache has several slabs, so that it can evict one at a time. */
@@ -74,11 +74,11 @@ export interface PlaceKeeper {
   readonly live: number;
 }
 
-export class WireCache {
+export class RangeCache {
   readonly #index: PlaceKeeper;
   readonly #slabBytes: number;
   /** Slab n is at n modulo their number. */
-  readonly #slabs: (WireSlab | undefined)[];
+  readonly #slabs: (RangeSlab | undefined)[];
   /** Fewer than there are places for, while the member is short of memory. */
   #slabsMax: number;
   /** The slab that is being filled, counted from 1, so that 0 is no place. */
@@ -89,6 +89,9 @@ export class WireCache {
   #entries = 0;
   /** Register: the length of what `copyOne` copied. */
   copied = 0;
+  /** See `CacheStats`. */
+  hits = 0;
+  misses = 0;
   #longStretches = 0;
   /** The number of calls of `age`. */
   #seconds = 0;
@@ -99,7 +102,7 @@ export class WireCache {
   constructor(bytesMax: number, index: PlaceKeeper) {
     this.#index = index;
     this.#slabBytes = Math.min(SLAB_BYTES_MAX, Math.floor(bytesMax / SLABS_MIN));
-    this.#slabs = new Array<WireSlab | undefined>(this.#slabBytes === 0 ? 0 : Math.floor(bytesMax / this.#slabBytes)).fill(undefined);
+    this.#slabs = new Array<RangeSlab | undefined>(this.#slabBytes === 0 ? 0 : Math.floor(bytesMax / this.#slabBytes)).fill(undefined);
     this.#slabsMax = this.#slabs.length;
   }
 
@@ -222,6 +225,7 @@ export class WireCache {
     arena.reserve(to - from);
     arena.bytes.set(slab.view(from, to), arena.offset);
     this.copied = to - from;
+    this.hits += 1;
     return true;
   }
 
@@ -238,6 +242,7 @@ export class WireCache {
     const slab = this.#slabAt(place);
     const from = slab.starts[pairAt(place)] as number;
     const to = slab.starts[pairAt(place) + count] as number;
+    this.hits += count;
     slab.readBytes += to - from;
     slab.expiresAt = this.#seconds + KEPT_SECONDS.used;
     target.set(slab.view(from, to), at);
@@ -265,8 +270,8 @@ export class WireCache {
     return bytes + pairs * NOTED_BYTES <= this.#slabBytes && pairs <= SLAB_PLACES;
   }
 
-  #slabAt(place: number): WireSlab {
-    return this.#slabs[Math.floor(place / SLAB_PLACES) % this.#slabs.length] as WireSlab;
+  #slabAt(place: number): RangeSlab {
+    return this.#slabs[Math.floor(place / SLAB_PLACES) % this.#slabs.length] as RangeSlab;
   }
 
   /**
@@ -274,7 +279,7 @@ export class WireCache {
    * slab is recycled. That slab keeps its current entries if reads since it was filled add up to
    * half its size. With a lower limit, a list of scattered keys would keep every slab.
    */
-  #slabFor(size: number, pairs: number, isRead: boolean): WireSlab {
+  #slabFor(size: number, pairs: number, isRead: boolean): RangeSlab {
     const slabs = this.#slabs;
     let slab = this.#newest === 0 ? undefined : slabs[this.#newest % slabs.length];
     for (let tries = 1; slab === undefined || !this.#fit(slab.end + size, slab.count + pairs); tries += 1) {
@@ -283,7 +288,7 @@ export class WireCache {
       const isCleaning = mayGrow && tries < TRIES_MAX && this.#exceeds(ENTRIES_PER_KEY_MAX);
       const former = isCleaning || !mayGrow ? this.#takeOldest() : undefined;
       this.#newest += 1;
-      slab = former ?? new WireSlab(this.#slabBytes);
+      slab = former ?? new RangeSlab(this.#slabBytes);
       slabs[this.#newest % slabs.length] = slab;
       if (former !== undefined && (isCleaning || 2 * former.readBytes >= former.end) && tries < TRIES_MAX) this.#keepGood(slab);
       else slab.clear();
@@ -296,7 +301,7 @@ export class WireCache {
   }
 
   /** Removes the oldest slab, which invalidates its places. */
-  #takeOldest(): WireSlab {
+  #takeOldest(): RangeSlab {
     const slab = this.#slabAt(this.#floor);
     this.#slabs[this.#oldest % this.#slabs.length] = undefined;
     this.#oldest += 1;
@@ -306,7 +311,7 @@ export class WireCache {
   }
 
   /** Moves the entries that the index still references to the start of a slab that is reused. */
-  #keepGood(slab: WireSlab): void {
+  #keepGood(slab: RangeSlab): void {
     const index = this.#index;
     const formerPlace = this.#floor - SLAB_PLACES;
     const place = this.#newest * SLAB_PLACES;

@@ -4,9 +4,9 @@ import type { KeyString } from "../../base/bytes/bytes.ts";
 import { seededRandom } from "../../base/random.ts";
 import { TreeIndex } from "../key-index/tree-index.ts";
 import { Stretch } from "../requests/stretch.ts";
+import { RangeCache } from "./range-cache.ts";
+import { frameBytes, NOTED_BYTES } from "./range-slab.ts";
 import type { Rows } from "./rows.ts";
-import { WireCache } from "./wire-cache.ts";
-import { frameBytes, NOTED_BYTES } from "./wire-slab.ts";
 
 const BYTES = 64_000;
 const ALL = Number.POSITIVE_INFINITY;
@@ -18,12 +18,12 @@ function wireOf(key: string, main: number, valueBytes: number): Uint8Array {
 }
 
 /** Plans the range of all keys over a store without rows, in which only the cache has values. */
-function stretchOver(index: TreeIndex, wire: WireCache): Stretch {
+function stretchOver(index: TreeIndex, wire: RangeCache): Stretch {
   return new Stretch({ index, rows: { wire, bytesAt: () => 0, peek: () => undefined } as unknown as Rows });
 }
 
 /** The revisions of the cached key-values, and the number of the others. */
-function read(index: TreeIndex, cache: WireCache): { mains: number[]; gaps: number } {
+function read(index: TreeIndex, cache: RangeCache): { mains: number[]; gaps: number } {
   const stretch = stretchOver(index, cache);
   const mains: number[] = [];
   for (let next: KeyString | undefined = "a" as KeyString; next !== undefined; next = stretch.next) {
@@ -40,7 +40,7 @@ describe("the cache of key-values in wire form", () => {
   test("has the newest change of a key or none, however often its memory is used again", () => {
     const random = seededRandom(1);
     const index = new TreeIndex();
-    const cache = new WireCache(BYTES, index);
+    const cache = new RangeCache(BYTES, index);
     const newest = new Map<string, number>();
     let full = 0;
     for (let main = 2; main < 8000; main += 1) {
@@ -63,7 +63,7 @@ describe("the cache of key-values in wire form", () => {
 
   test("counts per-entry overhead against its size limit", () => {
     const index = new TreeIndex();
-    const cache = new WireCache(BYTES, index);
+    const cache = new RangeCache(BYTES, index);
     for (let main = 1000; main < 9000; main += 1) {
       index.put(`k${main}` as KeyString, main, 0);
       index.placed(cache.add(wireOf(`k${main}`, main, 1), main));
@@ -75,7 +75,7 @@ describe("the cache of key-values in wire form", () => {
 
   test("keeps what is read while others come and go", () => {
     const index = new TreeIndex();
-    const cache = new WireCache(BYTES, index);
+    const cache = new RangeCache(BYTES, index);
     const put = (key: string, main: number, valueBytes: number): void => {
       index.put(key as KeyString, main, 0);
       const { place } = index;
@@ -91,7 +91,7 @@ describe("the cache of key-values in wire form", () => {
 
   test("stops the member if a slot holds another revision than the index expects", () => {
     const index = new TreeIndex();
-    const cache = new WireCache(BYTES, index);
+    const cache = new RangeCache(BYTES, index);
     index.put("a" as KeyString, 5, 0);
     index.placed(cache.add(wireOf("a", 4, 10), 4));
     expect(() => read(index, cache)).toThrow("different revision than the index");
@@ -99,7 +99,7 @@ describe("the cache of key-values in wire form", () => {
 
   test("yields to the event loop while it scans absent keys", () => {
     const index = new TreeIndex();
-    const cache = new WireCache(BYTES, index);
+    const cache = new RangeCache(BYTES, index);
     const stretch = stretchOver(index, cache);
     for (let n = 0; n < 40_000; n += 1) index.put(`k${String(n).padStart(5, "0")}` as KeyString, 10 + n, 0);
     let steps = 0;
@@ -113,7 +113,7 @@ describe("the cache of key-values in wire form", () => {
 
   test("without memory it holds nothing", () => {
     const index = new TreeIndex();
-    const cache = new WireCache(0, index);
+    const cache = new RangeCache(0, index);
     index.put("a" as KeyString, 5, 0);
     index.placed(cache.replace(0, wireOf("a", 5, 10), 5));
     expect(read(index, cache)).toEqual({ mains: [], gaps: 1 });
@@ -122,7 +122,7 @@ describe("the cache of key-values in wire form", () => {
 
 test("stale entries do not grow the range cache, and deleted keys release it and the index", () => {
   const index = new TreeIndex();
-  const cache = new WireCache(16 << 20, index);
+  const cache = new RangeCache(16 << 20, index);
   let main = 1;
   const put = (key: string, valueBytes: number): void => {
     index.put(key as KeyString, ++main, 0);

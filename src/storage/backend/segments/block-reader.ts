@@ -1,32 +1,35 @@
 /**
- * Reads single rows from segments.
+ * Reads the blocks of single rows from segments.
  *
- * A blocking read of a small block from the page cache takes a tenth of the time of a job in the
- * thread pool. Small blocks are therefore read on this thread, while `BlockingReads` allows it.
- * Only `readNow` always blocks.
+ * Reading a small block from the page cache takes a tenth of the time of a job in the thread pool.
+ * So this thread tries first, with a read that fails instead of waiting. The pool reads the rest.
+ *
+ * Invariant: only `readBlocking` can make this thread wait for the disk.
  */
 import { copyBytes } from "../../../base/bytes/bytes.ts";
 import type { WantedRows } from "../backend.ts";
-import { BlockingReads } from "./blocking-reads.ts";
 import { isBrotli } from "./blocks.ts";
 import type { BlockCodec } from "./codec.ts";
 import { type BlockPlace, type Segment, uncompressed } from "./segment.ts";
 import type { RowPlace, SegmentList } from "./segment-list.ts";
 
-const BLOCKING_BYTES_MAX = 32 << 10;
+/** A larger block is worth a job in the thread pool. */
+const INLINE_BYTES_MAX = 128 << 10;
 /** Larger rows are decompressed into new memory. */
 const PLAIN_BUFFER_BYTES = 128 << 10;
 /** The work of one event-loop iteration. */
 const STEP_BYTES = 1 << 20;
 /** Reading a small block takes as long as decompressing this much. */
 const BLOCK_BYTES_MIN = 8 << 10;
-/** Leaves threads of the pool to the WAL. */
-const PARALLEL_READS = 2;
+/** Of one call, so that a long list does not queue up before the reads of other calls. */
+const PARALLEL_READS = 8;
 
-export interface RowReaderOptions {
+export interface BlockReaderOptions {
   readonly codec: BlockCodec;
   readonly nowMs: () => number;
   readonly yieldNow: () => Promise<void>;
+  /** A read of blocks that were not in the page cache, or not known to be, took so long. */
+  readonly onDiskRead?: ((milliseconds: number) => void) | undefined;
 }
 
 /** A block, and the wanted rows in it. */
@@ -35,33 +38,26 @@ interface Wanted extends BlockPlace {
   readonly rows: number[];
 }
 
-export class RowReader {
-  readonly #options: RowReaderOptions;
-  readonly #storedBuffer = new Uint8Array(BLOCKING_BYTES_MAX);
+export class BlockReader {
+  readonly #options: BlockReaderOptions;
+  readonly #storedBuffer = new Uint8Array(INLINE_BYTES_MAX);
   readonly #plainBuffer = new Uint8Array(PLAIN_BUFFER_BYTES);
-  /** A request that reads row by row often reads neighbours. `plain` may be in a buffer above. */
-  #last: (BlockPlace & { readonly plain: Uint8Array }) | undefined;
-  readonly #blocking = new BlockingReads();
 
-  constructor(options: RowReaderOptions) {
+  constructor(options: BlockReaderOptions) {
     this.#options = options;
   }
 
-  /** Blocks the thread. The result is valid until the next read. @throws BackendCorruptError */
-  readNow({ segment, row }: RowPlace): Uint8Array {
+  /** The result is valid until the next read. @throws BackendCorruptError */
+  readBlocking({ segment, row }: RowPlace): Uint8Array {
     const block = segment.table.blockOf(row);
-    if (this.#last?.segment !== segment || this.#last.block !== block) {
-      this.#last = undefined;
-      this.#last = { segment, block, plain: segment.decoded(block, segment.storedNow(block, this.#storedBuffer), this.#plainBuffer) };
-    }
-    return segment.table.valueIn(this.#last.plain, block, row);
+    return segment.table.valueIn(segment.decoded(block, segment.storedBlocking(block), this.#plainBuffer), block, row);
   }
 
-  /** As `readNow`, but undefined for a row that is large, or slow to read or to decompress. */
+  /** As `readBlocking`, but undefined for a row that is large, or slow to read or to decompress. */
   readQuickly({ segment, row }: RowPlace): Uint8Array | undefined {
     const block = segment.table.blockOf(row);
     const size = segment.table.plainBytes(block);
-    const stored = size > BLOCKING_BYTES_MAX ? undefined : this.#tryNow({ segment, block });
+    const stored = size > INLINE_BYTES_MAX ? undefined : segment.storedIfCached(block, this.#storedBuffer);
     if (stored === undefined || isBrotli(stored, size)) return undefined;
     return segment.table.valueIn(segment.decoded(block, stored, this.#plainBuffer), block, row);
   }
@@ -89,39 +85,51 @@ export class RowReader {
   }
 
   async #step(blocks: readonly Wanted[], take: (wanted: Wanted, plain: Uint8Array) => void): Promise<void> {
-    const left: Wanted[] = [];
-    const stored: (Uint8Array | undefined)[] = [];
+    const stored = new Map<Wanted, Uint8Array>();
+    const missed: Wanted[] = [];
     for (const wanted of blocks) {
-      const bytes = this.#tryNow(wanted);
-      if (bytes !== undefined && !isBrotli(bytes, sizeOf(wanted)))
-        take(wanted, wanted.segment.decoded(wanted.block, bytes, this.#plainBuffer));
-      else {
-        left.push(wanted);
-        stored.push(bytes && copyBytes(bytes));
-      }
+      const { segment, block } = wanted;
+      const bytes = segment.storedIfCached(block, this.#storedBuffer);
+      if (bytes === undefined) missed.push(wanted);
+      else if (isBrotli(bytes, sizeOf(wanted))) stored.set(wanted, copyBytes(bytes));
+      else take(wanted, segment.decoded(block, bytes, this.#plainBuffer));
     }
-    if (left.length === 0) return;
-    const queue = left.entries();
-    const readNext = async (): Promise<void> => {
-      for (const [i, { segment, block }] of queue) stored[i] ??= (await segment.stored([block]))[0];
-    };
-    for (const outcome of await Promise.allSettled(Array.from({ length: PARALLEL_READS }, readNext))) {
-      if (outcome.status === "rejected") throw outcome.reason;
-    }
-    const plain = await uncompressed(this.#options.codec, left, stored as Uint8Array[]);
+    if (missed.length > 0) await this.#readInPool(missed, stored);
+    if (stored.size === 0) return;
+    const left = [...stored.keys()];
+    const plain = await uncompressed(this.#options.codec, left, [...stored.values()]);
     for (const [i, wanted] of left.entries()) take(wanted, plain[i] as Uint8Array);
   }
 
-  /** The stored block, or undefined if it should not be read on this thread. */
-  #tryNow({ segment, block }: BlockPlace): Uint8Array | undefined {
-    const { nowMs } = this.#options;
-    const startMs = nowMs();
-    if (!this.#blocking.isAllowed(startMs) || segment.table.storedBytes(block) > BLOCKING_BYTES_MAX) return undefined;
-    this.#last = undefined;
-    const bytes = segment.storedNow(block, this.#storedBuffer);
-    this.#blocking.record(startMs, nowMs());
-    return bytes;
+  /** Ends only after all of its reads, because the caller then releases their segments. */
+  async #readInPool(blocks: Wanted[], into: Map<Wanted, Uint8Array>): Promise<void> {
+    const { nowMs, onDiskRead } = this.#options;
+    const runs = runsOf(blocks);
+    const queue = runs.values();
+    const readRuns = async (): Promise<void> => {
+      for (const run of queue) {
+        const startMs = nowMs();
+        const stored = await (run[0] as Wanted).segment.stored(run.map(({ block }) => block));
+        onDiskRead?.(nowMs() - startMs);
+        for (const [i, wanted] of run.entries()) into.set(wanted, stored[i] as Uint8Array);
+      }
+    };
+    for (const outcome of await Promise.allSettled(Array.from({ length: Math.min(runs.length, PARALLEL_READS) }, readRuns))) {
+      if (outcome.status === "rejected") throw outcome.reason;
+    }
   }
+}
+
+/** Groups the blocks that one read can get. Sorts `blocks`. */
+function runsOf(blocks: Wanted[]): Wanted[][] {
+  const runs: Wanted[][] = [];
+  let last: Wanted | undefined;
+  for (const wanted of blocks.sort((a, b) => a.segment.id - b.segment.id || a.block - b.block)) {
+    if (last?.segment === wanted.segment && wanted.segment.isNear(last.block, wanted.block)) runs.at(-1)?.push(wanted);
+    else runs.push([wanted]);
+    last = wanted;
+  }
+  return runs;
 }
 
 function blocksOf(wanted: WantedRows, segments: SegmentList): Wanted[] {
