@@ -11,8 +11,10 @@ import { runTool } from "../../src/cli/cobra/command.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startInCluster } from "../../src/embed/start-in-cluster.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
+import { openStoreDirectory } from "../../src/storage/backend/index.ts";
 import { recordingIo } from "../modules/cli/ctl/support.ts";
 import { eventually } from "../support/waiting.ts";
+import { DOCUMENTS } from "./documents.ts";
 import { base64, call, oldestRevisionTime } from "./json-api.ts";
 import { backupSource, joiningConfig, memberConfig, restoreFlags } from "./member-config.ts";
 import { Members, observed, rootToken, urlOf } from "./members.ts";
@@ -201,6 +203,24 @@ describe.each(releasesFrom("e1b1365a"))("a member of %s", (release) => {
     await members.stop(early);
     const { client } = await members.start("deadlines", dataDir, { clock: clockAt(() => 3.5) });
     expect((await client.range("", { prefix: true })).kvs.map(({ key }) => key)).toEqual(["day", "ordinary"]);
+  });
+});
+
+describe.each(releasesFrom("886ff241"))("a store of format 3 of %s", (release) => {
+  it("keeps its format, and returns the values that refer to a dictionary", async () => {
+    const { sample, holds } = sampleOf("format-3", release);
+    const dataDir = members.unpack("format-3", sample);
+    const directory = join(dataDir, "member/snap/db");
+    // Without this, a member could rebuild an unreadable store from its log.
+    expect(await utl("hashkv", directory, "-w", "json")).toMatchObject(holds.hashKv);
+    const server = await members.start("format-3", dataDir);
+    const { kvs } = await server.client.range("", { prefix: true });
+    expect(kvs.map(({ key, value }) => [key, value])).toEqual(DOCUMENTS);
+    await members.stop(server);
+    const store = await openStoreDirectory(directory);
+    const format = store.formatStatus?.().format;
+    await store.close();
+    expect(format).toBe(3);
   });
 });
 

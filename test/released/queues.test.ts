@@ -1,4 +1,4 @@
-/** The workers and producers of the last release share a queue with those of this build. */
+/** The workers and producers of release 0.6.0 share a queue with those of this build. */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { describe, expect, it } from "vitest";
@@ -8,7 +8,7 @@ import { startTestEtcd, type TestEtcd } from "../../src/testing/index.ts";
 import { eventually } from "../support/waiting.ts";
 import { checkoutOf, missingCheckout } from "./checkouts.ts";
 
-const CHECKOUT = checkoutOf("newest");
+const CHECKOUT = checkoutOf("0.6");
 const OPTIONS = { attempts: 2, backoffMs: 10, ttlSeconds: 2, onError: () => undefined };
 const key = "k";
 
@@ -21,7 +21,7 @@ async function releasedQueue(etcd: TestEtcd, checkout: string): Promise<WorkQueu
 
 describe("a queue with a worker of 0.6.0", { timeout: 120_000 }, () => {
   it("keeps an ordered key through a crash, a retry and a dead job, and runs all other jobs", async (context) => {
-    if (CHECKOUT === undefined) return context.skip(missingCheckout("newest"));
+    if (CHECKOUT === undefined) return context.skip(missingCheckout("0.6"));
     await using etcd = await startTestEtcd({ listen: true });
     using old = await releasedQueue(etcd, CHECKOUT);
     const log: string[] = [];
@@ -49,7 +49,7 @@ describe("a queue with a worker of 0.6.0", { timeout: 120_000 }, () => {
   });
 
   it("rejects a pause and an abort, and reports such a worker during a pause", async (context) => {
-    if (CHECKOUT === undefined) return context.skip(missingCheckout("newest"));
+    if (CHECKOUT === undefined) return context.skip(missingCheckout("0.6"));
     await using etcd = await startTestEtcd({ listen: true });
     using old = await releasedQueue(etcd, CHECKOUT);
     const errors: unknown[] = [];
@@ -67,7 +67,7 @@ describe("a queue with a worker of 0.6.0", { timeout: 120_000 }, () => {
   });
 
   it("lets that worker run the retries that this build has stored", async (context) => {
-    if (CHECKOUT === undefined) return context.skip(missingCheckout("newest"));
+    if (CHECKOUT === undefined) return context.skip(missingCheckout("0.6"));
     await using etcd = await startTestEtcd({ listen: true });
     using old = await releasedQueue(etcd, CHECKOUT);
     const queue = new WorkQueue(etcd.client, "q", { ...OPTIONS, backoffMs: 3_600_000 });

@@ -221,3 +221,45 @@ describe.each(releasesFrom("f2ac547e"))("jobs with keys of %s", (release) => {
     expect(await bills.counts()).toMatchObject({ waiting: 0, delayed: 0, active: 0, dead: 0 });
   });
 });
+
+describe.each(releasesFrom("886ff241"))("a paused queue with ordered jobs of %s", (release) => {
+  it("stays paused after a crash, and then continues in the order of each key", async () => {
+    const { sample, holds } = sampleOf("ordered-jobs", release);
+    const replica = await start({ dataDir: await unpack(sample), listenClientUrls: ["http://127.0.0.1:0"] });
+    expect(await observed(replica, holds.data)).toEqual(holds.data);
+    const { client } = replica;
+    const bills = new WorkQueue(client, "bills", { onError: () => undefined });
+    expect(await bills.get("dead")).toMatchObject({ state: "dead", key: "ann", metadata: { trace: "dead" } });
+
+    const started: Record<string, string[]> = {};
+    await using worker = bills.work(
+      async ({ key = "", value, attempt }) => {
+        started[key] = [...(started[key] ?? []), `${value}, attempt ${attempt}`];
+      },
+      { concurrency: 4 },
+    );
+    await worker.ready;
+    expect([await bills.isPaused(), (await bills.get("plain"))?.state, started]).toEqual([true, "waiting", {}]);
+    const untilFinished = async (...ids: string[]): Promise<void> => {
+      for (const id of ids) await eventually(`the job ${id} has finished`, async () => (await bills.get(id)) === undefined);
+    };
+    await bills.resume();
+    await untilFinished("plain", "after failed", "after postponed");
+    const others = {
+      "": ["to plain, attempt 1"],
+      bob: ["to failed, attempt 2", "after failed, attempt 1"],
+      eve: ["to postponed, attempt 1", "after postponed, attempt 1"],
+    };
+    // The dead job blocks one key, and the crashed worker holds another until its lease ends.
+    expect(started).toEqual(others);
+    expect(await bills.retry("dead")).toBe(true);
+    for (const { id } of holds.data.leases) await client.leases.revoke(id);
+    await untilFinished("after dead", "after running");
+    expect(started).toEqual({
+      ...others,
+      ann: ["to dead, attempt 1", "after dead, attempt 1"],
+      "shop/joe doe": ["to running, attempt 2", "after running, attempt 1"],
+    });
+    expect(await bills.counts()).toMatchObject({ waiting: 0, delayed: 0, active: 0, dead: 0 });
+  });
+});

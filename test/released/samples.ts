@@ -49,6 +49,11 @@ export interface ExemptHolds {
   readonly exemptReserve: { readonly heapBytes: number; readonly bufferBytes: number };
 }
 
+export interface StoreHolds {
+  /** The output of `holdfastutl hashkv -w json`. */
+  readonly hashKv: Readonly<Record<string, unknown>>;
+}
+
 export interface BackupHolds {
   /** What `holdfastutl snapshot status -w json` and `holdfastutl hashkv -w json` said. */
   readonly status: Readonly<Record<string, unknown>>;
@@ -113,6 +118,10 @@ export interface Samples {
   readonly "keyed-jobs": [PackedFiles, DataHolds];
   /** `bucket` with the cluster record, the listed replicas `1` and `2`, and `3`, which lags. */
   readonly "in-sync": [PackedFiles, InSyncHolds];
+  // From 886ff241 on.
+  readonly "ordered-jobs": [PackedFiles, DataHolds];
+  /** Its keys are those of `documents.ts`. */
+  readonly "format-3": [PackedFiles, StoreHolds];
 }
 
 export type SampleName = keyof Samples;

@@ -45,6 +45,7 @@ const FOR_RELEASE = {
   "etcd 3.4": named("HOLDFAST_ETCD_VERSIONS", "3.4/etcd", "3.4/etcdctl"),
   "etcd 3.5 to 3.7": named("HOLDFAST_ETCD_VERSIONS", ...ETCDS),
   "the last release": named("HOLDFAST_RELEASED", SERVER),
+  "release 0.6.0": named("HOLDFAST_RELEASED_0_6", SERVER),
   "release 0.5.0": named("HOLDFAST_RELEASED_0_5", SERVER),
   "release 0.4.0": named("HOLDFAST_RELEASED_0_4", SERVER),
   SeaweedFS: named("HOLDFAST_SEAWEEDFS"),

@@ -30,6 +30,7 @@ const AGED = { excusedPercentMax: 15, needs: ["etcd 3.5 to 3.7"] } as const;
 const RELEASED = { excusedPercentMax: 15, countsAsOne: true };
 const FAST_TESTS = { env: { HOLDFAST_TESTS: "fast" }, countsAsOne: true };
 const WITH_THREAD = { env: { ETCD_THREADS: "1" }, countsAsOne: true };
+const FROM_0_6 = { env: { HOLDFAST_RELEASED: "$HOLDFAST_RELEASED_0_6" } };
 const FROM_0_5 = { env: { HOLDFAST_RELEASED: "$HOLDFAST_RELEASED_0_5" } };
 const FROM_0_4 = { env: { HOLDFAST_RELEASED: "$HOLDFAST_RELEASED_0_4" } };
 const IN_GUEST = { needs: ["QEMU"], countsAsOne: true } as const;
@@ -61,7 +62,7 @@ const CI: Steps = {
   "damaged-files": { run: "sweep --files 5", seconds: 10, countsAsOne: true },
   chaos: { run: "chaos --only leader-killed-snapshot,all-killed,leader-paused,partitions,disk-full,slow-reads --seed 1", seconds: 135 },
   "rolling-upgrade": { run: "chaos --only rolling-upgrade --seed 2", seconds: 110, needs: ["the last release"] },
-  "rolling-conversion": { run: "chaos --only rolling-conversion --seed 2", seconds: 70, needs: ["the last release"] },
+  "rolling-conversion": { run: "chaos --only rolling-conversion --seed 2", seconds: 70, needs: ["release 0.6.0"] },
   backup: { run: "suite backup --seconds 10 --points 5", seconds: 15 },
   diff: { run: `${DIFF} --requests 1000 --seed 1`, seconds: 15, needs: ["etcd"], countsAsOne: true },
   release: { run: "release executable package image deploy bundle", seconds: 170 },
@@ -143,6 +144,7 @@ const EXTENDED: Steps = {
   soak: { run: `suite soak ${EXECUTABLE}`, seconds: 3400 },
   rollouts: { run: "suite rollouts", seconds: 1500 },
   "rollouts-from-0.4": { run: "suite rollouts --only upgrade", seconds: 900, ...FROM_0_4 },
+  "upgrade-from-0.6": { run: "chaos --long --only rolling-upgrade", seconds: 300, ...FROM_0_6 },
   "upgrade-from-0.5": { run: "chaos --long --only rolling-upgrade", seconds: 300, ...FROM_0_5 },
   "upgrade-from-0.4": { run: "chaos --long --only rolling-upgrade", seconds: 300, ...FROM_0_4 },
   disasters: { run: "suite disasters", seconds: 2400 },

@@ -178,10 +178,10 @@ export const UPGRADE_SCENARIOS: readonly Scenario[] = [
   },
   {
     name: "rolling-conversion",
-    about: `three members of ${NEWEST_RELEASE} are upgraded under load; one is restarted with --upgrade-store, and all convert their stores`,
+    about: "three members of 0.6.0 are upgraded under load; one is restarted with --upgrade-store, and all convert their stores",
     quick: false,
     async run(stage) {
-      const cluster = stage.cluster(3, { kind: releasedKind("newest"), flags: FLAGS, proxies: true });
+      const cluster = stage.cluster(3, { kind: releasedKind("0.6"), flags: FLAGS, proxies: true });
       await cluster.startAll();
       const mixed = new MixedCluster(stage, cluster);
       for (const member of cluster.list) await mixed.switchVersion(member, stage.kind);

@@ -92,9 +92,9 @@ describe("with etcd itself", () => {
   );
 
   test("a member that joins etcd members keeps store format 2 while another member has it", { timeout: TEST_MS }, async (context) => {
-    const [kind, released] = [etcdOf("3.7"), checkoutOf("newest")];
+    const [kind, released] = [etcdOf("3.7"), checkoutOf("0.6")];
     if (kind === undefined || released === undefined)
-      return context.skip(kind === undefined ? ETCD_VERSIONS_MISSING : missingCheckout("newest"));
+      return context.skip(kind === undefined ? ETCD_VERSIONS_MISSING : missingCheckout("0.6"));
     await using cluster = new ProcessCluster({ kind, size: 1, portBase: await freePorts(6) });
     await cluster.startAll();
     for (const next of [holdfastKind(`${released}/dist/cli/holdfast.cjs`), HOLDFAST]) {

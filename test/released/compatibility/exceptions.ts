@@ -87,7 +87,11 @@ export const EXCEPTIONS: readonly Exception[] = [
   // The test depends on something internal.
   {
     reason: "The test replaces the tool's terminal in its own process. Here the tool is a child process, which has none.",
-    failures: { fc63867c: ["continuous-backup/age-plugin.test.ts:49"], f2ac547e: ["modules/continuous-backup/age-plugin.test.ts:49"] },
+    failures: {
+      fc63867c: ["continuous-backup/age-plugin.test.ts:49"],
+      f2ac547e: ["modules/continuous-backup/age-plugin.test.ts:49"],
+      "886ff241": ["modules/continuous-backup/age-plugin.test.ts:49"],
+    },
   },
   {
     reason: "The test decodes a deadline from the lease ID of a short TTL. A row holds it now, so that keep-alives can move it.",
@@ -140,6 +144,7 @@ export const EXCEPTIONS: readonly Exception[] = [
       e1b1365a: ["client/portable.test.ts:32", "client/portable.test.ts:44"],
       fc63867c: ["client/portable.test.ts:32", "client/portable.test.ts:44"],
       f2ac547e: ["modules/client/portable.test.ts:32", "modules/client/portable.test.ts:44"],
+      "886ff241": ["modules/client/portable.test.ts:32", "modules/client/portable.test.ts:44"],
     },
   },
 

@@ -25,10 +25,11 @@ import {
 } from "../samples.ts";
 import { makeContinuousBackup, makeRestoredTimeline } from "./continuous-backup.ts";
 import { makeDeadlineLeases } from "./deadlines.ts";
+import { makeStoreOfFormat3 } from "./format-3.ts";
 import { makeInterruptedFounder } from "./founder.ts";
 import { makeFormerMixedMember, makeTakeovers } from "./from-etcd.ts";
 import { makeInSyncService } from "./in-sync.ts";
-import { makeKeyedJobs } from "./keyed-jobs.ts";
+import { makeKeyedJobs, makeOrderedJobs } from "./keyed-jobs.ts";
 import { makeMemberWithLogDirectory } from "./log-directory.ts";
 import { makeLoneMember } from "./lone-member.ts";
 import { checkKinds } from "./record-kinds.ts";
@@ -58,6 +59,8 @@ export async function makeData(released: Released, scratch: string): Promise<voi
   write("deadlines", ...(await makeDeadlineLeases(released, place("deadlines"))));
   write("recovered", ...(await makeRecoveredService(released, place("recovered"))));
   write("keyed-jobs", ...(await makeKeyedJobs(released, place("keyed-jobs"))));
+  write("ordered-jobs", ...(await makeOrderedJobs(released, place("ordered-jobs"))));
+  write("format-3", ...(await makeStoreOfFormat3(released, place("format-3"))));
   write("in-sync", ...(await makeInSyncService(released, place("in-sync"))));
 
   const oldestTime = await makeMemberWithSavedFiles(released, place("indexed"));

@@ -1,0 +1,9 @@
+/** The values of the sample `format-3`. Only a dictionary shrinks them, as they are alike. */
+import { createHash } from "node:crypto";
+
+const COMMON = createHash("shake256", { outputLength: 6000 }).update("document").digest("base64");
+
+export const DOCUMENTS: readonly (readonly [key: string, value: string])[] = Array.from({ length: 200 }, (_, n) => [
+  `document/${1000 + n}`,
+  `${n} ${COMMON}`,
+]);
