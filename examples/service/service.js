@@ -79,8 +79,7 @@ const mailer = mails.work(
 
 // A cron job: each run happens on one replica, and missed runs are caught up.
 async function report(run) {
-  const counts = await mails.counts();
-  await run.finish(op.put(`reports/${run.scheduledAt.toISOString()}`, counts, KEEP));
+  await run.finish(op.put(`reports/${run.scheduledAt.toISOString()}`, await mails.counts(), KEEP));
 }
 const reporter = schedule(store, "report", CRON, report, { missed: "all" });
 
@@ -93,5 +92,7 @@ for (const name of ["sent", "reports"]) {
 
 // This hook runs before the plugin closes the member, so running jobs can finish.
 app.addHook("onClose", () => Promise.all([mailer.close(), reporter.close()]));
+// An open connection would block `close()`, so requests get five seconds to finish.
+app.addHook("preClose", async () => void setTimeout(() => app.server.closeAllConnections(), 5000));
 stop = () => app.close();
 await app.listen({ host: HOST, port: Number(PORT) });

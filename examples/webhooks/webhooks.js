@@ -69,6 +69,7 @@ app.put("/customers/:customer/events/:id", express.json(), async (request, respo
 const server = app.listen(Number(PORT), HOST);
 
 await stopped;
+setTimeout(() => server.closeAllConnections(), 5000).unref(); // an open connection blocks close()
 await once(server.close(), "close");
 await worker.close();
 await member.close();

@@ -3,12 +3,14 @@ import { spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
 import { freePorts } from "../support/free-ports.ts";
+import { openUnusedConnection } from "../support/unused-connection.ts";
 import { eventually } from "../support/waiting.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -97,22 +99,47 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
     return project;
   }
 
-  /** Returns the first response that `isExpected` accepts, and stops the program. */
-  async function serve(cwd: string, env: NodeJS.ProcessEnv, isExpected: RegExp, path = "/", headers = {}): Promise<string> {
+  /** Runs the program during `use`, and expects a clean exit on SIGTERM. */
+  async function withProgram<Result>(cwd: string, env: NodeJS.ProcessEnv, use: (url: string) => Promise<Result>): Promise<Result> {
     const port = await freePorts(1);
     const child = spawn(process.execPath, ["app.mjs"], { cwd, env: { ...env, PORT: `${port}` } });
     onTestFinished(() => void child.kill("SIGKILL"));
     const [closed, errors] = [once(child, "close"), child.stderr.toArray()];
-    let text = "";
-    const responds = async (): Promise<boolean> => {
-      text = await (await fetch(`http://127.0.0.1:${port}${path}`, { headers })).text();
-      return isExpected.test(text);
-    };
-    await eventually("the program responds", responds, 60_000);
+    const url = `http://127.0.0.1:${port}`;
+    await eventually("the program listens", () => textAt(url), 60_000);
+    const result = await use(url);
     child.kill("SIGTERM");
     expect([(await closed)[0], (await errors).join("")]).toEqual([0, ""]);
-    return text;
+    return result;
   }
+
+  /** Unlike `fetch`, it can set `Host`. */
+  async function textAt(url: string, headers = {}): Promise<string> {
+    const [response] = await once(get(url, { headers }), "response");
+    return (await response.toArray()).join("");
+  }
+
+  /** Returns the first response that `isExpected` accepts, and stops the program. */
+  function serve(cwd: string, env: NodeJS.ProcessEnv, isExpected: RegExp, path = "/", headers = {}): Promise<string> {
+    return withProgram(cwd, env, async (url) => {
+      let text = "";
+      const responds = async (): Promise<boolean> => {
+        text = await textAt(url + path, headers);
+        return isExpected.test(text);
+      };
+      await eventually("the program responds", responds, 60_000);
+      return text;
+    });
+  }
+
+  it("stops although a connection is open", () => withProgram(createProject(), {}, openUnusedConnection));
+
+  it("serves the development console only under a loopback name, against DNS rebinding", () =>
+    withProgram(createProject(), {}, async (url) => {
+      const open = (host: string): Promise<string> => textAt(`${url}/holdfast/console/`, { accept: "text/html", host });
+      for (const host of ["localhost:8080", "127.0.0.1", "[::1]:8080"]) expect(await open(host)).toContain("<html");
+      for (const host of ["other.test:8080", "localhost.other.test", "127.0.0.1.other.test"]) expect(await open(host)).toBe("Forbidden\n");
+    }));
 
   it("runs as printed, without variables", async () => {
     const project = createProject();

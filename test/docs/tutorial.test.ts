@@ -52,6 +52,8 @@ async function startReplica(n: number) {
   };
 }
 
+import { openUnusedConnection } from "../support/unused-connection.ts";
+
 const startAll = () => Promise.all([startReplica(0), startReplica(1), startReplica(2)]);
 
 describe("the tutorial", { timeout: 180_000 }, () => {
@@ -80,6 +82,7 @@ describe("the tutorial", { timeout: 180_000 }, () => {
       await sendNext(1);
     }
 
+    await openUnusedConnection(commands("curl -X POST")[0]?.args.replace(/(:\d+).*/, "$1") ?? "");
     // A reader needs a few seconds to reach the last terminal, and that replica loses its leader.
     for (const [at, { stop }] of replicas.entries()) {
       if (IS_FULL && at === 2) await setTimeout(4000);

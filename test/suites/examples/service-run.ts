@@ -13,6 +13,7 @@ import { once } from "node:events";
 import { openSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Program } from "../../support/program.ts";
+import { openUnusedConnection } from "../../support/unused-connection.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
 import { loopbackMachines, namedMachines } from "./machines.ts";
 
@@ -125,6 +126,7 @@ async function withPeers(): Promise<void> {
   for (const at of [1, 2]) await start(at, three);
   await check("scaled to three", 3);
   await checkRateLimit(urls());
+  await openUnusedConnection(replicas.get(0)?.url ?? "");
   for (const at of [0, 1, 2]) {
     await stop(at, "SIGTERM");
     await start(at, three);

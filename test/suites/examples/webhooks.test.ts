@@ -12,6 +12,7 @@ import { ConsolePage, launch } from "../../modules/console/browser.ts";
 import { prepareBuild, ROOT } from "../../support/built.ts";
 import { CHROMIUM } from "../../support/chromium.ts";
 import { freePorts } from "../../support/free-ports.ts";
+import { openUnusedConnection } from "../../support/unused-connection.ts";
 import { eventually } from "../../support/waiting.ts";
 
 const WAIT_MS = 120_000;
@@ -87,6 +88,7 @@ it("delivers each customer's events in order, despite errors, rate limits and a 
   });
   await untilDelivered("shop-1", 7);
   const [first] = replicas as [ChildProcess];
+  await openUnusedConnection(urlOf(0));
   first.kill("SIGTERM");
   expect(await once(first, "close")).toEqual([0, null]);
   await Promise.all([start(0), ...sending]);
