@@ -258,7 +258,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     config: "entry",
     embed: "entry",
   },
-  mount: { client: "entry", embed: "entry" },
+  mount: { client: "entry", embed: "entry", "console/ui": ["src/console/ui/contract.ts"] },
   fastify: { base: "all", client: "entry", embed: "entry", mount: "all" },
   testing: {
     base: "all",

@@ -4,6 +4,7 @@ import { pipeline } from "node:stream";
 import { type EtcdClient, InvalidUseError } from "../client/index.ts";
 import type { EtcdServer } from "../embed/start-etcd.ts";
 import { type ConsoleAccess, guardOf } from "./access.ts";
+import { rootsBelow, whereItIs } from "./paths.ts";
 import { ConsoleProxy, type ConsoleResponse, checkTarget, textResponse } from "./proxy.ts";
 
 export type { ConsoleAccess } from "./access.ts";
@@ -27,8 +28,8 @@ const METHODS = ["GET", "HEAD", "POST"];
  * Returns a request listener for `node:http` that is also an Express middleware. It serves
  * `PREFIX/console/` to the requests that pass the access check, and opens no port.
  *
- * Other paths go to `next`, and so does an error that `authorize` throws. Without `next`, the
- * responses are 404 and 500.
+ * Pages of other origins get 403. Other paths go to `next`, and so does an error that `authorize`
+ * throws. Without `next`, the responses are 404 and 500.
  * @throws InvalidUseError without exactly one of `password` and `authorize`
  */
 export function consoleHandler<Request extends IncomingMessage = IncomingMessage, Response extends ServerResponse = ServerResponse>(
@@ -44,18 +45,34 @@ export function consoleHandler<Request extends IncomingMessage = IncomingMessage
   checkTarget(url, member !== undefined);
   const proxy = new ConsoleProxy(client, url ?? member);
 
-  const serve = async (path: string, request: Request, response: Response): Promise<void> => {
+  const serve = async (path: string, target: string, request: Request, response: Response): Promise<void> => {
     const rejection = await guard(request, response);
     // `authorize` may have responded itself.
     if (response.headersSent) return;
     if (rejection !== undefined) send(response, rejection);
-    else if (METHODS.includes(request.method ?? "")) send(response, await proxy.forward(path, request, response));
+    else if (METHODS.includes(request.method ?? "")) send(response, await proxy.forward(path, target, request, response));
     else send(response, textResponse(405, "Method Not Allowed", { allow: METHODS.join(", ") }));
   };
+  let hasWarned = false;
+  /** Only the app knows whether it has a route of its own there, so this waits for its 404. */
+  const warnOfNotFound = (base: string, response: Response): void => {
+    if (hasWarned || response.statusCode !== 404) return;
+    hasWarned = true;
+    process.emitWarning(whereItIs(base), { type: "HoldfastWarning", code: "HOLDFAST_CONSOLE_PATH" });
+  };
   return (request, response, next) => {
-    const path = consolePathOf(request, prefix);
-    if (path === undefined) return next === undefined ? send(response, textResponse(404, "Not Found")) : next();
-    serve(path, request, response).catch((error: unknown) => {
+    const { baseUrl, originalUrl: target = request.url ?? "" } = request as ExpressPaths;
+    const base = (prefix ?? (baseUrl || "/holdfast")).replace(/\/$/, "");
+    const rest = pathBelow(base, target);
+    const path = rootsBelow(base)
+      .map((root) => pathBelow(base + root, target))
+      .find((one) => one !== undefined);
+    if (path === undefined) {
+      if (next === undefined) return send(response, textResponse(404, rest === undefined ? "Not Found" : `Not Found. ${whereItIs(base)}`));
+      if (rest === "" && base.endsWith("/console")) response.once("finish", () => warnOfNotFound(base, response));
+      return next();
+    }
+    serve(path, target, request, response).catch((error: unknown) => {
       // Express takes a falsy value for success.
       if (next !== undefined) return next(error || new Error("the console's access check failed"));
       process.emitWarning(`a console request failed: ${error}`, { type: "HoldfastWarning", code: "HOLDFAST_CONSOLE_FAILED" });
@@ -64,11 +81,10 @@ export function consoleHandler<Request extends IncomingMessage = IncomingMessage
   };
 }
 
-/** The part of the path after `PREFIX/console/`, or undefined if the request is for the app. */
-function consolePathOf({ url = "", baseUrl, originalUrl = url }: IncomingMessage & ExpressPaths, prefix?: string): string | undefined {
-  const root = `${(prefix ?? (baseUrl || "/holdfast")).replace(/\/$/, "")}/console/`;
-  const [path = ""] = originalUrl.split("?", 1);
-  return `${path}/`.startsWith(root) ? path.slice(root.length) : undefined;
+/** The part of the URL's path after `root` and a slash, or undefined if it is not below `root`. */
+function pathBelow(root: string, url: string): string | undefined {
+  const [path = ""] = url.split("?", 1);
+  return `${path}/`.startsWith(`${root}/`) ? path.slice(root.length + 1) : undefined;
 }
 
 function send(response: ServerResponse, { status, headers, body }: ConsoleResponse): void {

@@ -9,8 +9,10 @@
 import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { type EtcdClient, InvalidUseError } from "../client/index.ts";
+import { FOREIGN_PAGE, ORIGIN_PATH } from "../console/ui/contract.ts";
 import type { Replica } from "../embed/start.ts";
 import type { EtcdServer } from "../embed/start-etcd.ts";
+import { OwnOrigins } from "./own-origins.ts";
 
 /** The app's framework sends it, so that the framework's hooks still apply. */
 export interface ConsoleResponse {
@@ -30,12 +32,22 @@ const HOP_HEADER = /^(connection|keep-alive|transfer-encoding|trailer|access-con
 const WOULD_LOCK_OUT =
   "Authentication would lock out the app that serves this console. First deploy the app with credentials for its client.";
 
+const NOT_OWN_PAGE = {
+  code: 7,
+  reason: FOREIGN_PAGE,
+  message: "cross-origin console requests are not allowed; reload the console, and check that no proxy adds or changes the Origin header",
+};
+
 export function textResponse(status: number, text: string, headers: IncomingHttpHeaders = {}): ConsoleResponse {
   return { status, headers: { "content-type": "text/plain; charset=utf-8", ...headers }, body: `${text}\n` };
 }
 
 function jsonResponse(status: number, value: object): ConsoleResponse {
-  return { status, headers: { "content-type": "application/json; charset=utf-8" }, body: JSON.stringify(value) };
+  return {
+    status,
+    headers: { "content-type": "application/json; charset=utf-8", "cache-control": "no-store" },
+    body: JSON.stringify(value),
+  };
 }
 
 /** @throws InvalidUseError unless there is a member to forward to */
@@ -50,6 +62,7 @@ export class ConsoleProxy {
   readonly #client: EtcdClient;
   readonly #target: EtcdServer | Replica | string | undefined;
   readonly #running = new Set<ClientRequest>();
+  readonly #origins = new OwnOrigins();
 
   /** `client` is the app's client. `target` is the member that serves the console, or its URL. */
   constructor(client: EtcdClient, target: EtcdServer | string | undefined) {
@@ -57,14 +70,17 @@ export class ConsoleProxy {
     this.#target = target;
   }
 
-  /** `path` follows `/console/`. The forwarded request ends when `response` closes. */
-  async forward(path: string, request: IncomingMessage, response: ServerResponse): Promise<ConsoleResponse> {
+  /** `path` follows `/console/` in `url`. The forwarded request ends when `response` closes. */
+  async forward(path: string, url: string, request: IncomingMessage, response: ServerResponse): Promise<ConsoleResponse> {
+    if (path === ORIGIN_PATH) return this.#origins.announce(request.headers) ? jsonResponse(200, {}) : jsonResponse(403, NOT_OWN_PAGE);
+    // Assets are public, and a browser sends `Origin` for a script before the page can announce it.
+    if (!path.startsWith("assets/") && !this.#origins.includes(request.headers)) return jsonResponse(403, NOT_OWN_PAGE);
     // The page uses relative URLs, so its address must end with a slash.
-    if (path === "" && !request.url?.split("?", 1)[0]?.endsWith("/")) return textResponse(302, "Found", { location: "console/" });
+    if (path === "" && !url.split("?", 1)[0]?.endsWith("/")) return textResponse(302, "Found", { location: "console/" });
     if (!CONSOLE_PATH.test(path)) return textResponse(404, "Not Found");
     if (path === "api/ticket") return jsonResponse(200, {});
     if (path.endsWith("/auth/enable") && (await this.#client.caller.token()) === undefined)
-      return jsonResponse(409, { message: WOULD_LOCK_OUT });
+      return jsonResponse(409, { code: 9, message: WOULD_LOCK_OUT });
     const member = this.#reach();
     if (member === undefined) return textResponse(503, "The member is not ready, or has no http:// client URL.");
     const options = { method: request.method, path: `/console/${path}`, headers: headersOf(request) };

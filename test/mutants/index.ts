@@ -13,6 +13,7 @@ import { LEASE_MUTANTS } from "./lease.ts";
 import { LOCK_MUTANTS } from "./locks.ts";
 import { MEMORY_MUTANTS } from "./memory.ts";
 import { MIGRATION_MUTANTS } from "./migration.ts";
+import { MOUNT_MUTANTS } from "./mount.ts";
 import { type Mutant, unasserted } from "./mutant.ts";
 import { MVCC_MUTANTS } from "./mvcc.ts";
 import { RAFT_MUTANTS } from "./raft.ts";
@@ -43,6 +44,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: MEMORY_MUTANTS, file: "test/mutants/memory.ts", tests: "src/base/async src/server/space" },
   { mutants: SCHEDULER_MUTANTS, file: "test/mutants/scheduler.ts", tests: "src/base/scheduler src/transports" },
   { mutants: JOB_MUTANTS, file: "test/mutants/jobs.ts", tests: "test/suites/recipes/keyed-jobs.test.ts" },
+  { mutants: MOUNT_MUTANTS, file: "test/mutants/mount.ts", tests: "test/modules/console/mount.test.ts" },
   { mutants: START_MUTANTS, file: "test/mutants/start.ts", tests: "test/chaos/sweep/starts src/add-ons/recovery src/server" },
   { mutants: HISTORY_IDENTITY_MUTANTS, file: "test/mutants/history-identity.ts" },
   { mutants: CONTINUOUS_BACKUP_MUTANTS, file: "test/mutants/continuous-backup.ts" },

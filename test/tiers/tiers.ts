@@ -55,6 +55,7 @@ const FROM_CI = [
   "test/modules/client/time-to-live.test.ts",
   "test/modules/client/watch-connections.test.ts",
   "test/modules/console/mount.test.ts",
+  "test/modules/console/mounted-page.test.ts",
   "test/modules/console/queue-page.test.ts",
   "test/modules/console/queues.test.ts",
   "test/modules/continuous-backup/**",

@@ -48,8 +48,14 @@ export const CALL_PATH = "api/call/";
 export const LIVE_PATH = "api/live";
 /** The maximum number of pending calls per socket. Exceeding it closes the socket. */
 export const SOCKET_CALLS_MAX = 16;
-/** Every call sends this header with the value "1". Pages of other origins cannot send it. */
+/** Every call sends this header with the value "1". Other origins need a preflight for it. */
 export const CONSOLE_HEADER = "x-holdfast-console";
+/**
+ * A mounted console rejects a call from an origin that it does not know with status 403 and this
+ * reason. The page then sends `GET` {@link ORIGIN_PATH} with its origin in {@link CONSOLE_HEADER}.
+ */
+export const FOREIGN_PAGE = "console-foreign-page";
+export const ORIGIN_PATH = "api/origin";
 /** The page sends its token here, because a login in front of the console may use `Authorization`. */
 export const TOKEN_HEADER = "grpc-metadata-token";
 /**

@@ -3,7 +3,7 @@
  * `member/calls.ts` consumes them. The build inlines this script into the HTML, so keep it small.
  */
 import { API_PATH, CONSOLE_HEADER, SEEN_HEADER, TOKEN_HEADER } from "./contract.ts";
-import { FIRST_KEYS, PREFETCH_GLOBAL, type PrefetchedResponses, topFolders } from "./member/prefetch.ts";
+import { CALL_SETTINGS, FIRST_KEYS, PREFETCH_GLOBAL, type PrefetchedResponses, topFolders } from "./member/prefetch.ts";
 import { SEPARATOR, TOKEN } from "./member/stored.ts";
 
 /** The path of the main bundle, substituted by the build. */
@@ -21,7 +21,7 @@ function prefetch(name: string, request: object): void {
     [SEEN_HEADER]: "0",
     ...(token && { [TOKEN_HEADER]: token }),
   };
-  const response = fetch(path, { method: "POST", headers, body, cache: "no-store" });
+  const response = fetch(path, { ...CALL_SETTINGS, headers, body });
   // The consumer retries a failed prefetch.
   response.catch(() => undefined);
   responses.set(`${path} ${body}`, response);

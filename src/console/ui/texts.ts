@@ -70,6 +70,9 @@ export const texts = {
   signInFirst: "Sign-in required:",
   noLeader: "Cluster unavailable. Retrying.",
   requestFailed: "Request failed:",
+  loginExpired: "Your login has expired or does not permit this request. Reload the page to sign in again.",
+  tooLargeForApp:
+    "the request is too large for the app or proxy in front of the console (413). Mount the console before body parsers such as express.json(), or raise the limit.",
   lastUpdated: (age: string) => `Last updated ${age}.`,
   loading: "Loading …",
 

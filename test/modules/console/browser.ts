@@ -18,12 +18,18 @@ const DEADLINE_MS = 120_000;
 /** More stops than any page has. */
 const STOPS_MAX = 400;
 
-export async function launch(): Promise<Browser> {
+export async function launch(...flags: readonly string[]): Promise<Browser> {
   return chromium.launch({
     executablePath: CHROMIUM as string,
     timeout: DEADLINE_MS,
     // It does not start as root otherwise. Everybody else keeps its protection.
-    args: ["--disable-quic", "--disable-gpu", "--disable-software-rasterizer", ...(process.getuid?.() === 0 ? ["--no-sandbox"] : [])],
+    args: [
+      "--disable-quic",
+      "--disable-gpu",
+      "--disable-software-rasterizer",
+      ...(process.getuid?.() === 0 ? ["--no-sandbox"] : []),
+      ...flags,
+    ],
   });
 }
 

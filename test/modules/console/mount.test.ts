@@ -36,11 +36,12 @@ async function listen(listener: RequestListener) {
   onTestFinished(() => void server.close().closeAllConnections());
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
-  return async (path: string, { headers, ...options }: RequestOptions = {}, body?: string) => {
+  const send = async (path: string, { headers, ...options }: RequestOptions = {}, body?: string) => {
     const sent = request({ host: "127.0.0.1", port, path, ...options, headers: { accept: "text/html", ...headers } }).end(body);
     const [response] = (await once(sent, "response")) as [IncomingMessage];
     return { status: response.statusCode, headers: response.headers, text: await text(response) };
   };
+  return Object.assign(send, { url: `http://127.0.0.1:${port}` });
 }
 
 const APPS: [string, string, (options: { password: string }) => RequestListener][] = [
@@ -48,6 +49,13 @@ const APPS: [string, string, (options: { password: string }) => RequestListener]
   ["node:http without a prefix", "", (options) => consoleHandler(member, { ...options, prefix: "/" })],
   ["Express", "/holdfast", (options) => express().use(consoleHandler(member, options))],
   ["Express after express.json", "/a/b", (options) => express().use(express.json()).use("/a/b", consoleHandler(member, options))],
+  ["Express at the console's own path", "/holdfast", (options) => express().use("/holdfast/console", consoleHandler(member, options))],
+  ["Express below that path", "/holdfast/console", (options) => express().use("/holdfast/console", consoleHandler(member, options))],
+  [
+    "node:http with that path as its prefix",
+    "/holdfast",
+    (options) => consoleHandler(member, { ...options, prefix: "/holdfast/console/" }),
+  ],
   ["Express after express.raw", "/holdfast", (options) => express().use(express.raw({ type: "*/*" }), consoleHandler(member, options))],
 ];
 
@@ -69,6 +77,49 @@ it.each(APPS)("%s serves the console, and nothing else of the member, only with 
   expect((await send(root, { headers, method: "DELETE" })).status).toBe(405);
   for (const path of [`${root}../metrics`, `${root}%2e%2e/metrics`, `${prefix}/metrics`, `${prefix}/consoles`])
     expect([path, (await send(path, { headers })).status]).toEqual([path, 404]);
+});
+
+it("names the console's path when a request misses it", async () => {
+  const alone = await listen(consoleHandler(member, { ...OPEN, prefix: "/admin/console" }));
+  expect(await alone("/admin/console/")).toMatchObject({ status: 404, text: expect.stringContaining("/admin/console/console/") });
+  expect((await alone("/")).text).toBe("Not Found\n");
+
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+  onTestFinished(() => warn.mockRestore());
+  const app = express().use("/admin/console", consoleHandler(member, OPEN));
+  const send = await listen(app.get("/admin/console/users", (_request, response) => void response.send("own")));
+  expect((await send("/admin/console/users")).text).toBe("own");
+  expect(warn).not.toHaveBeenCalled();
+  for (let i = 0; i < 2; i += 1) expect((await send("/admin/console/")).status).toBe(404);
+  expect((await send("/admin/console/console/")).status).toBe(200);
+  expect(warn.mock.calls).toEqual([
+    [expect.stringContaining("/admin/console/console/"), expect.objectContaining({ code: "HOLDFAST_CONSOLE_PATH" })],
+  ]);
+});
+
+it("accepts an origin other than its Host only after a same-origin announcement, and keeps the newest 100", async () => {
+  const send = await listen(consoleHandler(member, OPEN));
+  const call = async (origin: string, more = {}): Promise<number | undefined> =>
+    (await send("/holdfast/console/api/about", { method: "POST", headers: { ...CALL, origin, ...more } }, "{}")).status;
+  const announce = async (origin: string, more = {}): Promise<number | undefined> =>
+    (await send("/holdfast/console/api/origin", { headers: { "x-holdfast-console": origin, ...more } })).status;
+  const origin = "http://app.test";
+  expect([await call(origin, { host: "app.test" }), await call(origin, { "sec-fetch-site": "same-origin" })]).toEqual([200, 200]);
+  expect([await call(origin, { host: "app.test:81" }), await call(origin, { "x-forwarded-host": "app.test" })]).toEqual([403, 403]);
+  expect([await announce(origin, { origin, host: "app.test" }), await announce("null"), await announce("1")]).toEqual([403, 403, 403]);
+  expect([await call(origin), await call("null")]).toEqual([403, 403]);
+  expect([await announce(origin), await call(origin), await call(origin, { "sec-fetch-site": "same-site" })]).toEqual([200, 200, 403]);
+  for (let n = 0; n < 100; n += 1) await announce(`http://app-${n}.test`);
+  expect([await call(origin), await call("http://app-0.test")]).toEqual([403, 200]);
+});
+
+it("keeps the app's cookies and credentials from the member", async () => {
+  const echo = await listen(({ headers }, response) => response.end(JSON.stringify(headers)));
+  const send = await listen(consoleHandler(member.client, { password: "pw", url: echo.url }));
+  const headers = { ...CALL, ...basic("pw"), cookie: "session=secret", "x-api-key": "secret", "grpc-metadata-token": "token" };
+  const received = JSON.parse((await send("/holdfast/console/api/about", { method: "POST", headers }, "{}")).text);
+  expect(received).toMatchObject({ ...CALL, "grpc-metadata-token": "token" });
+  expect(Object.keys(received).filter((name) => ["cookie", "x-api-key", "authorization"].includes(name))).toEqual([]);
 });
 
 it("only `true` from authorize opens the console, and authorize may respond itself", async () => {

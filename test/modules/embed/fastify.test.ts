@@ -94,6 +94,19 @@ it.each([
   expect((await app.inject("/holdfast/health")).statusCode).toBe(200);
 });
 
+it("a prefix of /holdfast/console serves the console there, and below it as before", async () => {
+  const app = await appWith({ join: { dataDir: newDirectory() }, prefix: "/holdfast/console", health: true, console: { password: "a" } });
+  await app.holdfastMember?.ready;
+  const headers = { ...basic("a"), accept: "text/html" };
+  for (const root of ["/holdfast/console", "/holdfast/console/console"]) {
+    expect((await app.inject(`${root}/`)).statusCode).toBe(401);
+    expect((await app.inject({ url: root, headers })).headers.location).toBe("console/");
+    expect((await app.inject({ url: `${root}/`, headers })).body).toContain("<html");
+    expect((await app.inject({ ...PUT, url: `${root}/api/call/kv/put`, headers: { ...PUT.headers, ...headers } })).statusCode).toBe(200);
+  }
+  expect((await app.inject("/holdfast/console/health")).statusCode).toBe(200);
+});
+
 it("the health check needs no password when the console is mounted", async () => {
   const app = await appWith({ join: { dataDir: newDirectory() }, health: true, console: { password: "a" } });
   await app.holdfastMember?.ready;

@@ -4,7 +4,7 @@
  * Another site open in the same browser must not be able to make these calls. It could use the
  * operator's network access, and a client certificate that the browser presents automatically.
  * Calls therefore require a custom header. A cross-origin request with that header needs a CORS
- * preflight, which is denied.
+ * preflight, which the member denies. An app may approve it, so `mount/own-origins.ts` checks more.
  */
 import type { IncomingMessage } from "node:http";
 import type { FastifyReply } from "fastify";
@@ -17,7 +17,7 @@ import { Connection } from "../../../transports/http/connections.ts";
 import { startCall } from "../../../transports/http/gateway-routes.ts";
 import { sendJson } from "../../../transports/http/replies.ts";
 import { GATEWAY_PREFIX } from "../../../transports/http/request-path.ts";
-import { CONSOLE_HEADER, SEEN_HEADER, TOKEN_HEADER } from "../../ui/contract.ts";
+import { CONSOLE_HEADER, FOREIGN_PAGE, SEEN_HEADER, TOKEN_HEADER } from "../../ui/contract.ts";
 import type { Caller } from "../console.contract.ts";
 import { RunningCall } from "../console.contract.ts";
 import type { ConsoleWrites } from "./audit-log.ts";
@@ -55,7 +55,7 @@ function sendFailure(reply: FastifyReply, error: EtcdError): FastifyReply {
 
 /** Returns an error if the request does not come from the console's own page. */
 function checkSameOrigin({ method, headers }: IncomingMessage): EtcdError | undefined {
-  const forbidden = (message: string): EtcdError => new EtcdError("console-foreign-page", GrpcCode.PermissionDenied, message);
+  const forbidden = (message: string): EtcdError => new EtcdError(FOREIGN_PAGE, GrpcCode.PermissionDenied, message);
   const site = headers["sec-fetch-site"];
   if (site !== undefined && site !== "same-origin") return forbidden("cross-origin console requests are not allowed");
   if (method !== "POST") return new EtcdError("console-not-post", GrpcCode.Unimplemented, "console requests must use POST");

@@ -10,16 +10,20 @@ import {
   type ConsoleCall,
   type ConsoleCalls,
   type ErrorResponse,
+  FOREIGN_PAGE,
+  ORIGIN_PATH,
   SEEN_HEADER,
   type TicketResponse,
   TOKEN_HEADER,
 } from "../contract.ts";
-
-import { PREFETCH_GLOBAL, type PrefetchedResponses } from "./prefetch.ts";
+import { texts } from "../texts.ts";
+import { CALL_SETTINGS, PREFETCH_GLOBAL, type PrefetchedResponses } from "./prefetch.ts";
 import { PageSocket } from "./socket.ts";
 import { TOKEN, USER } from "./stored.ts";
 
 const DEADLINE_MS = 30_000;
+/** The largest round of origin announcements. */
+const ANNOUNCEMENTS_MAX = 32;
 /** How long prefetched responses remain usable after the page loads. */
 const FIRST_MS = 10_000;
 
@@ -37,6 +41,9 @@ export class CallError extends Error {
 
 /** The error code used when there was no response. */
 export const UNREACHABLE = -1;
+/** The error code used when a login in front of the console has rejected the call. */
+export const LOGIN_EXPIRED = -2;
+const UNKNOWN = 2;
 const SIGN_IN = 16;
 /** etcd reports a missing token as an empty user name, not as a permission error. */
 const EMPTY_USER = /user name is empty/;
@@ -107,8 +114,8 @@ export async function* streamV3<Message>(path: string, signal: AbortSignal): Asy
   const ending = new AbortController();
   let silence = setTimeout(() => ending.abort(), DEADLINE_MS);
   try {
-    const response = await fetch(`${CALL_PATH}${path}`, requestOf({}, used, AbortSignal.any([signal, ending.signal])));
-    if (!response.ok || response.body === null) throw promptIfUnauthenticated(errorOf(response, await response.text()), used);
+    const response = await send(`${CALL_PATH}${path}`, requestOf({}, used, AbortSignal.any([signal, ending.signal])));
+    if (!isResult(response) || response.body === null) throw promptIfUnauthenticated(errorOf(response, await response.text()), used);
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     for (let read = await reader.read(), rest = ""; !read.done; read = await reader.read()) {
       clearTimeout(silence);
@@ -127,7 +134,7 @@ export async function* streamV3<Message>(path: string, signal: AbortSignal): Asy
 
 function requestOf(request: object, used: string, signal: AbortSignal, more = {}): RequestInit {
   const headers = { "content-type": "application/json", [CONSOLE_HEADER]: "1", ...more, ...(used === "" ? {} : { [TOKEN_HEADER]: used }) };
-  return { method: "POST", headers, body: JSON.stringify(request), signal, cache: "no-store" };
+  return { ...CALL_SETTINGS, headers, body: JSON.stringify(request), signal };
 }
 
 function unreachable(isLate: boolean): CallError {
@@ -147,7 +154,7 @@ async function post<Result>(path: string, request: object, signal: AbortSignal |
     if (signal?.aborted) throw error;
     throw unreachable(deadline.aborted);
   }
-  if (response.ok) return JSON.parse(text) as Result;
+  if (isResult(response)) return JSON.parse(text) as Result;
   throw promptIfUnauthenticated(errorOf(response, text), used);
 }
 
@@ -162,23 +169,60 @@ function promptIfUnauthenticated(error: CallError, used: string): CallError {
 
 const first = (globalThis as { [PREFETCH_GLOBAL]?: PrefetchedResponses })[PREFETCH_GLOBAL];
 
+/**
+ * Announces the page's origin if a mounted console does not know it (see `mount/own-origins.ts`),
+ * and repeats the rejected call. A load balancer may send each request to another replica, so each
+ * round has twice as many announcements.
+ */
+async function send(path: string, request: RequestInit): Promise<Response> {
+  let response = await prefetchedOrFetch(path, request);
+  for (let count = 1; count <= ANNOUNCEMENTS_MAX && (await isOriginUnknown(response)); count *= 2) {
+    const announcement = { ...request, method: "GET", body: null, headers: { [CONSOLE_HEADER]: location.origin } };
+    await Promise.all(Array.from({ length: count }, () => fetch(ORIGIN_PATH, announcement)));
+    response = await fetch(path, request);
+  }
+  return response;
+}
+
+async function isOriginUnknown(response: Response): Promise<boolean> {
+  return response.status === 403 && parsed(await response.clone().text())?.reason === FOREIGN_PAGE;
+}
+
 /** Uses a prefetched response (see `first.ts`) if there is one. Each is used only once. */
-function send(path: string, request: RequestInit): Promise<Response> {
+function prefetchedOrFetch(path: string, request: RequestInit): Promise<Response> {
   const name = `${path} ${request.body}`;
   const result = performance.now() < FIRST_MS ? first?.get(name) : undefined;
   first?.delete(name);
   return result === undefined ? fetch(path, request) : result.catch(() => fetch(path, request));
 }
 
+/** An app may respond with its login page and status 200. */
+function isResult(response: Response): boolean {
+  return response.ok && !isPage(response);
+}
+
+function isPage({ headers }: Response): boolean {
+  return headers.get("content-type")?.startsWith("text/html") === true;
+}
+
+/** The response comes from the member, or from an app or a proxy in front of it. */
 function errorOf(response: Response, text: string): CallError {
+  const { status, statusText } = response;
   const whole = parsed(text);
   // A rejected stream has its error in the first message.
   const result = typeof whole?.error === "object" ? whole.error : whole;
-  if (typeof result?.message === "string") return new CallError({ code: 2, ...result, message: result.message });
-  return new CallError({ code: UNREACHABLE, message: `${response.status} ${response.statusText} ${text.slice(0, 200)}`.trim() });
+  const { code, message } = result ?? {};
+  if (typeof code === "number" && code <= SIGN_IN && typeof message === "string") return new CallError({ ...result, code, message });
+  if (response.type === "opaqueredirect") return new CallError({ code: LOGIN_EXPIRED, message: "the request was redirected" });
+  if (response.ok) return new CallError({ code: LOGIN_EXPIRED, message: "the response is a web page" });
+  if (status === 413) return new CallError({ code: UNKNOWN, message: texts.tooLargeForApp });
+  const detail = typeof message === "string" ? message : isPage(response) ? "" : text.trim().slice(0, 200);
+  const summary = `${status} ${statusText} ${detail === statusText ? "" : detail}`.trim();
+  if (status === 401 || status === 403) return new CallError({ code: LOGIN_EXPIRED, message: summary });
+  return new CallError({ code: status >= 502 ? UNREACHABLE : UNKNOWN, message: summary });
 }
 
-/** Undefined if the body is not JSON, such as a proxy's error page. That is then shown as text. */
+/** Undefined if the body is not JSON, such as a proxy's error page. */
 function parsed(text: string): (Partial<ErrorResponse> & { readonly error?: Partial<ErrorResponse> | string }) | undefined {
   try {
     return JSON.parse(text) as Partial<ErrorResponse>;

@@ -3,8 +3,9 @@
  * data that is still displayed.
  */
 import { ago, size } from "../bytes/amounts.ts";
+import { FOREIGN_PAGE } from "../contract.ts";
 import { now } from "../member/about.ts";
-import { type CallError, UNREACHABLE } from "../member/calls.ts";
+import { type CallError, LOGIN_EXPIRED, UNREACHABLE } from "../member/calls.ts";
 import { texts } from "../texts.ts";
 
 export function ErrorMessage({ error, at = 0 }: { readonly error: CallError | undefined; readonly at?: number }) {
@@ -19,6 +20,8 @@ export function ErrorMessage({ error, at = 0 }: { readonly error: CallError | un
 
 function adviceOn({ code, reason }: CallError): string {
   if (code === UNREACHABLE) return texts.unreachable;
+  if (code === LOGIN_EXPIRED) return texts.loginExpired;
+  if (reason === FOREIGN_PAGE) return texts.requestFailed;
   if (code === 7) return reason === "console-read-only" ? texts.readOnly : texts.notAllowed;
   if (code === 16) return texts.signInFirst;
   if (code === 14) return texts.noLeader;
