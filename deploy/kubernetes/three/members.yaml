@@ -89,7 +89,8 @@ spec:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
             - { name: metrics, containerPort: 2381 }
-          # As long as it waits for the others, or reads a large store: an hour.
+          # The port opens when the pod has its address in DNS, which may take long. From then on,
+          # /livez passes through every recovery, and fails only if a restart would help.
           startupProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 2

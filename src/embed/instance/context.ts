@@ -39,14 +39,17 @@ export interface EmbedContext {
   isServing(): boolean;
   /** True while gRPC clients should use other members. */
   isOutOfService(): boolean;
+  /** Why the member has stopped for good. Undefined while it runs or restarts in process. */
+  fatalError(): Error | undefined;
 }
 
 /** The options that the client and the metrics HTTP servers have in common. */
-export function httpBasics({ metrics, clock, logger, config }: EmbedContext): {
+export function httpBasics({ metrics, clock, logger, config, fatalError }: EmbedContext): {
   metrics: ServerMetrics;
   clock: Clock;
   logger: Logger;
   requestTimeoutMs: number;
+  fatalError: () => Error | undefined;
 } {
-  return { metrics, clock, logger, requestTimeoutMs: 5000 + 2 * config.server.electionMs };
+  return { metrics, clock, logger, fatalError, requestTimeoutMs: 5000 + 2 * config.server.electionMs };
 }

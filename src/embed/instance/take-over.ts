@@ -2,13 +2,10 @@
  * Takes over the etcd data that a member finds in its data directory, or rejects it with advice.
  */
 import { constants, open } from "node:fs/promises";
-import { SERVER_VERSION } from "../../api/versions.ts";
 import type { Disk } from "../../base/disk.ts";
-import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { BootstrapError, type ServerConfig, type ServerDependencies, type Services } from "../../server/index.ts";
+import { BootstrapError, type ServerConfig, type ServerDependencies } from "../../server/index.ts";
 import { systemFileLocks } from "../../storage/backend/index.ts";
 import { findEtcdFiles } from "../../storage/etcd-compat/files/index.ts";
-import { rejectingServices } from "./switching-services.ts";
 
 /** True if there are files of etcd, or an unfinished takeover. */
 export async function needsTakeover({ dataDirectory, walDirectory: wal, inMemory }: ServerConfig, disk: Disk): Promise<boolean> {
@@ -45,11 +42,4 @@ async function lockLogFile(path: string): Promise<{ close(): Promise<void> } | u
   if (systemFileLocks()?.tryLock(file.fd, "exclusive") !== false) return file;
   await file.close();
   return undefined;
-}
-
-/** The health of a member that is starting: not ready, with `status` as the reason. */
-export function startHealth(status: string, { isAlive }: { readonly isAlive: boolean }): Services["health"] {
-  const error = new EtcdError("taking-over", GrpcCode.Unavailable, status);
-  const { health } = rejectingServices(error, () => ({ server: SERVER_VERSION, cluster: "not_decided", storage: "unknown" }));
-  return { ...health, probeRead: ({ serializable }) => (serializable && isAlive ? Promise.resolve() : Promise.reject(error)) };
 }

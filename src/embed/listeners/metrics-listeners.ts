@@ -1,10 +1,11 @@
 /** Serves `--listen-metrics-urls`: the metrics and the health endpoints. */
 
+import { SERVER_VERSION } from "../../api/versions.ts";
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Services } from "../../server/index.ts";
 import { buildMetricsApp, ClientPort, ConnectionLimit, type HttpApp, http2Handler } from "../../transports/index.ts";
 import { type EmbedContext, httpBasics } from "../instance/context.ts";
-import { switchingHealth } from "../instance/switching-services.ts";
-import { startHealth } from "../instance/take-over.ts";
+import { rejectingServices, switchingHealth } from "../instance/switching-services.ts";
 import { addressOf, handOver, portTls } from "./client-ports.ts";
 
 /**
@@ -18,20 +19,21 @@ export class MetricsListeners {
   readonly #context: EmbedContext;
   readonly #ports: ClientPort[] = [];
   #http: HttpApp | undefined;
-  /** Why the store is not open yet: a takeover, or a full disk. Health checks report it. */
-  startStatus: string | undefined;
-  #waitReason = STARTING;
-  #serving: Promise<void> | undefined;
+  #startStatus = STARTING;
 
   constructor(context: EmbedContext) {
     this.#context = context;
   }
 
-  /** Idempotent: a takeover binds them early. */
-  async bind(): Promise<void> {
+  /**
+   * Binds the ports and serves them immediately, so that `/livez` passes however long the start
+   * takes. Idempotent: a takeover opens them early.
+   */
+  async open(): Promise<void> {
     const { clock, logger } = this.#context;
     const { listen } = this.#context.config;
-    if (this.#ports.length > 0) return;
+    if (this.#http !== undefined || listen.metrics.length === 0) return;
+    this.#http = await buildMetricsApp({ ...httpBasics(this.#context), health: switchingHealth(() => this.#health()) });
     const forOperators = new ConnectionLimit(METRICS_CONNECTIONS_MAX);
     for (const url of listen.metrics) {
       const port = new ClientPort({
@@ -45,34 +47,19 @@ export class MetricsListeners {
       });
       this.#ports.push(port);
       await port.listen();
+      port.serve();
     }
   }
 
-  /** Idempotent. */
-  async serve(): Promise<void> {
-    if (this.#ports.length === 0) return;
-    this.#serving ??= this.#serve();
-    await this.#serving;
-  }
-
-  /** Health checks fail with `reason` until the first instance has started. */
-  reportWait(reason: string | undefined): void {
-    this.#waitReason = reason ?? STARTING;
-    // The start calls `serve` too, and gets the same error.
-    this.serve().catch(() => undefined);
-  }
-
-  async #serve(): Promise<void> {
-    this.#http = await buildMetricsApp({ ...httpBasics(this.#context), health: switchingHealth(() => this.#health()) });
-    for (const port of this.#ports) port.serve();
+  /** `/readyz` and `/health` fail with `status` until the first instance has started. */
+  reportStart(status: string | undefined): void {
+    this.#startStatus = status ?? STARTING;
   }
 
   #health(): Services["health"] {
-    if (this.startStatus !== undefined) return startHealth(this.startStatus, { isAlive: true });
     if (this.#context.instance() !== undefined) return this.#context.services.health;
-    // A passing /livez would end a startup probe. It fails again while a new member receives its
-    // snapshot, and the liveness probe would then kill the member.
-    return startHealth(this.#waitReason, { isAlive: false });
+    const error = new EtcdError("not-started", GrpcCode.Unavailable, this.#startStatus);
+    return rejectingServices(error, () => ({ server: SERVER_VERSION, cluster: "not_decided", storage: "unknown" })).health;
   }
 
   /** Stops accepting connections. Each promise resolves when a port's last connection has ended. */

@@ -80,7 +80,7 @@ export class InProcessTransport implements MemberTransport {
   readonly #firstReady = withResolvers<void>();
   #starting: Promise<void> | undefined;
   #clientUrls: readonly string[] = [];
-  #hasFailed = false;
+  #fatalError: ServerFailedError | undefined;
   /** The last outages in a row that a failed read has caused. */
   #readFaults = 0;
 
@@ -112,8 +112,9 @@ export class InProcessTransport implements MemberTransport {
       signal: this.#closing.signal,
       instance: () => this.#supervisor.instance,
       server: () => this.server,
-      isServing: () => this.status === "ready" && !this.#hasFailed && !this.#closing.signal.aborted,
-      isOutOfService: () => isOutOfService(this.#supervisor, this.#hasFailed),
+      isServing: () => this.status === "ready" && this.#fatalError === undefined && !this.#closing.signal.aborted,
+      isOutOfService: () => isOutOfService(this.#supervisor, this.#fatalError !== undefined),
+      fatalError: () => this.#fatalError,
     };
     this.#context = context;
     this.#peers = new PeerTransports(context);
@@ -123,7 +124,7 @@ export class InProcessTransport implements MemberTransport {
     const processVitals = (): ReturnType<MemberConsole["vitals"]> => this.#console.vitals();
     const takeover = { isNeeded: () => needsTakeover(server, context.disk), run: () => this.#takeOver() };
     const onWaiting = (reason: string | undefined): void => {
-      this.#metricsListeners.reportWait(reason);
+      this.#metricsListeners.reportStart(reason);
       options.onWaiting?.(reason);
     };
     const { onWarning } = events;
@@ -173,7 +174,7 @@ export class InProcessTransport implements MemberTransport {
   }
 
   async close(): Promise<void> {
-    const isGraceful = !this.#hasFailed;
+    const isGraceful = this.#fatalError === undefined;
     this.#closing.abort();
     // A pending start may still bind a port.
     await Promise.allSettled([this.#starting]);
@@ -207,14 +208,13 @@ export class InProcessTransport implements MemberTransport {
       // The peer ports are known to be free. While they are open, etcd's leader makes a new TLS
       // connection for every message that is rejected. The first instance binds them again.
       await this.#peers.release();
-      this.#metricsListeners.startStatus = TAKING_OVER;
-      await this.#metricsListeners.bind();
-      await this.#metricsListeners.serve();
+      this.#metricsListeners.reportStart(TAKING_OVER);
+      await this.#metricsListeners.open();
       await this.#takeOver();
     }
     this.#clientUrls = await this.#clientListeners.bind();
     if (options.servesWorkers === true) await this.#clientListeners.bindWorkerPort();
-    await this.#metricsListeners.bind();
+    await this.#metricsListeners.open();
     context.config = withBoundPorts(context.config, { peer: this.#peers.urls, client: this.#clientUrls });
     this.#logSettings();
     const { inMemory, dataDirectory } = context.config.server;
@@ -223,7 +223,6 @@ export class InProcessTransport implements MemberTransport {
     if (options.privateFiles === true) makeFilesPrivate();
     await this.#startFirstInstance();
     if (options.countsCrashes === true) this.#console.recordStart();
-    this.#metricsListeners.startStatus = undefined;
     await this.#serve();
   }
 
@@ -231,7 +230,7 @@ export class InProcessTransport implements MemberTransport {
     const { privateFiles, onStatus, lockTimeoutMs = 0 } = this.#options;
     const { config, signal } = this.#context;
     const report = (status: string): void => {
-      this.#metricsListeners.startStatus = status;
+      this.#metricsListeners.reportStart(status);
       onStatus?.(status);
     };
     report(TAKING_OVER);
@@ -271,14 +270,12 @@ export class InProcessTransport implements MemberTransport {
         if (attempt === 1) logger.error({ error: String(error) }, message);
       }
       onStatus?.(message);
-      this.#metricsListeners.startStatus = message;
-      await this.#metricsListeners.serve();
+      this.#metricsListeners.reportStart(message);
       await pause(clock, Math.min(attempt * SPACE_RETRY_MS, SPACE_RETRY_MS_MAX), signal);
     }
   }
 
   async #serve(): Promise<void> {
-    await this.#metricsListeners.serve();
     if (!this.#clientListeners.isBound) return;
     this.#clientListeners.isHeld = this.#options.beforeServing !== undefined;
     await this.#clientListeners.createServers(this.#console.httpPlugin());
@@ -339,7 +336,7 @@ export class InProcessTransport implements MemberTransport {
         this.#clientListeners.accept();
       },
       onFailed: (failure) => {
-        this.#hasFailed = true;
+        this.#fatalError = failure;
         this.#events.onFailed(failure);
       },
       outageOf: (failure) => this.#outageOf(failure),

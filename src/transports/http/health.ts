@@ -10,6 +10,8 @@ import { PLAIN_TEXT } from "./responses.ts";
 
 export interface HealthOptions {
   readonly health: HealthService;
+  /** Why the member has stopped for good. Undefined in every state that it can leave by itself. */
+  readonly fatalError: () => Error | undefined;
   readonly metrics: ServerMetrics;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -18,8 +20,21 @@ export interface HealthOptions {
 }
 
 type Check = (options: HealthOptions, signal: AbortSignal) => Promise<void>;
+/** By name. */
+type Checks = Readonly<Record<string, Check>>;
 
-const CHECKS = {
+/**
+ * A failed liveness probe restarts the member, which only delays a recovery and repairs no disk. So
+ * this check has etcd's name but reads nothing. A response proves that the event loop runs.
+ */
+const LIVENESS_CHECKS: Checks = {
+  serializable_read: async ({ fatalError }) => {
+    const error = fatalError();
+    if (error !== undefined) throw error;
+  },
+};
+
+const READINESS_CHECKS: Checks = {
   data_corruption: async ({ health }) => {
     if (health.alarms().some(({ alarm }) => alarm === "CORRUPT")) throw new Error("alarm activated: CORRUPT");
   },
@@ -28,22 +43,16 @@ const CHECKS = {
   non_learner: async ({ health }) => {
     if (health.isLearner()) throw new Error("not supported for learner");
   },
-} satisfies Record<string, Check>;
-
-type CheckName = keyof typeof CHECKS;
-
-/** The checks that each probe runs. */
-const PROBES: Readonly<Record<"livez" | "readyz", readonly CheckName[]>> = {
-  livez: ["serializable_read"],
-  readyz: ["data_corruption", "serializable_read", "linearizable_read", "non_learner"],
 };
+
+const PROBES: Readonly<Record<"livez" | "readyz", Checks>> = { livez: LIVENESS_CHECKS, readyz: READINESS_CHECKS };
 
 export async function healthRoutes(app: FastifyInstance, options: HealthOptions): Promise<void> {
   app.get("/health", (request, reply) => serveHealth(options, queryOf(request), reply));
   for (const probe of ["livez", "readyz"] as const) {
     app.get(`/${probe}`, (request, reply) => serveProbe(options, probe, PROBES[probe], queryOf(request), reply));
-    for (const check of PROBES[probe])
-      app.get(`/${probe}/${check}`, (request, reply) => serveProbe(options, probe, [check], queryOf(request), reply));
+    for (const [name, check] of Object.entries(PROBES[probe]))
+      app.get(`/${probe}/${name}`, (request, reply) => serveProbe(options, probe, { [name]: check }, queryOf(request), reply));
   }
 }
 
@@ -86,7 +95,7 @@ function messageOf(error: unknown): string {
 async function serveProbe(
   options: HealthOptions,
   probe: keyof typeof PROBES,
-  all: readonly CheckName[],
+  checks: Checks,
   query: URLSearchParams,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
@@ -94,10 +103,12 @@ async function serveProbe(
   const onClose = (): void => controller.abort(rpcError("canceled"));
   reply.raw.on("close", onClose);
   const excluded = new Set(query.getAll("exclude"));
-  const unknown = [...excluded].filter((name) => !all.some((check) => check === name));
+  const unknown = [...excluded].filter((name) => !Object.hasOwn(checks, name));
   if (unknown.length > 0) options.logger.warn({ probe, unknown: unknown.slice(0, 10) }, "some health checks cannot be excluded");
   const results = await Promise.all(
-    all.filter((name) => !excluded.has(name)).map(async (name) => ({ name, failure: await failureOf(options, name, controller.signal) })),
+    Object.entries(checks)
+      .filter(([name]) => !excluded.has(name))
+      .map(async ([name, check]) => ({ name, failure: await failureOf(options, check, controller.signal) })),
   );
   for (const { name, failure } of results) options.metrics.healthcheck(probe, name, failure === undefined);
   const lines = results
@@ -113,9 +124,9 @@ async function serveProbe(
     .send(query.has("verbose") ? `${lines}ok\n` : "ok\n");
 }
 
-async function failureOf(options: HealthOptions, name: CheckName, signal: AbortSignal): Promise<string | undefined> {
+async function failureOf(options: HealthOptions, check: Check, signal: AbortSignal): Promise<string | undefined> {
   try {
-    await CHECKS[name](options, signal);
+    await check(options, signal);
     return undefined;
   } catch (error) {
     return messageOf(error);

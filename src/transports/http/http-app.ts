@@ -27,7 +27,7 @@ export interface GatewayAppOptions extends AccessOptions, GatewayOptions {
   readonly limits?: Partial<ConnectionLimits>;
 }
 
-export interface HttpAppOptions extends GatewayAppOptions {
+export interface HttpAppOptions extends GatewayAppOptions, Pick<HealthOptions, "fatalError"> {
   readonly services: Services;
   /** Profiles below `/debug/pprof/`. */
   readonly enableProfiling?: boolean;

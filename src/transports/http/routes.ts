@@ -17,12 +17,12 @@ interface ClientPortParts {
 }
 
 export function clientPortRouter(options: HttpAppOptions, { access, gateway, plugin }: ClientPortParts): Promise<RequestListener> {
-  const { metrics, clock, logger, requestTimeoutMs, raftStatus = () => null } = options;
+  const { metrics, clock, logger, requestTimeoutMs, fatalError, raftStatus = () => null } = options;
   const { health } = options.services;
   return createRouter({ logger, access }, (app) => {
     // First, because adding its route constraints rebuilds all routes that exist by then.
     if (plugin !== undefined) app.register(plugin.routes);
-    app.register(healthRoutes, { health, metrics, clock, logger, requestTimeoutMs });
+    app.register(healthRoutes, { health, fatalError, metrics, clock, logger, requestTimeoutMs });
     app.register(versionRoute, { health });
     app.register(metricsRoute, { path: "/metrics", metrics, logger });
     app.register(debugVarsRoute, { raftStatus, metrics });

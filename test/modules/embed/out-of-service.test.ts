@@ -141,24 +141,22 @@ describe("the probes of a member that has no store yet", LONG, () => {
       }),
     );
 
-  // A passing /livez would end the startup probe, and the liveness probe would then kill a new
-  // member while it receives its snapshot.
-  it("fail with the reason while it waits to join, and pass when it has joined", async () => {
+  it("find it alive and not ready while it waits to join, and ready when it has joined", async () => {
     const deployment = await Deployment.create();
     const [url, founder] = [`http://${deployment.address(6)}`, deployment.address(0)];
     await using _ = await deployment.waiting(1, [0], founder, { listenMetricsUrls: url });
-    expect(await probe(url, founder)).toEqual([503, 503, 503]);
+    expect(await probe(url, founder)).toEqual(["ok\n", 503, 503]);
     expect((await fetch(`${url}/metrics`)).status).toBe(200);
     await deployment.start(0, [0]);
     await eventually("it is ready", async () => (await fetch(`${url}/readyz`)).ok);
   });
 
-  it("fail with the reason while it cannot restore its backup", async () => {
+  it("find it alive and not ready while it cannot restore its backup", async () => {
     const deployment = await Deployment.create();
     const url = `http://${deployment.address(6)}`;
     writeFileSync(`${deployment.root}/bucket`, "");
     await using _ = await deployment.waiting(0, [0], "bucket", { ...autoIn(deployment), listenMetricsUrls: url });
-    expect(await probe(url, "bucket")).toEqual([503, 503, 503]);
+    expect(await probe(url, "bucket")).toEqual(["ok\n", 503, 503]);
   });
 });
 

@@ -61,6 +61,7 @@ else {
 
 const app = await buildHttpApp({
   services: servicesAt(proxyUrl),
+  fatalError: () => undefined,
   metrics: new ServerMetrics(),
   ...{ clock, logger: silentLogger, enableGateway: true, maxRequestBytes: 1_572_864, requestTimeoutMs: 7000 },
   ...{ cors: [], hostWhitelist: [], clientCertAuth: false, authEnabled: () => false },

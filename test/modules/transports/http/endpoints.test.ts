@@ -159,6 +159,11 @@ describe("/livez and /readyz", () => {
     expect(metrics).toContain('etcd_server_healthchecks_total{name="non_learner",status="error",type="readyz"} 1\n');
   });
 
+  test("/livez does not wait for a read that hangs", async () => {
+    await using app = await withHealth({ probeRead: () => new Promise(() => undefined) });
+    for (const path of ["/livez", "/livez/serializable_read"]) expect((await get(app.port, path)).text).toBe("ok\n");
+  });
+
   test("a NOSPACE alarm does not fail them", async () => {
     await using app = await withHealth({ alarms: () => [{ memberId: 1n, alarm: "NOSPACE" }] });
     expect((await get(app.port, "/readyz")).text).toBe("ok\n");
@@ -180,7 +185,7 @@ describe("/livez and /readyz", () => {
       },
     });
     await using client = new RawClient(app.port);
-    client.request("GET /livez");
+    client.request("GET /readyz/serializable_read");
     await eventually(() => signal !== undefined);
     client.socket.resetAndDestroy();
     await eventually(() => signal?.aborted === true);

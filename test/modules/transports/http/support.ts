@@ -58,6 +58,7 @@ export async function testApp(options: TestAppOptions = {}): Promise<TestApp> {
     enableGateway: true,
     maxRequestBytes: 1_572_864,
     requestTimeoutMs: 7000,
+    fatalError: () => undefined,
     cors: ["*"],
     hostWhitelist: ["*"],
     clientCertAuth: false,
@@ -86,6 +87,7 @@ export async function testMetricsApp(): Promise<{ port: number; app: HttpApp } &
     clock: systemClock({ unref: true }),
     logger: silentLogger,
     requestTimeoutMs: 7000,
+    fatalError: () => undefined,
   });
   return serveApp(app);
 }

@@ -1,0 +1,75 @@
+/** `/livez` fails only when a restart would help. The deployment test covers long recoveries. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { withResolvers } from "../../../src/base/async/with-resolvers.ts";
+import { type EtcdConfig, type EtcdServer, startEtcd } from "../../../src/index.ts";
+import { prepareBuild } from "../../support/built.ts";
+import { put } from "../../support/cluster.ts";
+import { FailingDisk } from "../../support/failing-disk.ts";
+import { freePorts } from "../../support/free-ports.ts";
+import { eventually } from "../../support/waiting.ts";
+
+// Client threads run the built package.
+beforeAll(prepareBuild, 300_000);
+
+interface Trial {
+  readonly disk: FailingDisk;
+  readonly metricsUrl: string;
+  readonly clientUrl: string;
+  start(): Promise<EtcdServer>;
+}
+
+async function trial(config: EtcdConfig): Promise<Trial> {
+  const dataDir = mkdtempSync(join(tmpdir(), "holdfast-liveness-"));
+  const port = await freePorts(2);
+  const [clientUrl, metricsUrl, disk] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`, new FailingDisk()];
+  onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
+  const listeners = { listenPeerUrls: [], listenClientUrls: clientUrl, listenMetricsUrls: metricsUrl };
+  return { disk, clientUrl, metricsUrl, start: () => startEtcd({ dataDir, disk, ...listeners, ...config }) };
+}
+
+async function probe(url: string): Promise<string> {
+  const response = await fetch(url, { signal: AbortSignal.timeout(20_000) });
+  return `${response.status} ${(await response.text()).trim()}`;
+}
+
+describe.each([0, 1])("/livez with %i client threads", { timeout: 120_000 }, (threads) => {
+  it("passes while the start waits for the disk", async () => {
+    const { disk, metricsUrl, start } = await trial({ threads });
+    const held = withResolvers<void>();
+    disk.held = held.promise;
+    const starting = start();
+    try {
+      expect(await eventually("the port is open", () => probe(`${metricsUrl}/livez`).catch(() => undefined))).toBe("200 ok");
+      expect(await probe(`${metricsUrl}/readyz`)).toMatch(/^503 .*the member is starting/s);
+    } finally {
+      held.resolve();
+      await (await starting).close();
+    }
+  });
+
+  it("passes on both ports while the disk is full", async () => {
+    const { disk, clientUrl, metricsUrl, start } = await trial({ threads });
+    await using member = await start();
+    await member.ready;
+    disk.full = true;
+    await expect(put(member, "fills", "the disk")).rejects.toThrow("out of space");
+    await eventually("the member waits for space", () => member.status === "waiting");
+    for (const url of [clientUrl, metricsUrl]) {
+      expect(await probe(`${url}/livez`)).toBe("200 ok");
+      expect(await probe(`${url}/readyz`)).toMatch(/^503 .*out of space/s);
+    }
+  });
+
+  it("fails on both ports when the member has failed for good", async () => {
+    const { clientUrl, metricsUrl, start } = await trial({ threads });
+    await using member = await start();
+    await member.ready;
+    expect(await probe(`${clientUrl}/livez`)).toBe("200 ok");
+    member.server.fail(new Error("the volume is read-only"));
+    await member.failed;
+    for (const url of [clientUrl, metricsUrl]) expect(await probe(`${url}/livez`)).toMatch(/^503 .*the volume is read-only/);
+  });
+});
