@@ -184,6 +184,13 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     edits: [{ file: "src/add-ons/recovery/member/agreement.ts", from: "isProven || formatLevel < IN_SYNC_LIST", to: "true" }],
   },
   {
+    name: "deploy-liveness-reads",
+    breaks: "the liveness probe does not interrupt a recovery",
+    edits: [
+      { file: "src/transports/http/health.ts", from: "livez: LIVENESS_CHECKS", to: "livez: { read: READINESS_CHECKS.serializable_read }" },
+    ],
+  },
+  {
     name: "deploy-backup-keeps-hole",
     breaks: "a backup with a missing object gets a new snapshot",
     edits: [{ file: "src/add-ons/continuous-backup/upload/audit.ts", from: "this.#writer.abandonSnapshot();", to: "" }],

@@ -1,6 +1,8 @@
 /** Bundles the deployment test's worker, with models in place of the operating system. */
+import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import type { Plugin } from "esbuild";
+import { parse } from "yaml";
 import { type Bundle, bundle } from "../../support/faulty-code.ts";
 import type { DeployPlan } from "./orchestrator.ts";
 
@@ -26,6 +28,7 @@ const SEAMS: Readonly<Record<string, readonly Substitute[]>> = {
   "src/embed/instance/private-files.ts": ["warnOfOpenDirectories"],
   "src/embed/transports/host-directory.ts": ["HostDirectory"],
   "src/embed/discovery/machine.ts": ["systemMachine"],
+  "src/transports/index.ts": ["buildMetricsApp", "ClientPort"],
 };
 
 const seams: Plugin = {
@@ -33,7 +36,7 @@ const seams: Plugin = {
   setup({ initialOptions, onResolve, onLoad }) {
     const root = initialOptions.absWorkingDir as string;
     // As in a container. Locks store the process id, so the real one would make runs differ.
-    initialOptions.define = { "process.pid": "1" };
+    initialOptions.define = { "process.pid": "1", CHART_PROBES: JSON.stringify(chartProbes(root)) };
     onResolve({ filter: /./, namespace: "file" }, ({ path, importer, resolveDir }) => {
       const module = path.startsWith(".") ? relative(root, join(resolveDir, path)) : path;
       return module in SEAMS && relative(root, importer).startsWith("src/") ? { path: module, namespace: "seam" } : undefined;
@@ -45,6 +48,12 @@ const seams: Plugin = {
     }));
   },
 };
+
+/** These lines of the template are plain YAML, so Helm is not needed. */
+function chartProbes(root: string): unknown {
+  const template = readFileSync(join(root, "deploy/helm/holdfast/templates/members.yaml"), "utf8");
+  return parse(template.match(/^( +)\w+Probe:\n(\1 .*\n)+/gm)?.join("") ?? "");
+}
 
 export function bundleDeployWorker(mutants: readonly string[]): Promise<Bundle> {
   return bundle(mutants, ["test/chaos/deploy/worker-child.ts"], [seams]);

@@ -7,6 +7,7 @@ import { automaticRestore, failover } from "./scenarios/generations.ts";
 import { blueGreen, dnsOutage, evict, rollback, rollingUpdate, scale, stopAll } from "./scenarios/graceful.ts";
 import { forcedMinority, forgottenCluster, founding, neighbour, partialDns, restoreEach, wipedFounder } from "./scenarios/identity.ts";
 import { blockingJobs, changingCron, drainingJobs, fullQuota, poisonJob } from "./scenarios/jobs.ts";
+import { slowRecovery } from "./scenarios/slow-recovery.ts";
 import { keptVoters } from "./scenarios/volumes.ts";
 import { Service } from "./service.ts";
 import { DNS_AGE_MS_MAX } from "./system/dns.ts";
@@ -50,6 +51,7 @@ const SCENARIOS = {
   "total-loss": { weight: 1, run: totalLoss },
   failover: { weight: 1, run: failover },
   "automatic-restore": { weight: 1, run: automaticRestore },
+  "slow-recovery": { weight: 1, run: slowRecovery },
   "blocking-jobs": { weight: 1, run: blockingJobs },
   "poison-job": { weight: 1, run: poisonJob },
   "full-quota": { weight: 1, run: fullQuota },

@@ -4,11 +4,13 @@
 import { joinCluster, type Replica } from "../../../src/embed/start.ts";
 import { DATA } from "../sim/machine.ts";
 import { Application } from "./application.ts";
+import { untilKilled } from "./probes.ts";
 import type { Service } from "./service.ts";
 import { Container, type Death, type Host, Volume } from "./system/container.ts";
 
 /** Kubernetes kills a container so long after SIGTERM. */
 const GRACE_MS = 30_000;
+const METRICS_URL = "http://0.0.0.0:2381";
 
 export interface PodOptions {
   readonly ordinal: number;
@@ -80,6 +82,7 @@ export class Pod implements Host {
     this.#running = running;
     this.#trace(`starts at ${this.address}`);
     running.container.spawn(() => this.#main(running));
+    running.container.spawn(() => this.#probe(running));
     return this;
   }
 
@@ -149,7 +152,8 @@ export class Pod implements Host {
       if (code === "HOLDFAST_TWO_CLUSTERS" && !service.isForked) service.world.violate("D1", `${this.name} warns that ${text}`);
     };
     try {
-      const replica = await joinCluster({ ...service.config, dataDir: DATA, logger: container.logger }, { signal, onStatus, onWarning });
+      const config = { ...service.config, dataDir: DATA, listenMetricsUrls: METRICS_URL, logger: container.logger };
+      const replica = await joinCluster(config, { signal, onStatus, onWarning });
       this.#trace(`is ready as ${replica.id} in cluster ${replica.clusterId}`);
       const workers = service.program?.(replica.client, container);
       const application = this.servesUsers && workers === undefined ? new Application(service, container, replica) : undefined;
@@ -166,6 +170,12 @@ export class Pod implements Host {
       if (!isExpected) service.world.violate("D7", `${this.name} failed: ${(error as Error).stack}`);
     }
     container.after(0, () => this.kill("kill"));
+  }
+
+  /** No scenario has a fault that a restart would repair. */
+  async #probe({ container, sigterm }: Running): Promise<void> {
+    const reason = await untilKilled(container, sigterm.signal);
+    if (reason !== undefined) this.#service.world.violate("D28", `Kubernetes would kill ${this.name}, because ${reason}`);
   }
 
   #trace(what: string): void {

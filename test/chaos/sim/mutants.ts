@@ -60,6 +60,7 @@ const HUNTS: readonly Hunt[] = [
   { name: "deploy-forgets-seen-cluster", deploy: deploying(2, "forgotten-cluster") },
   { name: "deploy-wiped-founder-serves", deploy: deploying(3, "wiped-founder") },
   { name: "deploy-founds-without-backup", deploy: deploying(1, "total-loss") },
+  { name: "deploy-liveness-reads", deploy: deploying(1, "slow-recovery") },
   { name: "deploy-backup-keeps-hole", deploy: deploying(10, "total-loss") },
   { name: "deploy-serves-without-lease", deploy: deploying(4, "failover") },
   { name: "deploy-only-leader-beats", deploy: deploying(4, "failover") },

@@ -12,6 +12,7 @@ import { Phase, type Process, type SimEvent } from "../../sim/scheduler.ts";
 import type { World } from "../world.ts";
 import { currentContainer } from "./current.ts";
 import type { ModelServer } from "./http.ts";
+import { MetricsPort } from "./metrics-port.ts";
 import type { ModelSocket } from "./network.ts";
 
 export class Volume {
@@ -43,6 +44,9 @@ export class Container implements Process {
   readonly random: Random;
   readonly logger: Logger;
   readonly sockets = new Set<ModelSocket>();
+  readonly metricsPort = new MetricsPort();
+  /** No store opens before this time, as if it were large or its disk were slow. */
+  storeOpensAtMs = 0;
   dead = false;
   blockedUntil = 0;
   parked: SimEvent[] = [];
@@ -100,7 +104,10 @@ export class Container implements Process {
     return {
       ...{ clock, random, logger, disk },
       lockDirectories: async () => lock.take(this),
-      openBackend: (directory) => stores.open(disk, directory, (what) => (what === "checkpoint" ? this.fsync() : undefined), undefined),
+      openBackend: async (directory) => {
+        if (this.storeOpensAtMs > this.world.now) await this.sleep(this.storeOpensAtMs - this.world.now);
+        return stores.open(disk, directory, (what) => (what === "checkpoint" ? this.fsync() : undefined), undefined);
+      },
       defer: (fn) => void this.world.scheduler.after(0, fn, this, Phase.deferred),
     };
   }

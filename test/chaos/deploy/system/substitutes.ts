@@ -14,6 +14,7 @@ import { currentContainer } from "./current.ts";
 
 export { inThreadCodec as threadedCodec } from "../../../../src/storage/backend/segments/codec.ts";
 export { createServer, request } from "./http.ts";
+export { buildMetricsApp, ClientPort } from "./metrics-port.ts";
 
 export const systemClock = (): Clock => currentContainer().clock;
 export const systemRandom = (): Random => currentContainer().random;
