@@ -68,7 +68,8 @@ export interface GrpcProxyOptions {
 /** gRPC's default receive limit, minus the overhead that the server adds to the request limit. */
 const REQUEST_BYTES_MAX = 4 * 1024 * 1024 - 512 * 1024;
 const CACHE = { entriesMax: 2048, bytesMax: 64 * 1024 * 1024, ageMaxMs: 1000 };
-const CLOSE_GRACE_MS = 500;
+/** As for a member with the default election timeout. */
+const CLOSE_GRACE = { graceMs: 500, longReadsMs: 7000 };
 const OPERATOR_CONNECTIONS_MAX = 32;
 
 export class GrpcProxy {
@@ -173,9 +174,8 @@ export class GrpcProxy {
     this.#sync?.cancel();
     await this.#registration?.close();
     this.#watches.close(api.rpcError("server-stopped"));
-    const graceMs = CLOSE_GRACE_MS;
     const ports = this.#ports.map((port) => port.close());
-    await Promise.all([this.#grpc?.close({ graceMs }), this.#http?.close({ graceMs })]);
+    await Promise.all([this.#grpc?.close(CLOSE_GRACE), this.#http?.close(CLOSE_GRACE)]);
     this.#keepAlives.close();
     this.#upstream.close();
     await Promise.all(ports);

@@ -219,6 +219,14 @@ export class Server {
     return (await this.#member.manager?.handOver?.(intent, withinMs)) ?? false;
   }
 
+  /**
+   * Call it if running reads delay `close`. It hands leadership over, and rejects the reads that
+   * cannot begin because they wait for a quorum.
+   */
+  prepareClose(): Promise<void> {
+    return this.#member.shutdown.prepare();
+  }
+
   /** Hands leadership over when this member leads others, then stops. Idempotent, in any state. */
   async close(options: { transfer?: boolean } = {}): Promise<void> {
     await this.#member.shutdown.close(options.transfer ?? true);

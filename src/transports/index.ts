@@ -1,4 +1,5 @@
 /** The client-facing transports: listeners, gRPC and HTTP. */
+export type { GracePeriod } from "./calls/grace-period.ts";
 export { RequestLog } from "./calls/request-log.ts";
 export { ClientDescriptors } from "./client-descriptors.ts";
 export { ClientPort, type ClientPortOptions, type SocketHandler } from "./client-port.ts";

@@ -65,6 +65,7 @@ const FROM_CI = [
   "test/modules/embed/client.test.ts",
   "test/modules/embed/discovery.test.ts",
   "test/modules/embed/fastify.test.ts",
+  "test/modules/embed/graceful-stop.test.ts",
   "test/modules/embed/installation.test.ts",
   "test/modules/embed/join-cluster.test.ts",
   "test/modules/embed/loading.test.ts",

@@ -15,6 +15,7 @@ import { createClient, type EtcdClient } from "../../client/index.ts";
 import type { Intent, ServerFailedError, Services } from "../../server/index.ts";
 import { embeddingOf, sharedEmbeddingOf } from "./embedding.ts";
 import type { EtcdServer, EtcdStatus, StartOptions, WorkerAccess } from "./etcd-server.ts";
+import { finishingChannel } from "./finishing-channel.ts";
 import { LeaderChanges } from "./leader-changes.ts";
 import type { MemberEvents, MemberIdentity, MemberTransport } from "./member-transport.ts";
 import { explainingChannel } from "./program-errors.ts";
@@ -170,7 +171,7 @@ export class MemberHandle<Transport extends MemberTransport = MemberTransport> i
   #createClient(): EtcdClient {
     const { clock, connection } = this.#transport;
     const { isShared, credentials } = connection;
-    const channel = explainingChannel(connection.channel, connection.explain);
+    const channel = finishingChannel(explainingChannel(connection.channel, connection.explain), () => this.#end === "closing");
     const embedding = isShared ? sharedEmbeddingOf(this, connection.dataDirectory) : embeddingOf(this);
     const transport = { local: !isShared, connect: () => channel, embedding };
     return createClient({ endpoints: [channel.endpoint], transport, credentials, clock });

@@ -38,6 +38,8 @@ export class LinkServer {
   readonly #flows: ReceivedFlows;
   readonly #scheduler: Scheduler;
   readonly #streams = new Map<number, OpenStream>();
+  /** The large responses that are being encoded or sent. */
+  readonly #inPieces = new Set<Promise<void>>();
   /** By the number of the call. */
   readonly #cancelable: (CancelableCall | undefined)[] = [];
 
@@ -55,7 +57,12 @@ export class LinkServer {
     this.#calls = api.ALL_METHODS.map((method) => calls.get(method) as Call);
   }
 
-  /** The caller has gone, or closes the member. */
+  /** Resolves when the large responses that have begun are in the link's queue. */
+  async responded(): Promise<void> {
+    await Promise.all(this.#inPieces);
+  }
+
+  /** The caller has gone, or has closed the member. */
   close(): void {
     for (const call of this.#cancelable) call?.ending.abort(rpcError("canceled"));
     for (const stream of this.#streams.values()) stream.close();
@@ -127,18 +134,24 @@ export class LinkServer {
   #respond(call: number, type: api.MessageType<object>, response: object, context: CrossedCall): void {
     const range = response instanceof api.EncodedRange ? response : undefined;
     const hold = this.#lend(call, context, range?.rest);
-    if (range !== undefined) void this.#respondWithRange(call, range, hold);
+    if (range !== undefined) this.#track(this.#respondWithRange(call, range, hold));
     else if (api.isSlowToEncode(type, response)) {
       // A caller in this process must learn that its write was applied, even after a cancellation.
       const pause = (): Promise<void> => (context.flow === undefined ? this.#scheduler.nextSlice(context) : this.#scheduler.pause(context));
-      api.encodePieces(type, response, pause).then(
+      const sent: Promise<void> = api.encodePieces(type, response, pause).then(
         ({ pieces }) => this.#respondInPieces(call, pieces),
         (error: unknown) => this.#fail(call, error),
       );
+      this.#track(sent);
     } else {
       this.#cancelable[call] = undefined;
       this.#send(ResponseKind.last, call, type, response, context.waitedMs);
     }
+  }
+
+  #track(sent: Promise<void>): void {
+    this.#inPieces.add(sent);
+    void sent.finally(() => this.#inPieces.delete(sent));
   }
 
   /** From here on, the end of the link releases the response's bytes. Returns their number. */

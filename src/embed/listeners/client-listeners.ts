@@ -10,6 +10,7 @@ import {
   type ConnectionLimit,
   createGrpcServer,
   createTracer,
+  type GracePeriod,
   type GrpcServer,
   type HttpApp,
   type HttpAppOptions,
@@ -22,9 +23,6 @@ import { boundUrl, byAddress, clientPort, handOver } from "./client-ports.ts";
 import type { ClientThreads } from "./client-threads.ts";
 import type { MetricsListeners } from "./metrics-listeners.ts";
 import type { WorkerPort } from "./worker-port.ts";
-
-/** How long clients' running calls may take to end when the member closes. */
-const CLOSE_GRACE_MS = 500;
 
 export class ClientListeners {
   readonly #context: EmbedContext;
@@ -203,12 +201,11 @@ export class ClientListeners {
    * Closes the client and the metrics listeners. A port closes with its last connection, and
    * watches and idle connections end only with their HTTP server.
    */
-  async close(metrics: MetricsListeners): Promise<void> {
+  async close(metrics: MetricsListeners, grace: GracePeriod): Promise<void> {
     const portsClosed = Promise.all([...this.#ports.map((port) => port.close()), ...metrics.closePorts()]);
-    const threadsClosed = this.#threads?.close(CLOSE_GRACE_MS);
-    const drained = Promise.all([this.#http?.close({ graceMs: CLOSE_GRACE_MS }), this.#grpc?.close({ graceMs: CLOSE_GRACE_MS })]);
-    await Promise.all([drained, this.#workers?.port.close(drained)]);
-    await metrics.closeConnections();
+    const threadsClosed = this.#threads?.close(grace);
+    const drained = Promise.all([this.#http?.close(grace), this.#grpc?.close(grace)]);
+    await Promise.all([drained, this.#workers?.port.close(drained), metrics.closeConnections()]);
     await portsClosed;
     await threadsClosed;
     this.#descriptors?.close();

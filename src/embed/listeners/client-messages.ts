@@ -3,6 +3,7 @@
 import type { ListenUrl, ResolvedConfig } from "../../config/config.ts";
 import type { ServedCounts } from "../../observability/metrics/index.ts";
 import type { HealthService } from "../../server/index.ts";
+import type { GracePeriod } from "../../transports/index.ts";
 import type { ErrorFacts } from "../link/errors.ts";
 import type { BELL, LinkMemory } from "../link/link.ts";
 import type { LogLine } from "../link/remote-logger.ts";
@@ -29,7 +30,7 @@ export type ToClientThread =
   | typeof BELL
   | { readonly to: "serve" }
   | { readonly to: "count" }
-  | { readonly to: "close"; readonly graceMs: number }
+  | { readonly to: "close"; readonly grace: GracePeriod }
   | { readonly to: "know"; readonly state: MemberState };
 
 export type FromClientThread =

@@ -6,7 +6,7 @@ import type { Logger } from "../../base/logger.ts";
 import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { ServedCounts } from "../../observability/metrics/index.ts";
 import type { Services } from "../../server/index.ts";
-import { type HttpApp, relayedConnection } from "../../transports/index.ts";
+import { type GracePeriod, type HttpApp, relayedConnection } from "../../transports/index.ts";
 import { errorFrom } from "../link/errors.ts";
 import { BELL, Link, linkMemory } from "../link/link.ts";
 import { LinkServer } from "../link/link-server.ts";
@@ -111,9 +111,10 @@ export class ClientThread {
     await settlesWithin(this.#clock, COUNT_MS, counted);
   }
 
-  async close(graceMs: number): Promise<void> {
-    this.#post({ to: "close", graceMs });
-    if (!(await settlesWithin(this.#clock, graceMs + LAST_STEPS_MS, this.ended))) await this.#worker.terminate();
+  async close(grace: GracePeriod): Promise<void> {
+    this.#post({ to: "close", grace });
+    if (!(await settlesWithin(this.#clock, (grace.longReadsMs ?? grace.graceMs) + LAST_STEPS_MS, this.ended)))
+      await this.#worker.terminate();
     await this.ended;
   }
 

@@ -11,7 +11,7 @@ import { realTimers } from "../../base/system/timers.ts";
 import type { ListenUrl, ResolvedConfig } from "../../config/config.ts";
 import type { ServerMetrics } from "../../observability/metrics/index.ts";
 import type { Services } from "../../server/index.ts";
-import { type HttpApp, Listener } from "../../transports/index.ts";
+import { type GracePeriod, type HttpApp, Listener } from "../../transports/index.ts";
 import type { MemberState } from "./client-messages.ts";
 import { addressOf, boundUrl, byAddress } from "./client-ports.ts";
 import { ClientThread } from "./client-thread.ts";
@@ -77,10 +77,10 @@ export class ClientThreads {
     for (const thread of this.#threads) thread.serve();
   }
 
-  async close(graceMs: number): Promise<void> {
+  async close(grace: GracePeriod): Promise<void> {
     this.#closing.abort();
     realTimers.clearInterval(this.#stateTimer);
-    await Promise.all([...this.#threads].map((thread) => thread.close(graceMs)));
+    await Promise.all([...this.#threads].map((thread) => thread.close(grace)));
     this.#stopGathering();
   }
 

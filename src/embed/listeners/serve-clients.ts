@@ -13,7 +13,7 @@ import { systemScheduler } from "../../base/system/scheduler.ts";
 import { openTls } from "../../config/open-tls.ts";
 import { ServerMetrics } from "../../observability/metrics/index.ts";
 import type { CallHealth } from "../../server/index.ts";
-import { buildThreadApp, ClientDescriptors, createGrpcServer, createTracer, RequestLog } from "../../transports/index.ts";
+import { buildThreadApp, ClientDescriptors, createGrpcServer, createTracer, type GracePeriod, RequestLog } from "../../transports/index.ts";
 import { linkedServices, ThreadChannel } from "../link/channel.ts";
 import { factsOf } from "../link/errors.ts";
 import { BELL, Link } from "../link/link.ts";
@@ -111,9 +111,9 @@ export function serveClients(): void {
     for (const one of ports) await one.listen();
     const counting = setInterval(count, COUNT_MS);
 
-    async function close(graceMs: number): Promise<void> {
+    async function close(grace: GracePeriod): Promise<void> {
       const closed = Promise.all(ports.map((one) => one.close()));
-      await Promise.all([http.close({ graceMs }), grpc.close({ graceMs })]);
+      await Promise.all([http.close(grace), grpc.close(grace)]);
       await closed;
       descriptors.close();
       await tracer?.close();
@@ -127,7 +127,7 @@ export function serveClients(): void {
       else if (message.to === "serve") for (const one of ports) one.serve();
       else if (message.to === "count") count();
       else if (message.to === "know") state = message.state;
-      else void close(message.graceMs);
+      else void close(message.grace);
     });
     post({ is: "listening", ports: ports.map((one) => one.port) });
   }

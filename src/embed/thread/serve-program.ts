@@ -14,6 +14,8 @@ import type { FromThread, ThreadStart, ToThread } from "../transports/thread-mes
 const POST_INTERVAL_MS = 100;
 /** How long the last responses may take to reach a program that is busy. */
 const LAST_RESPONSES_MS = 500;
+/** How long the last large responses may take to be encoded and sent. */
+const LARGE_RESPONSES_MS = 7000;
 
 /** `workerData` is a {@link ThreadStart}. */
 export function serveProgram(): void {
@@ -30,8 +32,11 @@ export function serveProgram(): void {
 
   async function close(): Promise<void> {
     aborted.abort();
-    server?.close();
+    // The member finishes the program's long reads, including those that have only just been sent.
+    link?.readLast();
     await member?.close();
+    if (server !== undefined) await settlesWithin(systemClock(), LARGE_RESPONSES_MS, server.responded());
+    server?.close();
     if (link !== undefined) await settlesWithin(systemClock(), LAST_RESPONSES_MS, link.sent());
     port.close();
   }

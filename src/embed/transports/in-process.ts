@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { SERVER_VERSION } from "../../api/versions.ts";
 import { BytePool } from "../../base/async/byte-pool.ts";
-import { pause, unlessAborted } from "../../base/async/waiting.ts";
+import { pause, settlesWithin, unlessAborted } from "../../base/async/waiting.ts";
 import { withResolvers } from "../../base/async/with-resolvers.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -40,7 +40,7 @@ import type { Connection, MemberEvents, MemberIdentity, MemberTransport, Serving
 import { limitExplainer } from "../handle/program-errors.ts";
 import { readyWithin } from "../handle/ready.ts";
 import { openTokens } from "../instance/auth-tokens.ts";
-import type { EmbedContext } from "../instance/context.ts";
+import { type EmbedContext, httpBasics } from "../instance/context.ts";
 import { deferOf, diskOf, serverDependencies } from "../instance/dependencies.ts";
 import { directoryWarnings } from "../instance/directory-warnings.ts";
 import { exposureWarning } from "../instance/exposure.ts";
@@ -48,6 +48,7 @@ import { InstanceStarter } from "../instance/instance-starter.ts";
 import { isOutOfService } from "../instance/out-of-service.ts";
 import { PeerTransports } from "../instance/peer-transports.ts";
 import { makeFilesPrivate, warnOfOpenDirectories } from "../instance/private-files.ts";
+import { RunningReads } from "../instance/running-reads.ts";
 import type { InternalStartOptions } from "../instance/start-options.ts";
 import { Supervisor } from "../instance/supervisor.ts";
 import { rejectingServices, switchingServices } from "../instance/switching-services.ts";
@@ -59,6 +60,10 @@ import { MetricsListeners } from "../listeners/metrics-listeners.ts";
 const TAKING_OVER = "taking over the data of etcd";
 const SPACE_RETRY_MS = 1000;
 const SPACE_RETRY_MS_MAX = 10_000;
+/** How long clients' running calls may take to end when the member closes, except long reads. */
+const CLOSE_GRACE_MS = 500;
+/** Only long reads remain after this time. */
+const SHORT_CALLS_MS = CLOSE_GRACE_MS + 100;
 
 export class InProcessTransport implements MemberTransport {
   readonly clock: Clock;
@@ -76,6 +81,7 @@ export class InProcessTransport implements MemberTransport {
   readonly #console: MemberConsole;
   readonly #starter: InstanceStarter;
   readonly #supervisor: Supervisor<Server, ServerFailedError>;
+  readonly #reads = new RunningReads();
   readonly #closing = new AbortController();
   readonly #firstReady = withResolvers<void>();
   #starting: Promise<void> | undefined;
@@ -92,8 +98,9 @@ export class InProcessTransport implements MemberTransport {
     this.logger = injected.logger ?? silentLogger;
     this.metrics = new ServerMetrics({ extensive: config.extensiveMetrics });
     for (const { name, stage, on } of listFeatures(config.featureGates)) this.metrics.setFeature(name, stage, on);
-    const services = switchingServices(() => this.#currentServices());
-    this.services = { ...services, kv: countedKv(services.kv, this.metrics.traffic) };
+    const switching = switchingServices(() => this.#currentServices());
+    const services = { ...switching, kv: countedKv(switching.kv, this.metrics.traffic) };
+    this.services = this.#reads.track(services);
     const channel = inProcess([{ name: server.name, services: () => this.services }]).connect(server.name);
     this.connection = { channel, isShared: false, explain: limitExplainer(server) };
     const context: EmbedContext = {
@@ -108,7 +115,7 @@ export class InProcessTransport implements MemberTransport {
       random: injected.random ?? systemRandom(),
       disk: diskOf(config),
       metrics: this.metrics,
-      services: this.services,
+      services,
       signal: this.#closing.signal,
       instance: () => this.#supervisor.instance,
       server: () => this.server,
@@ -179,7 +186,7 @@ export class InProcessTransport implements MemberTransport {
     // A pending start may still bind a port.
     await Promise.allSettled([this.#starting]);
     // Close the client side first, so that clients do not see a partly stopped member.
-    await this.#clientListeners.close(this.#metricsListeners);
+    await this.#finishCalls();
     // All calls have ended; their last spans need not wait for the rest.
     const tracesSent = this.#clientListeners.closeTracer();
     // Close it while the directory lock is still held.
@@ -188,6 +195,21 @@ export class InProcessTransport implements MemberTransport {
     await this.#peers.release();
     await this.#context.config.injected.passwords?.close();
     await tracesSent;
+  }
+
+  /**
+   * Long reads get the request timeout, as in etcd. Leadership moves without waiting for them, but
+   * after the other calls, because a leader change can fail a write.
+   */
+  async #finishCalls(): Promise<void> {
+    const { clock } = this;
+    const longReadsMs = this.#fatalError === undefined ? httpBasics(this.#context).requestTimeoutMs : 0;
+    const finished = Promise.all([
+      this.#clientListeners.close(this.#metricsListeners, { graceMs: CLOSE_GRACE_MS, longReadsMs: Math.max(CLOSE_GRACE_MS, longReadsMs) }),
+      longReadsMs > 0 && settlesWithin(clock, longReadsMs, this.#reads.idle()),
+    ]);
+    if (!(await settlesWithin(clock, SHORT_CALLS_MS, finished))) await this.#supervisor.instance?.prepareClose();
+    await finished;
   }
 
   async #start(): Promise<void> {

@@ -102,6 +102,8 @@ export class ThreadTransport implements MemberTransport {
 
   async close(): Promise<void> {
     this.#isClosing = true;
+    // Calls that the program has made before must arrive first.
+    await Promise.race([this.#link.sent(), this.#exited]);
     this.#post({ to: "close" });
     await this.#exited;
   }

@@ -151,16 +151,25 @@ export class ReadBarrier {
     if (this.#round !== undefined) this.#requestReadIndex(this.#round);
   }
 
+  /** Fails the readers that wait now. Later ones are served. */
+  rejectReaders(error: EtcdError): void {
+    for (const waiter of this.#waiters()) if (waiter.reads) this.#finish(waiter, error);
+  }
+
   stop(error: EtcdError): void {
     if (this.#stopped !== undefined) return;
     this.#stopped = error;
     this.#timer?.cancel();
     for (const round of this.#confirmed) round.timer?.cancel();
-    const all = [...this.#next, ...(this.#round?.waiters ?? []), ...this.#confirmed.flatMap((round) => round.waiters)];
+    const all = this.#waiters();
     this.#next = [];
     this.#round = undefined;
     this.#confirmed = [];
     for (const waiter of all) this.#finish(waiter, error);
+  }
+
+  #waiters(): Waiter[] {
+    return [...this.#next, ...(this.#round?.waiters ?? []), ...this.#confirmed.flatMap((round) => round.waiters)];
   }
 
   #begin(): void {

@@ -32,6 +32,16 @@ export class Shutdown {
     return this.#stopped;
   }
 
+  /** See `Server.prepareClose`. */
+  async prepare(): Promise<void> {
+    if (this.#stopped !== undefined) return;
+    const { consensus, backup } = this.#member();
+    consensus.barrier.rejectReaders(rpcError("server-stopped"));
+    if (!consensus.driver.isLeader || consensus.leadership.successors().length === 0) return;
+    await backup?.flush(true);
+    if (this.#stopped === undefined) await consensus.leadership.handOver();
+  }
+
   /** `transfer`: a leader first transfers its leadership. Idempotent. */
   close(transfer: boolean): Promise<void> {
     this.#closing ??= this.#close(transfer);

@@ -3,7 +3,7 @@
  * once.
  */
 
-import { rpcError } from "../../api/index.ts";
+import { isLongRead, rpcError } from "../../api/index.ts";
 import type { LightEnding } from "../../base/async/abort-listeners.ts";
 import type { Carried } from "../../base/async/byte-pool.ts";
 import { latin1Bytes, utf8TextStrict } from "../../base/bytes/bytes.ts";
@@ -13,6 +13,7 @@ import type { CallContext, ResponseForm } from "../../server/calls/services.cont
 import type { CallSpan } from "../tracing/tracer.ts";
 import type { CallParts } from "./call-parts.ts";
 import type { Timed } from "./deadline-wheel.ts";
+import { LARGE_RESPONSE_BYTES } from "./grace-period.ts";
 import type { Method } from "./methods.ts";
 
 const WIDE = /[\x80-\xff]/;
@@ -75,6 +76,16 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
 
   get form(): ResponseForm {
     return "lazy";
+  }
+
+  /**
+   * True if a graceful shutdown waits for this call. It stays true after the end of the call,
+   * because the transport may still hold the response.
+   */
+  get isLongRead(): boolean {
+    // Only a large response is not counted immediately, because it is encoded in pieces.
+    if (this.loggedResponse !== undefined && (!this.over || this.responseBytes >= LARGE_RESPONSE_BYTES)) return true;
+    return this.loggedRequest !== undefined && isLongRead(this.method.descriptor, this.loggedRequest);
   }
 
   deadlineMs = 0;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type StubOverrides, type StubServices, stubServices } from "../../../test/support/stub-services.ts";
 import { eventually } from "../../../test/support/waiting.ts";
-import { LeaseService, MaintenanceService, rpcError, WatchService } from "../../api/index.ts";
+import { ElectionService, LeaseService, rpcError, WatchService } from "../../api/index.ts";
 import { addAbortListener, endingOf, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
 import { silentLogger } from "../../base/logger.ts";
@@ -72,7 +72,7 @@ describe("a call that has begun has one end, and is counted once", () => {
     ["the end of the member", (call) => call.closing(), ["release", "server-stopped"], GrpcCode.Unavailable],
   ];
   test.each(ends)("%s", (_name, end, told, code) => {
-    for (const method of [WatchService.watch, LeaseService.leaseKeepAlive, MaintenanceService.snapshot]) {
+    for (const method of [WatchService.watch, LeaseService.leaseKeepAlive, ElectionService.observe]) {
       const { call, carrier, rpc } = stage(method);
       const { signal } = call;
       call.start();

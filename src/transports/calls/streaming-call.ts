@@ -3,8 +3,7 @@
  * half-closed by the client, paused, over. Both directions have backpressure. Requests are
  * processed one by one, and responses are sent only as fast as the client reads them.
  */
-
-import { type LeaseKeepAliveRequest, rpcError, type WatchRequest } from "../../api/index.ts";
+import { hasLongReads, type LeaseKeepAliveRequest, rpcError, type WatchRequest } from "../../api/index.ts";
 import type { Carried } from "../../base/async/byte-pool.ts";
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { ResponseForm, WatchSession } from "../../server/calls/services.contract.ts";
@@ -74,9 +73,13 @@ export abstract class StreamingCall extends RunningCall {
   abstract inputEnded(): void;
   protected abstract opened(): void;
 
-  /** The member is stopping. Ends the call, which would not end by itself. */
+  override get isLongRead(): boolean {
+    return hasLongReads(this.method.descriptor);
+  }
+
+  /** The member is stopping. Ends the call, unless it ends by itself. */
   closing(): void {
-    this.fail(rpcError("server-stopped"));
+    if (!this.isLongRead) this.fail(rpcError("server-stopped"));
   }
 
   /** False if the call is over. */

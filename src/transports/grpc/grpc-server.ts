@@ -11,6 +11,7 @@ import type { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { ServerMetrics } from "../../observability/metrics/metrics.ts";
 import type { CallServices } from "../../server/calls/services.contract.ts";
 import { bufferedBytesMax } from "../calls/buffered-bytes.ts";
+import type { GracePeriod } from "../calls/grace-period.ts";
 import type { Method } from "../calls/methods.ts";
 import type { RequestLog } from "../calls/request-log.ts";
 import { serverAddressOf } from "../tracing/span.ts";
@@ -67,10 +68,10 @@ export interface GrpcServer {
   handle(socket: Duplex, peer?: PeerIdentity): void;
   readonly connections: number;
   /**
-   * Streams end immediately with Unavailable "etcdserver: server stopped". Unary calls get
-   * `graceMs` to finish.
+   * Streams that would not end by themselves fail immediately with Unavailable "etcdserver: server
+   * stopped". The other calls get time to finish.
    */
-  close(options: { graceMs: number }): Promise<void>;
+  close(grace: GracePeriod): Promise<void>;
 }
 
 export function createGrpcServer(options: GrpcServerOptions): GrpcServer {

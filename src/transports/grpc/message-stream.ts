@@ -55,6 +55,10 @@ export class MessageStream implements CallHandler, StreamCarrier {
     return this.#method.kind === "server-stream" && !this.#inputOver && !this.#call.over;
   }
 
+  get isLongRead(): boolean {
+    return this.#call.isLongRead;
+  }
+
   data(bytes: Uint8Array, from: number, to: number): void {
     if (!this.#inputOver && !this.#call.over) this.#consume(bytes, from, to);
   }

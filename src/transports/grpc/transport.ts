@@ -8,6 +8,7 @@ import type { Duplex } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Scheduler } from "../../base/scheduler/scheduler.ts";
+import type { GracePeriod } from "../calls/grace-period.ts";
 import type { Caller } from "../calls/running-call.ts";
 import type { CallOrigin, ServerAddress } from "../tracing/span.ts";
 
@@ -127,6 +128,10 @@ export interface CallHandler {
    * The transport is closing. A call that ends by itself may finish, and any other must end now.
    */
   closing(): void;
+  /** True if a graceful shutdown waits for the call, and then for its queued response. */
+  readonly isLongRead?: boolean;
+  /** Ends the call with a status. Without this method, a call that is out of time is reset. */
+  fail?(error: unknown): void;
 }
 
 /** Information about a client connection. */
@@ -156,10 +161,10 @@ export interface GrpcTransport {
   /** Open connections. */
   readonly connections: number;
   /**
-   * Rejects new calls, gives running ones `graceMs` to finish, then closes everything. Idempotent.
+   * Rejects new calls, gives running ones time to finish, then closes everything. Idempotent.
    * Resolves when no connection is left.
    */
-  close(options: { graceMs: number }): Promise<void>;
+  close(grace: GracePeriod): Promise<void>;
 }
 
 export interface TransportOptions {

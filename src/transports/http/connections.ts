@@ -6,10 +6,10 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Carried } from "../../base/async/byte-pool.ts";
-import { settlesWithin } from "../../base/async/waiting.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { remoteAddressOf } from "../../base/net/remote-address.ts";
 import { type Flow, flowFrom } from "../../base/scheduler/flow.ts";
+import { closeConnections, type GracePeriod } from "../calls/grace-period.ts";
 
 /** The work running for a connection's current request. */
 export interface Disconnectable {
@@ -18,6 +18,8 @@ export interface Disconnectable {
    * throw.
    */
   disconnected(): void;
+  /** True if a graceful shutdown waits for the call, and then for its buffered response. */
+  readonly isLongRead?: boolean;
 }
 
 export interface ConnectionLimits {
@@ -67,6 +69,8 @@ export class Connection {
   readonly #waiting: (readonly [IncomingMessage, ServerResponse])[] = [];
   #response: ServerResponse | undefined;
   #call: Disconnectable | undefined;
+  /** Of the current request, after its call has ended. */
+  #wasLongRead = false;
   /** Upgraded to another protocol (WebSocket). It has no more requests and is never idle. */
   #detached = false;
   #gone = false;
@@ -110,6 +114,18 @@ export class Connection {
     return this.#response === undefined && !this.#detached;
   }
 
+  get isLongRead(): boolean {
+    return this.#wasLongRead || this.#call?.isLongRead === true;
+  }
+
+  keepOnlyLongReads(): void {
+    if (!this.isLongRead) this.destroy();
+  }
+
+  destroy(): void {
+    this.socket.destroy();
+  }
+
   /** Serves a request once the earlier ones have their responses. */
   request(req: IncomingMessage, res: ServerResponse): void {
     if (this.#response !== undefined) {
@@ -122,6 +138,7 @@ export class Connection {
 
   #begin(req: IncomingMessage, res: ServerResponse): void {
     this.#response = res;
+    this.#wasLongRead = false;
     this.#headersSince = undefined;
     res.on("close", onResponseClose);
     if (this.#table.closing) res.shouldKeepAlive = false;
@@ -156,7 +173,7 @@ export class Connection {
     this.hold(0);
     this.carry(undefined);
     this.#response = undefined;
-    this.#call = undefined;
+    this.finished();
     this.#bodySince = undefined;
     this.#bytesRead = this.socket.bytesRead;
     if (this.#responseTimed) {
@@ -195,6 +212,7 @@ export class Connection {
 
   /** Unregisters the finished call. */
   finished(): void {
+    this.#wasLongRead = this.isLongRead;
     this.#call = undefined;
   }
 
@@ -222,6 +240,7 @@ export class Connection {
   /** Hands the connection to another protocol. `call` is notified when the client disconnects. */
   detach(call: Disconnectable | undefined): void {
     this.#detached = true;
+    this.#wasLongRead = false;
     this.#headersSince = undefined;
     this.#call = call;
   }
@@ -267,7 +286,7 @@ export class Connection {
 
   #endCall(): void {
     const call = this.#call;
-    this.#call = undefined;
+    this.finished();
     call?.disconnected();
   }
 }
@@ -339,10 +358,10 @@ export class ConnectionTable {
   }
 
   /**
-   * Closes idle connections immediately, and the others after their current response or after
-   * `graceMs`. Resolves when none is left.
+   * Closes idle connections immediately, and the others after their current response or their
+   * grace period. Resolves when none is left.
    */
-  async close(graceMs: number): Promise<void> {
+  async close(grace: GracePeriod): Promise<void> {
     this.#closing = true;
     for (const connection of this.#connections) {
       if (connection.idle) connection.socket.destroy();
@@ -352,8 +371,7 @@ export class ConnectionTable {
       const empty = new Promise<void>((resolve) => {
         this.#whenEmpty = resolve;
       });
-      if (!(await settlesWithin(this.clock, graceMs, empty))) for (const connection of this.#connections) connection.socket.destroy();
-      await empty;
+      await closeConnections(this.clock, grace, this.#connections, empty);
     }
     this.#sweep?.cancel();
     this.#sweep = undefined;

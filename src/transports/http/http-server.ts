@@ -9,6 +9,7 @@ import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { GracePeriod } from "../calls/grace-period.ts";
 import type { Method } from "../calls/methods.ts";
 import type { OpenCall } from "../grpc/index.ts";
 import type { AccessControl } from "./access.ts";
@@ -37,10 +38,10 @@ export interface HttpApp {
   /** Returns a handler for the non-gRPC requests on a connection that the gRPC server owns. */
   requestsOf(socket: Socket): OpenCall;
   /**
-   * Closes idle connections immediately, and the others after their current response or after
-   * `graceMs`. Idempotent.
+   * Closes idle connections immediately, and the others after their current response or their
+   * grace period. Idempotent.
    */
-  close(options: { readonly graceMs: number }): Promise<void>;
+  close(grace: GracePeriod): Promise<void>;
 }
 
 export interface HttpServerOptions {
@@ -102,9 +103,9 @@ export class HttpServer implements HttpApp {
     return this.#http2.requestsOf(socket as TLSSocket);
   }
 
-  close({ graceMs }: { readonly graceMs: number }): Promise<void> {
+  close(grace: GracePeriod): Promise<void> {
     this.#plugin?.closeSockets();
-    this.#closed ??= Promise.all([this.#table.close(graceMs), this.#http2.close(graceMs)]).then(() => {
+    this.#closed ??= Promise.all([this.#table.close(grace), this.#http2.close(grace)]).then(() => {
       this.#gateway?.close();
       this.#plugin?.close();
     });

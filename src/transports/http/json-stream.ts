@@ -79,6 +79,10 @@ export class JsonStream implements StreamCarrier, Disconnectable {
     return this.#call.over;
   }
 
+  get isLongRead(): boolean {
+    return this.#call.isLongRead;
+  }
+
   /** The buffered request bytes. */
   get pendingBytes(): number {
     return this.#inputOver || this.#call.over ? 0 : this.#splitter.pendingBytes + this.#unreadBytes;

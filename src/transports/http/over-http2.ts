@@ -4,10 +4,12 @@
  * one set of limits.
  */
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { GracePeriod } from "../calls/grace-period.ts";
 import { createHttp2Transport } from "../grpc/http2/http2-transport.ts";
 import {
   type CallHandler,
@@ -19,6 +21,7 @@ import {
   ReceiveBudget,
   type RequestHead,
 } from "../grpc/transport.ts";
+import { Connection } from "./connections.ts";
 import { endToEndHeaders, isHopByHop } from "./hop-by-hop.ts";
 import { innerConnection } from "./inner-socket.ts";
 
@@ -57,7 +60,7 @@ export class HttpOverHttp2 {
         call.end();
         client.destroy();
       }
-      return new Http2Request(call, head, client);
+      return new Http2Request(call, head, client, Connection.of(server as Socket));
     };
   }
 
@@ -75,8 +78,8 @@ export class HttpOverHttp2 {
     this.#transport.handle(connection, { pingsFreely: true, others: requests });
   }
 
-  async close(graceMs: number): Promise<void> {
-    await this.#transport?.close({ graceMs });
+  async close(grace: GracePeriod): Promise<void> {
+    await this.#transport?.close(grace);
   }
 }
 
@@ -85,6 +88,7 @@ class Http2Request implements CallHandler {
   readonly respondsImmediately = false;
   readonly #call: GrpcCall;
   readonly #client: Duplex;
+  readonly #connection: Connection | undefined;
   readonly #method: string;
   readonly #path: string;
   readonly #headers: string[];
@@ -92,7 +96,8 @@ class Http2Request implements CallHandler {
   #request: ClientRequest | undefined;
   #response: IncomingMessage | undefined;
 
-  constructor(call: GrpcCall, { method, path, fields = [] }: RequestHead, client: Duplex) {
+  constructor(call: GrpcCall, { method, path, fields = [] }: RequestHead, client: Duplex, connection: Connection | undefined) {
+    this.#connection = connection;
     this.#call = call;
     this.#client = client;
     this.#method = method;
@@ -112,6 +117,10 @@ class Http2Request implements CallHandler {
     this.#hasLength = others.some(({ name }) => name === "content-length");
     if (fields.some(({ name, value }) => name === "expect" && value.toLowerCase() === "100-continue")) call.sendHttpHeaders(100, []);
     if (WITH_BODY.has(method)) this.#begin(true);
+  }
+
+  get isLongRead(): boolean {
+    return this.#connection?.isLongRead === true;
   }
 
   data(bytes: Uint8Array, from: number, to: number): void {

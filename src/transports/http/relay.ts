@@ -32,7 +32,8 @@ export class Relay {
     this.#open(socket, factsOf(socket as TLSSocket));
   }
 
-  request(connection: Connection, req: IncomingMessage, res: ServerResponse): void {
+  /** With `isLongRead`, a graceful shutdown leaves it to the other thread to end the request. */
+  request(connection: Connection, req: IncomingMessage, res: ServerResponse, isLongRead: boolean): void {
     const { client, server } = innerConnection(req.socket as TLSSocket, this.#clock);
     let forwarded: ClientRequest;
     try {
@@ -48,7 +49,7 @@ export class Relay {
     forwarded.on("response", (response) => passBack(response, connection, res));
     forwarded.on("error", () => void (res.writableEnded || res.destroy()));
     // Propagate a half-close: calls are cancelled, and any response is still returned.
-    connection.running({ disconnected: () => void (connection.gone ? client.destroy() : endAfter(forwarded, client)) });
+    connection.running({ isLongRead, disconnected: () => void (connection.gone ? client.destroy() : endAfter(forwarded, client)) });
     res.once("close", () => client.destroy());
     // Drain any body that the other thread did not read, because the client's next request follows
     // it.

@@ -2,6 +2,7 @@
  * The client port's app in a worker thread. It has no router: it serves each POST to an exact
  * gateway path, and relays everything else to the member's thread.
  */
+import { hasLongReads } from "../../api/index.ts";
 import { bufferedBytesMax } from "../calls/buffered-bytes.ts";
 import { AccessControl } from "./access.ts";
 import { createGateway } from "./gateway.ts";
@@ -14,6 +15,7 @@ export function buildThreadApp(options: GatewayAppOptions, relayConnection: Rela
   const limits = { heldBytes: bufferedBytesMax(options.pool, options.maxRequestBytes), ...options.limits };
   const gateway = options.enableGateway ? createGateway(options) : undefined;
   const relay = new Relay(relayConnection, clock);
+  const longReads = gateway?.targets(({ descriptor }) => hasLongReads(descriptor));
   return new HttpServer({
     clock,
     logger,
@@ -22,6 +24,6 @@ export function buildThreadApp(options: GatewayAppOptions, relayConnection: Rela
     gateway,
     directCalls: gateway?.targets(() => true),
     relay,
-    serve: (connection, req, res) => relay.request(connection, req, res),
+    serve: (connection, req, res) => relay.request(connection, req, res, longReads?.has(req.url?.split("?", 1)[0] ?? "") === true),
   });
 }

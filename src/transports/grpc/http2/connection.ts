@@ -5,12 +5,14 @@
  */
 
 import type { Duplex } from "node:stream";
+import { rpcError } from "../../../api/index.ts";
 import { readUint32 } from "../../../base/bytes/big-endian.ts";
 import { concatBytes, EMPTY_BYTES, plainBytes } from "../../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { PassingMap } from "../../../base/collections/passing-map.ts";
 import type { Scheduler } from "../../../base/scheduler/scheduler.ts";
 import { readChunks } from "../../../base/system/socket.ts";
+import { LARGE_RESPONSE_BYTES } from "../../calls/grace-period.ts";
 import type { OpenCall, PeerIdentity, ReceiveBudget, TransportLimits } from "../transport.ts";
 import { STREAMS_MAX, UNLIMITED_STREAMS } from "../transport.ts";
 import { DeferredRequests } from "./deferred-requests.ts";
@@ -35,6 +37,11 @@ const RECEIVE_WINDOW_BYTES = 8 * 1024 * 1024;
 const REMEMBERED_RESETS_MAX = 1024;
 /** How long a client gets to read the GOAWAY before its socket is destroyed. */
 const LINGER_MS = 1000;
+/**
+ * How long a large response may stay in the socket's buffers. If the socket is closed before, the
+ * client's next WINDOW_UPDATE resets the connection, and the rest of the response is lost.
+ */
+const DELIVERY_MS = 10_000;
 const PING_BYTES = 8;
 /** A non-final DATA frame smaller than this counts against the rate limit. */
 const SMALL_DATA_BYTES = 64;
@@ -73,6 +80,8 @@ export class Connection implements StreamHost, SenderOwner, FrameSink {
   /** Set once new calls are no longer accepted. Streams with higher ids are ignored. */
   #drainFrom: number | undefined;
   #linger: Timer | undefined;
+  /** Until then, the client may still be receiving a long read whose stream has ended. */
+  #deliveringUntilMs = Number.NEGATIVE_INFINITY;
 
   // Reading.
   readonly #frames: FrameReader;
@@ -159,6 +168,26 @@ export class Connection implements StreamHost, SenderOwner, FrameSink {
     this.#endWhenDrained();
   }
 
+  /** Call it after {@link drain}. */
+  keepOnlyLongReads(): void {
+    const streams = [...this.#streams.values()];
+    const others = streams.filter(({ handler }) => handler?.isLongRead !== true);
+    if (others.length === streams.length && this.#deliveryMs <= 0) {
+      this.destroy();
+      return;
+    }
+    for (const stream of others) {
+      stream.handler?.fail?.(rpcError("server-stopped"));
+      // The status may be queued after data that the client does not read.
+      this.#resetStream(stream, H2Code.CANCEL);
+    }
+    this.#sender.flush();
+  }
+
+  get #deliveryMs(): number {
+    return this.#deliveringUntilMs - this.#options.clock.monotonicMs();
+  }
+
   /** Closes the connection immediately. */
   destroy(): void {
     this.#dead = true;
@@ -209,23 +238,23 @@ export class Connection implements StreamHost, SenderOwner, FrameSink {
     this.#sender.goAway(this.#drainFrom ?? this.#lastStreamId, code, debug);
     this.#sender.flush();
     this.#dropStreams();
-    this.#end();
+    this.#end(LINGER_MS);
   }
 
-  /** Gives the client a short time to read what was sent. */
-  #end(): void {
+  /** Gives the client time to read what was sent. */
+  #end(lingerMs: number): void {
     this.#dead = true;
     this.#socket.end();
     // Discard further input.
     this.#unread = undefined;
     this.#socket.resume();
-    this.#linger ??= this.#options.clock.timer(LINGER_MS, () => this.#socket.destroy());
+    this.#linger ??= this.#options.clock.timer(lingerMs, () => this.#socket.destroy());
   }
 
   #endWhenDrained(): void {
     if (this.#drainFrom === undefined || this.#streams.size > 0 || this.#dead) return;
     this.#sender.flush();
-    this.#end();
+    this.#end(Math.max(LINGER_MS, this.#deliveryMs));
   }
 
   /**
@@ -663,6 +692,8 @@ export class Connection implements StreamHost, SenderOwner, FrameSink {
   remove(stream: Stream, endedByUs: boolean): void {
     this.#streams.delete(stream.id);
     if (endedByUs) this.#recordEndedByUs(stream.id);
+    else if (stream.responseBytes >= LARGE_RESPONSE_BYTES && stream.handler?.isLongRead === true)
+      this.#deliveringUntilMs = this.#options.clock.monotonicMs() + DELIVERY_MS;
     this.#over(stream);
   }
 

@@ -4,9 +4,9 @@
  */
 
 import type { Duplex } from "node:stream";
-import { settlesWithin } from "../../../base/async/waiting.ts";
 import type { Timer } from "../../../base/clock.ts";
 import { systemScheduler } from "../../../base/system/scheduler.ts";
+import { closeConnections, type GracePeriod } from "../../calls/grace-period.ts";
 import type { GrpcTransport, PeerIdentity, TransportOptions } from "../transport.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
 import { HeldConnection } from "./held-connection.ts";
@@ -87,15 +87,14 @@ export function createHttp2Transport(options: TransportOptions): GrpcTransport {
     connection.start();
   };
 
-  const close = async (graceMs: number): Promise<void> => {
+  const close = async (grace: GracePeriod): Promise<void> => {
     for (const connection of held) connection.destroy();
     for (const connection of connections) connection.drain();
     if (connections.size > 0) {
       const empty = new Promise<void>((resolve) => {
         whenEmpty = resolve;
       });
-      if (!(await settlesWithin(clock, graceMs, empty))) for (const connection of connections) connection.destroy();
-      await empty;
+      await closeConnections(clock, grace, connections, empty);
     }
     sweeper?.cancel();
     sweeper = undefined;
@@ -114,8 +113,8 @@ export function createHttp2Transport(options: TransportOptions): GrpcTransport {
     get connections() {
       return connections.size;
     },
-    close({ graceMs }) {
-      closing ??= close(graceMs);
+    close(grace) {
+      closing ??= close(grace);
       return closing;
     },
   };

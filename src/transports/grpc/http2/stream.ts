@@ -62,6 +62,8 @@ export class Stream implements GrpcCall {
   private queue: Uint8Array[] | undefined;
   private queueAt = 0;
   queuedBytes = 0;
+  /** All data so far, sent or queued. A unary response that fits one frame is not counted. */
+  responseBytes = 0;
   /** The status to send after the data. */
   private ending: Ending | undefined;
   /** While the handler waits for `drained`: the unsent bytes at which it gets that. Otherwise -1. */
@@ -112,6 +114,7 @@ export class Stream implements GrpcCall {
   send(frame: Uint8Array, owned: boolean): boolean {
     if (this.localClosed || this.ending !== undefined) return true;
     const { sender } = this;
+    this.responseBytes += frame.length;
     if (!this.headersSent) {
       this.headersSent = true;
       sender.headers(this);
@@ -158,6 +161,7 @@ export class Stream implements GrpcCall {
       this.queue.push(piece);
       bytes += piece.length;
     }
+    this.responseBytes += bytes;
     return this.queued(bytes, 0);
   }
 
