@@ -13,6 +13,7 @@ import type { Scheduler } from "../base/scheduler/scheduler.ts";
 import { systemScheduler } from "../base/system/scheduler.ts";
 import { rejectPlaintext, TLS_HANDSHAKE, TlsAcceptor, type TlsIdentity, type TlsRefusal, type VerifiedPeer } from "../net/tls/index.ts";
 import type { ConnectionLimit } from "./connection-limit.ts";
+import { isLivenessProbe, respondAlive } from "./early-liveness.ts";
 import { HandshakeQueue } from "./handshake-queue.ts";
 import { type ListenAddress, Listener } from "./listener.ts";
 
@@ -79,7 +80,8 @@ export class ClientPort {
   readonly #handshakes: HandshakeQueue;
   readonly #scheduler: Scheduler;
   #open = false;
-  #waiting: Socket[] = [];
+  /** Each continues a connection that waits for {@link serve}. */
+  readonly #waiting = new Map<Socket, () => void>();
 
   constructor(options: ClientPortOptions) {
     this.#options = options;
@@ -110,7 +112,7 @@ export class ClientPort {
     this.#listener = new Listener((socket) => this.#accept(socket));
   }
 
-  /** Binds. Connections wait until {@link serve}. */
+  /** Binds. Connections wait until {@link serve}, except liveness probes without TLS. */
   async listen(): Promise<void> {
     const { address, connections, onError } = this.#options;
     await this.#listener.listen(address, onError);
@@ -124,9 +126,9 @@ export class ClientPort {
 
   serve(): void {
     this.#open = true;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const socket of waiting) this.#begin(socket);
+    const waiting = [...this.#waiting.values()];
+    this.#waiting.clear();
+    for (const resume of waiting) resume();
   }
 
   /**
@@ -136,7 +138,7 @@ export class ClientPort {
   async close(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
     this.#tls?.close();
-    this.#waiting = [];
+    this.#waiting.clear();
     this.#options.connections.remove(this.#listener);
     await this.#listener.close();
   }
@@ -150,20 +152,28 @@ export class ClientPort {
     this.#scheduler.onAccepted();
     connections.enter(socket);
     this.#keep(socket);
-    if (this.#open) this.#begin(socket);
-    else this.#waiting.push(socket);
+    // A client that has completed a handshake would send its writes, and could not retry them.
+    if (this.#tls === undefined) this.#sniff(socket);
+    else this.#whenOpen(socket, () => this.#beginTls(socket));
+  }
+
+  #whenOpen(socket: Socket, resume: () => void): void {
+    if (this.#open) resume();
+    else this.#waiting.set(socket, resume);
   }
 
   /** Tracks the socket until a protocol handler takes it. */
   #keep(socket: Socket): void {
     this.#sockets.add(socket);
-    socket.once("close", () => this.#sockets.delete(socket));
+    socket.once("close", () => {
+      this.#sockets.delete(socket);
+      this.#waiting.delete(socket);
+    });
     socket.on("error", ignoreReset);
   }
 
-  #begin(socket: Socket): void {
+  #beginTls(socket: Socket): void {
     if (socket.destroyed) return;
-    const tls = this.#tls;
     const secure = (): void => this.#handshakes.add(socket);
     const { optional, identity, onRefused } = this.#options.tls ?? {};
     const reject = (): void => {
@@ -171,8 +181,7 @@ export class ClientPort {
       // A socket resumes only after the removal of its "readable" listener has taken effect.
       process.nextTick(() => rejectPlaintext(socket, this.#options.clock));
     };
-    if (tls === undefined) this.#sniff(socket);
-    else if (optional !== true && identity?.isFromSecret !== true) secure();
+    if (optional !== true && identity?.isFromSecret !== true) secure();
     else this.#peek(socket, (head) => (head[0] === TLS_HANDSHAKE ? secure : optional === true ? () => this.#sniff(socket) : reject));
   }
 
@@ -188,7 +197,9 @@ export class ClientPort {
       // Too few bytes to decide. Wait for more.
       if (head.byteLength < SNIFF_BYTES && HTTP2_PREFACE.subarray(0, head.byteLength).equals(head)) return undefined;
       const isHttp2 = head.subarray(0, SNIFF_BYTES).equals(HTTP2_PREFACE.subarray(0, SNIFF_BYTES));
-      return () => this.#handOver(socket, isHttp2 ? this.#options.http2 : this.#options.http, commonName);
+      const { http, http2 } = this.#options;
+      if (!this.#open && http !== undefined && isLivenessProbe(head)) return () => respondAlive(socket);
+      return () => this.#whenOpen(socket, () => this.#handOver(socket, isHttp2 ? http2 : http, commonName));
     });
   }
 

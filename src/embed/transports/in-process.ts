@@ -359,6 +359,8 @@ export class InProcessTransport implements MemberTransport {
       },
       onFailed: (failure) => {
         this.#fatalError = failure;
+        // A port that still waits for the start would pass /livez.
+        this.#clientListeners.accept();
         this.#events.onFailed(failure);
       },
       outageOf: (failure) => this.#outageOf(failure),

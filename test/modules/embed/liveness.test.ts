@@ -4,7 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { withResolvers } from "../../../src/base/async/with-resolvers.ts";
+import { systemClock } from "../../../src/base/system/clock.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../../src/index.ts";
+import { MemoryNetwork, type PeerTransport } from "../../../src/net/peer/index.ts";
 import { prepareBuild } from "../../support/built.ts";
 import { put } from "../../support/cluster.ts";
 import { FailingDisk } from "../../support/failing-disk.ts";
@@ -36,14 +38,18 @@ async function probe(url: string): Promise<string> {
 }
 
 describe.each([0, 1])("/livez with %i client threads", { timeout: 120_000 }, (threads) => {
-  it("passes while the start waits for the disk", async () => {
-    const { disk, metricsUrl, start } = await trial({ threads });
+  it("passes on both ports while the start waits for the disk", async () => {
+    const { disk, clientUrl, metricsUrl, start } = await trial({ threads });
     const held = withResolvers<void>();
     disk.held = held.promise;
     const starting = start();
     try {
       expect(await eventually("the port is open", () => probe(`${metricsUrl}/livez`).catch(() => undefined))).toBe("200 ok");
       expect(await probe(`${metricsUrl}/readyz`)).toMatch(/^503 .*the member is starting/s);
+      const version = probe(`${clientUrl}/version`);
+      expect(await probe(`${clientUrl}/livez`)).toBe("200 ok");
+      held.resolve();
+      expect(await version).toMatch(/^200 .*etcdserver/);
     } finally {
       held.resolve();
       await (await starting).close();
@@ -61,6 +67,20 @@ describe.each([0, 1])("/livez with %i client threads", { timeout: 120_000 }, (th
       expect(await probe(`${url}/livez`)).toBe("200 ok");
       expect(await probe(`${url}/readyz`)).toMatch(/^503 .*out of space/s);
     }
+  });
+
+  it("passes without a quorum after a start, until the member fails", async () => {
+    const transport = (): PeerTransport => new MemoryNetwork({ clock: systemClock() }).transport();
+    const cluster = {
+      name: "a",
+      initialAdvertisePeerUrls: "http://a.test:2380",
+      initialCluster: "a=http://a.test:2380,b=http://b.test:2380",
+    };
+    const { clientUrl, start } = await trial({ threads, transport, ...cluster });
+    await using member = await start();
+    expect([member.status, await probe(`${clientUrl}/livez`)]).toEqual(["starting", "200 ok"]);
+    member.server.fail(new Error("the volume is read-only"));
+    await eventually("the probe fails", async () => (await probe(`${clientUrl}/livez`)).startsWith("503"));
   });
 
   it("fails on both ports when the member has failed for good", async () => {
