@@ -10,14 +10,11 @@ export type { RevisionSlice, RevisionViewInterface } from "./history/revision-vi
 export { weightOfKeys } from "./key-index/key-weight.ts";
 export type { ChangedTogether, DeletedKey, KnownChange } from "./key-index/known-changes.ts";
 export type { RowTotals } from "./open.ts";
-export { TXN_DEPTH_MAX } from "./requests/checks.ts";
+export { checkDeleteRange, checkPut, checkRange, checkTxn, TXN_DEPTH_MAX } from "./requests/checks.ts";
+export { type AnyRead, BYTES_PER_KEY, costOf, returnsMany } from "./requests/estimates.ts";
 export type { Write, WriteRequest } from "./requests/prefetch.ts";
 export { isEncodable, type RangeCursor } from "./requests/range-cursor.ts";
-export { type AnyRead, returnsMany } from "./requests/response-memory.ts";
-export { costOf } from "./requests/scan-cost.ts";
-export { BYTES_PER_KEY } from "./requests/weight.ts";
 export { bumpMark, NO_BUMP } from "./rows/bump-mark.ts";
-export type { CacheStats } from "./rows/caches.ts";
 export { HistoryHash, type RevisionHash } from "./rows/hash.ts";
 export type { RevisionPosition } from "./rows/revision.ts";
 export { isStoredPair, plainPair } from "./rows/row.ts";

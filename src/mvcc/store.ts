@@ -7,9 +7,7 @@
  * the watch events, and add rows to the applier's current batch. Those rows are served from memory
  * until `written(batch)`.
  *
- * Reads are synchronous if small (`rangeNow`) and otherwise sliced (`range`). Each sees one fixed
- * revision: the index keeps history until it is compacted, and compaction waits for the reads that
- * still need it.
+ * This class owns the revisions. `reads`, `estimates`, `prefetcher` and `caches` do the rest.
  */
 
 import {
@@ -21,15 +19,13 @@ import {
   type KeyValue,
   type PutRequest,
   type PutResponse,
-  type RangeRequest,
-  type RangeResponse,
   RpcError,
   type TxnRequest,
   type TxnResponse,
 } from "../api/index.ts";
 import { assert } from "../base/assert.ts";
 import { Slicer } from "../base/async/slicer.ts";
-import { inSlices, type Steps } from "../base/async/steps.ts";
+import { inSlices } from "../base/async/steps.ts";
 import { ByteArena } from "../base/bytes/byte-arena.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import type { Revision } from "../base/ids.ts";
@@ -46,17 +42,12 @@ import { RevisionView, type RevisionViewInterface } from "./history/revision-vie
 import { checkRows, readUnread } from "./history/unread-rows.ts";
 import type { TreeIndex } from "./key-index/tree-index.ts";
 import { FIRST_REVISION, type Opened, type RowTotals, readAll } from "./open.ts";
-import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./requests/checks.ts";
+import { Estimates } from "./requests/estimates.ts";
 import { LongTxn } from "./requests/long-txn.ts";
 import { Prefetcher } from "./requests/prefetch.ts";
-import { RangeRead, rangeSingle } from "./requests/range.ts";
-import { type CursorParts, encodeNow, isEncodable, RangeCursor } from "./requests/range-cursor.ts";
-import { lowestRevision, readOnlyTxn, readOnlyTxnNow } from "./requests/read-only-txn.ts";
+import { ReadRoutes } from "./requests/read-routes.ts";
 import { ResponseBuffers } from "./requests/response-buffers.ts";
-import { type AnyRead, responseMemory } from "./requests/response-memory.ts";
-import { scanCost, scannedKeys } from "./requests/scan-cost.ts";
 import { Stretch } from "./requests/stretch.ts";
-import { weightOf } from "./requests/weight.ts";
 import { WriteTxn, type WriteTxnParts } from "./requests/write-txn.ts";
 import { Caches } from "./rows/caches.ts";
 import type { ChangeEvent } from "./rows/change-event.ts";
@@ -68,7 +59,7 @@ import { Rows } from "./rows/rows.ts";
 import { ValueCache } from "./rows/value-cache.ts";
 import { saveIndex } from "./saved-index.ts";
 import { StoreBrowser, type Turn } from "./store-browser.ts";
-import type { CursorOptions, LeaseView, MvccOptions, Prepared, PrepareOptions, ReadOptions, WriteOutcome } from "./types.ts";
+import type { LeaseView, MvccOptions, Prepared, PrepareOptions, ReadOptions, WriteOutcome } from "./types.ts";
 
 /**
  * Written changes kept as events: for watchers a little behind. Bytes are a share of the cache's.
@@ -81,6 +72,8 @@ const BUFFERS_SHARE = 16;
 const HASHED_BYTES_MAX = 64 << 20;
 
 export class MvccStore {
+  readonly reads: ReadRoutes;
+  readonly estimates: Estimates;
   readonly caches: Caches;
   /** The applier must prefetch the rows of a write request before it executes the request. */
   readonly prefetcher: Prefetcher;
@@ -90,7 +83,6 @@ export class MvccStore {
   readonly #parts: WriteTxnParts;
   readonly #history: HistoryParts;
   readonly #readers = new Readers();
-  readonly #cursorParts: CursorParts;
   readonly #hashes = new CompactionHashes();
   readonly #compactor: Compactor;
   readonly #nowMs: () => number;
@@ -150,13 +142,15 @@ export class MvccStore {
     this.#history = { index: this.#index, rows: this.#rows };
     this.prefetcher = new Prefetcher(this.#history, this);
     this.#parts = { ...this.#history, arena: new ByteArena(), prefetcher: this.prefetcher };
-    this.#cursorParts = {
+    const cursorParts = {
       ...this.#history,
       readers: this.#readers,
       stretch: new Stretch(this.#history),
       buffers: new ResponseBuffers(options.cacheBytesMax / BUFFERS_SHARE),
       pieceBytes: options.pieceBytes,
     };
+    this.reads = new ReadRoutes(this, cursorParts, options.answerBytesMax);
+    this.estimates = new Estimates(this.#history);
     this.#compactor = new Compactor({
       index: this.#index,
       rows: this.#rows,
@@ -228,91 +222,7 @@ export class MvccStore {
     return this.#readers.count;
   }
 
-  // -- reads --
-
-  /** Field validation, without state. @throws key-not-provided, invalid-sort-option */
-  checkRange(request: RangeRequest): void {
-    checkRange(request);
-  }
-
-  /**
-   * The response, if it is small and all in memory. Otherwise undefined: use `range`. The header
-   * has only `revision`. With `encoded`, the response may be an `EncodedRange`. `bytesMax` limits
-   * the key-values of any other response. @throws FutureRevisionError, CompactedError
-   */
-  rangeNow(request: RangeRequest, encoded = false, bytesMax = Number.POSITIVE_INFINITY): RangeResponse | undefined {
-    const revision = this.#readRevision(request.revision);
-    if (request.rangeEnd.length === 0) return rangeSingle(this.#index, this.#rows, request, revision, this.#revision, false, encoded);
-    const isNewest = this.#isNewest(revision);
-    if (encoded && isEncodable(request)) return isNewest ? encodeNow(this.#cursorParts, request, revision) : undefined;
-    return new RangeRead(this.#index, this.#rows, request, revision).peek(this.#revision, isNewest, bytesMax);
-  }
-
-  /**
-   * The same response in slices of a few ms, at one fixed revision, whatever is written or
-   * compacted meanwhile. The header has only `revision`: the current one when the read began.
-   * @throws FutureRevisionError, CompactedError, RowCorruptError, the signal's reason
-   */
-  async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeResponse> {
-    const revision = this.#readRevision(request.revision);
-    const headerRevision = this.#revision;
-    const slicer = this.#slicer(options);
-    slicer.throwIfAborted();
-    this.#readers.enter(revision);
-    try {
-      const budget = new AnswerBudget(this.#answerBytesMax, options.meter);
-      return await new RangeRead(this.#index, this.#rows, request, revision).sliced(headerRevision, slicer, budget);
-    } finally {
-      this.#readers.leave(revision);
-    }
-  }
-
-  /**
-   * Measures the encoded response to a request that `isEncodable`. Compaction waits until the
-   * cursor is closed or read to its end.
-   * @throws FutureRevisionError, CompactedError, answer-too-large, the signal's reason
-   */
-  async openRange(request: RangeRequest, options: CursorOptions = {}): Promise<RangeCursor> {
-    const slicer = this.#slicer(options);
-    slicer.throwIfAborted();
-    const cursor = new RangeCursor(this.#cursorParts, request, this.#readRevision(request.revision), this.#revision);
-    try {
-      await cursor.measure(slicer, options.count);
-      new AnswerBudget(options.isStreamed === true ? undefined : this.#answerBytesMax).expect(cursor.bytes);
-      return cursor;
-    } catch (error) {
-      cursor.close();
-      throw error;
-    }
-  }
-
-  /**
-   * As `rangeNow`, for a transaction whose operations are all ranges: one view for compares and
-   * operations.
-   */
-  readOnlyTxnNow(request: TxnRequest, bytesMax = Number.POSITIVE_INFINITY): TxnResponse | undefined {
-    return readOnlyTxnNow(this.#history, request, this.#revision, this.#compactRevision, this.#isNewest(this.#revision), bytesMax);
-  }
-
-  /**
-   * As `range`, for a transaction whose operations are all ranges: one view for compares and
-   * operations.
-   */
-  async readOnlyTxn(request: TxnRequest, options: ReadOptions = {}): Promise<TxnResponse> {
-    const revision = this.#revision;
-    const compacted = this.#compactRevision;
-    const slicer = this.#slicer(options);
-    slicer.throwIfAborted();
-    // Past revisions that the operations request are pinned too; which of them are read is not
-    // known before the compares.
-    const lowest = Math.max(compacted, lowestRevision(request, revision));
-    this.#readers.enter(lowest);
-    try {
-      return await readOnlyTxn(this.#history, request, revision, compacted, slicer, new AnswerBudget(this.#answerBytesMax, options.meter));
-    } finally {
-      this.#readers.leave(lowest);
-    }
-  }
+  // -- history --
 
   /**
    * The key-value at a position that is visible at an uncompacted revision. Undefined if it would
@@ -366,7 +276,7 @@ export class MvccStore {
    * is closed. @throws FutureRevisionError, CompactedError
    */
   viewRevision(revision: Revision): RevisionViewInterface {
-    return new RevisionView(this.#history, this.#readers, this.#readRevision(revision), this.#compactRevision);
+    return new RevisionView(this.#history, this.#readers, this.readRevision(revision), this.#compactRevision);
   }
 
   /** Opens a view for copying the store. Later compactions remove no rows until it is closed. */
@@ -380,33 +290,13 @@ export class MvccStore {
    */
   browse(revision: Revision, turn: Turn): StoreBrowser {
     return new StoreBrowser(this.#history, this.#readers, {
-      revision: this.#readRevision(revision),
+      revision: this.readRevision(revision),
       compacted: this.#compactRevision,
       turn,
     });
   }
 
   // -- writes: synchronous, called by the applier only. See `Write` for `isAnswered`. --
-
-  /**
-   * Field validation before replication. @throws key-not-provided, value-provided, lease-provided
-   */
-  checkPut(request: PutRequest): void {
-    checkPut(request);
-  }
-
-  /** Field validation before replication. @throws key-not-provided */
-  checkDeleteRange(request: DeleteRangeRequest): void {
-    checkDeleteRange(request);
-  }
-
-  /**
-   * Field validation before replication, both branches, recursively. @throws too-many-ops, those of
-   * the operations, duplicate-key
-   */
-  checkTxn(request: TxnRequest, opsMax: number, amongEtcd = false): void {
-    checkTxn(request, opsMax, amongEtcd);
-  }
 
   /**
    * Executes at revision + 1. @throws lease-not-found, key-not-found (before any change);
@@ -459,26 +349,6 @@ export class MvccStore {
     return this.#commit(txn, undefined, batch);
   }
 
-  /** Estimates the request's work, in changed keys. Counting may stop above `max`. */
-  weightOf(request: DeleteRangeRequest | TxnRequest, max: number): number {
-    return weightOf(this.#history, request, max);
-  }
-
-  /** The memory that the response would take now. */
-  responseMemory(request: AnyRead): Steps<number> {
-    return responseMemory(this.#history, request);
-  }
-
-  /** About how many keys a request examines. It takes a few microseconds for each range. */
-  scannedKeys(request: AnyRead): number {
-    return scannedKeys(this.#index, request);
-  }
-
-  /** Estimates the work of a read, for the scheduler. */
-  scanCost(request: AnyRead): number {
-    return scanCost(this.#history, request);
-  }
-
   // -- long writes, in slices: the applier starts nothing else until the result is committed --
 
   /** As `deleteRange`. */
@@ -503,7 +373,7 @@ export class MvccStore {
   ): Promise<Prepared<Response>> {
     assert(this.#halfWay === undefined, "another request is still executing");
     const txn = new LongTxn(this.#parts, leases, this.#revision, this.#compactRevision, {
-      slicer: this.#slicer(options),
+      slicer: this.slicer(options),
       isAnswered: options.isAnswered,
       budget: new AnswerBudget(this.#answerBytesMax),
     });
@@ -512,7 +382,7 @@ export class MvccStore {
     this.#rows.open = txn;
     try {
       const response = await execute(txn);
-      const listRows = await inSlices(this.#rows.list.prepare(this.#revision + 1, txn.changes.length), this.#slicer(options));
+      const listRows = await inSlices(this.#rows.list.prepare(this.#revision + 1, txn.changes.length), this.slicer(options));
       return { batch: txn.rows, commit: () => this.#commitLong(txn, response, listRows) };
     } catch (error) {
       const failure = executionError(error);
@@ -692,10 +562,8 @@ export class MvccStore {
 
   // -- helpers --
 
-  /**
-   * The revision that a read outside transactions sees. @throws FutureRevisionError, CompactedError
-   */
-  #readRevision(requested: Revision): Revision {
+  /** See `ReadSource`. */
+  readRevision(requested: Revision): Revision {
     const current = this.#revision;
     if (requested <= 0) return current;
     if (requested > current) throw new FutureRevisionError({ requested, current });
@@ -713,17 +581,17 @@ export class MvccStore {
     return pinned;
   }
 
-  /** True if the index has no changes after this revision. */
-  #isNewest(revision: Revision): boolean {
+  /** See `ReadSource`. */
+  isNewest(revision: Revision): boolean {
     return revision === this.#revision && this.#halfWay === undefined;
   }
 
-  #slicer(options: ReadOptions): Slicer {
+  slicer(options: ReadOptions): Slicer {
     return new Slicer({ nowMs: this.#nowMs, yieldNow: options.nextSlice ?? this.#yieldNow, signal: options.signal });
   }
 
   #backgroundSlicer(options?: ReadOptions): Slicer {
-    return this.#slicer({ signal: options?.signal, nextSlice: options?.nextSlice ?? this.#nextBackgroundSlice });
+    return this.slicer({ signal: options?.signal, nextSlice: options?.nextSlice ?? this.#nextBackgroundSlice });
   }
 
   #writeTxn(leases: LeaseView | undefined, batch: BackendBatch, isAnswered: boolean): WriteTxn {

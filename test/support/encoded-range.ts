@@ -10,7 +10,7 @@ export function eagerSlicer(): Slicer {
 
 /** Reads a whole range. With `encoded`, it takes the encoded path where the KV service would. */
 export async function wholeRange(store: MvccStore, request: RangeRequest, encoded: boolean): Promise<RangeResponse> {
-  if (!encoded || !isEncodable(request)) return store.range(request);
-  const cursor = await store.openRange(request);
+  if (!encoded || !isEncodable(request)) return store.reads.range(request);
+  const cursor = await store.reads.openRange(request);
   return cursor.readAll(eagerSlicer()).finally(() => cursor.close());
 }

@@ -150,8 +150,8 @@ export class EncodedTwin {
   /** All reads start before the first await, and so at one revision. */
   async #compare(request: RangeRequest): Promise<void> {
     const store = this.#store;
-    const now = store.rangeNow(request, true) as EncodedRange | undefined;
-    const [general, encoded] = await Promise.all([store.range(request), this.#encoded(request)]);
+    const now = store.reads.rangeNow(request, true) as EncodedRange | undefined;
+    const [general, encoded] = await Promise.all([store.reads.range(request), this.#encoded(request)]);
     // Without `wire`, the codec encodes each field itself.
     const kvs = general.kvs.map(({ key, createRevision, modRevision, version, value, lease }) => ({
       key,
@@ -170,7 +170,7 @@ export class EncodedTwin {
   }
 
   async #encoded(request: RangeRequest): Promise<Buffer> {
-    const cursor = await this.#store.openRange(request, { isStreamed: true });
+    const cursor = await this.#store.reads.openRange(request, { isStreamed: true });
     const slicer = eagerSlicer();
     try {
       if (cursor.bytes <= cursor.pieceBytes || this.#random.below(4) === 0) {

@@ -17,7 +17,7 @@ import {
 import { Slicer } from "../../src/base/async/slicer.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
-import { type LeaseView, MvccStore, type WriteOutcome, type WriteRequest } from "../../src/mvcc/index.ts";
+import { checkPut, checkRange, checkTxn, type LeaseView, MvccStore, type WriteOutcome, type WriteRequest } from "../../src/mvcc/index.ts";
 import { type BackendBatch, createBatch } from "../../src/storage/backend/index.ts";
 import { FakeBackend } from "./fake-backend.ts";
 import { latin1 } from "./mvcc-requests.ts";
@@ -144,7 +144,7 @@ export class MvccHarness {
 
   put(key: string, value = "", more: Partial<PutRequest> = {}): WriteOutcome<PutResponse> {
     const request = putOf(key, value, more);
-    this.store.checkPut(request);
+    checkPut(request);
     return this.store.put(request, this.leases, this.batch);
   }
 
@@ -154,14 +154,14 @@ export class MvccHarness {
 
   txn(request: Partial<TxnRequest>, opsMax = 128): WriteOutcome<TxnResponse> {
     const txn = TxnRequest.create(request);
-    this.store.checkTxn(txn, opsMax);
+    checkTxn(txn, opsMax);
     return this.store.txn(txn, this.leases, this.batch);
   }
 
   async range(key: string, end = "", more: Partial<RangeRequest> = {}): Promise<RangeResponse> {
     const request = rangeOf(key, end, more);
-    this.store.checkRange(request);
-    return await this.store.range(request);
+    checkRange(request);
+    return await this.store.reads.range(request);
   }
 
   /** Everything at a revision, as text. */

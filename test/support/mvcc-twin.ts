@@ -9,9 +9,19 @@ import type { KeyString } from "../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
-import { type LeaseView, type MvccEvent, MvccStore, type Prepared, type SavedIndex, type WriteOutcome } from "../../src/mvcc/index.ts";
+import {
+  checkDeleteRange,
+  checkPut,
+  checkRange,
+  checkTxn,
+  type LeaseView,
+  type MvccEvent,
+  MvccStore,
+  type Prepared,
+  type SavedIndex,
+  type WriteOutcome,
+} from "../../src/mvcc/index.ts";
 import { rowKeyFrom } from "../../src/mvcc/rows/revision.ts";
-import { WirePair } from "../../src/mvcc/rows/wire-pair.ts";
 import { type Backend, type BackendBatch, createBatch } from "../../src/storage/backend/index.ts";
 import { wholeRange } from "./encoded-range.ts";
 import { FakeBackend } from "./fake-backend.ts";
@@ -75,10 +85,6 @@ export function plain(value: unknown): unknown {
   if (typeof value === "bigint") return `${value}n`;
   if (Array.isArray(value)) return value.map(plain);
   if (typeof value !== "object" || value === null) return value;
-  if (value instanceof WirePair) {
-    const { key, createRevision, modRevision, version, lease, wire } = value;
-    return plain({ key, createRevision, modRevision, version, value: value.value, lease, wire });
-  }
   const copy: Record<string, unknown> = {};
   for (const [name, member] of Object.entries(value)) {
     if (name !== "wire") copy[name] = plain(member);
@@ -251,7 +257,7 @@ export class MvccTwin {
         await this.#write(
           request,
           () => {
-            store.checkPut(request);
+            checkPut(request);
             return store.put(request, this.#leases, this.#batch);
           },
           undefined,
@@ -267,11 +273,11 @@ export class MvccTwin {
         await this.#write(
           request,
           () => {
-            store.checkDeleteRange(request);
+            checkDeleteRange(request);
             return store.deleteRange(request, this.#batch);
           },
           () => {
-            store.checkDeleteRange(request);
+            checkDeleteRange(request);
             return store.prepareDeleteRange(request, { isAnswered: true });
           },
           () => {
@@ -286,11 +292,11 @@ export class MvccTwin {
         await this.#write(
           request,
           () => {
-            store.checkTxn(request, OPS_MAX);
+            checkTxn(request, OPS_MAX);
             return store.txn(request, this.#leases, this.#batch);
           },
           () => {
-            store.checkTxn(request, OPS_MAX);
+            checkTxn(request, OPS_MAX);
             return store.prepareTxn(request, this.#leases, { isAnswered: true });
           },
           () => {
@@ -463,21 +469,21 @@ export class MvccTwin {
     const expected = outcome(() => this.#modelRange(request));
     const what = `range ${JSON.stringify(plain(request))}`;
     const now = outcome(() => {
-      store.checkRange(request);
-      return store.rangeNow(request);
+      checkRange(request);
+      return store.reads.rangeNow(request);
     });
     if (now !== undefined) this.#same(what, now, expected);
     else this.counts["not now"] = (this.counts["not now"] ?? 0) + 1;
     const encodedNow = outcome(() => {
-      store.checkRange(request);
-      const answer = store.rangeNow(request, true);
+      checkRange(request);
+      const answer = store.reads.rangeNow(request, true);
       if (answer instanceof EncodedRange) this.counts["encoded now"] = (this.counts["encoded now"] ?? 0) + 1;
       return decoded(answer);
     });
     if (encodedNow !== undefined) this.#same(`encoded ${what}`, encodedNow, expected);
     for (const encoded of [false, true]) {
       const later = await outcomeOf(async () => {
-        store.checkRange(request);
+        checkRange(request);
         return decoded(await wholeRange(store, request, encoded));
       });
       this.#same(encoded ? `encoded ${what}` : what, later, expected);
@@ -495,13 +501,13 @@ export class MvccTwin {
     });
     const what = `read-only txn ${JSON.stringify(plain(request))}`;
     const now = outcome(() => {
-      store.checkTxn(request, OPS_MAX);
-      return store.readOnlyTxnNow(request);
+      checkTxn(request, OPS_MAX);
+      return store.reads.readOnlyTxnNow(request);
     });
     if (now !== undefined) this.#same(what, now, expected);
     const later = await outcomeOf(async () => {
-      store.checkTxn(request, OPS_MAX);
-      return await store.readOnlyTxn(request);
+      checkTxn(request, OPS_MAX);
+      return await store.reads.readOnlyTxn(request);
     });
     this.#same(what, later, expected);
   }

@@ -20,9 +20,10 @@ test.for([
 
 const read = systemCachedRead();
 
-test.runIf(read !== undefined).for([tmpdir(), "/dev/shm"].filter(existsSync))(
+test.for([tmpdir(), "/dev/shm"].filter(existsSync))(
   "a file in %s gives exactly the requested bytes, or none if it rejects the flag",
-  (parent) => {
+  (parent, { skip }) => {
+    skip(read === undefined, "this system has no such read");
     const directory = mkdtempSync(join(parent, ".holdfast-cached-"));
     onTestFinished(() => rmSync(directory, { recursive: true }));
     writeFileSync(join(directory, "file"), "0123456789");

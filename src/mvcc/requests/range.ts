@@ -16,7 +16,6 @@ import { PositionList } from "../key-index/position-list.ts";
 import { NEWEST, type TreeIndex } from "../key-index/tree-index.ts";
 import type { StoredPair } from "../rows/row.ts";
 import { LOAD_CHUNK_ROWS, type Rows } from "../rows/rows.ts";
-import { WirePair } from "../rows/wire-pair.ts";
 
 /** Keys per step of a sliced walk: well below a millisecond. */
 const WALK_KEYS = 2048;
@@ -65,7 +64,6 @@ export function rangeSingle(
   revision: number,
   headerRevision: number,
   load: boolean,
-  encoded = false,
 ): RangeResponse | undefined {
   const key = keyStringOf(request.key);
   const header = responseHeader(headerRevision);
@@ -73,8 +71,6 @@ export function rangeSingle(
   const { main, sub, create, version, place } = index;
   if (request.countOnly || !passes(request, main, create)) return { header, kvs: [], more: false, count: 1 };
   if (isFromIndex(request)) return { header, kvs: [pairWithoutValue(key, main, create, version)], more: false, count: 1 };
-  const wire = encoded && !request.keysOnly ? rows.peekWire(main, place) : undefined;
-  if (wire !== undefined) return { header, kvs: [new WirePair(wire)], more: false, count: 1 };
   const pair = load ? rows.loadNow(main, sub, place) : rows.loadQuickly(main, sub, place);
   if (pair === undefined) return undefined;
   return { header, kvs: [request.keysOnly ? withoutValue(pair.keyValue) : pair.keyValue], more: false, count: 1 };

@@ -237,6 +237,13 @@ export class RangeCache {
     return (starts[at + 1] as number) - (starts[at] as number);
   }
 
+  /** As `entryBytes`, without the field's tag and length. */
+  messageBytes(place: number, main: number): number {
+    const { bytes, starts } = this.#slabAt(place);
+    const from = starts[pairAt(place)] as number;
+    return from + this.entryBytes(place, main) - messageFrom(bytes, from);
+  }
+
   /** Copies `count` entries at consecutive places of one slab. */
   copyRun(place: number, count: number, target: Uint8Array, at: number): void {
     const slab = this.#slabAt(place);

@@ -101,16 +101,9 @@ export class Rows {
     return this.reader.pair(bytes, main, offset, to);
   }
 
-  /**
-   * A copy of the wire form that the range cache has at that place, which the index has just named.
-   */
-  peekWire(main: number, place: number): Uint8Array | undefined {
-    const arena = this.#arena;
-    return this.wire.copyOne(place, main, arena) ? arena.view(arena.offset, arena.offset + this.wire.copied) : undefined;
-  }
-
   /** The size of the pair put at that position, without reading it. 0 if it has been removed. */
-  bytesAt(main: number, sub: number): number {
+  bytesAt(main: number, sub: number, place = 0): number {
+    if (place >= this.wire.floor) return this.wire.messageBytes(place, main);
     const unwritten = this.recent.at(main, sub)?.pair;
     return unwritten?.wireLength ?? (this.backend.valueBytes(this.#keyOf(main, sub)) ?? CHECKSUM_BYTES) - CHECKSUM_BYTES;
   }

@@ -14,7 +14,6 @@ import { hexId, type MemberId } from "../../base/ids.ts";
 import type { SchedulerObserver } from "../../base/scheduler/scheduler.ts";
 import { buildCommit, HOLDFAST_VERSION } from "../../base/system/build-info.ts";
 import { requirePackage } from "../../base/system/require.ts";
-import type { CacheStats } from "../../mvcc/index.ts";
 import type { PeerObserver, SnapshotEvent } from "../../net/peer/observer.ts";
 import type { Pressure, Usage } from "../../server/space/pressure.ts";
 import { BackupMetrics } from "./backup.ts";
@@ -73,7 +72,7 @@ export interface MetricSources {
   readonly pendingEvents?: () => number;
   readonly walBytesWritten?: () => number;
   /** @internal */
-  readonly caches?: () => Readonly<Record<"range" | "value", CacheStats>>;
+  readonly caches?: () => Readonly<Record<"range" | "value", Readonly<Record<"bytes" | "hits" | "misses", number>>>>;
 }
 
 /** Services whose series exist from the start; those of the others appear with their first call. */

@@ -2,8 +2,8 @@ import * as api from "../../api/index.ts";
 import { checkTxn, type Identity, requireRange } from "../../auth/index.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import { inSlices } from "../../base/async/steps.ts";
-import { returnsMany } from "../../mvcc/index.ts";
-import { type CallContext, type KvService, takesWire } from "../calls/services.contract.ts";
+import { checkDeleteRange, checkPut, checkRange, checkTxn as checkTxnFields, returnsMany } from "../../mvcc/index.ts";
+import type { CallContext, KvService } from "../calls/services.contract.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { TxnAdmission } from "../member/add-ons.contract.ts";
 import { type Applied, txnHasPut } from "../state/state-machine.ts";
@@ -11,10 +11,11 @@ import { requireSameEverywhere } from "./among-etcd.ts";
 import { CompareAndSwap, swappedKey } from "./compare-and-swap.ts";
 import type { ServiceCore } from "./core.ts";
 import { requireCurrentRoot } from "./current-state.ts";
-import { LargeResponses, type ResponsesCore } from "./large-responses.ts";
+import { readInline } from "./inline-reads.ts";
 import { type OverdueCore, OverdueKeys } from "./overdue-keys.ts";
 import { plainDeletion, plainTxn } from "./plain-key-values.ts";
 import { checkRangeStream, streamRange } from "./range-stream.ts";
+import { type ResponsesCore, ScheduledResponses } from "./scheduled-responses.ts";
 
 /** The parts of the member that this service uses. */
 export type KvCore = Pick<
@@ -46,14 +47,14 @@ const PUT_COST_BYTES = 256;
 export function createKvService(core: KvCore): KvService {
   const { config, admission } = core;
   const overdue = new OverdueKeys(core);
-  const responses = new LargeResponses(core);
+  const responses = new ScheduledResponses(core);
 
   async function range(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
     const started = core.clock.monotonicMs();
     let response: api.RangeResponse | undefined;
     try {
       core.admit(context, { learnerMay: request.serializable });
-      core.state.store.checkRange(request);
+      checkRange(request);
       if (!request.serializable) {
         const barrier = core.linearizable(endingOf(context));
         if (barrier !== undefined) await barrier;
@@ -63,7 +64,7 @@ export function createKvService(core: KvCore): KvService {
       const checking = readerOf(request, context);
       const caller = checking === undefined ? undefined : await checking;
       context.flow?.setUser(caller?.username);
-      response = responses.readNow(request, context, takesWire(context)) ?? (await responses.range(request, context));
+      response = readInline(core, request, context) ?? (await responses.range(request, context));
       core.access.confirm(caller);
     } catch (error) {
       if (response instanceof api.EncodedRange) response.release();
@@ -91,7 +92,7 @@ export function createKvService(core: KvCore): KvService {
 
   async function* rangeStream(request: api.RangeRequest, context: CallContext): AsyncGenerator<api.RangeStreamResponse> {
     core.admit(context);
-    core.state.store.checkRange(request);
+    checkRange(request);
     checkRangeStream(request);
     if (!request.serializable) {
       const barrier = core.linearizable(endingOf(context));
@@ -113,7 +114,7 @@ export function createKvService(core: KvCore): KvService {
   }
 
   function admittedPut(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
-    core.state.store.checkPut(request);
+    checkPut(request);
     const expiring = overdue.gone(request, context);
     return expiring === undefined ? replicatePut(request, context) : later(expiring, replicatePut, request, context);
   }
@@ -129,7 +130,7 @@ export function createKvService(core: KvCore): KvService {
 
   async function deleteRange(request: api.DeleteRangeRequest, context: CallContext): Promise<api.DeleteRangeResponse> {
     core.admit(context);
-    core.state.store.checkDeleteRange(request);
+    checkDeleteRange(request);
     const expiring = overdue.gone(request, context);
     if (expiring !== undefined) await expiring;
     const propose = (): Promise<Applied<api.DeleteRangeResponse>> => core.propose(raftRequest("delete-range", request), context);
@@ -163,7 +164,7 @@ export function createKvService(core: KvCore): KvService {
   }
 
   function admittedTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
-    core.state.store.checkTxn(request, config.maxTxnOps, core.byEtcdRules);
+    checkTxnFields(request, config.maxTxnOps, core.byEtcdRules);
     if (isReadOnly(request)) return timedReadTxn(request, context);
     if (core.byEtcdRules) requireSameEverywhere(request, core.state.clusterVersion);
     const expiring = overdue.gone(request, context);
@@ -208,7 +209,7 @@ export function createKvService(core: KvCore): KvService {
     clock: core.clock,
     linearizable: (signal) => core.linearizable(signal),
     replicate: replicateTxn,
-    holdsNow: ({ compare }) => core.state.store.readOnlyTxnNow({ compare, success: [], failure: [] })?.succeeded,
+    holdsNow: ({ compare }) => core.state.store.reads.readOnlyTxnNow({ compare, success: [], failure: [] })?.succeeded,
     async failure(request, context) {
       const response = await readTxnHere({ ...request, success: [] }, context, request);
       return response.succeeded ? undefined : response;
@@ -237,7 +238,7 @@ export function createKvService(core: KvCore): KvService {
       await inSlices(checkTxn(core.access.userPermissions(caller), original, core.state.lessor), core.scheduler.slicer(context));
       context.flow?.setUser(caller?.username);
     }
-    const response = responses.readNow(request, context, false) ?? (await responses.txn(request, context));
+    const response = readInline(core, request, context) ?? (await responses.txn(request, context));
     core.access.confirm(caller);
     if (context.form === undefined) await inSlices(plainTxn(response), core.state.slicer());
     response.header = core.header(response.header?.revision ?? core.state.store.revision);

@@ -6,7 +6,7 @@ import { bytesOfKey } from "../../base/bytes/bytes.ts";
 import { costOf, isEncodable } from "../../mvcc/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
-import type { Forecast, LargeResponses } from "./large-responses.ts";
+import type { Forecast, ScheduledResponses } from "./scheduled-responses.ts";
 
 const FIRST_CHUNK_KEYS = 10;
 
@@ -35,7 +35,7 @@ export function checkRangeStream(request: api.RangeRequest): void {
  */
 export async function* streamRange(
   core: Pick<ServiceCore, "config" | "clock" | "state" | "access" | "header" | "onRead">,
-  responses: LargeResponses,
+  responses: ScheduledResponses,
   request: api.RangeRequest,
   context: CallContext,
   caller: Identity | undefined,
@@ -84,7 +84,7 @@ async function timed({ clock, onRead }: Pick<ServiceCore, "clock" | "onRead">, r
 }
 
 async function readChunk(
-  responses: LargeResponses,
+  responses: ScheduledResponses,
   request: api.RangeRequest,
   context: CallContext,
   forecast: Forecast | undefined,
@@ -102,7 +102,7 @@ async function readChunk(
  * A sorted range with a limit can skip a key, so no chunk could continue after it. This finds the
  * chunk's end in key order first, and then sorts all keys up to there.
  */
-async function readSortedChunk(responses: LargeResponses, request: api.RangeRequest, context: CallContext): Promise<Chunk> {
+async function readSortedChunk(responses: ScheduledResponses, request: api.RangeRequest, context: CallContext): Promise<Chunk> {
   const inKeyOrder = { ...request, sortTarget: api.SortTarget.KEY, keysOnly: true };
   // Without `carry`, the keys leave the memory pool before the second read may wait for it.
   const keys = await responses.objects(inKeyOrder, { flow: context.flow, signal: context.signal, form: context.form });

@@ -502,9 +502,9 @@ function weightOf(state: State, request: RaftRequest): number {
     case "put":
       return 1 + request.body.value.length / BYTES_PER_KEY + uncheckedKeys(state, request);
     case "delete-range":
-      return state.store.weightOf(request.body, ITERATION_WEIGHT);
+      return state.store.estimates.weight(request.body, ITERATION_WEIGHT);
     case "txn":
-      return state.store.weightOf(request.body, ITERATION_WEIGHT) + uncheckedKeys(state, request);
+      return state.store.estimates.weight(request.body, ITERATION_WEIGHT) + uncheckedKeys(state, request);
     case "lease-revoke":
       return 1 + weightOfLease(state, request.body.id as LeaseId) + uncheckedKeys(state, request);
     default:

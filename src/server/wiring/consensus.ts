@@ -98,7 +98,11 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     requestTimeoutMs,
     requestBytesMax: config.maxRequestBytes,
     pendingMax: PENDING_PROPOSALS_MAX,
-    window: new WriteWindow({ clock, scheduler: member.scheduler, scannedKeys: (request) => member.state.store.scannedKeys(request) }),
+    window: new WriteWindow({
+      clock,
+      scheduler: member.scheduler,
+      scannedKeys: (request) => member.state.store.estimates.scannedKeys(request),
+    }),
     propose: (data, proposal) => driver.propose(data, proposal),
     term: () => driver.proposalTerm,
     isLeader: () => driver.isLeader,

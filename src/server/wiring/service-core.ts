@@ -150,7 +150,8 @@ export async function probeRead(member: Member, options: { serializable: boolean
   }
   const started = member.deps.clock.monotonicMs();
   const request = api.RangeRequest.create({ key: new Uint8Array(1), limit: 1, keysOnly: true });
-  if (member.state.store.rangeNow(request) === undefined) await readState(member, options.signal, ({ store }) => store.range(request));
+  if (member.state.store.reads.rangeNow(request) === undefined)
+    await readState(member, options.signal, ({ store }) => store.reads.range(request));
   member.observer.onRead?.("Range", true, member.deps.clock.monotonicMs() - started);
 }
 

@@ -8,20 +8,31 @@ import type { Server } from "../large/server.ts";
 import { withServer } from "../large/with-server.ts";
 import { Report } from "../run/report.ts";
 import { recordFigure } from "../series/figures.ts";
+import { diskReadBytes, Eviction } from "./eviction.ts";
 import { GoLoads } from "./go-loads.ts";
 import { type Options, ROWS, type Row, readOptions, USAGE } from "./options.ts";
 
 const MB = 1e6;
-const FIGURES = ["Documents per second", "CPU us per document", "Peak anonymous MB", "Peak resident MB"] as const;
+const FIGURES = ["Documents per second", "CPU us per document", "Peak anonymous MB", "Peak resident MB", "MB read from the disk"] as const;
 
 /** Returns the values of `FIGURES`. CPU time and memory include the work that the server defers. */
-async function measureRow(server: Server, loads: GoLoads, row: Row): Promise<number[]> {
+async function measureRow(server: Server, loads: GoLoads, row: Row, isCold: boolean): Promise<number[]> {
+  const { process: child, spec } = server.first;
+  const pid = child?.pid as number;
+  using _ = isCold ? new Eviction(pid, spec.dataDir) : undefined;
   server.takePeakMemory();
+  const beforeBytes = diskReadBytes(pid);
   const beforeMs = server.processorMs();
   const { documents, seconds } = await loads.run(row);
   await server.idle();
   const { anonymous, resident } = server.takePeakMemory();
-  return [documents / seconds, (1000 * (server.processorMs() - beforeMs)) / documents, anonymous / MB, resident / MB];
+  return [
+    documents / seconds,
+    (1000 * (server.processorMs() - beforeMs)) / documents,
+    anonymous / MB,
+    resident / MB,
+    (diskReadBytes(pid) - beforeBytes) / MB,
+  ];
 }
 
 async function measureRound(server: Server, program: string, options: Options, round: number): Promise<void> {
@@ -35,7 +46,7 @@ async function measureRound(server: Server, program: string, options: Options, r
       await server.startAll();
       await server.idle();
     }
-    const values = await measureRow(server, loads, row);
+    const values = await measureRow(server, loads, row, options.isCold && row !== "fill");
     if (row === "backup") await loads.run("verify-backup");
     table.row([row, ...values]);
     for (const [at, title] of FIGURES.entries()) recordFigure({ table: title, row: ROWS[row], column, value: values[at] as number });

@@ -27,6 +27,7 @@ ${SHARED_USAGE}
   --namespaces N    default 200
   --updates N       of different documents, at most --count; default 15000
   --seconds N       how long a list or a get is repeated; default 2
+  --cold            after the fill, evict each server's store from the page cache twice a second; needs root
   --restart         restart the server before each row after the fill, which empties its caches
                     With --node-flags=--cpu-prof, each row then has a profile of its own.
 
@@ -44,6 +45,7 @@ export interface Options {
   readonly rows: readonly Row[];
   readonly rounds: number;
   readonly restarts: boolean;
+  readonly isCold: boolean;
   /** The flags of the Go client. */
   readonly sizes: Readonly<Record<"count" | "bytes" | "namespaces" | "updates" | "seconds", number>>;
 }
@@ -60,6 +62,7 @@ export function readOptions(args: readonly string[]): Options {
       namespaces: { type: "string", default: "200" },
       updates: { type: "string", default: "15000" },
       seconds: { type: "string", default: "2" },
+      cold: { type: "boolean", default: false },
       restart: { type: "boolean", default: false },
     },
   });
@@ -71,6 +74,7 @@ export function readOptions(args: readonly string[]): Options {
     rows: all.filter((row) => row === "fill" || chosen.includes(row) || (row === "updates" && chosen.includes("catch-up"))),
     rounds: Math.ceil(positive(values, "rounds")),
     restarts: values.restart,
+    isCold: values.cold,
     sizes: {
       count,
       bytes: Math.ceil(positive(values, "bytes")),

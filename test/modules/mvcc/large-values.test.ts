@@ -34,7 +34,8 @@ async function filled(): Promise<{ store: MvccStore; rowsRead(): number }> {
 
 test("a write is weighed by the values that it returns", async () => {
   const { store } = await filled();
-  const isLong = (op: Partial<RequestOp>): boolean => store.weightOf(TxnRequest.create({ success: [RequestOp.create(op)] }), 2000) > 2000;
+  const isLong = (op: Partial<RequestOp>): boolean =>
+    store.estimates.weight(TxnRequest.create({ success: [RequestOp.create(op)] }), 2000) > 2000;
   for (const hasValues of [false, true]) {
     expect(isLong({ requestDeleteRange: DeleteRangeRequest.create({ ...ALL, prevKv: hasValues }) })).toBe(hasValues);
     expect(isLong({ requestRange: RangeRequest.create({ ...ALL, keysOnly: !hasValues }) })).toBe(hasValues);
@@ -57,7 +58,7 @@ test.for<[string, (key: Uint8Array) => Partial<RequestOp>]>([
 ])("a transaction of single-key %s runs in slices, within the response limit", async ([name, op]) => {
   const { store } = await filled();
   const txn = TxnRequest.create({ success: Array.from({ length: KEYS }, (_, n) => RequestOp.create(op(Uint8Array.of(n + 1)))) });
-  expect(store.weightOf(txn, 2000)).toBeGreaterThan(2000);
+  expect(store.estimates.weight(txn, 2000)).toBeGreaterThan(2000);
   const { refusal, response, events } = (await store.prepareTxn(txn, NO_LEASES, { isAnswered: true })).commit();
   expect([refusal?.reason, events.length]).toEqual(["answer-too-large", name === "gets" ? 0 : KEYS]);
   expect(TxnResponse.encode(response).length).toBeLessThan(5e6);

@@ -18,7 +18,7 @@ import {
 import { EtcdError } from "../../../src/base/errors.ts";
 import type { LeaseId } from "../../../src/base/ids.ts";
 import { seededRandom } from "../../../src/base/random.ts";
-import { type LeaseView, MvccStore, type WriteOutcome } from "../../../src/mvcc/index.ts";
+import { checkDeleteRange, checkPut, checkRange, checkTxn, type LeaseView, MvccStore, type WriteOutcome } from "../../../src/mvcc/index.ts";
 import { type BackendBatch, createBatch } from "../../../src/storage/backend/index.ts";
 import { FakeBackend } from "../../support/fake-backend.ts";
 import { AWKWARD_KEYS, isReadOnly, RequestMaker, txnWithoutTies } from "../../support/mvcc-requests.ts";
@@ -108,8 +108,8 @@ class Pair {
     await this.#same(
       what,
       async () => {
-        this.store.checkRange(request);
-        return this.store.rangeNow(request) ?? (await this.store.range(request));
+        checkRange(request);
+        return this.store.reads.rangeNow(request) ?? (await this.store.reads.range(request));
       },
       this.oracle.call("kv/range", RangeRequest, request, RangeResponse),
       (our, their) => {
@@ -178,7 +178,7 @@ async function play(seed: number, port: number, keys: readonly string[]): Promis
         await pair.write(
           `put ${JSON.stringify(plain(request))}`,
           (leases, batch) => {
-            store.checkPut(request);
+            checkPut(request);
             return store.put(request, leases, batch);
           },
           oracle.call("kv/put", PutRequest, request, PutResponse),
@@ -188,7 +188,7 @@ async function play(seed: number, port: number, keys: readonly string[]): Promis
         await pair.write(
           `delete ${JSON.stringify(plain(request))}`,
           (_, batch) => {
-            store.checkDeleteRange(request);
+            checkDeleteRange(request);
             return store.deleteRange(request, batch);
           },
           oracle.call("kv/deleterange", DeleteRangeRequest, request, DeleteRangeResponse),
@@ -198,9 +198,9 @@ async function play(seed: number, port: number, keys: readonly string[]): Promis
         await pair.write(
           `txn ${JSON.stringify(plain(request))}`,
           (leases, batch) => {
-            store.checkTxn(request, OPS_MAX);
+            checkTxn(request, OPS_MAX);
             if (!isReadOnly(request)) return store.txn(request, leases, batch);
-            const response = store.readOnlyTxnNow(request);
+            const response = store.reads.readOnlyTxnNow(request);
             return { response: response ?? store.txn(request, leases, batch).response, events: [], revision: store.revision };
           },
           oracle.call("kv/txn", TxnRequest, request, TxnResponse),

@@ -24,7 +24,7 @@ it("row keys for a batched read share one buffer, to avoid a native allocation f
   for (let i = 0; i < KEYS; i += 1) store.put(PutRequest.create({ key: utf8Bytes(`k${i}`), value: utf8Bytes("v") }), NO_LEASES, batch);
   await backend.write(batch);
   store.written(batch);
-  await store.range(RangeRequest.create(ALL));
+  await store.reads.range(RangeRequest.create(ALL));
   const { batch: deletions } = await store.prepareDeleteRange(DeleteRangeRequest.create(ALL), { isAnswered: true });
   const written = [...deletions.operations].map(({ key }) => key);
   for (const keys of [asked, written]) {

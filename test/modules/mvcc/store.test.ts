@@ -3,7 +3,15 @@ import { CompareResult, CompareTarget, type RequestOp, TxnRequest } from "../../
 import { type KeyString, latin1Bytes } from "../../../src/base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
-import { ExecutionFailedError, type RevisionPosition, RowCorruptError } from "../../../src/mvcc/index.ts";
+import {
+  checkDeleteRange,
+  checkPut,
+  checkRange,
+  checkTxn,
+  ExecutionFailedError,
+  type RevisionPosition,
+  RowCorruptError,
+} from "../../../src/mvcc/index.ts";
 import { type Backend, createBatch } from "../../../src/storage/backend/index.ts";
 import { wholeRange } from "../../support/encoded-range.ts";
 import { FakeBackend } from "../../support/fake-backend.ts";
@@ -192,9 +200,9 @@ describe("transactions", () => {
       compare: [compareOf("k", { target: 3, value: Buffer.from("old") }, "l")],
       success: [rangeOp("k", "l"), rangeOp("k", "l", { sortOrder: 2, sortTarget: 3, limit: 700 }), rangeOp("k", "l", { countOnly: true })],
     });
-    expect(h.store.readOnlyTxnNow(request)).toBeUndefined();
+    expect(h.store.reads.readOnlyTxnNow(request)).toBeUndefined();
     let answered = false;
-    const answer = h.store.readOnlyTxn(request).finally(() => {
+    const answer = h.store.reads.readOnlyTxn(request).finally(() => {
       answered = true;
     });
     let writes = 0;
@@ -225,7 +233,7 @@ describe("transactions", () => {
     expect(await h.all()).toEqual(["a 5 5 1 2", "b 3 3 1 1"]);
     expect(await h.all(3)).toEqual(["a 2 2 1 1", "b 3 3 1 1"]);
     expect(await h.all(4)).toEqual(["b 3 3 1 1"]);
-    expect(pairs(h.store.rangeNow(rangeOf("a", "z")))).toEqual(["a 5 5 1 2", "b 3 3 1 1"]);
+    expect(pairs(h.store.reads.rangeNow(rangeOf("a", "z")))).toEqual(["a 5 5 1 2", "b 3 3 1 1"]);
     expect(await h.events(2)).toEqual(["put a@2", "put b@3", "delete a@4 was @2", "put a@5"]);
     expect(h.backend.rows.size).toBe(0);
     await h.restart();
@@ -337,11 +345,15 @@ describe("quirks that clients can see", () => {
       "a 2 2 1 1",
     ]);
     expect(reasonOf(() => h.txn({ success: [rangeOp("a", "", { revision: -2 })] }))).toBe("compacted");
-    expect(reasonOf(() => h.store.readOnlyTxnNow(TxnRequest.create({ success: [rangeOp("a", "", { revision: -2 })] })))).toBe("compacted");
+    expect(reasonOf(() => h.store.reads.readOnlyTxnNow(TxnRequest.create({ success: [rangeOp("a", "", { revision: -2 })] })))).toBe(
+      "compacted",
+    );
     await h.compactAll(0);
     expect(reasonOf(() => h.txn({ success: [rangeOp("a", "", { revision: -1 })] }))).toBe("compacted");
     expect(
-      await reasonOfAsync(async () => await h.store.readOnlyTxn(TxnRequest.create({ success: [rangeOp("a", "", { revision: -1 })] }))),
+      await reasonOfAsync(
+        async () => await h.store.reads.readOnlyTxn(TxnRequest.create({ success: [rangeOp("a", "", { revision: -1 })] })),
+      ),
     ).toBe("compacted");
     expect(pairs(await h.range("a", "", { revision: -1 }))).toEqual(["a 2 2 1 1"]);
   });
@@ -469,31 +481,27 @@ describe("quirks that clients can see", () => {
 });
 
 describe("validation", () => {
-  it("BV10: unknown enum numbers are rejected where they are checked", async () => {
-    const { store } = await MvccHarness.open();
+  it("BV10: unknown enum numbers are rejected where they are checked", () => {
     for (const sortOrder of [-1, 3, 2 ** 31 - 1])
-      expect(reasonOf(() => store.checkRange(rangeOf("a", "", { sortOrder })))).toBe("invalid-sort-option");
+      expect(reasonOf(() => checkRange(rangeOf("a", "", { sortOrder })))).toBe("invalid-sort-option");
     for (const sortTarget of [-1, 5, -(2 ** 31)])
-      expect(reasonOf(() => store.checkRange(rangeOf("a", "", { sortTarget })))).toBe("invalid-sort-option");
-    expect(reasonOf(() => store.checkTxn(TxnRequest.create({ failure: [rangeOp("a", "", { sortTarget: 5 })] }), 128))).toBe(
+      expect(reasonOf(() => checkRange(rangeOf("a", "", { sortTarget })))).toBe("invalid-sort-option");
+    expect(reasonOf(() => checkTxn(TxnRequest.create({ failure: [rangeOp("a", "", { sortTarget: 5 })] }), 128))).toBe(
       "invalid-sort-option",
     );
-    expect(reasonOf(() => store.checkRange(rangeOf("", "", { sortTarget: 5 })))).toBe("key-not-provided");
+    expect(reasonOf(() => checkRange(rangeOf("", "", { sortTarget: 5 })))).toBe("key-not-provided");
   });
 
-  it("puts and deletes", async () => {
-    const { store } = await MvccHarness.open();
-    expect(reasonOf(() => store.checkPut(putOf("", "v", { ignoreValue: true })))).toBe("key-not-provided");
-    expect(reasonOf(() => store.checkPut(putOf("a", "v", { ignoreValue: true, ignoreLease: true, lease: 1n })))).toBe("value-provided");
-    expect(reasonOf(() => store.checkPut(putOf("a", "", { ignoreLease: true, lease: -1n })))).toBe("lease-provided");
-    expect(reasonOf(() => store.checkPut(putOf("a", "", { ignoreLease: true, ignoreValue: true })))).toBe("accepted");
-    expect(reasonOf(() => store.checkDeleteRange(deleteOf("", "z")))).toBe("key-not-provided");
+  it("puts and deletes", () => {
+    expect(reasonOf(() => checkPut(putOf("", "v", { ignoreValue: true })))).toBe("key-not-provided");
+    expect(reasonOf(() => checkPut(putOf("a", "v", { ignoreValue: true, ignoreLease: true, lease: 1n })))).toBe("value-provided");
+    expect(reasonOf(() => checkPut(putOf("a", "", { ignoreLease: true, lease: -1n })))).toBe("lease-provided");
+    expect(reasonOf(() => checkPut(putOf("a", "", { ignoreLease: true, ignoreValue: true })))).toBe("accepted");
+    expect(reasonOf(() => checkDeleteRange(deleteOf("", "z")))).toBe("key-not-provided");
   });
 
-  it("the limit on operations counts the longest list and shrinks with depth", async () => {
-    const { store } = await MvccHarness.open();
-    const check = (request: Partial<TxnRequest>, opsMax = 128): string =>
-      reasonOf(() => store.checkTxn(TxnRequest.create(request), opsMax));
+  it("the limit on operations counts the longest list and shrinks with depth", () => {
+    const check = (request: Partial<TxnRequest>, opsMax = 128): string => reasonOf(() => checkTxn(TxnRequest.create(request), opsMax));
     const reads = (n: number): ReturnType<typeof rangeOp>[] => Array.from({ length: n }, () => rangeOp("a"));
     expect(check({ success: reads(128), failure: reads(128) })).toBe("accepted");
     expect(check({ success: reads(129) })).toBe("too-many-ops");
@@ -511,9 +519,8 @@ describe("validation", () => {
     expect(check({ success: [deep] }, 1_000_000)).toBe("too-many-ops");
   });
 
-  it("operations are validated in order, before the check for duplicate keys", async () => {
-    const { store } = await MvccHarness.open();
-    const check = (request: Partial<TxnRequest>): string => reasonOf(() => store.checkTxn(TxnRequest.create(request), 128));
+  it("operations are validated in order, before the check for duplicate keys", () => {
+    const check = (request: Partial<TxnRequest>): string => reasonOf(() => checkTxn(TxnRequest.create(request), 128));
     expect(check({ compare: [compareOf("", {})], success: [putOp("a", "v", { ignoreValue: true })] })).toBe("key-not-provided");
     expect(check({ success: [putOp("a", "v", { ignoreValue: true })], failure: [rangeOp("")] })).toBe("value-provided");
     expect(
@@ -545,23 +552,19 @@ describe("validation", () => {
     ["put and delete in different branches", [txnOp({ success: [putOp("k")], failure: [deleteOp("k")] })], "accepted"],
     ["deep", [txnOp({ success: [txnOp({ failure: [txnOp({ success: [putOp("k")] })] })] }), putOp("k")], "duplicate-key"],
   ])("duplicate keys: %s", async (_, ops, expected) => {
-    const { store } = await MvccHarness.open();
     for (const request of [{ success: ops }, { failure: ops }])
-      expect(reasonOf(() => store.checkTxn(TxnRequest.create(request), 128))).toBe(expected);
-    expect(reasonOf(() => store.checkTxn(TxnRequest.create({ success: [putOp("k")], failure: [putOp("k")] }), 128))).toBe("accepted");
+      expect(reasonOf(() => checkTxn(TxnRequest.create(request), 128))).toBe(expected);
+    expect(reasonOf(() => checkTxn(TxnRequest.create({ success: [putOp("k")], failure: [putOp("k")] }), 128))).toBe("accepted");
   });
 
-  it("among members of etcd a delete with an open end counts for all keys behind it", async () => {
-    const { store } = await MvccHarness.open();
-    const check = (...success: ReturnType<typeof putOp>[]): string =>
-      reasonOf(() => store.checkTxn(TxnRequest.create({ success }), 128, true));
+  it("among members of etcd a delete with an open end counts for all keys behind it", () => {
+    const check = (...success: ReturnType<typeof putOp>[]): string => reasonOf(() => checkTxn(TxnRequest.create({ success }), 128, true));
     expect(check(deleteOp("a", "\0"), putOp("k"))).toBe("duplicate-key");
     expect(check(txnOp({ failure: [deleteOp("a", "\0")] }), putOp("\xff"))).toBe("duplicate-key");
     expect(check(deleteOp("l", "\0"), putOp("k"))).toBe("accepted");
   });
 
-  it("a hundred thousand nested operations are checked in reasonable work", async () => {
-    const { store } = await MvccHarness.open();
+  it("a hundred thousand nested operations are checked in reasonable work", () => {
     let n = 0;
     const build = (depth: number): ReturnType<typeof putOp>[] =>
       Array.from({ length: 45 }, () => {
@@ -569,7 +572,7 @@ describe("validation", () => {
         if (depth > 0) return txnOp({ success: build(depth - 1) });
         return n % 2 === 0 ? putOp(`p${n}`) : deleteOp(`d${n}`);
       });
-    expect(reasonOf(() => store.checkTxn(TxnRequest.create({ success: build(2).slice(0, 38) }), 128))).toBe("accepted");
+    expect(reasonOf(() => checkTxn(TxnRequest.create({ success: build(2).slice(0, 38) }), 128))).toBe("accepted");
     expect(n).toBeGreaterThan(50_000);
   });
 });
@@ -630,7 +633,7 @@ describe("reads", () => {
     for (const one of ["l", "ka", "k\0", "k", "a"]) h.put(one);
     const found = (await h.range(key, end)).kvs.map((kv) => name(kv.key));
     expect(found.join(" ")).toBe(expected);
-    expect(h.store.rangeNow(rangeOf(key, end, { countOnly: true }))?.count).toBe(found.length);
+    expect(h.store.reads.rangeNow(rangeOf(key, end, { countOnly: true }))?.count).toBe(found.length);
     expect(h.delete(key, end).response.deleted).toBe(found.length);
     expect(h.store.keyCount).toBe(5 - found.length);
   });
@@ -644,11 +647,11 @@ describe("reads", () => {
     const at = async (revision: number): Promise<string[]> => pairs(await h.range("a", "", { revision }));
     expect(await Promise.all([1, 2, 3, 4, 5].map(at))).toEqual([[], ["a 2 2 1 1 lease 7"], ["a 2 3 2 2"], [], ["a 5 5 1 3"]]);
     expect((await h.range("a", "", { revision: 2 })).header?.revision).toBe(5);
-    expect(reasonOf(() => h.store.rangeNow(rangeOf("a", "", { revision: 6, countOnly: true })))).toBe("future-revision");
+    expect(reasonOf(() => h.store.reads.rangeNow(rangeOf("a", "", { revision: 6, countOnly: true })))).toBe("future-revision");
     expect(await reasonOfAsync(async () => await h.range("a", "", { revision: 6 }))).toBe("future-revision");
     await h.compactAll(3);
     expect(await reasonOfAsync(async () => await h.range("a", "", { revision: 2 }))).toBe("compacted");
-    expect(reasonOf(() => h.store.rangeNow(rangeOf("a", "", { revision: 2, countOnly: true })))).toBe("compacted");
+    expect(reasonOf(() => h.store.reads.rangeNow(rangeOf("a", "", { revision: 2, countOnly: true })))).toBe("compacted");
     expect(await at(3)).toEqual(["a 2 3 2 2"]);
   });
 
@@ -696,11 +699,11 @@ describe("reads", () => {
     const h = await MvccHarness.open();
     for (let i = 0; i < 9000; i += 1) h.put(`k${i}`);
     const abort = new AbortController();
-    const reading = h.store.range(rangeOf("k", "l"), { signal: abort.signal });
+    const reading = h.store.reads.range(rangeOf("k", "l"), { signal: abort.signal });
     abort.abort(new Error("enough"));
     await expect(reading).rejects.toThrow("enough");
-    await expect(h.store.range(rangeOf("k", "l"), { signal: abort.signal })).rejects.toThrow("enough");
-    await expect(h.store.readOnlyTxn(TxnRequest.create({ success: [rangeOp("k", "l")] }), { signal: abort.signal })).rejects.toThrow(
+    await expect(h.store.reads.range(rangeOf("k", "l"), { signal: abort.signal })).rejects.toThrow("enough");
+    await expect(h.store.reads.readOnlyTxn(TxnRequest.create({ success: [rangeOp("k", "l")] }), { signal: abort.signal })).rejects.toThrow(
       "enough",
     );
     expect(h.store.readerCount).toBe(0);
@@ -711,18 +714,18 @@ describe("reads", () => {
     for (let i = 0; i < 1200; i += 1) h.put(`k${`${i}`.padStart(4, "0")}`, "v");
     await h.flush();
     await h.range("k", "l", { limit: 10 });
-    const now = (more: object, end = "l"): number | undefined => h.store.rangeNow(rangeOf("k", end, more))?.kvs.length;
+    const now = (more: object, end = "l"): number | undefined => h.store.reads.rangeNow(rangeOf("k", end, more))?.kvs.length;
     expect(now({ limit: 10 })).toBe(10);
     expect(now({ limit: 1000 })).toBeUndefined();
     expect(now({})).toBeUndefined();
     expect(now({ countOnly: true })).toBe(0);
-    expect(h.store.rangeNow(rangeOf("k", "l", { limit: 10 }))?.count).toBe(1200);
+    expect(h.store.reads.rangeNow(rangeOf("k", "l", { limit: 10 }))?.count).toBe(1200);
     await h.restart();
     expect(now({ limit: 10 })).toBeUndefined();
     expect(now({ limit: 10, keysOnly: true })).toBe(10);
-    expect(h.store.rangeNow(rangeOf("k0000"))).toBeUndefined();
+    expect(h.store.reads.rangeNow(rangeOf("k0000"))).toBeUndefined();
     await h.range("k0000");
-    expect(h.store.rangeNow(rangeOf("k0000"))?.count).toBe(1);
+    expect(h.store.reads.rangeNow(rangeOf("k0000"))?.count).toBe(1);
     expect(h.backend.syncReads).toBe(0);
   });
 
@@ -731,8 +734,8 @@ describe("reads", () => {
     for (let i = 0; i < 200; i += 1) h.put(`k${i}`, "v");
     h.put("k7", "newer");
     await h.restart();
-    expect(h.store.rangeNow(rangeOf("k", "l"))?.kvs.length).toBe(200);
-    expect(h.store.rangeNow(rangeOf("k7"))?.kvs.map((kv) => Buffer.from(kv.value).toString())).toEqual(["newer"]);
+    expect(h.store.reads.rangeNow(rangeOf("k", "l"))?.kvs.length).toBe(200);
+    expect(h.store.reads.rangeNow(rangeOf("k7"))?.kvs.map((kv) => Buffer.from(kv.value).toString())).toEqual(["newer"]);
     expect(h.backend.syncReads).toBe(0);
   });
 });
@@ -1140,10 +1143,12 @@ describe("a response that is too large", () => {
 
   it("is rejected before it fills the memory", async () => {
     const { store } = await filled();
-    expect((await store.readOnlyTxn(TxnRequest.create({ success: [all(), all()] }))).responses).toHaveLength(2);
-    expect(await reasonOfAsync(() => store.readOnlyTxn(TxnRequest.create({ success: [all(), all(), all()] })))).toBe("answer-too-large");
+    expect((await store.reads.readOnlyTxn(TxnRequest.create({ success: [all(), all()] }))).responses).toHaveLength(2);
+    expect(await reasonOfAsync(() => store.reads.readOnlyTxn(TxnRequest.create({ success: [all(), all(), all()] })))).toBe(
+      "answer-too-large",
+    );
     const keysOnly = Array.from({ length: 10 }, () => rangeOp("k", "l", { keysOnly: true }));
-    expect(await reasonOfAsync(() => store.readOnlyTxn(TxnRequest.create({ success: keysOnly })))).toBe("answer-too-large");
+    expect(await reasonOfAsync(() => store.reads.readOnlyTxn(TxnRequest.create({ success: keysOnly })))).toBe("answer-too-large");
   });
 
   it("does not prevent a write, which the other members apply too", async () => {
@@ -1172,7 +1177,7 @@ describe("compares of one range", () => {
     const notEqual = (value: string) =>
       compareOf("k", { target: CompareTarget.VALUE, result: CompareResult.NOT_EQUAL, value: latin1Bytes(value) }, "l");
     const succeeds = async (values: readonly string[]): Promise<boolean> =>
-      (await h.store.readOnlyTxn(TxnRequest.create({ compare: values.map(notEqual) }))).succeeded;
+      (await h.store.reads.readOnlyTxn(TxnRequest.create({ compare: values.map(notEqual) }))).succeeded;
     expect(await succeeds(Array.from({ length: 100 }, (_, n) => `w${n % 50}`))).toBe(true);
     expect(read).toBe(40);
     expect(await succeeds(["w1", "w2", "v6"])).toBe(false);
@@ -1192,7 +1197,7 @@ it("recent puts are read from memory, and so are previous values once one was re
     h.put(key, "first");
     for (let n = 0; n < 3000; n += 1) h.put(`other${n}`, `${n}`);
     await h.flush();
-    const response = h.store.rangeNow(rangeOf(key));
+    const response = h.store.reads.rangeNow(rangeOf(key));
     expect(response?.kvs.map(({ value }) => name(value))).toEqual(["first"]);
     const [previous] = [...h.put(key, "second").events].map((event) => event.previous);
     return previous === undefined ? "" : name(h.store.rowNow(previous)?.value ?? new Uint8Array(0));

@@ -1,31 +1,29 @@
 /**
- * Builds the responses of the KV service within the member's time and memory.
+ * Builds the KV responses that are large or need the disk, within the member's time and memory.
  *
- * A small response from the caches is built immediately. Every other read waits for the scheduler,
- * and then takes its bytes from the pool. If the pool has no space, the read drops what it has, waits
- * for all of its bytes, and starts again. Waiting reads thus hold nothing. A write cannot start
- * again, so it measures and waits before it is proposed.
+ * Such a read waits for the scheduler, and then takes its bytes from the pool. If the pool has no
+ * space, the read drops what it has, waits for all of its bytes, and starts again. Waiting reads thus
+ * hold nothing. A write cannot start again, so it measures and waits before it is proposed.
  *
  * Invariant: a read takes its revision after ReadIndex and after every wait, so it stays
  * linearizable. An anonymous read fails if authentication was enabled during a wait.
  */
-import * as api from "../../api/index.ts";
+import type * as api from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import { type Hold, SMALL_BYTES, type WorkKind } from "../../base/async/byte-pool.ts";
 import { inSlices, inSteps } from "../../base/async/steps.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
-import { EtcdError } from "../../base/errors.ts";
-import { type AnyRead, costOf, isEncodable, type MvccStore, OBJECT_COPIES, type ReadOptions } from "../../mvcc/index.ts";
+import { type AnyRead, isEncodable, type MvccStore, type ReadOptions } from "../../mvcc/index.ts";
 import { type CallContext, takesWire } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
 import { plainRange } from "./plain-key-values.ts";
 import { RangeTransfer, type TransferCore } from "./range-transfer.ts";
+import { costOfRead, kindOf, poolKindOf } from "./read-costs.ts";
 
 export type ResponsesCore = Pick<ServiceCore, "access" | "oversized"> & TransferCore;
 
 type Read = api.RangeRequest | api.TxnRequest;
-type ResponseTo<Request extends Read> = Request extends api.TxnRequest ? api.TxnResponse : api.RangeResponse;
 
 export interface EncodedRead {
   readonly response: api.EncodedRange;
@@ -57,26 +55,11 @@ type Attempt<Result> = (store: MvccStore, options: ReadOptions, granted: Hold | 
 /** Ends the first try of a read that takes its bytes as it goes. */
 class PoolIsFull extends Error {}
 
-export class LargeResponses {
+export class ScheduledResponses {
   readonly #core: ResponsesCore;
 
   constructor(core: ResponsesCore) {
     this.#core = core;
-  }
-
-  /**
-   * Serves a small read from the caches. Undefined if it needs `range` or `txn`. With `encoded`, it
-   * may return an `EncodedRange`.
-   */
-  readNow<Request extends Read>(request: Request, context: CallContext, encoded: boolean): ResponseTo<Request> | undefined {
-    const { flow } = context;
-    if (flow === undefined || (!("compare" in request) && request.rangeEnd.length === 0)) return this.#cached(request, context, encoded);
-    const { scheduler } = this.#core;
-    if (!scheduler.mayReadNow(() => this.#costOf(request))) return undefined;
-    const mark = scheduler.mark();
-    const response = this.#cached(request, context, encoded);
-    scheduler.chargeSince(flow, mark);
-    return response;
   }
 
   /** The response in the cheapest form that the caller takes. */
@@ -85,21 +68,21 @@ export class LargeResponses {
   }
 
   async objects(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
-    const response = await this.#asObjects(request, context, (store, options) => store.range(request, options));
+    const response = await this.#asObjects(request, context, (store, options) => store.reads.range(request, options));
     return context.form !== undefined ? response : inSlices(plainRange(response), this.#core.scheduler.slicer(context));
   }
 
   txn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
-    return this.#asObjects(request, context, (store, options) => store.readOnlyTxn(request, options));
+    return this.#asObjects(request, context, (store, options) => store.reads.readOnlyTxn(request, options));
   }
 
   /** For a request that `isEncodable`. */
   encoded(request: api.RangeRequest, context: CallContext, forecast?: Forecast): Promise<EncodedRead> {
     const core = this.#core;
     const isStreamed = context.form === "pieces";
-    const cost = forecast?.cost ?? this.#costOf(request);
+    const cost = forecast?.cost ?? costOfRead(this.#core.state.store, request);
     return this.#scan(request, context, cost, async (store, options, granted): Promise<EncodedRead | Need> => {
-      const cursor = await store.openRange(request, { ...options, isStreamed, count: forecast?.count });
+      const cursor = await store.reads.openRange(request, { ...options, isStreamed, count: forecast?.count });
       const { nextKey } = cursor;
       const hasRest = isStreamed && cursor.bytes > cursor.pieceBytes;
       const need = hasRest ? new Need("piece", cursor.pieceBytes) : this.#wholeNeed(request, cursor.bytes > SMALL_BYTES ? cursor.bytes : 0);
@@ -126,27 +109,32 @@ export class LargeResponses {
     read: (store: MvccStore, options: ReadOptions) => Promise<Response>,
   ): Promise<Response> {
     const { pool, scheduler } = this.#core;
-    return this.#scan(request, context, this.#costOf(request), async (store, options, granted): Promise<Response | Need> => {
-      const hold = granted ?? pool.open(kindOf(request), context.flow);
-      let usedBytes = 0;
-      const meter = (bytes: number): void => {
-        if (bytes <= Math.max(usedBytes, SMALL_BYTES)) return;
-        usedBytes = bytes;
-        if (granted === undefined && !hold.tryGrow(bytes)) throw new PoolIsFull();
-        // The data may have grown during the wait.
-        if (bytes > hold.bytes) hold.resize(bytes);
-      };
-      try {
-        return await holding(hold, context, async () => {
-          const response = await read(store, { ...options, meter });
-          hold.resize(usedBytes);
-          return response;
-        });
-      } catch (error) {
-        if (!(error instanceof PoolIsFull)) throw error;
-        return this.#wholeNeed(request, await inSlices(store.responseMemory(request), scheduler.slicer(context)));
-      }
-    });
+    return this.#scan(
+      request,
+      context,
+      costOfRead(this.#core.state.store, request),
+      async (store, options, granted): Promise<Response | Need> => {
+        const hold = granted ?? pool.open(kindOf(request), context.flow);
+        let usedBytes = 0;
+        const meter = (bytes: number): void => {
+          if (bytes <= Math.max(usedBytes, SMALL_BYTES)) return;
+          usedBytes = bytes;
+          if (granted === undefined && !hold.tryGrow(bytes)) throw new PoolIsFull();
+          // The data may have grown during the wait.
+          if (bytes > hold.bytes) hold.resize(bytes);
+        };
+        try {
+          return await holding(hold, context, async () => {
+            const response = await read(store, { ...options, meter });
+            hold.resize(usedBytes);
+            return response;
+          });
+        } catch (error) {
+          if (!(error instanceof PoolIsFull)) throw error;
+          return this.#wholeNeed(request, await inSlices(store.estimates.memory(request), scheduler.slicer(context)));
+        }
+      },
+    );
   }
 
   async #scan<Result>(request: Read, context: CallContext, cost: number, attempt: Attempt<Result>): Promise<Result> {
@@ -178,7 +166,7 @@ export class LargeResponses {
   async write<Response>(request: AnyRead, context: CallContext, propose: () => Promise<Response>): Promise<Response> {
     const core = this.#core;
     // Without a pause, a small write keeps its place among the caller's other writes.
-    const measured = inSteps(core.state.store.responseMemory(request), () => core.scheduler.pause(context));
+    const measured = inSteps(core.state.store.estimates.memory(request), () => core.scheduler.pause(context));
     const bytes = typeof measured === "number" ? measured : await measured;
     if (bytes <= SMALL_BYTES) return propose();
     const hold = core.pool.tryTake(kindOf(request), bytes, context.flow) ?? (await this.#take(this.#wholeNeed(request, bytes), context));
@@ -186,34 +174,6 @@ export class LargeResponses {
       core.oversized.note(error, request, context);
       throw error;
     });
-  }
-
-  /**
-   * Objects cost most later, when they are encoded, so large ones need a place at a gate. An encoded
-   * range is copied here, so the time budget limits those.
-   */
-  #cached<Request extends Read>(request: Request, context: CallContext, encoded: boolean): ResponseTo<Request> | undefined {
-    const { state, pool, scheduler } = this.#core;
-    // A caller in this thread shares the caches' memory.
-    const bytesMax = context.carry === undefined ? Number.POSITIVE_INFINITY : SMALL_BYTES;
-    const response = unlessClosed(() =>
-      "compare" in request ? state.store.readOnlyTxnNow(request, bytesMax) : state.store.rangeNow(request, encoded, bytesMax),
-    ) as ResponseTo<Request> | undefined;
-    if (response === undefined || context.carry === undefined) return response;
-    const bytes = bytesOf(response);
-    if (bytes <= SMALL_BYTES) return response;
-    const isEncoded = response instanceof api.EncodedRange;
-    if (!isEncoded && !scheduler.tryEncode(context, costOf(0, bytes))) return undefined;
-    const need = this.#wholeNeed(request, isEncoded ? bytes : bytes * OBJECT_COPIES);
-    const hold = pool.tryTake(need.kind, need.bytes, context.flow);
-    if (hold !== undefined) context.carry(hold);
-    else if (isEncoded) response.release();
-    return hold && response;
-  }
-
-  #costOf(request: Read): number {
-    const { store } = this.#core.state;
-    return unlessClosed(() => store.scanCost(request)) ?? store.scannedKeys(request);
   }
 
   async #take({ kind, bytes }: Need, context: CallContext): Promise<Hold> {
@@ -226,23 +186,8 @@ export class LargeResponses {
 
   /** For a response that is in memory as a whole. */
   #wholeNeed(request: AnyRead, bytes: number): Need {
-    return new Need(kindOf(request) === "value" ? "value" : this.#core.pool.listKind(bytes), bytes);
+    return new Need(poolKindOf(this.#core.pool, request, bytes), bytes);
   }
-}
-
-/** While a snapshot replaces the store, only `ServiceCore.reading` can wait for the new one. */
-function unlessClosed<Result>(read: () => Result): Result | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (EtcdError.is(error) && error.reason === "backend-closed") return undefined;
-    throw error;
-  }
-}
-
-function kindOf(request: AnyRead): WorkKind {
-  if (!("compare" in request)) return request.rangeEnd.length === 0 ? "value" : "list";
-  return [...request.success, ...request.failure].every((op) => op.requestRange?.rangeEnd.length === 0) ? "value" : "list";
 }
 
 /**
@@ -259,16 +204,4 @@ async function holding<Response>(hold: Hold, context: CallContext, build: () => 
   } finally {
     if (!isCarried) hold.release();
   }
-}
-
-function bytesOf(response: api.RangeResponse | api.TxnResponse): number {
-  if (response instanceof api.EncodedRange) return response.pairBytes;
-  let bytes = 0;
-  if ("responses" in response) {
-    for (const { responseRange } of response.responses) if (responseRange !== undefined) bytes += bytesOf(responseRange);
-    return bytes;
-  }
-  // Reading the key or the value of an encoded key-value would decode it.
-  for (const kv of response.kvs) bytes += kv.wire?.length ?? kv.key.length + kv.value.length;
-  return bytes;
 }
