@@ -1,4 +1,7 @@
-/** What the public `startEtcd` adds to the start that the server command uses. */
+/**
+ * Implements the public `startEtcd`. It adds option checks, reuse after a hot reload and error
+ * texts for programs to the start that the server command uses.
+ */
 import { type OptionNames, warnOfIgnoredOption, warnOfUnknownOptions } from "../base/system/unknown-options.ts";
 import { CONFIG_KEYS, ConfigError, type EtcdConfig } from "../config/config.ts";
 import type { EtcdServer, StartOptions } from "./handle/etcd-server.ts";

@@ -1,4 +1,7 @@
-/** Starts the replica of `joinCluster`: a handle on the member that its data directory has or gets. */
+/**
+ * Implements `joinCluster`: starts the data directory's member, or connects to the process that
+ * runs it.
+ */
 
 import { silentLogger } from "../base/logger.ts";
 import { systemClock } from "../base/system/clock.ts";

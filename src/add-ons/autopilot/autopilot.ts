@@ -1,7 +1,8 @@
 /**
- * Runs the leader's rounds, one per election timeout. In each round the leader judges the members,
- * takes at most one step (decide.ts) and probes them again. A deploy waits for the steps for
- * replicas, so those follow each other without a pause. See docs/operations/autopilot.md.
+ * Runs autopilot on the leader, in one round per election timeout. In each round the leader
+ * assesses the members' health, takes at most one step (decide.ts) and probes them again. A deploy
+ * waits for the steps for replicas, so those follow each other without a pause. See
+ * docs/operations/autopilot.md.
  */
 
 import type { MemberChange } from "../../api/member-change.ts";

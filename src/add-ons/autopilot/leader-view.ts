@@ -1,4 +1,7 @@
-/** What one member has observed of the others in the term that it leads. */
+/**
+ * Collects the leader's observations of the other members during one term, for autopilot's
+ * decisions.
+ */
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";

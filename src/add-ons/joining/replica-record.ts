@@ -1,4 +1,6 @@
-/** The file `replica` in the data directory: all that a replica remembers apart from its data. */
+/**
+ * Reads and writes the file `replica` in the data directory, which holds a replica's join state.
+ */
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { hexId } from "../../base/ids.ts";
 import type { ServerConfig, ServerDependencies } from "../../server/config/config.ts";
@@ -9,7 +11,10 @@ import type { Pledge } from "./protocol.ts";
 export interface ReplicaRecord {
   /** Random. It identifies the data directory to the other founders. */
   readonly id: string;
-  /** The first cluster that the replica saw, or all that it saw first. With one, it never founds. */
+  /**
+   * The ID of the first cluster that the replica saw. There are several if they responded in the
+   * same round. A replica that has seen a cluster never founds one.
+   */
   readonly clusters: readonly string[];
   readonly pledge?: Pledge | undefined;
   /** The token of the cluster that it founds, from that decision until the cluster serves. */

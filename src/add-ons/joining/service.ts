@@ -1,4 +1,7 @@
-/** Decides whether two replicas belong to one service. An address alone never shows that. */
+/**
+ * Checks that a joining replica belongs to the same application as the cluster, by their configured
+ * token, names and peers. An address alone never proves that.
+ */
 import { createHash } from "node:crypto";
 
 export interface Service {

@@ -1,4 +1,6 @@
-/** One server instance's recovery, from the locked directory to the running member. */
+/**
+ * Connects recovery to one server instance, from the locking of its data directory until it stops.
+ */
 
 import type { PendingRecovery } from "../../server/member/add-ons.contract.ts";
 import type { ServingMember } from "../../server/wiring/add-ons.ts";

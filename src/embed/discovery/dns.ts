@@ -3,7 +3,6 @@
  * the results. `dns` is imported as a whole because `setServers` replaces its functions, and a
  * program may call that later.
  */
-// The whole module: `setServers` puts new functions into it, and a program may call that later.
 import dns from "node:dns/promises";
 import { resolveSrv } from "../../base/system/srv-records.ts";
 import type { Discovery } from "../../config/index.ts";

@@ -1,4 +1,7 @@
-/** Describes this process to the client of an embedded member: see `embedded-holder.ts`. */
+/**
+ * Identifies this process to an embedded client, so that a lock can name its holder. See
+ * `embedded-holder.ts`.
+ */
 import { randomUUID } from "node:crypto";
 import { readlinkSync } from "node:fs";
 import { hostname } from "node:os";

@@ -1,6 +1,6 @@
 /**
- * Words errors for the program that embeds a member. The server command and network clients do not
- * pass through here, and get etcd's texts.
+ * Rewrites error messages for a program that embeds a member, for example with option names instead
+ * of flags. The server command and network clients do not pass through here, and get etcd's texts.
  */
 
 import { EtcdError } from "../../base/errors.ts";

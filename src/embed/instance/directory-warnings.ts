@@ -1,5 +1,5 @@
 /**
- * Detects how an application's build endangers a member's files. They are warnings,
+ * Warns if an application's build may delete or copy a member's files. These are not errors,
  * because the member works until then, and a program may not need its data to last.
  */
 import { existsSync, realpathSync } from "node:fs";

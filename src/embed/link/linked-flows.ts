@@ -1,6 +1,7 @@
 /**
- * Names a call's connection to the member's scheduler. Both sides keep the flows in a table,
- * so that a call carries only a position in it. Position 0 means that the call has no flow.
+ * Passes the identity of a call's client connection (its flow) to the scheduler in the member's
+ * thread. Both sides keep the flows in a table, so that a call carries only a position in it.
+ * Position 0 means that the call has no flow.
  */
 import { Flow } from "../../base/scheduler/flow.ts";
 import { RequestKind, ResponseKind } from "./frames.ts";

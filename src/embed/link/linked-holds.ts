@@ -1,6 +1,6 @@
 /**
- * Keeps a response's bytes in the member's pool while a client thread sends it. The member lends
- * them under a number, and the thread reports its client's progress and their release.
+ * Keeps a response's bytes reserved in the member's memory pool while a client thread sends it. The
+ * member numbers each reservation, and the thread reports its client's progress and the release.
  */
 import type { Carried } from "../../base/async/byte-pool.ts";
 import { RequestKind, ResponseKind } from "./frames.ts";

@@ -1,5 +1,5 @@
 /**
- * What runs in a thread that serves a member's clients: everything between their sockets and the
+ * The main function of a client thread. It handles everything between the clients' sockets and the
  * member's services.
  */
 

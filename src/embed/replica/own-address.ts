@@ -1,4 +1,4 @@
-/** Determines which of the peers this process is, although all replicas have one configuration. */
+/** Determines this replica's own peer address, because all replicas have the same configuration. */
 import { isIP } from "node:net";
 import { ConfigError } from "../../config/config.ts";
 import { type ParsedUrl, withAddress } from "../../config/urls.ts";

@@ -1,4 +1,4 @@
-/** What the result of `joinCluster` has in addition to every member's handle. */
+/** The handle that `joinCluster` returns: a `MemberHandle` with the methods of a replica. */
 import type { Socket } from "node:net";
 import { MemberHandle } from "../handle/member-handle.ts";
 import { dialWorkerPort } from "../listeners/worker-port.ts";

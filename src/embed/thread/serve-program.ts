@@ -1,4 +1,6 @@
-/** What runs in a member's own thread. It serves the program's `../transports/thread.ts`. */
+/**
+ * The main function of a member's worker thread. It runs the member for `../transports/thread.ts`.
+ */
 
 import { parentPort, workerData } from "node:worker_threads";
 import { settlesWithin } from "../../base/async/waiting.ts";

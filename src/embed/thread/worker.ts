@@ -1,4 +1,4 @@
-/** The program of all our threads: a member's own, and those that serve its clients. */
+/** The entry point of all worker threads: a member's own, and those that serve its clients. */
 import { workerData } from "node:worker_threads";
 
 if ("serves" in workerData) (await import("../listeners/serve-clients.ts")).serveClients();

@@ -1,7 +1,7 @@
 /**
- * Decides when this process takes over, if the processes of a data directory have different options.
- * Only the host's options are in effect, so a script that becomes the host turns off the
- * application's backup and ports.
+ * Decides when this process becomes the host of a shared member, if the processes of its data
+ * directory have different options. Only the host's options are in effect, so a script that becomes
+ * the host turns off the application's backup and ports.
  *
  * A process that lacks some of the last host's options therefore lets the others go first, and every
  * process warns of options without effect. Rejecting it would break each rolling change of an option.

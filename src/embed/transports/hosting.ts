@@ -1,4 +1,4 @@
-/** What the transport of a shared member needs from the code that starts and stops the member. */
+/** The interface through which a process starts and stops a member that several processes share. */
 import type { EtcdServer } from "../handle/etcd-server.ts";
 import type { MemberEvents } from "../handle/member-transport.ts";
 

@@ -1,7 +1,7 @@
 /**
- * A founding member must advertise the peer URLs that the initial cluster gives it: its id is made
- * of them, and the others dial them. Only checked when a new cluster is founded; a restart ignores
- * both settings.
+ * Checks that a founding member advertises the peer URLs that `--initial-cluster` lists for it. Its
+ * ID is derived from them, and the other members dial them. A restart ignores both settings, so the
+ * check applies only to a new cluster.
  */
 
 import { isIP } from "node:net";

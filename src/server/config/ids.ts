@@ -1,6 +1,6 @@
 /**
- * Where ids come from (docs/reference/semantics.md, "Members"). The same URLs and token give the
- * same ids as in etcd, whatever the order of starting.
+ * Derives member and cluster IDs (docs/reference/semantics.md, "Members"). The same URLs and token
+ * give the same ids as in etcd, whatever the order of starting.
  */
 import { createHash } from "node:crypto";
 import type { ClusterId, MemberId } from "../../base/ids.ts";

@@ -1,8 +1,8 @@
 /**
- * Damage that is found while the member runs. The member stops and restarts in process; the start
- * then rebuilds the store from the log, has it healed by the other members, or says what to do.
- * A marker file carries the finding to that start, and to all later ones
- * (docs/internals/adr/0008-store-integrity.md).
+ * Writes and checks the marker file of a store that was found damaged while the member ran. The
+ * member stops and restarts in process. The marker reports the damage to that start, and to all
+ * later ones (docs/internals/adr/0008-store-integrity.md). The start rebuilds the store from the
+ * log, has the other members heal it, or fails with advice.
  */
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";

@@ -1,4 +1,4 @@
-/** The store of a member, opened and read. */
+/** Opens a member's store and loads its state. */
 import { ProtoDecodeError } from "../../api/index.ts";
 import { InvariantError } from "../../base/assert.ts";
 import type { Backend } from "../../storage/backend/index.ts";

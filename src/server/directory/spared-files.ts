@@ -1,6 +1,7 @@
 /**
- * Records `Identity.spared` a second time, as one empty file for each member. A member that forgot
- * them would report their removal, and so stop a running quorum. Empty files cannot be damaged.
+ * Stores the IDs of the members that `--force-new-cluster` removed while they had a quorum, as one
+ * empty file each. It is a second copy of `Identity.spared`. A member that forgot them would report
+ * their removal, and so stop a running quorum. Empty files cannot be damaged.
  */
 import type { Disk } from "../../base/disk.ts";
 import { makeDurableDirectories } from "../../base/durable-directory.ts";

@@ -1,4 +1,4 @@
-/** What becomes of a running member that turns out to have lost acknowledged state. */
+/** Decides whether the other members can heal a running member that has lost acknowledged state. */
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { PeerAddress, PeerTransport } from "../../net/peer/index.ts";

@@ -1,5 +1,6 @@
 /**
- * Stands between the peers and raft (docs/internals/adr/0006-history-identity.md).
+ * Filters incoming Raft messages by the sender's history identity
+ * (docs/internals/adr/0006-history-identity.md).
  *
  * Invariant: raft gets no message from a member that is known to have another history, and none
  * that shows that this member has lost acknowledged state. The guard never changes stored data. It

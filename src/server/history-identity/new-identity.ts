@@ -1,4 +1,4 @@
-/** The three operations that begin a history. */
+/** Creates the identity of a new history: after a bootstrap, a restore or `--force-new-cluster`. */
 import { createHash } from "node:crypto";
 import type { Random } from "../../base/random.ts";
 import type { State } from "../state/state.ts";

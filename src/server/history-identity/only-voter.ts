@@ -1,6 +1,6 @@
 /**
- * Decides whether a member's own data excludes that another member leads
- * (docs/internals/adr/0006-history-identity.md#the-only-voter).
+ * Decides whether a member's own data proves that it is the only voter, so that no other member can
+ * lead (docs/internals/adr/0006-history-identity.md#the-only-voter).
  */
 import type { LogIndex, MemberId } from "../../base/ids.ts";
 import type { LogView, Message, RawNode } from "../../raft/index.ts";

@@ -1,5 +1,5 @@
 /**
- * This member's own history identity.
+ * Establishes and stores this member's history identity.
  *
  * Invariant: all members that hold a settled identity for one history hold the same one.
  * - A founder takes it from the first request in its log, which is committed by then.

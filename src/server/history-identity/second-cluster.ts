@@ -1,6 +1,7 @@
 /**
- * Members that were only written into `--initial-cluster` found a second cluster if the existing
- * member is down at their first start. They notice when it returns.
+ * Detects a second cluster that was bootstrapped by mistake. That happens if new members are only
+ * added to `--initial-cluster`, and first start while the existing member is down. They notice when
+ * it returns.
  *
  * Invariant: this check stops only a cluster that has never held data. Any other one keeps
  * serving, and is reported in the log and by doctor.

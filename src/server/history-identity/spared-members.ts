@@ -1,6 +1,6 @@
 /**
- * The members that `--force-new-cluster` removed while they had a quorum (`Identity.spared`). They
- * keep dialling this member, which shows that the cluster is still split.
+ * Tracks the members that `--force-new-cluster` removed while they had a quorum
+ * (`Identity.spared`). They keep dialling this member, which shows that the cluster is still split.
  */
 import type { Clock } from "../../base/clock.ts";
 import type { MemberId } from "../../base/ids.ts";

@@ -1,6 +1,6 @@
 /**
- * The state of a member as the buckets of an etcd store, bit for bit as etcd would hold it: its
- * tools then read, verify and restore the file.
+ * Converts a member's state to the buckets of an etcd database. They are bit for bit what etcd
+ * would store, so etcd's tools can read, verify and restore the file.
  */
 import { AlarmMember } from "../../api/index.ts";
 import { memberJson } from "../../api/member-change.ts";

@@ -1,5 +1,6 @@
 /**
- * Reads back a store that was made of an etcd database, and compares it with what was read there.
+ * Verifies a store that was converted from an etcd database, by reading it back and comparing the
+ * two.
  */
 
 import { assert } from "../../base/assert.ts";

@@ -1,6 +1,6 @@
 /**
- * Small records of etcd's store: how they look in its buckets, in both directions. Names and forms
- * are those of etcd 3.7.
+ * Encodes and decodes the small records in etcd's buckets, such as leases, users and members. Names
+ * and forms are those of etcd 3.7.
  */
 import { Role, User, Writer } from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";

@@ -1,5 +1,5 @@
 /**
- * Tells a bad sector in the store from a disk that fails for a moment.
+ * Distinguishes a bad sector in the store from a transient disk failure.
  *
  * Invariant: a failed read counts as damage only if the same read keeps failing, and the other voters
  * are a quorum with data. This member does not respond meanwhile, so two members cannot count on each

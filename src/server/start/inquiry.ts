@@ -1,4 +1,7 @@
-/** Gathers further facts, each only when the decision needs it. It changes nothing. */
+/**
+ * Gathers the facts that the startup decision requests, such as the peers' membership. It changes
+ * nothing.
+ */
 import type { MemberRecord } from "../../api/member-change.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import { advertisedUrlsMismatch } from "../config/advertised-urls.ts";

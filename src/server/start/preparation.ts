@@ -1,6 +1,7 @@
 /**
- * The steps before a plan that have effects, unlike the questions of inquiry.ts. None of them
- * changes a member's data, and the decision is made again with the result.
+ * Runs the startup steps that have side effects before there is a plan: discovery, joining and
+ * staging a backup. None of them changes a member's data, and the decision is made again with the
+ * result. inquiry.ts has the steps without side effects.
  */
 import type { ServerConfig } from "../config/config.ts";
 import { BootstrapError } from "../failures/bootstrap-error.ts";

@@ -1,6 +1,7 @@
 /**
- * While etcd members may apply the log too, a cluster follows etcd's rules: it proposes only what
- * etcd applies identically. Every request then has a mark, and is applied as etcd applies it.
+ * Tracks whether the cluster must stay compatible with etcd members. While etcd members may apply
+ * the log too, a cluster follows etcd's rules: it proposes only what etcd applies identically.
+ * Every request then has a mark, and is applied as etcd applies it.
  *
  * A marked entry turns the rules on, and the entry that finishes the migration ends them. Marked
  * requests are still in flight at that point, and a lagging member continues to propose them. A

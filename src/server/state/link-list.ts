@@ -1,5 +1,6 @@
 /**
- * The links that a store holds, so that old ones can be removed without searching.
+ * Indexes a store's links, the rows that end each batch, so that old ones can be removed without a
+ * search.
  *
  * Invariant: before the last checkpoint, the store keeps the links of one batch per revision, and
  * those of the saved index. Failed transactions and leases write batches but create no revision, so

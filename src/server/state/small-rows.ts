@@ -1,7 +1,7 @@
 /**
- * The rows that are not revisions: marks, members, users, alarms and leases. They are replaced and
- * deleted, so a lost write leaves an older row with a good checksum, or no row. A digest over all
- * of them shows both (docs/internals/adr/0008-store-integrity.md).
+ * Verifies the rows that are not revisions: marks, members, users, alarms and leases. They are
+ * replaced and deleted, so a lost write leaves an older row with a good checksum, or no row. A
+ * digest over all of them reveals both (docs/internals/adr/0008-store-integrity.md).
  */
 
 import { EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";

@@ -1,4 +1,7 @@
-/** A replica checks each write twice, because it may be paused or cut off after it has proposed. */
+/**
+ * Checks that a replica may accept a write, before the proposal and again before the
+ * acknowledgement. The replica may be paused or cut off in between.
+ */
 import { rpcError } from "../../api/rpc-errors.ts";
 import { pause } from "../../base/async/waiting.ts";
 import type { CallContext } from "../calls/services.contract.ts";

@@ -1,4 +1,4 @@
-/** What an address shows about its server, without a request and without the AWS SDK. */
+/** Recognizes a bucket's S3 provider by its endpoint, without a request and without the AWS SDK. */
 import type { Logger } from "../../../base/logger.ts";
 import type { BucketAddress } from "../../../config/backup-settings.ts";
 

@@ -1,6 +1,7 @@
 /**
- * Google Cloud Storage rejects a request with both x-goog and x-amz headers, and the AWS SDK's
- * signature always adds the latter. So a request with an x-goog header needs Google's V4 signature.
+ * Signs a request with Google's V4 signature, which a request with an x-goog header needs. Google
+ * Cloud Storage rejects a request with both x-goog and x-amz headers, and the AWS SDK's signature
+ * always adds the latter.
  */
 import { createHash, createHmac } from "node:crypto";
 

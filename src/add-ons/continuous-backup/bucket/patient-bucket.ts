@@ -1,4 +1,7 @@
-/** Lets the reads of a restore outlast an outage. Wrong URLs and credentials still fail quickly. */
+/**
+ * Retries the bucket reads of a restore during an outage. Wrong URLs and credentials still fail
+ * quickly.
+ */
 import { pause } from "../../../base/async/waiting.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { BucketError, httpStatusOf } from "../errors.ts";

@@ -1,6 +1,6 @@
 /**
- * Tests on a scratch object whether a bucket honours both conditions of a swap. Other processes may
- * probe the same object concurrently.
+ * Tests on a scratch object whether a bucket supports conditional writes: create-if-absent and
+ * compare-and-swap. Other processes may probe the same object concurrently.
  *
  * Some releases of Ceph match an ETag only without its quotes. That is invalid HTTP, which another
  * store may take for no condition. So a swap cannot simply retry with the bare ETag.

@@ -1,5 +1,5 @@
 /**
- * How the timelines of an archive are related.
+ * Determines which timelines of an archive continue or replace which others.
  *
  * Invariant: a timeline is replaced only by one that continues this archive's data, and only while
  * it still ends where that successor found it. So neither an empty redeployment nor a drill beside

@@ -1,5 +1,5 @@
 /**
- * `--backup-restore auto`: gives a cluster that is about to be founded the archive's newest state.
+ * Restores the newest backup before a new cluster is bootstrapped (`--backup-restore auto`).
  *
  * Invariant: the founder stays empty only if a listing has shown that the archive has no timeline
  * with data. It restores only a timeline that has stopped growing and whose members do not respond.

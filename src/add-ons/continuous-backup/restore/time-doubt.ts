@@ -1,4 +1,4 @@
-/** Finds out whether the state that a restore has for a time may be older than the cluster's was. */
+/** Warns if a point-in-time restore may lack changes from before the requested time. */
 import type { ArchiveObject } from "../format/names.ts";
 import { pointText, type Target } from "./plan.ts";
 import type { Timeline } from "./timeline.ts";

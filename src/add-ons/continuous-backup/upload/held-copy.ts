@@ -1,6 +1,7 @@
 /**
- * A copy of the state for an upload. While it is open, compactions cannot remove rows. A slow
- * bucket must not fill the store that way, so the copy is aborted when one has waited too long.
+ * Holds a consistent copy of the state during an upload. While it is open, compactions cannot
+ * remove rows. A slow bucket must not fill the store that way, so the copy is aborted when a
+ * compaction has waited too long.
  */
 import type { Timer } from "../../../base/clock.ts";
 import { StateCopy } from "../../../server/snapshots/state-copy.ts";

@@ -1,4 +1,4 @@
-/** Finds out which timeline a new one continues (see `format/lineage.ts`). */
+/** Determines the parent of a new backup timeline (see `format/lineage.ts`). */
 
 import { utf8Text } from "../../../base/bytes/bytes.ts";
 import { EMPTY_ORIGIN, entryAt, fingerprintOf, sameFingerprint } from "../../../server/history-identity/history-identity.ts";

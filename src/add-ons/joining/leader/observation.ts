@@ -1,4 +1,6 @@
-/** The input and the output of the leader's decisions. */
+/**
+ * The types of the leader's membership decisions: the observed members, and the resulting steps.
+ */
 
 import type { MemberRecord } from "../../../api/member-change.ts";
 import { hexId, type MemberId } from "../../../base/ids.ts";

@@ -1,5 +1,6 @@
 /**
- * What a running member does with a round of responses. It is a pure function.
+ * Decides a running member's next step from the responses to its join requests. It is a pure
+ * function.
  *
  * Invariant: a member gives up its data only when the leader has admitted it under a new id. After
  * any other response it keeps running on its data, or stops with it.

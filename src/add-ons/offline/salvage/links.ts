@@ -1,4 +1,4 @@
-/** Derives facts about the log from the links between a store's batches. */
+/** Reads a store's log position and known terms from its links, the rows that end each batch. */
 
 import { readUint64 } from "../../../base/bytes/big-endian.ts";
 import type { LogIndex, Revision, Term } from "../../../base/ids.ts";

@@ -1,4 +1,4 @@
-/** Rows of stores in slices, out and in. */
+/** Writes rows to a store in batches of bounded size. */
 import { type Backend, type BackendRange, createBatch } from "../../../storage/backend/index.ts";
 
 export const ALL_ROWS: BackendRange = { gte: Uint8Array.of(0) };

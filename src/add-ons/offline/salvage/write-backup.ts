@@ -1,4 +1,4 @@
-/** A state as a backup file, as clients of `Maintenance.Snapshot` save it. */
+/** Writes a salvaged state to a backup file, in the format of `Maintenance.Snapshot`. */
 
 import type { Disk } from "../../../base/disk.ts";
 import { parentOf } from "../../../base/system/paths.ts";

@@ -1,5 +1,5 @@
 /**
- * What an operator should do after a rejected takeover.
+ * Builds the advice for an operator after a takeover of etcd's data was rejected.
  *
  * Invariant: no advice creates a second writable cluster with the id of the live one. A restore
  * with the member's own flags would, because `--initial-cluster` names only the first member on the

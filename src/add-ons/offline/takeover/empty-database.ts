@@ -1,7 +1,8 @@
 /**
- * etcd creates its database before its WAL. If its first start fails in between, for example
- * because it cannot reach the cluster to join, it leaves an empty database and no WAL. Such a
- * member has never voted or stored anything, so holdfast starts as a new member, like etcd.
+ * Recognizes the empty database that a failed first start of etcd leaves. etcd creates its database
+ * before its WAL. If its first start fails in between, for example because it cannot reach the
+ * cluster to join, it leaves an empty database and no WAL. Such a member has never voted or stored
+ * anything, so holdfast starts as a new member, like etcd.
  */
 import type { Disk } from "../../../base/disk.ts";
 import { readClusterMetadata } from "../../../server/snapshots/etcd-metadata.ts";

@@ -1,4 +1,7 @@
-/** Files that root creates in a member's store would keep the member from opening it. */
+/**
+ * Restores the ownership of a store's files after root has run a tool on it. The member could not
+ * open files that belong to root.
+ */
 import { lchown, lstat, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 

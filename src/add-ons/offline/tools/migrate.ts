@@ -1,6 +1,4 @@
-/**
- * `holdfastutl migrate --to`: a data directory for etcd out of that of a member that does not run.
- */
+/** `holdfastutl migrate --to`: converts a stopped member's data directory to one for etcd. */
 
 import { stat } from "node:fs/promises";
 import type { Logger } from "../../../base/logger.ts";

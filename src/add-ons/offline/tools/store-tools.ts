@@ -1,7 +1,7 @@
 /**
- * Work on files and data directories without a member: what `holdfastutl` does. Paths of backups
- * may name a backup file, of holdfast or of etcd, or the store in a data directory on which no
- * member runs (`<data-dir>/member/snap/db`).
+ * Implements the `holdfastutl` commands that work on backup files and on the data directory of a
+ * stopped member. Paths of backups may name a backup file, of holdfast or of etcd, or the store in
+ * a data directory on which no member runs (`<data-dir>/member/snap/db`).
  */
 
 import { type FileHandle, open, realpath, stat } from "node:fs/promises";

@@ -1,4 +1,7 @@
-/** Whether a heartbeat may say that failover is active. It is a pure function. */
+/**
+ * Decides whether all members are set up for failover, so that the cluster record may mark it as
+ * active. It is a pure function.
+ */
 import { IN_SYNC_LIST } from "../../../server/state/format-level.ts";
 import type { ClusterRecord } from "../protocol/record.ts";
 import type { LeaseReport } from "./peer-reports.ts";

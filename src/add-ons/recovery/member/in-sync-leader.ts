@@ -1,7 +1,7 @@
 /**
- * The leader's work on the in-sync replicas, for one term. In each round it notes the log index of
- * all acknowledged writes, compares the replicas with the earlier rounds, and updates the permit
- * and the list.
+ * Maintains the list of in-sync replicas on the leader, for one term. In each round the leader
+ * notes the log index of all acknowledged writes, and compares the replicas with the earlier
+ * rounds. It then updates the list, and its permit to acknowledge writes.
  */
 import * as api from "../../../api/index.ts";
 import { hexId, type LogIndex, type MemberId, type Term } from "../../../base/ids.ts";

@@ -1,4 +1,7 @@
-/** Keeps a member's permit current: as the leader by its own rounds, otherwise from the leader. */
+/**
+ * Renews a member's permit to acknowledge writes, which bounds the loss of a failover. The leader
+ * derives it from the in-sync replicas' progress, and a follower requests it from the leader.
+ */
 import { pause } from "../../../base/async/waiting.ts";
 import { hexId } from "../../../base/ids.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";

@@ -1,4 +1,7 @@
-/** Collects the facts for `startObstacle`, until a replica with failover is ready. */
+/**
+ * Determines why a starting replica with failover is not ready yet, such as an unwritable bucket.
+ * `startObstacle` decides from the facts that are collected here.
+ */
 import { hexId } from "../../../base/ids.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
 import { httpStatusOf, messageOf } from "../../continuous-backup/errors.ts";

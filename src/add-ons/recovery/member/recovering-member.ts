@@ -1,4 +1,7 @@
-/** Runs the fence and the recoverer beside a member. */
+/**
+ * Runs the failover tasks of a running member: the fence, which stops it from serving in a replaced
+ * cluster, and the recoverer, which replaces a cluster without a quorum.
+ */
 
 import type { KeptWrites, RecoveryState } from "../../../api/diagnostics.contract.ts";
 import { rpcError } from "../../../api/index.ts";

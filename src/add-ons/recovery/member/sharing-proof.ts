@@ -1,8 +1,8 @@
 /**
- * Shows by the record's contents that members share it. Equal URLs do not: a directory may be local
- * to each machine. A record has a random ID, which each member reads for itself and reports. A
- * member whose record lacks a heartbeat that it knows of has another record, and gives that one a
- * new ID.
+ * Verifies that all members read the same cluster record. Equal URLs do not prove that, because a
+ * directory may be local to each machine. A record has a random ID, which each member reads for
+ * itself and reports. If a member's record lacks a heartbeat that the member knows of, it is
+ * another record, and the member gives it a new ID.
  */
 import type { LogIndex } from "../../../base/ids.ts";
 import { isSameCluster } from "../protocol/generation.ts";

@@ -1,7 +1,7 @@
 /**
- * A generation is one cluster of a service. A recovery founds the next one, which names the
- * clusters that it replaces. Only that list orders generations, so a cluster never yields to an
- * unrelated one.
+ * Identifies and orders the generations of a service. A generation is one cluster of a service. A
+ * recovery founds the next one, which names the clusters that it replaces. Only that list orders
+ * generations, so a cluster never yields to an unrelated one.
  */
 
 export interface Generation {

@@ -1,5 +1,6 @@
 /**
- * What a member with a quorum does with the cluster record. It is a pure function.
+ * Decides whether a member with a quorum writes a heartbeat to the cluster record, waits, or has
+ * been superseded. It is a pure function.
  *
  * Invariants (docs/internals/adr/0019-generations.md):
  * - A replaced cluster never writes the record, and no cluster yields to one that it has replaced.

@@ -1,4 +1,7 @@
-/** Finds out whether the data that a replica has kept from a replaced cluster has lost writes. */
+/**
+ * Checks whether a replica's data from before a recovery (`kept-N`) has writes that the new cluster
+ * lacks.
+ */
 import type { KeptWrites, LastRecovery } from "../../../api/diagnostics.contract.ts";
 import { shellWord } from "../../../base/text/shell-word.ts";
 import { dataPathsOf } from "../../../server/config/directories.ts";

@@ -1,4 +1,4 @@
-/** What this replica knows about its own generation and a successor, and states in its status. */
+/** Tracks this replica's generation and any known successor, and builds its recovery status. */
 import * as api from "../../../api/index.ts";
 import { utf8Text } from "../../../base/bytes/bytes.ts";
 import { type ClusterId, hexId } from "../../../base/ids.ts";

@@ -1,4 +1,7 @@
-/** The fields `recovery` and `lasting` of the replica record. */
+/**
+ * Reads and writes recovery's durable state: the fields `recovery` and `lasting` of the replica
+ * record.
+ */
 
 import type { LastRecovery } from "../../../api/diagnostics.contract.ts";
 import type { LogIndex, Revision, Term } from "../../../base/ids.ts";

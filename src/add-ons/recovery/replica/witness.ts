@@ -1,6 +1,6 @@
 /**
- * What a replica has seen of a lost quorum, and what it has promised. A health check may restart it
- * more often than a recovery waits, so it keeps notes.
+ * Records whether this replica saw the quorum being lost, and its promises not to fail over (ADR
+ * 20). A health check may restart it more often than a recovery waits, so it keeps notes on disk.
  *
  * Invariant: a replica that has reported its withdrawal gives no promise, also after a restart,
  * until a later heartbeat has replaced the version of the record for which it withdrew.

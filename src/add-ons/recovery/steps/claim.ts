@@ -1,5 +1,6 @@
 /**
- * Wins the next generation. An automatic restore, failover and the command all end here.
+ * Claims the next generation with a compare-and-swap on the cluster record. An automatic restore,
+ * failover and `holdfastutl recover` all end here.
  *
  * Invariant: the claim is written to disk only after the compare-and-swap has succeeded, and after
  * the lease of the replaced record has ended if its members rely on it.

@@ -1,4 +1,7 @@
-/** A member that ran out of space after its claim would have stopped its cluster for nothing. */
+/**
+ * Checks the free disk space before a recovery. A member that ran out of space after its claim
+ * would have stopped its cluster for nothing.
+ */
 
 import { beginBackup } from "../../../server/snapshots/backup.ts";
 import { ArchiveError } from "../../continuous-backup/errors.ts";

@@ -1,4 +1,6 @@
-/** Describes a recovery's source and its loss, for the row that every member of the result has. */
+/**
+ * Builds the report of a recovery's source and possible data loss, which the new cluster stores.
+ */
 import type { LastRecovery } from "../../../api/diagnostics.contract.ts";
 import { backupOrigin } from "../../continuous-backup/restore/founding.ts";
 import { listedSurvivors } from "../protocol/recovery-step.ts";

@@ -1,4 +1,7 @@
-/** For the processes that share a replica's data directory, and do not run its member. */
+/**
+ * Detects that a recovery is moving a replica to a new cluster. It serves the processes that share
+ * the replica's data directory, and do not run its member.
+ */
 import { silentLogger } from "../../../base/logger.ts";
 import { systemDisk } from "../../../base/system/disk.ts";
 import { systemRandom } from "../../../base/system/random.ts";
