@@ -66,7 +66,7 @@ export interface BackupHolds {
 /** A state as a leader streams it, with what goes with it. Ids are decimal. */
 export interface StateSample {
   readonly id: string;
-  /** From 8cbfb4d1 on, the leader offers an estimate instead of the exact size and digest. */
+  /** From 0.3.0 on, the leader offers an estimate instead of the exact size and digest. */
   readonly estimatedBytes?: number | undefined;
   readonly from: string;
   readonly to: string;
@@ -91,7 +91,7 @@ export interface Samples {
   readonly restored: [PackedFiles, DirectoryHolds];
   readonly backup: [PackedFiles, BackupHolds];
   readonly state: [StateSample, DataHolds];
-  // From 5de6f9a on.
+  // From 0.2.0 on.
   readonly indexed: [PackedFiles, DirectoryHolds & { readonly oldestTime: RevisionTime }];
   /**
    * The directories `undecided`, `decided` and `done`: one takeover of etcd's data at three points.
@@ -99,26 +99,26 @@ export interface Samples {
   readonly takeover: [PackedFiles, DirectoryHolds];
   readonly mixed: [PackedFiles, DirectoryHolds];
   readonly founder: [PackedFiles, DirectoryHolds];
-  // From 8cbfb4d1 on.
+  // From 0.3.0 on.
   /** The directories `1` to `3` of a `joinCluster` cluster, and `4` of a replica that has left it. */
   readonly replicas: [PackedFiles, DataHolds];
   readonly "single-machine": [PackedFiles, DataHolds];
   readonly continuous: [PackedFiles, DataHolds];
   readonly encrypted: [PackedFiles, DataHolds];
-  // From e1b1365a on.
+  // From 0.4.0 on.
   readonly secret: [PackedFiles, SecretHolds];
   readonly deadlines: [PackedFiles, DataHolds];
   readonly timelines: [PackedFiles, TimelinesHolds];
-  /** Only e1b1365a. */
+  /** Only 0.4.0. */
   readonly exempt: [PackedFiles, ExemptHolds];
-  // From fc63867c on.
+  // From 0.5.0 on.
   /** `bucket` with the cluster record, `1` and `2` of generation 2, and `3` of generation 1. */
   readonly recovered: [PackedFiles, RecoveredHolds];
-  // From f2ac547e on.
+  // From 0.6.0 on.
   readonly "keyed-jobs": [PackedFiles, DataHolds];
   /** `bucket` with the cluster record, the listed replicas `1` and `2`, and `3`, which lags. */
   readonly "in-sync": [PackedFiles, InSyncHolds];
-  // From 886ff241 on.
+  // From 0.7.0 on.
   readonly "ordered-jobs": [PackedFiles, DataHolds];
   /** Its keys are those of `documents.ts`. */
   readonly "format-3": [PackedFiles, StoreHolds];

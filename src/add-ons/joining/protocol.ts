@@ -133,7 +133,7 @@ export interface JoinNetwork {
 
 /** The most members of a cluster of replicas: 30, their successors in a deploy, and some dead ones. */
 export const MEMBERS_MAX = 64;
-/** Release 8cbfb4d1 had up to seven voters, and an upgrade must not lower the fault tolerance. */
+/** Release 0.3.0 had up to seven voters, and an upgrade must not lower the fault tolerance. */
 export const MAX_VOTERS_DEFAULT = 7;
 export const MOVE_TO_TLS = 'to move a running cluster to TLS, first deploy with allowPlaintext: "all" (--allow-plaintext=all)';
 const TEXT_LENGTH_MAX = 1024;

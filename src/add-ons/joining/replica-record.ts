@@ -29,7 +29,7 @@ export interface ReplicaRecord {
 export const SOME_CLUSTER = "unknown";
 
 const FILE = "replica";
-/** Releases up to 8cbfb4d1 have these two instead. */
+/** Releases up to 0.3.0 have these two instead. */
 const FOUNDING_FILE = "founding";
 const REMOVED_DIRECTORY = "removed";
 
@@ -101,7 +101,7 @@ async function fromEarlierRelease({ config, deps: { disk, logger } }: Place, id:
   if (!(await disk.exists(founding))) return { id, clusters: [] };
   const file = await disk.open(founding);
   try {
-    // 5de6f9a left the file empty and used the configured token.
+    // 0.2.0 left the file empty and used the configured token.
     return { id, clusters: [], founding: utf8Text(await file.read(0, await file.sizeBytes())) || config.initialClusterToken };
   } finally {
     await file.close();

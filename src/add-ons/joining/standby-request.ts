@@ -1,4 +1,4 @@
-/** `POST /members/standby`, the join request of release 8cbfb4d1, in terms of the join protocol. */
+/** `POST /members/standby`, the join request of release 0.3.0, in terms of the join protocol. */
 import type { LogIndex } from "../../base/ids.ts";
 import type { IdentityJson } from "../../server/directory/identity-file.ts";
 import { type Decision, type JoinRequest, type JoinResponse, parseRequest } from "./protocol.ts";

@@ -1,6 +1,6 @@
 /**
  * A member names its cluster, its id and its current peer URLs when it dials. Replicas of release
- * 8cbfb4d1 announce a new address with the same headers on `GET /members`.
+ * 0.3.0 announce a new address with the same headers on `GET /members`.
  */
 import type { IncomingMessage } from "node:http";
 import { type ClusterId, hexId, type MemberId } from "../../base/ids.ts";

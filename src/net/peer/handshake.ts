@@ -22,7 +22,7 @@ export const SNAPSHOT_PATH = "/raft/snapshot";
 
 /**
  * Declares that this member appends a proposal only in the term in which it was made (see Raft
- * `#handlePropose`). Members up to release 0bc424f omit it, and may forward a proposal to the next
+ * `#handlePropose`). Members up to release 0.1.0 omit it, and may forward a proposal to the next
  * leader.
  */
 const PROPOSALS_HEADER = "X-Holdfast-Proposals";
@@ -205,7 +205,7 @@ export const BAD_CERTIFICATE_ANSWER = [
 
 /**
  * The error of a dialler that got that response, with etcd's text; undefined for any other.
- * Members of release 0bc424f respond with 403.
+ * Members of release 0.1.0 respond with 403.
  */
 export function remoteTlsError(status: number | undefined, text: string): Error | undefined {
   if (status === 400 && text.includes(SECRET_REQUIRED)) return new Error("tls: it requires the cluster secret, and this member has none");

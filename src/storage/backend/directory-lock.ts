@@ -125,7 +125,7 @@ class AllOf implements DirectoryLock {
 }
 
 /**
- * The released build 0bc424f keeps an empty LevelDB store in this directory, whose lock is on the
+ * Release 0.1.0 keeps an empty LevelDB store in this directory, whose lock is on the
  * same file.
  */
 function lockOf(data: string): string {

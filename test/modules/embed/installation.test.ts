@@ -1,5 +1,5 @@
 /**
- * The package leaves its own folder alone and gives V8 no cached code. Release 5de6f9a did both,
+ * The package leaves its own folder alone and gives V8 no cached code. Release 0.2.0 did both,
  * and crashed at every start after a patch update of Node 20.
  */
 import { execFile } from "node:child_process";

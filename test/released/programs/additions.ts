@@ -1,4 +1,4 @@
-/** Programs for the exports that release 5de6f9a added. */
+/** Programs for the exports that release 0.2.0 added. */
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { type Disk, startEtcd } from "holdfast";
 import { type Codec, createClient, type DeletedPair, type EtcdClient, json, type ViewOptions } from "holdfast/client";

@@ -1,4 +1,4 @@
-/** A program for the types that release f2ac547e added, and that its `types.ts` cannot compare. */
+/** A program for the types that release 0.6.0 added, and that its `types.ts` cannot compare. */
 import { deepEqual, ok } from "node:assert/strict";
 import { type EtcdClient, json, op } from "holdfast/client";
 

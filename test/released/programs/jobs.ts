@@ -1,4 +1,4 @@
-/** Programs for the recipes that release 8cbfb4d1 added. */
+/** Programs for the recipes that release 0.3.0 added. */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import rateLimit from "@fastify/rate-limit";

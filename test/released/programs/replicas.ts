@@ -1,4 +1,4 @@
-/** Programs for `joinCluster`, the Fastify plugin and the hooks that release 8cbfb4d1 added. */
+/** Programs for `joinCluster`, the Fastify plugin and the hooks that release 0.3.0 added. */
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { join } from "node:path";
 import { fastify } from "fastify";

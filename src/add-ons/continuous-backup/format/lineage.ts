@@ -33,7 +33,7 @@ export interface Summary extends Snapshots {
   readonly newest: ArchiveObject;
   /** Of `newest`. Undefined if it is damaged. */
   readonly header: Header | undefined;
-  /** Undefined for a timeline of release 8cbfb4d1. */
+  /** Undefined for a timeline of release 0.3.0. */
   readonly origin: Origin | undefined;
 }
 

@@ -87,7 +87,7 @@ class Application {
   readonly #founders: RecentUrls;
   /** Other addresses at which a member may run. */
   readonly #leads: RecentUrls;
-  /** Members of 8cbfb4d1 whose DNS name resolves to this process. */
+  /** Members of 0.3.0 whose DNS name resolves to this process. */
   readonly #announcers: RecentUrls;
   #contactedBy: string | undefined;
   /** The members that have made contact. Voters do so once a second. */

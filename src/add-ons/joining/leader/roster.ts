@@ -34,7 +34,7 @@ function removeGone({ members, canDemote }: Observation, policy: Policy): Step |
     ({ isLearner, peerUrls, deadMs }) => (isLearner || !canDemote) && peerUrls.every(isPlaceholder) && deadMs >= policy.stableAfterMs,
   );
   if (displaced !== undefined) return { kind: "remove", member: displaced, reason: "it has lost its address and has not returned" };
-  // In a rollback, a replica of 8cbfb4d1 removes one vanished member after 10 s. It must be the voter.
+  // In a rollback, a replica of 0.3.0 removes one vanished member after 10 s. It must be the voter.
   const stale = absent.find(
     ({ isLearner, isDemoted, isReplica, deadMs }) => isLearner && (isDemoted || isReplica) && 2 * deadMs >= policy.stableAfterMs,
   );

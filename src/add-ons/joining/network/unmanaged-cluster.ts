@@ -1,6 +1,6 @@
 /**
  * Responds to join requests on behalf of a member that does not speak the protocol: an earlier
- * release, etcd, or a member without autopilot. It uses the standby request of 8cbfb4d1 where that
+ * release, etcd, or a member without autopilot. It uses the standby request of 0.3.0 where that
  * is served, and otherwise the member API, as an operator would. In an upgrade only the first new
  * replica needs this, because it then takes the leadership.
  */
@@ -136,7 +136,7 @@ async function fetchAsMember(
   const announcement = member && { clusterId: BigInt(`0x${clusterId}`) as ClusterId, memberId: idFromHex(member.id), peerUrls };
   try {
     const found = await fetchMembers(url, { ...options, announcement });
-    // etcd and releases up to 5de6f9a ignore the announcement.
+    // etcd and releases up to 0.2.0 ignore the announcement.
     const isUnlisted = member !== undefined && member.commitIndex > 0 && !found.members.some(({ id }) => hexId(id) === member.id);
     return { found, isRemoved: isUnlisted };
   } catch (error) {

@@ -102,7 +102,7 @@ export class Fleet {
       const lists = await Promise.all(
         [...this.#pods.values()].map(({ endpoint }) => endpoint.member<MemberList>("cluster/member/list", { linearizable: true })),
       );
-      // Release 8cbfb4d1 lists a demoted member as a voter, so the newest replica's list counts.
+      // Release 0.3.0 lists a demoted member as a voter, so the newest replica's list counts.
       const voters = lists.at(-1)?.members.filter(({ isLearner }) => isLearner !== true) ?? [];
       const running = voters.filter(({ ID }) => lists.some(({ header }) => header.member_id === ID)).length;
       const text = `${running} of ${voters.length} voters run`;
