@@ -17,7 +17,9 @@ import { MOUNT_MUTANTS } from "./mount.ts";
 import { type Mutant, unasserted } from "./mutant.ts";
 import { MVCC_MUTANTS } from "./mvcc.ts";
 import { RAFT_MUTANTS } from "./raft.ts";
+import { RANGE_RESPONSE_MUTANTS } from "./range-responses.ts";
 import { SCHEDULER_MUTANTS } from "./scheduler.ts";
+import { SEGMENT_MUTANTS } from "./segments.ts";
 import { START_MUTANTS } from "./start.ts";
 import { SURROUNDINGS_MUTANTS } from "./surroundings.ts";
 import { WAL_MUTANTS } from "./wal.ts";
@@ -39,12 +41,14 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: WAL_MUTANTS, file: "test/mutants/wal.ts", tests: "src/storage/wal test/chaos/sweep" },
   { mutants: MVCC_MUTANTS, file: "test/mutants/mvcc.ts", tests: "test/modules/mvcc test/chaos/sweep" },
   { mutants: ENCODED_RANGE_MUTANTS, file: "test/mutants/encoded-range.ts", tests: "test/modules/mvcc/encoded-range.test.ts" },
+  { mutants: RANGE_RESPONSE_MUTANTS, file: "test/mutants/range-responses.ts", tests: "test/modules/server/range-mutants.test.ts" },
+  { mutants: SEGMENT_MUTANTS, file: "test/mutants/segments.ts", tests: "src/storage/backend/segments/mutants.test.ts" },
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
   { mutants: [...WATCH_MUTANTS, ...BACKLOG_MUTANTS], file: "test/mutants/watch.ts", tests: "test/modules/watch" },
   { mutants: MEMORY_MUTANTS, file: "test/mutants/memory.ts", tests: "src/base/async src/server/space" },
   { mutants: SCHEDULER_MUTANTS, file: "test/mutants/scheduler.ts", tests: "src/base/scheduler src/transports" },
   { mutants: JOB_MUTANTS, file: "test/mutants/jobs.ts", tests: "test/suites/recipes/keyed-jobs.test.ts" },
-  { mutants: MOUNT_MUTANTS, file: "test/mutants/mount.ts", tests: "test/modules/console/mount.test.ts" },
+  { mutants: MOUNT_MUTANTS, file: "test/mutants/mount.ts", tests: "test/modules/console/mount-mutants.test.ts" },
   { mutants: START_MUTANTS, file: "test/mutants/start.ts", tests: "test/chaos/sweep/starts src/add-ons/recovery src/server" },
   { mutants: HISTORY_IDENTITY_MUTANTS, file: "test/mutants/history-identity.ts" },
   { mutants: CONTINUOUS_BACKUP_MUTANTS, file: "test/mutants/continuous-backup.ts" },
