@@ -1,5 +1,5 @@
 /**
- * Warns if an application's build may delete or copy a member's files. These are not errors,
+ * Warns if an application's build may delete or change a member's files. These are not errors,
  * because the member works until then, and a program may not need its data to last.
  */
 import { existsSync, realpathSync } from "node:fs";
