@@ -56,6 +56,14 @@ it.each([
     expect(await run({ a: {}, b: { prints, excusedPercentMax: 2 } }, { isStrict })).toMatchObject({ failed });
 });
 
+it("the summary names each excused seed with its reason", async () => {
+  const excused = ["seed 7 skipped: J1: two leaders; excused because m1 leads (undetected-rollback)", "seed 9 skipped: another reason"];
+  const prints = [excused[0], "progress", excused[1], "498 passed, 0 failed, 2 skipped"].join("\n");
+  const { text, failed } = await run({ sim: { prints, excusedPercentMax: 2 } });
+  expect(text).toContain(`2 skipped)\n  ${excused[0]}\n  ${excused[1]}\n`);
+  expect(failed).toBe(0);
+});
+
 it("a run for a given time starts the steps that fit, and names the others", async () => {
   const { events, text } = await run({ a: { seconds: 120 }, b: { seconds: 120 }, c: {} }, { minutes: 3 });
   expect(events).toBe("+a -a +c -c");

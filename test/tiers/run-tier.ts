@@ -55,7 +55,8 @@ export async function runTier(run: TierRun, execute = runCommand, now = () => pe
     const skippedPercentMax = step.excusedPercentMax ?? (run.isStrict ? 0 : 100);
     const { counts, reason } = countsOf(outcome, { ...step, skippedPercentMax });
     const facts = [describeCounts(counts), ...(outcome.output.match(/^seeds: .*/gm) ?? [])];
-    const line = `${name} took ${Math.round((now() - beganMs) / 1000)} s, usually ${step.seconds} (${facts.join("; ")})`;
+    const took = `${name} took ${Math.round((now() - beganMs) / 1000)} s, usually ${step.seconds} (${facts.join("; ")})`;
+    const line = [took, ...(outcome.output.match(/^seed \d+ skipped: .*/gm) ?? [])].join("\n  ");
     console.log(line);
     const lastLines = outcome.output.split("\n").slice(-FAILURE_LINES);
     return {
