@@ -67,10 +67,6 @@ export const EXCLUSIONS = {
     excludes: "The stop of an intact member after a majority was wiped, and any progress of its cluster (fork-trial.ts).",
     limit: "Wiped members with the founding flags can form a second cluster. The member with the data stops and keeps it.",
   },
-  "removed-with-former-identity": {
-    excludes: "A removed member's stop with a history mismatch, after a member lost its identity file (`hasFormerIdentity`).",
-    limit: "Such a member may report another history instead of its removal. It exits either way.",
-  },
   "lost-data-not-healed": {
     excludes: "Requiring a wiped, restored or rolled-back member to catch up after it has stopped three times (`STOPS_TO_GIVE_UP`).",
     limit: "A member that cannot be healed exits with advice at every start, and needs an operator.",

@@ -460,9 +460,7 @@ export class World implements History {
     }
     const id = life.server?.memberId;
     const isMember = id !== undefined && [...this.oracle.conf.voters, ...this.oracle.conf.learners].includes(id);
-    // Members that have all lost their identity make up a new one once its last holder is removed.
-    const hasFormerIdentity = failure === "other-history" && !isMember && this.machines.some((one) => one.identitiesLost > 0);
-    if (failure === "removed" || hasFormerIdentity) {
+    if (failure === "removed") {
       if (isMember) this.violate("C2", `${machine.name} believes that it was removed`);
       machine.retired = "removed";
       this.kill(machine, "kill");
