@@ -102,6 +102,10 @@ export class MvccStore {
   readonly #hashedBytesMax: number;
   #appendedRows: number;
   #appendedBytes: number;
+  /** Of all rows that compactions have removed since `open`. */
+  #removedBytes = 0;
+  /** The compaction at `revision` has finished when `#removedBytes` reaches at least `removedBytes`. */
+  #measured = { revision: -1, removedBytes: 0 };
 
   /**
    * Builds the index from all rows in revision order, or from `saved` and the rows written after
@@ -456,6 +460,31 @@ export class MvccStore {
     return this.#compactor.pending;
   }
 
+  /** Measures `compactedBytes`, in slices. `written` resolves when the present rows are written. */
+  async measureCompacted(written: Promise<void>): Promise<void> {
+    const revision = this.#compactRevision;
+    await written;
+    // Rows that are removed during the walk may be missed, so the result is never too large.
+    const removedBefore = this.#removedBytes;
+    const bytes = (await this.historySizes(revision)).at(-1)?.bytes ?? 0;
+    this.#measured = { revision, removedBytes: Math.max(this.#measured.removedBytes, removedBefore + bytes) };
+  }
+
+  /** The part of `bytesInUse` that is compacted but not removed yet, as far as it was measured. */
+  get compactedBytes(): number {
+    return this.#compactor.pending ? Math.max(0, this.#measured.removedBytes - this.#removedBytes) : 0;
+  }
+
+  /** True while a compaction has yet to lower `bytesInUse - compactedBytes`. */
+  get isShrinking(): boolean {
+    return this.#compactor.pending && this.#measured.revision < this.#compactRevision;
+  }
+
+  /** True while a read or a view blocks the next slice. */
+  get isRemovalHeldUp(): boolean {
+    return this.#compactor.isHeldUp;
+  }
+
   /**
    * Resolves when the reads and views that block the next slice have ended. Undefined if there are
    * none.
@@ -480,6 +509,7 @@ export class MvccStore {
     // Two statements, because writes change `#bytesInUse` during the await.
     const removedBytes = await this.#compactor.slice(batch, Math.max(1, revisionsMax));
     this.#bytesInUse -= removedBytes;
+    this.#removedBytes += removedBytes;
     return !this.#compactor.pending;
   }
 

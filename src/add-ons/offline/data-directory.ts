@@ -19,7 +19,7 @@ import { otherHistoryText } from "../../server/failures/advice.ts";
 import { SWITCH_MARKER } from "../../server/snapshots/swap.ts";
 import { openState } from "../../server/state/open-state.ts";
 import type { State } from "../../server/state/state.ts";
-import type { Backend } from "../../storage/backend/index.ts";
+import { type Backend, FORMAT_3_KEY } from "../../storage/backend/index.ts";
 import type { BoltSource } from "../../storage/etcd-compat/bolt/index.ts";
 import { LOCK_NAME, Wal, type WalContents } from "../../storage/wal/index.ts";
 import { saveBackup } from "./save-backup.ts";
@@ -119,6 +119,17 @@ export function storeBackup(options: OfflineStoreOptions, tag: string): Promise<
       await remove();
       throw error;
     }
+  });
+}
+
+/** Removes the opt-in to store format 3, which the next start would act on. @throws as storeHashKv */
+export async function forgetFormat3(options: OfflineStoreOptions): Promise<void> {
+  const backend = await openStore(options);
+  if ((await backend.get(FORMAT_3_KEY).finally(() => backend.close())) === undefined) return;
+  await withState(options, async (state) => {
+    state.forgetFormat3();
+    await state.writer.flushed();
+    await state.backend.checkpoint();
   });
 }
 

@@ -91,7 +91,7 @@ export async function migrateToEtcd(options: MigrateOptions): Promise<Migrated> 
 }
 
 async function writeInto(directory: string, log: WalContents, known: Identity | undefined, options: MigrateOptions): Promise<Migrated> {
-  const { outputDisk: disk, clock, defer, target } = options;
+  const { outputDisk: disk, defer, target } = options;
   const snap = `${directory}/member/snap`;
   const wal = `${directory}/member/wal`;
   await disk.makeDirectory(snap);
@@ -109,7 +109,6 @@ async function writeInto(directory: string, log: WalContents, known: Identity | 
     const database = await disk.open(`${snap}/db`, { create: true });
     try {
       const sizeBytes = await saveBackup(state, database, {
-        clock,
         defer,
         clusterVersion: version,
       });

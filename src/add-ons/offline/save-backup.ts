@@ -1,10 +1,8 @@
-import type { Clock } from "../../base/clock.ts";
 import type { DiskFile } from "../../base/disk.ts";
 import { beginBackup, sendBackup } from "../../server/snapshots/backup.ts";
 import type { State } from "../../server/state/state.ts";
 
 export interface SaveOptions {
-  readonly clock: Clock;
   readonly defer: (fn: () => void) => void;
   /** Instead of the cluster's own. */
   readonly clusterVersion?: string | undefined;
@@ -14,11 +12,11 @@ export interface SaveOptions {
  * Writes a state into a file as clients of `Maintenance.Snapshot` save it; returns the size without
  * the digest. Nothing is synced. @throws the store's or the disk's error
  */
-export async function saveBackup(state: State, file: DiskFile, { clock, defer, clusterVersion }: SaveOptions): Promise<number> {
+export async function saveBackup(state: State, file: DiskFile, { defer, clusterVersion }: SaveOptions): Promise<number> {
   const begun = await beginBackup(state, clusterVersion);
   await file.truncate(0);
   let at = 0;
-  for await (const { blob } of sendBackup(begun, { clock, defer, signal: new AbortController().signal })) {
+  for await (const { blob } of sendBackup(begun, { defer, signal: new AbortController().signal })) {
     await file.write(at, blob);
     at += blob.length;
   }

@@ -67,7 +67,8 @@ export const downgrade: Command<ToolIo> = {
   short: "Converts the store of a stopped member for holdfast 0.2.0",
   long: [
     "Converts the store of a stopped member, in place, to the format that holdfast 0.2.0 reads. It needs free disk space for",
-    "an uncompressed copy of the store, and can be interrupted and repeated. A member of this release converts the store back.",
+    "an uncompressed copy of the store, and can be interrupted and repeated. It also undoes --upgrade-store, so",
+    "any later release converts the store to format 2 when it starts.",
   ].join("\n"),
   flags: [{ name: "data-dir", kind: "string", help: "Required. The data directory of a stopped member." }],
   required: ["data-dir"],

@@ -97,6 +97,8 @@ export class InProcessTransport implements MemberTransport {
     this.clock = injected.clock ?? systemClock();
     this.logger = injected.logger ?? silentLogger;
     this.metrics = new ServerMetrics({ extensive: config.extensiveMetrics });
+    if (!server.inMemory)
+      this.metrics.measureFiles({ store: join(server.dataDirectory, "member", "snap"), wal: server.walDirectory }, systemClock());
     for (const { name, stage, on } of listFeatures(config.featureGates)) this.metrics.setFeature(name, stage, on);
     const switching = switchingServices(() => this.#currentServices());
     const services = { ...switching, kv: countedKv(switching.kv, this.metrics.traffic) };

@@ -117,11 +117,14 @@ export class Compactor {
     return this.#jobs.length > 0;
   }
 
+  get isHeldUp(): boolean {
+    const job = this.#jobs[0];
+    return job !== undefined && !this.#options.readers.isNoneBelow(job.revision);
+  }
+
   /** See `MvccStore.removalHeldUp`. */
   get heldUp(): Promise<void> | undefined {
-    const job = this.#jobs[0];
-    const { readers } = this.#options;
-    return job === undefined || readers.isNoneBelow(job.revision) ? undefined : readers.noneBelow(job.revision);
+    return this.isHeldUp ? this.#options.readers.noneBelow((this.#jobs[0] as Job).revision) : undefined;
   }
 
   /** Notes the physical part of a compaction that has been recorded. */

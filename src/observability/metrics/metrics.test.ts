@@ -384,8 +384,10 @@ holdfast_scheduler_waits_total counter
 holdfast_store_blocking_reads_total counter
 holdfast_store_damage_total counter
 holdfast_store_disk_read_duration_seconds histogram
+holdfast_store_files_bytes gauge
 holdfast_store_scrub_bytes_total counter
 holdfast_store_scrub_passes_total counter
+holdfast_wal_files_bytes gauge
 holdfast_writes_stalled gauge
 os_fd_limit gauge
 os_fd_used gauge

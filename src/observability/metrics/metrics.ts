@@ -10,6 +10,7 @@
 import type * as PromClient from "prom-client";
 import { ALL_METHODS, type WatchResponse } from "../../api/index.ts";
 import type { BytePool } from "../../base/async/byte-pool.ts";
+import type { Clock } from "../../base/clock.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import type { SchedulerObserver } from "../../base/scheduler/scheduler.ts";
 import { buildCommit, HOLDFAST_VERSION } from "../../base/system/build-info.ts";
@@ -17,6 +18,7 @@ import { requirePackage } from "../../base/system/require.ts";
 import type { PeerObserver, SnapshotEvent } from "../../net/peer/observer.ts";
 import type { Pressure, Usage } from "../../server/space/pressure.ts";
 import { BackupMetrics } from "./backup.ts";
+import { DirectorySize } from "./directory-size.ts";
 import { JobMetrics } from "./jobs.ts";
 import { type ProcessFacts, ProcessReader, processFamilies } from "./process.ts";
 import { LastRecoveryFamily } from "./recovery.ts";
@@ -253,7 +255,12 @@ export class ServerMetrics {
   );
 
   // --- MVCC and storage ---
-  readonly dbTotalBytes = this.#gauge("etcd_mvcc_db_total_size_in_bytes", "Size of the database on disk, in bytes.");
+  readonly dbTotalBytes = this.#gauge(
+    "etcd_mvcc_db_total_size_in_bytes",
+    "Logical size of the database, which the quota limits, in bytes.",
+  );
+  readonly #storeFilesBytes = this.#gauge("holdfast_store_files_bytes", "Disk space that the store's files take.");
+  readonly #walFilesBytes = this.#gauge("holdfast_wal_files_bytes", "Disk space that the WAL's files take.");
   readonly dbInUseBytes = this.#gauge(
     "etcd_mvcc_db_total_size_in_use_in_bytes",
     "Part of the database size that holds live data, in bytes.",
@@ -417,6 +424,7 @@ export class ServerMetrics {
   /** @internal */
   readonly scheduling: SchedulerObserver = countScheduling(this.#queueFamilies, this.traffic.clients);
   readonly #served: ServedParts;
+  #refreshFiles: (() => Promise<unknown>) | undefined;
   readonly #gathering = new Set<() => Promise<void>>();
 
   constructor(options: ServerMetricsOptions = {}) {
@@ -509,6 +517,14 @@ export class ServerMetrics {
     }
     if (sources.clusterVersion !== undefined) this.#clusterVersion.readFrom(sources.clusterVersion);
     if (sources.serverVersion !== undefined) this.#serverVersion.readFrom(sources.serverVersion);
+  }
+
+  /** @internal Makes each scrape measure the member's directories. */
+  measureFiles(directories: Readonly<Record<"store" | "wal", string>>, clock: Clock): void {
+    const [store, wal] = [new DirectorySize(directories.store), new DirectorySize(directories.wal)];
+    this.#storeFilesBytes.readFrom(() => store.bytes);
+    this.#walFilesBytes.readFrom(() => wal.bytes);
+    this.#refreshFiles = () => Promise.all([store.refresh(clock), wal.refresh(clock)]);
   }
 
   /** `type` is the kind of raft request (`Put`, `ReadonlyTxn` ...). */
@@ -669,7 +685,7 @@ export class ServerMetrics {
 
   /** The text of a scrape, families sorted by name. Rejects if a source throws. */
   async text(): Promise<string> {
-    await Promise.all([this.#process.refresh(), this.jobs.refresh(), this.gather()]);
+    await Promise.all([this.#process.refresh(), this.jobs.refresh(), this.gather(), this.#refreshFiles?.()]);
     const metrics: readonly unknown[] = this.#registry?.getMetricsAsArray() ?? this.#own;
     if (this.#families?.length !== metrics.length) {
       const families = metrics.map((metric) => (isFamily(metric) ? metric : new ForeignFamily(metric as PromClient.Metric)));

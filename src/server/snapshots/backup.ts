@@ -6,16 +6,13 @@
 import { abortError } from "../../api/rpc-errors.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { allocateBytes } from "../../base/bytes/bytes.ts";
-import type { Clock } from "../../base/clock.ts";
 import { type StreamHash, sha256Of } from "../../base/system/sha256.ts";
 import type { BoltWriter } from "../../storage/etcd-compat/bolt/writer.ts";
 import type { State } from "../state/state.ts";
 import { beginContents, type CopiedState, writeContents } from "./backup-contents.ts";
-import { SlowCopyWatchdog } from "./slow-copy-watchdog.ts";
 import { StateCopy } from "./state-copy.ts";
 
 export interface BackupOptions {
-  readonly clock: Clock;
   readonly defer: (fn: () => void) => void;
   readonly signal: AbortSignal;
 }
@@ -42,20 +39,18 @@ export async function beginBackup(state: State, clusterVersion?: string): Promis
 
 /**
  * Blobs of 32 KiB, the last ones shorter; the very last one is the digest of all others.
- * `remainingBytes` counts what is still to come, without the digest. Rejects with CopyTooSlowError,
+ * `remainingBytes` counts what is still to come, without the digest. Rejects with CopyAbortedError,
  * with the store's error (a damaged row, too) or the signal's reason: what came is no backup then.
  */
 export async function* sendBackup(
   { copy, writer }: BegunBackup,
-  { clock, defer, signal }: BackupOptions,
+  { defer, signal }: BackupOptions,
 ): AsyncGenerator<{ blob: Uint8Array; remainingBytes: number }> {
-  const watchdog = new SlowCopyWatchdog(clock, copy);
-  // A reader that abandons the generator never runs `finally`, and the watchdog's timer and the
-  // hash's thread would then keep the process alive after the member has stopped.
+  // A reader that abandons the generator never runs `finally`, and the hash's thread would then keep
+  // the process alive after the member has stopped.
   let hash: StreamHash | undefined;
   const onAbort = (): void => {
     hash?.close();
-    watchdog.stop();
     copy.close(abortError(signal));
   };
   addAbortListener(signal, onAbort);
@@ -67,7 +62,6 @@ export async function* sendBackup(
       await hash.update(blob);
       remainingBytes -= blob.length;
       yield { blob, remainingBytes };
-      watchdog.moved(blob.length);
     }
     yield { blob: await hash.digest(), remainingBytes: 0 };
   } catch (error) {
@@ -75,7 +69,6 @@ export async function* sendBackup(
   } finally {
     hash?.close();
     removeAbortListener(signal, onAbort);
-    watchdog.stop();
     copy.close();
   }
 }

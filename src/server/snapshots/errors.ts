@@ -27,7 +27,16 @@ export class SnapshotSwapError extends EtcdError {
   }
 }
 
-/** A slow reader of a snapshot or backup blocked a compaction. The reader may retry. */
+/** A copy kept compacted rows for which the member has no space. The reader may retry. */
+export class CopyAbortedError extends EtcdError {
+  constructor(lacking: "disk space" | "memory") {
+    const message = `the snapshot was read too slowly, and the member lacks the ${lacking} to keep its compacted revisions any longer; try again`;
+    super("copy-too-slow", GrpcCode.Aborted, message);
+    this.name = "CopyAbortedError";
+  }
+}
+
+/** A member that received a snapshot slowly blocked a compaction. The sender may retry. */
 export class CopyTooSlowError extends EtcdError {
   constructor() {
     super("copy-too-slow", GrpcCode.Aborted, "the snapshot was read too slowly while a compaction waited for its end");

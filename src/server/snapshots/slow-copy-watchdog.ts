@@ -14,7 +14,7 @@ const BYTES_PER_SECOND_MIN = 64 * 1024;
 const CHECKS_PER_WINDOW = 6;
 
 /**
- * Aborts a snapshot or backup whose reader is so slow that it would block a compaction
+ * Aborts a snapshot for a member that receives it so slowly that it would block a compaction
  * indefinitely. While no compaction waits, a copy costs almost nothing and has no time limit.
  */
 export class SlowCopyWatchdog {

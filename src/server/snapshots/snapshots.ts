@@ -398,7 +398,7 @@ export class Snapshots {
     try {
       const begun = await reading(any, (state) => beginBackup(state));
       const startMs = clock.monotonicMs();
-      yield* sendBackup(begun, { clock, defer, signal: any });
+      yield* sendBackup(begun, { defer, signal: any });
       this.#options.onTimed?.("backup", clock.monotonicMs() - startMs);
     } catch (error) {
       if (isDamage(error)) this.#options.onFatal(error);

@@ -92,6 +92,7 @@ export class StateCopy {
     this.#front = front;
     this.#back = back;
     this.confState = decodeConfState(front.get(CONF_STATE_KEY));
+    state.copies.add(this);
   }
 
   /** The newest revision in the copy. */
@@ -179,6 +180,7 @@ export class StateCopy {
   /** Makes remaining readers fail with `reason`. Idempotent. */
   close(reason: Error = new Error("the copy of the state is closed")): void {
     this.#ended ??= reason;
+    this.#state.copies.delete(this);
     this.#hold?.release();
     this.#history.close();
   }

@@ -84,7 +84,7 @@ export class PressureCompactor {
   consider(memory: MemoryReading | undefined, blockedBytes: number | undefined): Promise<RoundOutcome> | undefined {
     const { state, deps, installer } = this.#member;
     if (state.store.compactionPending) this.#staleCollections = memory?.collections ?? this.#staleCollections;
-    if (this.#isRunning || state.store.compactionPending || installer.running) return undefined;
+    if (this.#isRunning || state.store.isShrinking || installer.running) return undefined;
     const nowMs = deps.clock.monotonicMs();
     if (nowMs < this.#failedUntilMs) return undefined;
     const fresh = memory !== undefined && memory.collections > this.#staleCollections ? memory : undefined;
@@ -133,7 +133,7 @@ export class PressureCompactor {
     await this.#letDiskSpaceReturn();
     const upTo = this.#upTo;
     await state.writer.flushed();
-    const history = await store.historySizes(upTo);
+    const history = beyond(await store.historySizes(upTo), compacted);
     if (member.state !== state || store.compactRevision !== compacted) return "retry";
     const choice = this.#choose(history, memory, blockedBytes);
     if (choice === undefined) {
@@ -157,7 +157,8 @@ export class PressureCompactor {
 
   /** Otherwise fast writers could fill the disk with compacted rows. They wait at the quota. */
   async #letDiskSpaceReturn(): Promise<void> {
-    const { deps } = this.#member;
+    const { deps, state } = this.#member;
+    if (state.store.isRemovalHeldUp) return;
     const { compaction } = this.#tasks;
     // The runner starts to reclaim in the same step in which it reports the end of a compaction.
     const returned = compaction.finished(undefined).then(() => compaction.reclaiming);
@@ -191,4 +192,12 @@ export class PressureCompactor {
     }
     return "retry";
   }
+}
+
+/** What further compactions would remove, besides the rows that the one at `compacted` has left. */
+function beyond(history: readonly HistorySize[], compacted: Revision): HistorySize[] {
+  const { rows = 0, bytes = 0, keyBytes = 0 } = history.findLast(({ revision }) => revision <= compacted) ?? {};
+  return history
+    .filter(({ revision }) => revision > compacted)
+    .map((size) => ({ revision: size.revision, rows: size.rows - rows, bytes: size.bytes - bytes, keyBytes: size.keyBytes - keyBytes }));
 }

@@ -22,6 +22,7 @@ import { CallDeadline } from "../calls/call-deadline.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { Parts } from "../member/parts.ts";
 import { authCopyBytes, footprintOf } from "./footprint.ts";
+import { HeldHistory } from "./held-history.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 import { type MemoryPlan, NO_ACTION } from "./memory-policy.ts";
 import { NoSpaceAlarm } from "./nospace-alarm.ts";
@@ -61,6 +62,7 @@ export class SpaceGuard {
   readonly #quotaBytes: number;
   readonly #memory: MemoryMonitor | undefined;
   readonly #warnings: PressureWarnings;
+  readonly #held: HeldHistory;
   /** Undefined without autopilot. */
   readonly #compactor: PressureCompactor | undefined;
   readonly #waiting = new Set<WaitingWrite>();
@@ -74,6 +76,7 @@ export class SpaceGuard {
     this.#member = member;
     this.#quotaBytes = quotaBytes(config.quotaBackendBytes);
     this.alarm = new NoSpaceAlarm(member);
+    this.#held = new HeldHistory(member, () => this.check());
     this.#memory =
       deps.memory &&
       new MemoryMonitor({
@@ -121,7 +124,7 @@ export class SpaceGuard {
   onExceeded(): void {
     if (this.#fits(0)) return;
     if (this.#compactor !== undefined) this.#isExceeded = true;
-    else if (!this.#member.state.store.compactionPending) this.alarm.raise("quota", this.#quota);
+    else if (!this.#member.state.store.isShrinking) this.alarm.raise("quota", this.#quota);
   }
 
   /** Call this whenever the store has changed. It is cheap while there is no pressure. */
@@ -132,15 +135,22 @@ export class SpaceGuard {
     this.#memory?.update();
     const hasMemory = this.#plan.writes === "admit";
     state.store.caches.shrink(this.#plan.shrinksCaches && config.hasFixedCaches !== true);
+    this.#held.check(hasMemory);
     // A burst that a compaction is about to absorb deserves no warning.
-    const isLasting = !state.store.compactionPending && this.#compactor?.foundNothing !== false;
+    const isLasting = !state.store.isShrinking && this.#compactor?.foundNothing !== false;
     this.#warnings.quota(state.sizeInUse, this.#quotaBytes, isLasting);
     this.#warnings.memory(this.#memory?.reading);
     if (this.#waiting.size > 0) this.#release();
     if (!hasMemory) this.#raiseForMemory();
     else if (this.alarm.isActive && this.#chargedBytes < this.#quotaBytes * CLEAR_SHARE) this.alarm.clear(this.#quota);
     if (this.#compactor !== undefined) this.#compact(this.#compactor);
-    if (!hasMemory || this.alarm.isActive || this.#waiting.size > 0 || this.#compactor?.isPressed(this.#pressingMemory) === true)
+    if (
+      !hasMemory ||
+      this.alarm.isActive ||
+      this.#waiting.size > 0 ||
+      this.#held.isActive ||
+      this.#compactor?.isPressed(this.#pressingMemory) === true
+    )
       this.#recheckLater();
   }
 
@@ -175,7 +185,7 @@ export class SpaceGuard {
     const { writes } = this.#plan;
     if (writes === "reject") return "rejected";
     if (this.#fits(costBytes)) return writes === "wait" ? "waits" : "fits";
-    const mayBeFreed = this.#compactor !== undefined || this.#member.state.store.compactionPending;
+    const mayBeFreed = this.#compactor !== undefined || this.#member.state.store.isShrinking;
     if (mayBeFreed && costBytes < this.#quotaBytes && !this.alarm.isActive) return "waits";
     this.alarm.raise("quota", this.#quota);
     return "rejected";
@@ -229,7 +239,7 @@ export class SpaceGuard {
   /** False if no compaction will make space. A large batch of jobs needs one before there is pressure. */
   async #compactForJobs(costBytes: number): Promise<boolean> {
     const [compactor, memory] = [this.#compactor, this.#pressingMemory];
-    if (this.#member.state.store.compactionPending) return true;
+    if (this.#member.state.store.isShrinking) return true;
     if (compactor === undefined || (compactor.foundNothing && compactor.isPressed(memory))) return false;
     return (await compactor.consider(memory, costBytes)) !== "nothing";
   }

@@ -100,6 +100,8 @@ export class State {
   readonly membership: Membership;
   readonly alarms: Alarms;
   readonly auth: AuthStore;
+  /** The open `StateCopy`s. */
+  readonly copies = new Set<{ readonly holdsUp: boolean; close(reason: Error): void }>();
   appliedIndex: LogIndex;
   appliedTerm: Term;
   confState: ConfState;
@@ -257,6 +259,13 @@ export class State {
     this.store.caches.endSlowRows();
   }
 
+  /** Undoes `useFormat3`. Only for a stopped member's store that no longer has format 3. */
+  forgetFormat3(): void {
+    if (this.usesFormat3) this.writer.batch.delete(FORMAT_3_KEY);
+    this.usesFormat3 = false;
+    this.writer.touch();
+  }
+
   get storesDeadlines(): boolean {
     return this.membership.formatLevel >= STORED_DEADLINES;
   }
@@ -320,10 +329,10 @@ export class State {
 
   /**
    * The logical size, which the quota limits. Unlike the size on disk, it is equal on all members
-   * that have finished the same compactions.
+   * that have finished the same compactions. See `space/held-history.ts` for `compactedBytes`.
    */
   get sizeInUse(): number {
-    return BASE_SIZE_BYTES + this.store.bytesInUse;
+    return BASE_SIZE_BYTES + this.store.bytesInUse - this.store.compactedBytes;
   }
 
   /** Rewrites the backend without its deleted rows. */

@@ -42,6 +42,8 @@ async function whileHung(stage: Stage, cluster: ProcessCluster, sick: Member): P
   await sleep(1000);
   const id = String(api.parseJson(api.LeaseGrantResponse, await cluster.call(sick, "/v3/lease/grant", { TTL: TTL_SECONDS })).id);
   const { raftTerm } = await cluster.status(sick);
+  // The first probe loads the router from the program's files, whose reads would hang too.
+  await (await fetch(`${sick.spec.clientUrl}/livez`)).text();
   let get: Promise<string>;
   {
     await using _ = await delayReads(stage, sick, HUNG_MS);

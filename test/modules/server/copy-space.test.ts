@@ -1,4 +1,5 @@
 /** Backups and states for other members on disks that have no room for a copy of the store. */
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,6 +9,8 @@ import { backupHashKv } from "../../../src/add-ons/offline/backup-file.ts";
 import * as api from "../../../src/api/index.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import type { LogFields, Logger } from "../../../src/base/logger.ts";
+import { systemDisk } from "../../../src/base/system/disk.ts";
+import type { EtcdConfig } from "../../../src/config/config.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { VirtualClock } from "../../../src/testing/virtual-clock.ts";
 import { get, hashOf, put, startCluster, type TestCluster } from "../../support/cluster.ts";
@@ -130,38 +133,96 @@ test("with a fifth of the store's size free, under writes, a backup is made and 
   expect(lines.filter((line) => /^(server error|holdfast: )/.test(line))).toEqual([]);
 }, 180_000);
 
-test("a backup whose reader stands still ends when a compaction has waited for it long enough, and nothing stays behind", async () => {
-  const clock = new VirtualClock();
-  cluster = await startCluster(["a"], { valueCacheBytes: 0, clock });
+const QUOTA_BYTES = 4 << 20;
+const SMALL_VALUE_BYTES = 100_000;
+
+/** A member with a small quota and 2 MB of keys, and a backup whose client has stopped reading. */
+async function stalledBackup(config: EtcdConfig): Promise<{ member: EtcdServer; finish: () => Promise<Uint8Array> }> {
+  cluster = await startCluster(["a"], { quotaBackendBytes: QUOTA_BYTES, ...config });
   const member = cluster.member("a");
-  for (let i = 0; i < 20; i++) await put(member, "key", randomBytes(50_000).toString("hex"));
-  const { maintenance, kv } = member.services;
-  const backup = maintenance.snapshot(api.SnapshotRequest.create(), {})[Symbol.asyncIterator]();
-  const first = await backup.next();
-  expect(first.done).toBe(false);
-  const { backend, store } = member.server.state;
-  const sizeBytes = await backend.sizeBytes();
-  let isCompacted = false;
-  const compacted = kv.compact(api.CompactionRequest.create({ revision: store.revision, physical: true }), {}).then(() => {
-    isCompacted = true;
-  });
-  // While nobody reads, any time that a backup takes is right; from now on it must get on.
-  await clock.advance(30_000);
-  expect(isCompacted).toBe(false);
-  await clock.advance(60_000);
-  await compacted;
-  // What had been read already still comes.
-  const rest = async (): Promise<void> => {
-    while ((await backup.next()).done !== true);
+  for (let i = 0; i < 20; i++) await overwrite(member, i);
+  const backup = member.services.maintenance.snapshot(api.SnapshotRequest.create(), {})[Symbol.asyncIterator]();
+  const blobs: Uint8Array[] = [(await backup.next()).value.blob];
+  const finish = async (): Promise<Uint8Array> => {
+    for (let next = await backup.next(); next.done !== true; next = await backup.next()) blobs.push(next.value.blob);
+    return Buffer.concat(blobs);
   };
-  await expect(rest()).rejects.toMatchObject({ reason: "copy-too-slow" });
-  expect(await backup.next()).toMatchObject({ done: true });
-  await eventually("the space is given back", async () => {
-    await maintenance.defragment(api.DefragmentRequest.create({}), {});
-    return (await backend.sizeBytes()) < sizeBytes / 5;
+  return { member, finish };
+}
+
+function overwrite(member: EtcdServer, n: number): Promise<unknown> {
+  return put(member, `key/${n % 20}`, randomBytes(SMALL_VALUE_BYTES / 2).toString("hex"));
+}
+
+function compact({ services, server }: EtcdServer): Promise<unknown> {
+  return services.kv.compact(api.CompactionRequest.create({ revision: server.store.revision }), {});
+}
+
+test.for(["a client", "autopilot"])("writes of four times the quota pass a stalled backup if %s compacts", async (compactor) => {
+  const { member, finish } = await stalledBackup({ autopilot: compactor === "autopilot" });
+  const { store } = member.server;
+  const { revision } = store;
+  const hash = await hashOf(member, revision);
+  for (let i = 0; i < (4 * QUOTA_BYTES) / SMALL_VALUE_BYTES; i++) {
+    await overwrite(member, i);
+    if (compactor === "a client" && i % 10 === 9) await compact(member);
+  }
+  expect(store.bytesInUse).toBeGreaterThan(4 * QUOTA_BYTES);
+  const status = await member.services.maintenance.status(api.StatusRequest.create(), {});
+  expect([status.errors, status.dbSize < QUOTA_BYTES + SMALL_VALUE_BYTES]).toEqual([[], true]);
+
+  expect(await backupHashKv(sourceOf(await finish()), 0)).toMatchObject({ hash, hashRevision: revision });
+  for (let i = 0; i < 5; i++) await overwrite(member, i);
+  await compact(member);
+  await eventually("the compacted rows are removed", () => !store.compactionPending);
+  expect([store.compactedBytes, store.bytesInUse < 21 * SMALL_VALUE_BYTES]).toEqual([0, true]);
+});
+
+test("live data still meets the quota during a backup", async () => {
+  const { member } = await stalledBackup({});
+  for (let i = 0; i < 10; i++) await overwrite(member, i);
+  await compact(member);
+  const fill = async (): Promise<void> => {
+    for (let i = 0; i < 40; i++) await put(member, `more/${i}`, "v".repeat(SMALL_VALUE_BYTES));
+  };
+  await expect(fill()).rejects.toMatchObject({ reason: "no-space" });
+  expect(member.server.store.keyCount).toBeGreaterThan(38);
+});
+
+test("a stalled backup is aborted only when the disk would fill, and nothing stays behind", async () => {
+  const clock = new VirtualClock();
+  let freeBytes = 100 << 20;
+  const { member, finish } = await stalledBackup({ clock, disk: { ...systemDisk(), freeBytes: async () => freeBytes } });
+  const { store, state } = member.server;
+  for (let i = 0; i < 10; i++) await overwrite(member, i);
+  await compact(member);
+  await clock.advance(180_000);
+  expect([store.isRemovalHeldUp, state.copies.size]).toEqual([true, 1]);
+
+  freeBytes = 5 * SMALL_VALUE_BYTES;
+  await eventually("the compaction ends", async () => {
+    await clock.advance(1000);
+    return !store.compactionPending;
   });
+  await expect(finish()).rejects.toMatchObject({ reason: "copy-too-slow", message: expect.stringContaining("disk space") });
+  expect([store.readerCount, state.copies.size]).toEqual([0, 0]);
   expect((await backupOf(member)).length).toBeGreaterThan(0);
 }, 60_000);
+
+test("the gauges for files follow the disk, and the database size stays logical", async () => {
+  cluster = await startCluster(["a"]);
+  const member = cluster.member("a");
+  for (let i = 0; i < 20; i++) await put(member, `key/${i}`, "compressible ".repeat(10_000));
+  await member.server.state.writer.flushed();
+  const { dataDirectory, walDirectory } = member.server.config;
+  const du = (path: string): number => Number.parseInt(execFileSync("du", ["-sB1", path], { encoding: "utf8" }), 10);
+  const gauge = async (name: string): Promise<number> => Number(new RegExp(`^${name} (.*)`, "m").exec(await member.metrics.text())?.[1]);
+  // du counts the directories too.
+  const isNear = async (name: string, path: string): Promise<boolean> => Math.abs((await gauge(name)) - du(path)) <= 4 * 4096;
+  await eventually(() => isNear("holdfast_store_files_bytes", join(dataDirectory, "member", "snap")));
+  await eventually(() => isNear("holdfast_wal_files_bytes", walDirectory));
+  expect(await gauge("etcd_mvcc_db_total_size_in_bytes")).toBeGreaterThan(5 * (await gauge("holdfast_store_files_bytes")));
+});
 
 test.for(["its call is canceled", "its member stops"])("an abandoned backup is released when %s", async (ending) => {
   cluster = await startCluster(["a"]);

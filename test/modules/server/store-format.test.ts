@@ -3,10 +3,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { downgradeStore, storeOf } from "../../../src/add-ons/offline/tools/store-tools.ts";
 import * as api from "../../../src/api/index.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import type { EtcdConfig } from "../../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
+import { downgradeStoreDirectory } from "../../../src/storage/backend/index.ts";
 import { hashOf, startCluster, type TestCluster } from "../../support/cluster.ts";
 import { foundWithFormat2, putDocuments, restoreBytes } from "../../support/store-formats.ts";
 import { eventually } from "../../support/waiting.ts";
@@ -52,6 +54,23 @@ test.for([2, 3])("a cluster of format %i keeps it through a restart, in a new me
   await using restored = await startEtcd({ dataDir, listenClientUrls: [], listenPeerUrls: [], logger: silentLogger });
   await restored.ready;
   expect(await Promise.all([first, second, restored].map(formatOf))).toEqual([format, format, format]);
+});
+
+test.for(["downgrade-store", "the command of 0.7.0 and then downgrade-store"])("after %s, a start no longer converts", async (how) => {
+  const dataDir = mkdtempSync(join(tmpdir(), "holdfast-downgraded-"));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  const run = async (config: EtcdConfig = {}): Promise<[format: number | undefined, keys: number]> => {
+    await using member = await startEtcd({ dataDir, listenClientUrls: [], listenPeerUrls: [], logger: silentLogger, ...config });
+    await member.ready;
+    await putDocuments(member, 20);
+    return [await formatOf(member), member.server.store.keyCount];
+  };
+  expect(await run({ upgradeStore: true })).toEqual([3, 20]);
+  if (how !== "downgrade-store") await downgradeStoreDirectory(storeOf(dataDir));
+  await downgradeStore(dataDir, { lockTimeoutMs: 0 });
+  expect(await run()).toEqual([2, 20]);
+  expect(await run()).toEqual([2, 20]);
+  expect(await run({ upgradeStore: true })).toEqual([3, 20]);
 });
 
 test("--upgrade-store on one member converts all, also one that is down meanwhile, and the hashes stay", async () => {

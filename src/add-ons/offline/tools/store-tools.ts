@@ -24,7 +24,7 @@ import {
 } from "../../../storage/backend/index.ts";
 import { whenUnlocked } from "../../../storage/backend/lock-wait.ts";
 import type { BoltSource } from "../../../storage/etcd-compat/bolt/index.ts";
-import { rejectForked } from "../data-directory.ts";
+import { forgetFormat3, rejectForked } from "../data-directory.ts";
 import {
   type BackupStatus,
   backupHashKv,
@@ -149,8 +149,8 @@ export async function defragmentOffline(dataDir: string, patience: Patience): Pr
 }
 
 /**
- * Converts the store of a stopped member to the format of release 0.2.0. False if it has that
- * format already. @throws EtcdError when there is no store or it is in use for too long
+ * Converts the store of a stopped member to the format of release 0.2.0, and removes its opt-in to
+ * format 3. False if it has that format already. @throws EtcdError when there is no store or it is in use for too long
  */
 export async function downgradeStore(dataDir: string, patience: Patience): Promise<boolean> {
   const directory = storeOf(dataDir);
@@ -158,7 +158,9 @@ export async function downgradeStore(dataDir: string, patience: Patience): Promi
   return withStore(directory, patience, async (store) => {
     await requireStore(store);
     rejectForked(await readIdentity(store.disk, `${dataDir}/member`, silentLogger));
-    return downgradeStoreDirectory(directory);
+    const isConverted = await downgradeStoreDirectory(directory);
+    await forgetFormat3(store);
+    return isConverted;
   });
 }
 
