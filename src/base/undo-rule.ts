@@ -3,6 +3,7 @@
  * Keys have one character per byte, and may begin with a client's namespace. The keys of a job are
  * described in client/concurrency/jobs/layout.ts.
  */
+import { FOLDERS, folderNamed, isReady, type JobFolder, placeAt, QUEUE_KEYS, sortableTime } from "./job-folders.ts";
 
 export const LEFT_OUT = {
   ownership: "a lock, an election or a worker",
@@ -14,35 +15,28 @@ export const LEFT_OUT = {
 export type LeftOut = keyof typeof LEFT_OUT;
 
 const QUEUE = /^.*holdfast\/queues\/[^/]+\//s;
-const JOB_KEY = /^(.*holdfast\/queues\/[^/]+\/)(jobs|ready|active|dead|due)\/(?:([^/]+)\/)?([^/]+)$/s;
-const KEYED_JOB_KEY =
-  /^(.*holdfast\/queues\/[^/]+\/)(?:((?:timed|waiting|active)-ordered|unsorted|timed|waiting|active-keyed)\/([^/]+)\/([^/]+)|dead-keyed|dead-ordered)\/([^/]+)$/s;
-const TAKEN_LINE = /holdfast\/queues\/[^/]+\/taken\/[^/]+$/;
 
-interface JobKey {
+export interface JobKey {
   readonly queue: string;
-  /** For a job in a line, the folder that a job without one has in the same state. */
-  readonly folder: string;
-  /** Set for a job that holds its line, which a restore does not bring back: the line's folder. */
-  readonly line?: string;
-  readonly worker: string;
+  /** The payload, the hint, or the key that holds the job's state. */
+  readonly role: "jobs" | "due" | "ready" | "active" | "dead";
+  readonly folder?: JobFolder;
+  readonly segments: Partial<Record<JobFolder["segments"][number], string>>;
   readonly id: string;
   readonly payload: string;
 }
 
 export function jobKeyOf(key: string): JobKey | undefined {
-  const [, queue, folder = "", worker = "", id = ""] = JOB_KEY.exec(key) ?? [];
-  return queue === undefined ? keyedJobKeyOf(key) : { queue, folder, worker, id, payload: `${queue}jobs/${id}` };
-}
-
-function keyedJobKeyOf(key: string): JobKey | undefined {
-  const [, queue, folder, worker = "", line = "", id = ""] = KEYED_JOB_KEY.exec(key) ?? [];
+  const queue = QUEUE.exec(key)?.[0];
   if (queue === undefined) return undefined;
-  const job = { queue, worker, id, payload: `${queue}jobs/${id}` };
-  if (folder === "active-keyed") return { ...job, folder: "active", line: `waiting/${line}` };
-  if (folder === "active-ordered") return { ...job, folder: "active", line: `waiting-ordered/${line}` };
-  if (folder === "timed-ordered") return { ...job, folder: "ready", line: `waiting-ordered/${line}` };
-  return { ...job, folder: folder === undefined ? "dead" : "ready" };
+  const [name = "", ...values] = key.slice(queue.length).split("/");
+  const id = values.pop();
+  const folder = folderNamed(name);
+  if (!id || values.length !== (folder?.segments.length ?? 0) || values.includes("")) return undefined;
+  const job = { queue, id, payload: queue + QUEUE_KEYS.jobs + id, segments: {} };
+  if (folder === undefined) return name === "jobs" || name === "due" ? { ...job, role: name } : undefined;
+  const segments = Object.fromEntries(folder.segments.map((segment, at) => [segment, values[at]]));
+  return { ...job, folder, segments, role: isReady(folder) ? "ready" : folder.state === "dead" ? "dead" : "active" };
 }
 
 /** The prefix whose keys {@link JobFates} must see: part of a queue is widened to all of it. */
@@ -54,7 +48,7 @@ export function scopeOf(prefix: string): string {
 export function ownedAs(key: string, lease: bigint): LeftOut | undefined {
   const name = key.slice(key.lastIndexOf("/") + 1);
   if (lease !== 0n && (name === lease.toString(16) || name === String(lease))) return "ownership";
-  if (TAKEN_LINE.test(key)) return "ownership";
+  if (QUEUE.test(key) && key === scopeOf(key) + QUEUE_KEYS.taken + name) return "ownership";
   return /holdfast\/schedules\/[^/]+\//.test(key) ? "schedule" : undefined;
 }
 
@@ -63,11 +57,15 @@ export function ownedAs(key: string, lease: bigint): LeftOut | undefined {
  * unsorted job gets the place of the revision that added it, because the restore gives it a new one.
  */
 export function restoredKey(key: string, modRevision: number): string {
-  const [, queue, folder, position, line, id] = KEYED_JOB_KEY.exec(key) ?? [];
-  if (folder === "unsorted") return `${queue}waiting-ordered/${line}/${String(modRevision).padStart(16, "0")}-${position}/${id}`;
   const job = jobKeyOf(key);
-  if (job === undefined || (job.folder !== "active" && job.line === undefined)) return key;
-  return `${job.queue}${job.line ?? "ready"}/${"0".repeat(15)}-0000/${job.id}`;
+  if (job?.folder === undefined) return key;
+  const { queue, folder, segments, id } = job;
+  const lineIn = ({ name }: JobFolder): string => `${queue}${name}/${segments.line}/`;
+  if (folder === FOLDERS.unsorted) return `${lineIn(FOLDERS.waitingOrdered)}${placeAt(modRevision, `${segments.position}`)}/${id}`;
+  if (folder.state !== "active" && folder !== FOLDERS.timedOrdered) return key;
+  const front = `${sortableTime(0)}-0000/${id}`;
+  if (folder.kind === "keyless") return `${queue}${FOLDERS.ready.name}/${front}`;
+  return lineIn(folder.kind === "keyed" ? FOLDERS.waiting : FOLDERS.waitingOrdered) + front;
 }
 
 /** Distinguishes the jobs that were deleted by mistake from those that have finished. */
@@ -82,16 +80,16 @@ export class JobFates {
 
   onDeleted(key: string, revision: number): void {
     const job = jobKeyOf(key);
-    if (job === undefined ? QUEUE.test(key) : job.folder === "jobs") {
+    if (job === undefined ? QUEUE.test(key) : job.role === "jobs") {
       this.#deletedAt.set(key, Math.max(revision, this.#deletedAt.get(key) ?? 0));
-    } else if (job?.folder === "active" && revision > (this.#lastClaims.get(job.payload)?.endedAt ?? 0)) {
-      this.#lastClaims.set(job.payload, { worker: `${job.queue}workers/${job.worker}`, endedAt: revision });
+    } else if (job?.role === "active" && revision > (this.#lastClaims.get(job.payload)?.endedAt ?? 0)) {
+      this.#lastClaims.set(job.payload, { worker: job.queue + QUEUE_KEYS.workers + job.segments.worker, endedAt: revision });
     }
   }
 
   onExisting(key: string): void {
     const job = jobKeyOf(key);
-    if (job !== undefined && job.folder !== "due") (job.folder === "jobs" ? this.#withPayload : this.#withState).add(job.payload);
+    if (job !== undefined && job.role !== "due") (job.role === "jobs" ? this.#withPayload : this.#withState).add(job.payload);
   }
 
   /** With `deletedAt`, the key is one of all that its job ever had, and only the last one counts. */
@@ -99,7 +97,7 @@ export class JobFates {
     const job = jobKeyOf(key);
     if (job === undefined) return undefined;
     const [hasPayload, hasState] = [this.#withPayload.has(job.payload), this.#withState.has(job.payload)];
-    if (hasPayload || hasState) return (job.folder === "jobs" ? hasPayload : hasState) ? "queued" : undefined;
+    if (hasPayload || hasState) return (job.role === "jobs" ? hasPayload : hasState) ? "queued" : undefined;
     const endedAt = this.#deletedAt.get(job.payload);
     if (endedAt === undefined) return this.isComplete ? undefined : "finished";
     if (endedAt !== (deletedAt ?? endedAt)) return "finished";

@@ -14,7 +14,8 @@ import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
-import { jobKeyOf } from "../../base/undo-rule.ts";
+import { isReady, JOB_FOLDERS, QUEUE_KEYS } from "../../base/job-folders.ts";
+import { type JobKey, jobKeyOf } from "../../base/undo-rule.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
 import type { TxnAdmission } from "../../server/member/add-ons.contract.ts";
 import type { Usage } from "../../server/space/pressure.ts";
@@ -29,7 +30,6 @@ const WORKERS_BYTES_MAX = 4 * 2 ** 20;
 const JOB_BYTES = 512;
 /** How often a job in a line stores that name again, until it has finished. */
 const LINE_COPIES = 8;
-const LINE_FOLDERS = ["timed/", "waiting/", "unsorted/", "timed-ordered/", "waiting-ordered/"];
 /** How often a job stores its record again. `JOB_BYTES` covers a record without metadata. */
 const RECORD_COPIES = 2;
 /** The mean size of a queue's payloads is taken from this many. */
@@ -101,16 +101,16 @@ async function backlogOf(store: MvccStore, queues: ReadonlySet<string>): Promise
   try {
     for (const queue of queues) {
       const range = (folder: string): [KeyString, KeyString] => [(queue + folder) as KeyString, endOfPrefix((queue + folder) as KeyString)];
-      const countIn = (...folders: string[]): number => folders.reduce((sum, folder) => sum + browser.countNow(...range(folder)), 0);
-      const count = countIn("ready/", "active/", "active-keyed/", "active-ordered/", ...LINE_FOLDERS);
-      const payloads = await browser.keys(...range("jobs/"), SAMPLED_JOBS);
+      const countIn = (name: string): number => browser.countNow(...range(`${name}/`));
+      const count = JOB_FOLDERS.reduce((sum, { name, state }) => sum + (state === "dead" ? 0 : countIn(name)), 0);
+      const payloads = await browser.keys(...range(QUEUE_KEYS.jobs), SAMPLED_JOBS);
       jobs += count;
       for (const payload of payloads) payloadBytes += (store.bytesAt(payload) * count) / payloads.length;
-      for (const folder of ["ready/", ...LINE_FOLDERS]) {
-        const records = await browser.keys(...range(folder), SAMPLED_JOBS);
-        const weight = countIn(folder) / records.length;
+      for (const { name, kind } of JOB_FOLDERS.filter(isReady)) {
+        const records = await browser.keys(...range(`${name}/`), SAMPLED_JOBS);
+        const weight = countIn(name) / records.length;
         for (const record of records) {
-          const lineBytes = folder === "ready/" ? 0 : LINE_COPIES * record.key.length;
+          const lineBytes = kind === "keyless" ? 0 : LINE_COPIES * record.key.length;
           payloadBytes += weight * (lineBytes + RECORD_COPIES * Math.max(0, store.bytesAt(record) - JOB_BYTES / 2));
         }
       }
@@ -139,7 +139,7 @@ function queuesWithStacks(ops: readonly api.RequestOp[]): ReadonlySet<string> {
   return new Set(stacks.flatMap((put) => queueOf(put, "ready") ?? queueOf(put, "dead") ?? []));
 }
 
-function queueOf(request: { readonly key: Uint8Array } | undefined, folder: string): string | undefined {
+function queueOf(request: { readonly key: Uint8Array } | undefined, role: JobKey["role"]): string | undefined {
   const job = request && jobKeyOf(keyStringOf(request.key));
-  return job?.folder === folder ? job.queue : undefined;
+  return job?.role === role ? job.queue : undefined;
 }

@@ -5,14 +5,12 @@
 import { settlesWithin } from "../../base/async/waiting.ts";
 import { bytesOfKey, type KeyString, utf8Text } from "../../base/bytes/bytes.ts";
 import { endOfPrefix, OPEN_END } from "../../base/bytes/range-end.ts";
+import { blocksLine, dueAtIn, isReady, JOB_FOLDERS, QUEUE_KEYS, sortableTime } from "../../base/job-folders.ts";
 import type { StoreBrowser } from "../../mvcc/index.ts";
 import type { ServiceCore } from "../../server/services/core.ts";
 
 const KINDS = ["queues", "schedules"] as const;
 const FOLDERS_MAX = 200;
-const TIME_DIGITS = 15;
-/** The due time of an ordered job follows its revision. */
-const REVISION_LENGTH = 17;
 const RECORD_BYTES_MAX = 16 * 1024;
 const SAMPLED_LINES = 1000;
 const SLICE_MS = 2;
@@ -120,35 +118,38 @@ async function foldersOf(browser: StoreBrowser, kind: Folder["kind"]): Promise<F
 }
 
 export function countsOf(browser: StoreBrowser, folder: KeyString, nowMs: number): JobCounts {
-  const countIn = (name: string, from = ""): number =>
-    browser.countNow(`${folder}${name}/${from}` as KeyString, endOfPrefix(`${folder}${name}/` as KeyString));
-  const later = String(Math.floor(nowMs) + 1).padStart(TIME_DIGITS, "0");
-  const delayed = countIn("ready", later) + countIn("timed", later);
-  return {
-    waiting: countIn("ready") + countIn("timed") + countIn("waiting") + countIn("unsorted") + countIn("waiting-ordered") - delayed,
-    delayed: delayed + countIn("timed-ordered"),
-    active: countIn("active") + countIn("active-keyed") + countIn("active-ordered"),
-    dead: countIn("dead") + countIn("dead-keyed") + countIn("dead-ordered"),
-    workers: countIn("workers"),
-  };
+  const countIn = (path: string, from = ""): number =>
+    browser.countNow((folder + path + from) as KeyString, endOfPrefix((folder + path) as KeyString));
+  const counts = { waiting: 0, delayed: 0, active: 0, dead: 0, workers: countIn(QUEUE_KEYS.workers) };
+  for (const { name, state } of JOB_FOLDERS) {
+    const delayed = state === "by-time" ? countIn(`${name}/`, sortableTime(nowMs + 1)) : 0;
+    counts.delayed += delayed;
+    counts[state === "by-time" ? "waiting" : state] += countIn(`${name}/`) - delayed;
+  }
+  return counts;
 }
 
 /** The earliest due time, at most `nowMs`. Lines are not sorted by time, so many are sampled. */
 async function oldestDueAt(browser: StoreBrowser, folder: KeyString, nowMs: number): Promise<number> {
   const keyIn = (prefix: string, from = prefix, rank = 0): Promise<KeyString | undefined> =>
     browser.keyAt(from as KeyString, endOfPrefix(prefix as KeyString), rank);
-  const firstDueAt = async (prefix: string, skipped = 0): Promise<number> =>
-    Number((await keyIn(prefix))?.slice(prefix.length + skipped).slice(0, TIME_DIGITS)) || nowMs;
   let oldest = nowMs;
-  for (const name of ["ready", "timed", "unsorted", "timed-ordered"]) oldest = Math.min(oldest, await firstDueAt(`${folder}${name}/`));
-  for (const [name, skipped] of Object.entries({ waiting: 0, "waiting-ordered": REVISION_LENGTH })) {
-    const waiting = `${folder}${name}/` as KeyString;
-    const stride = Math.floor(browser.countNow(waiting, endOfPrefix(waiting)) / SAMPLED_LINES);
-    let key = await keyIn(waiting);
+  for (const ready of JOB_FOLDERS.filter(isReady)) {
+    const path = `${folder}${ready.name}/` as KeyString;
+    const segmentsOf = (key: string | undefined): string[] => key?.slice(path.length).split("/") ?? [];
+    const lookAt = async (prefix: string): Promise<void> => {
+      oldest = Math.min(oldest, dueAtIn(ready, segmentsOf(await keyIn(prefix))) || nowMs);
+    };
+    if (ready.segments[0] !== "line") {
+      await lookAt(path);
+      continue;
+    }
+    const stride = Math.floor(browser.countNow(path, endOfPrefix(path)) / SAMPLED_LINES);
+    let key = await keyIn(path);
     for (let lines = 0; key !== undefined && lines < SAMPLED_LINES; lines += 1) {
-      const line = `${waiting}${key.slice(waiting.length).split("/")[0]}/` as KeyString;
-      oldest = Math.min(oldest, await firstDueAt(line, skipped));
-      key = await keyIn(waiting, endOfPrefix(line), stride);
+      const line = `${path}${segmentsOf(key)[0]}/` as KeyString;
+      await lookAt(line);
+      key = await keyIn(path, endOfPrefix(line), stride);
     }
   }
   return oldest;
@@ -158,17 +159,17 @@ async function describe(browser: StoreBrowser, folder: Folder, nowMs: number): P
   const key = (name: string): KeyString => (folder.prefix + name) as KeyString;
   const revisionOf = (name: string): number => browser.find(key(name))?.main ?? 0;
   const { dropped, next } = Object(await jsonAt(browser, key("state"))) as Record<string, unknown>;
-  const { count, ms } = Object(await jsonAt(browser, key("added/completed"))) as Record<string, unknown>;
+  const { count, ms } = Object(await jsonAt(browser, key(QUEUE_KEYS.totals))) as Record<string, unknown>;
   const countIn = (name: string): number => browser.countNow(key(name), endOfPrefix(key(name)));
   return {
     ...folder,
     ...countsOf(browser, folder.prefix, nowMs),
     oldestMs: nowMs - (await oldestDueAt(browser, folder.prefix, nowMs)),
-    failures: numberOr(0, await jsonAt(browser, key("failures"))),
+    failures: numberOr(0, await jsonAt(browser, key(QUEUE_KEYS.failures))),
     completions: numberOr(0, count),
     runMs: numberOr(0, ms),
-    blockedKeys: countIn("timed-ordered/") + countIn("dead-ordered/"),
-    isPaused: revisionOf("suspended") > 0,
+    blockedKeys: JOB_FOLDERS.filter(blocksLine).reduce((sum, { name }) => sum + countIn(`${name}/`), 0),
+    isPaused: revisionOf(QUEUE_KEYS.paused) > 0,
     missedRuns: numberOr(0, dropped),
     overdueMs: Math.max(0, nowMs - numberOr(nowMs, next)),
     isFailing: revisionOf("last-failure") > revisionOf("last-success"),

@@ -186,7 +186,7 @@ export class PrefixRestore {
 /** A job's payload sorts before its `ready` key, and must exist before a worker sees that key. */
 function batchAt(differences: readonly Difference[], at: number): readonly Difference[] {
   const batch = differences.slice(at, at + CONCURRENT_WRITES);
-  const folders = batch.map(({ key }) => jobKeyOf(keyStringOf(key))?.folder);
+  const folders = batch.map(({ key }) => jobKeyOf(keyStringOf(key))?.role);
   const end = folders.findIndex((folder) => folder !== folders[0]);
   return end < 0 ? batch : batch.slice(0, end);
 }

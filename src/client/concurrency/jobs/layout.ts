@@ -48,6 +48,19 @@
  * the position of its first `ready` key, so that most jobs need no hint.
  */
 import { utf8Bytes } from "../../../base/bytes/bytes.ts";
+import {
+  blocksLine,
+  dueAtIn,
+  FOLDERS,
+  folderNamed,
+  isReady,
+  type JobFolder,
+  placeAt,
+  QUEUE_KEYS,
+  REVISION_DIGITS,
+  sortableTime,
+  TIME_DIGITS,
+} from "../../../base/job-folders.ts";
 import { verbatim } from "../../coding.ts";
 import { compare, type Op, op, type TxnOp } from "../../txn.ts";
 import { encodeRecord } from "../records.ts";
@@ -65,19 +78,12 @@ export interface ActiveJob {
 
 type Writes = readonly Op<never, never>[];
 
-const TIME_DIGITS = 15;
 const ORDER_DIGITS = 4;
 const POSITION_LENGTH = TIME_DIGITS + 1 + ORDER_DIGITS;
-const REVISION_DIGITS = 16;
 export const ORDERS = 36 ** ORDER_DIGITS;
 const ENCODED = /^[\w\-.!~*'()%]+$/;
 const PLACE = /^[0-9a-z-]{1,64}$/;
 const POSITION_IN_ID = /-([0-9a-z]{1,10})-([0-9a-z]{1,4})$/;
-
-/** Formats Unix milliseconds so that keys sort by time. */
-export function sortableTime(ms: number): string {
-  return String(Math.floor(ms)).padStart(TIME_DIGITS, "0");
-}
 
 export function sortableOrder(order: number): string {
   return order.toString(36).padStart(ORDER_DIGITS, "0");
@@ -115,24 +121,32 @@ export class QueueLayout {
 
   constructor(prefix: string) {
     this.prefix = prefix;
-    this.jobs = `${prefix}jobs/`;
-    this.ready = `${prefix}ready/`;
-    this.active = `${prefix}active/`;
-    this.dead = `${prefix}dead/`;
-    this.due = `${prefix}due/`;
-    this.workers = `${prefix}workers/`;
-    this.timed = `${prefix}timed/`;
-    this.waiting = `${prefix}waiting/`;
-    this.activeKeyed = `${prefix}active-keyed/`;
-    this.deadKeyed = `${prefix}dead-keyed/`;
-    this.taken = `${prefix}taken/`;
-    this.unsorted = `${prefix}unsorted/`;
-    this.waitingOrdered = `${prefix}waiting-ordered/`;
-    this.timedOrdered = `${prefix}timed-ordered/`;
-    this.activeOrdered = `${prefix}active-ordered/`;
-    this.deadOrdered = `${prefix}dead-ordered/`;
+    this.jobs = prefix + QUEUE_KEYS.jobs;
+    this.ready = this.pathOf(FOLDERS.ready);
+    this.active = this.pathOf(FOLDERS.active);
+    this.dead = this.pathOf(FOLDERS.dead);
+    this.due = prefix + QUEUE_KEYS.due;
+    this.workers = prefix + QUEUE_KEYS.workers;
+    this.timed = this.pathOf(FOLDERS.timed);
+    this.waiting = this.pathOf(FOLDERS.waiting);
+    this.activeKeyed = this.pathOf(FOLDERS.activeKeyed);
+    this.deadKeyed = this.pathOf(FOLDERS.deadKeyed);
+    this.taken = prefix + QUEUE_KEYS.taken;
+    this.unsorted = this.pathOf(FOLDERS.unsorted);
+    this.waitingOrdered = this.pathOf(FOLDERS.waitingOrdered);
+    this.timedOrdered = this.pathOf(FOLDERS.timedOrdered);
+    this.activeOrdered = this.pathOf(FOLDERS.activeOrdered);
+    this.deadOrdered = this.pathOf(FOLDERS.deadOrdered);
     this.stop = `${prefix}stop/`;
-    this.paused = `${prefix}suspended`;
+    this.paused = prefix + QUEUE_KEYS.paused;
+  }
+
+  pathOf({ name }: JobFolder): string {
+    return `${this.prefix}${name}/`;
+  }
+
+  folderOf(key: string): JobFolder | undefined {
+    return folderNamed(key.slice(this.prefix.length, key.indexOf("/", this.prefix.length)));
   }
 
   /** @param order sorts the jobs with one due time: a producer's counter, or a retry's place */
@@ -168,7 +182,7 @@ export class QueueLayout {
     const [position, line, id] = [this.#segment(key, 1), this.#segment(key, 2), this.idOf(key)];
     if (key.startsWith(this.timed)) return `${this.waiting}${line}/${position}/${id}`;
     const isNew = key.startsWith(this.unsorted);
-    const place = isNew ? `${String(revision).padStart(REVISION_DIGITS, "0")}-${position}` : position.slice(TIME_DIGITS + 1);
+    const place = isNew ? placeAt(revision, position) : position.slice(TIME_DIGITS + 1);
     return `${this.waitingOrdered}${line}/${place}/${id}`;
   }
 
@@ -190,29 +204,29 @@ export class QueueLayout {
 
   /** The `ready` key that the value of a `due` key names. */
   hintedKey(id: string, hint: string): string {
-    return `${/^(timed|waiting|unsorted)(-ordered)?\//.test(hint) ? this.prefix : this.ready}${hint}/${id}`;
+    const folder = this.folderOf(this.prefix + hint);
+    return `${folder !== undefined && isReady(folder) ? this.prefix : this.ready}${hint}/${id}`;
   }
 
   isOrdered(key: string): boolean {
-    return (
-      key.startsWith(this.waitingOrdered) || key.startsWith(this.activeOrdered) || key.startsWith(this.unsorted) || this.blocksLine(key)
-    );
+    return this.folderOf(key)?.kind === "ordered";
   }
 
   /** Whether the later jobs of a line wait for this job, although it is not running. */
   blocksLine(key: string): boolean {
-    return key.startsWith(this.timedOrdered) || key.startsWith(this.deadOrdered);
+    const folder = this.folderOf(key);
+    return folder !== undefined && blocksLine(folder);
   }
 
   /** The line of a `ready`, `active` or `dead` key. Only a `dead` key needs its `value`. */
   lineOf(key: string, value?: Uint8Array): string | undefined {
-    return this.#lineIn(key, value !== undefined && this.#isDead(key) ? jobRecord<DeadRecord>(value) : {});
+    return this.#lineIn(key, value !== undefined && this.folderOf(key)?.state === "dead" ? jobRecord<DeadRecord>(value) : {});
   }
 
   #lineIn(key: string, { line }: Partial<DeadRecord>): string | undefined {
-    if (this.#isInLine(key)) return this.#segment(key, 1);
-    if (key.startsWith(this.ready) || key.startsWith(this.active) || key.startsWith(this.dead)) return undefined;
-    if (!this.#isDead(key)) return this.#segment(key, 2);
+    const folder = this.folderOf(key);
+    if (folder === undefined || folder.kind === "keyless") return undefined;
+    if (folder.state !== "dead") return this.#segment(key, 1 + folder.segments.indexOf("line"));
     return typeof line === "string" && ENCODED.test(line) ? line : undefined;
   }
 
@@ -223,15 +237,7 @@ export class QueueLayout {
     // A worker of an earlier release has stored no place.
     const time = failedAt ?? dueAt;
     if (typeof time === "number") return positionOf(time, 0);
-    return this.#segment(key, this.#isInLine(key) ? 2 : 1).slice(-POSITION_LENGTH);
-  }
-
-  #isInLine(key: string): boolean {
-    return key.startsWith(this.waiting) || key.startsWith(this.waitingOrdered);
-  }
-
-  #isDead(key: string): boolean {
-    return key.startsWith("dead", this.prefix.length);
+    return this.#segment(key, key.startsWith(this.waiting) ? 2 : 1).slice(-POSITION_LENGTH);
   }
 
   workerKeyOf(activeKey: string): string {
@@ -250,8 +256,7 @@ export class QueueLayout {
 
   dueAtOf(readyKey: string): number {
     if (readyKey.startsWith(this.ready)) return Number(readyKey.slice(this.ready.length, this.ready.length + TIME_DIGITS));
-    const from = readyKey.startsWith(this.waitingOrdered) ? REVISION_DIGITS + 1 : 0;
-    return Number(this.#segment(readyKey, this.#isInLine(readyKey) ? 2 : 1).slice(from, from + TIME_DIGITS));
+    return dueAtIn(this.folderOf(readyKey) ?? FOLDERS.ready, readyKey.slice(this.prefix.length).split("/").slice(1));
   }
 
   idOf(key: string): string {

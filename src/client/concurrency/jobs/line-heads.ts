@@ -16,6 +16,7 @@
  * The alternative is a stored list of runnable lines. But a transaction cannot put a key twice, so
  * two `addOp` for one line could not maintain it, and every restore would have to repair it.
  */
+import { sortableTime } from "../../../base/job-folders.ts";
 import type { KeyValue } from "../../coding.ts";
 import type { RangeResult } from "../../results.ts";
 import { type Op, op } from "../../txn.ts";
@@ -23,7 +24,7 @@ import type { WatchEvent } from "../../watch.ts";
 import { Batcher } from "../batcher.ts";
 import { type Choice, chooseAmong, type Demand, type ReadyJob, readyJob } from "./choice.ts";
 import type { JobRecord } from "./job-record.ts";
-import { type QueueLayout, sortableTime } from "./layout.ts";
+import type { QueueLayout } from "./layout.ts";
 
 export const LINES_MAX = 2048;
 /** A sweep advances while fewer lines are known. Events fill only half, or it could starve. */

@@ -1,5 +1,6 @@
 /** Lists the jobs of a queue by state and by line, at one revision. */
 import { isRpcError } from "../../../api/index.ts";
+import type { State } from "../../../base/job-folders.ts";
 import type { KeyValue } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
 import { op } from "../../txn.ts";
@@ -8,7 +9,7 @@ import { warnIfHidden } from "./counts.ts";
 import { type DeadRecord, jobRecord } from "./job-record.ts";
 import type { QueueLayout } from "./layout.ts";
 import type { FoundJob } from "./lookup.ts";
-import { endOf, STATES, type State, type StateRange, stateRanges } from "./states.ts";
+import { endOf, STATES, type StateRange, stateRanges } from "./states.ts";
 
 /** Records with stack traces keep a page below 2 MiB. */
 const PAGE_SIZE = 256;
@@ -37,8 +38,7 @@ export async function* listJobs(
         [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];
       }
     } catch (error) {
-      if (!isRpcError(error, "permission-denied") || first === layout.active || first === layout.dead || first.startsWith(layout.ready))
-        throw error;
+      if (!isRpcError(error, "permission-denied") || layout.folderOf(first)?.kind === "keyless") throw error;
       await warnIfHidden(client, layout, options);
     }
   }

@@ -1,6 +1,7 @@
 /** A worker's requests that claim jobs and end claims. Concurrent ones share a transaction. */
 import { isRpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
+import { QUEUE_KEYS } from "../../../base/job-folders.ts";
 import type { KeyValue } from "../../coding.ts";
 import { type Compare, compare, type Op, op, type PutOp, type TxnOp } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
@@ -52,7 +53,7 @@ export class Moves {
   constructor(client: RecordClient, layout: QueueLayout, worker: string, stopped: AbortSignal) {
     const { clock } = client;
     const { starts } = processStateOf(clock);
-    const failures = new Counter(client, `${layout.prefix}failures`);
+    const failures = new Counter(client, layout.prefix + QUEUE_KEYS.failures);
     this.#client = client;
     this.#layout = layout;
     this.#worker = worker;

@@ -3,6 +3,7 @@
  * It writes once a second, because a write for each job would slow the queue down.
  */
 import type { Timer } from "../../../base/clock.ts";
+import { QUEUE_KEYS } from "../../../base/job-folders.ts";
 import { compare, op } from "../../txn.ts";
 import { CONFLICT, untilNoConflict } from "../contention.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
@@ -25,8 +26,7 @@ export class Totals {
 
   constructor(client: RecordClient, layout: QueueLayout) {
     this.#client = client;
-    // The roles of earlier releases may write this folder, but not a new one.
-    this.#key = `${layout.prefix}added/completed`;
+    this.#key = layout.prefix + QUEUE_KEYS.totals;
   }
 
   add(runMs: number): void {

@@ -13,11 +13,12 @@
 import { pauseUnlessAborted } from "../../../base/async/waiting.ts";
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import { EtcdError } from "../../../base/errors.ts";
+import { sortableTime } from "../../../base/job-folders.ts";
 import type { KeyValue } from "../../coding.ts";
 import { type CallOptions, Deadline, linked } from "../../deadline.ts";
 import { compare, type Op, op } from "../../txn.ts";
 import { ScheduleClockError } from "../errors.ts";
-import { type QueueLayout, sortableTime } from "../jobs/layout.ts";
+import type { QueueLayout } from "../jobs/layout.ts";
 import type { JobPolicy } from "../jobs/policy.ts";
 import { pollingClock } from "../jobs/polling-clock.ts";
 import { untilAnswered } from "../outages.ts";

@@ -12,7 +12,7 @@ export function targetOf(key: string, modRevision: string | undefined): ByteText
 export function planUndo(chosen: readonly DeletedKey[], all: readonly DeletedKey[] | undefined): DeletedKey[] {
   const jobs = all && new JobFates();
   // The list of `jobs/` alone does not show which jobs have finished.
-  const hasStates = all?.some(({ last }) => (jobKeyOf(atob(last.key))?.folder ?? "jobs") !== "jobs") === true;
+  const hasStates = all?.some(({ last }) => (jobKeyOf(atob(last.key))?.role ?? "jobs") !== "jobs") === true;
   for (const { last, revision } of hasStates ? all : []) jobs?.onDeleted(atob(last.key), Number(revision));
   const isData = ({ last, revision }: DeletedKey): boolean =>
     (ownedAs(atob(last.key), BigInt(last.lease ?? 0)) ?? jobs?.leftOut(atob(last.key), Number(revision))) === undefined;

@@ -18,12 +18,6 @@ const PAYLOAD_BYTES = 1024;
 /** The largest value that a Date can hold. */
 const NUMBER_MAX = 8.64e15;
 const SCANNED_KEYS = 1024;
-const SEGMENTS_BEFORE_ID = new Map<string, number>([
-  ...["dead", "dead-keyed", "dead-ordered"].map((folder) => [folder, 0] as const),
-  ...["ready", "active"].map((folder) => [folder, 1] as const),
-  ...["timed", "waiting", "active-keyed"].map((folder) => [folder, 2] as const),
-  ...["unsorted", "timed-ordered", "waiting-ordered", "active-ordered"].map((folder) => [folder, 2] as const),
-]);
 
 export type KeyRange = readonly [from: KeyString, to: KeyString];
 
@@ -119,8 +113,8 @@ export class QueueView {
 
   /** A worker would take a key with more or fewer slashes for another job's. */
   isJob(key: string): boolean {
-    const [folder = "", ...rest] = key.slice(this.layout.prefix.length).split("/");
-    return key.startsWith(this.layout.prefix) && SEGMENTS_BEFORE_ID.get(folder) === rest.length - 1 && !rest.includes("");
+    const [, ...rest] = key.slice(this.layout.prefix.length).split("/");
+    return key.startsWith(this.layout.prefix) && this.layout.folderOf(key)?.segments.length === rest.length - 1 && !rest.includes("");
   }
 
   /**
@@ -128,8 +122,8 @@ export class QueueView {
    * job's. `QueueLayout.idOf` would return the ID of some other job for that key.
    */
   idOf(key: string): string {
-    const [folder = "", ...rest] = key.slice(this.layout.prefix.length).split("/");
-    return rest.slice(Math.min(SEGMENTS_BEFORE_ID.get(folder) ?? 0, rest.length - 1)).join("/");
+    const [, ...rest] = key.slice(this.layout.prefix.length).split("/");
+    return rest.slice(Math.min(this.layout.folderOf(key)?.segments.length ?? 0, rest.length - 1)).join("/");
   }
 
   find(key: string | undefined): KnownChange | undefined {
