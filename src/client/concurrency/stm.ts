@@ -147,7 +147,7 @@ async function runUntilCommitted<V, K, T>(
       try {
         if (firstKey !== undefined) releases.push(await firstKeyLocks.of(client).take(firstKey, deadline.signal));
         if (written.length > 0) await lockWrites(client, written, deadline.signal, releases);
-        value = await fn(attempt);
+        value = await fn(attempt.transaction());
         committed = await attempt.commit();
       } catch (error) {
         // If the pinned read revision was compacted, retry as for a conflict.
@@ -242,6 +242,11 @@ class Attempt<V, K> implements Transaction<V, K> {
   /** Whether reads are pinned to a revision. */
   get pinned(): boolean {
     return this.#revision > 0;
+  }
+
+  /** The function's argument. Its methods are own properties, so that a copy of it has them. */
+  transaction(): Transaction<V, K> {
+    return { get: this.get.bind(this), revision: this.revision.bind(this), put: this.put.bind(this), delete: this.delete.bind(this) };
   }
 
   /** Makes any further use of the transaction throw. */

@@ -6,6 +6,7 @@ import {
   type ListOptions,
   NonRetryableError,
   schedule,
+  stm,
   WorkQueue,
 } from "../../../src/client/concurrency/index.ts";
 import { InvalidUseError, op } from "../../../src/client/index.ts";
@@ -128,7 +129,54 @@ it.each([
   }),
 );
 
+describe("a copy of a handler's argument", () => {
+  it("has the signal of a job and of a scheduled run", () =>
+    simulated(async (run) => {
+      const reasons: string[] = [];
+      const handler = (context: Pick<Job, "signal">) => obey({ ...context }).catch(({ name }: Error) => reasons.push(name));
+      const queue = new WorkQueue(run.client(), "q", quiet);
+      await queue.add("", { id: "a" });
+      queue.work(handler);
+      const task = schedule(run.client(), "s", "* * * * * *", handler, { overlap: "skip" });
+      await run.sleep(1500);
+      await queue.abort("a");
+      await run.sleep(100);
+      await task.close({ graceMs: 0 });
+      expect(reasons).toEqual(["AbortError", "ClosedError"]);
+    }));
+
+  it("has the methods of an STM transaction", () =>
+    simulated(async (run) => {
+      const client = run.client();
+      await client.put("from", "1");
+      await stm(client, async (transaction) => {
+        const copy = { ...transaction };
+        copy.put("to", `${await copy.get("from")} ${await copy.revision("none")}`);
+        copy.delete("from");
+      });
+      expect([await client.get("from"), (await client.get("to"))?.value]).toEqual([undefined, "1 0"]);
+    }));
+});
+
 describe("a closed worker", () => {
+  it.each([
+    ["waits for onGiveUp", 10_000, ["reported", "closed"]],
+    ["waits for onGiveUp only within graceMs", 1500, ["closed", "reported"]],
+  ])("%s", (_, graceMs, expected) =>
+    simulated(async (run) => {
+      const log: string[] = [];
+      const onGiveUp = () => run.sleep(1000).then(() => log.push("reported"));
+      const queue = new WorkQueue(run.client(), "q", { ...quiet, attempts: 1, onGiveUp });
+      await queue.add("");
+      const worker = queue.work(() => run.sleep(1500).then(() => Promise.reject(new Error("down"))));
+      await run.sleep(500);
+      await worker.close({ graceMs });
+      log.push("closed");
+      await run.sleep(2000);
+      expect(log).toEqual(expected);
+    }),
+  );
+
   it.each([
     ["ends", 3000, 2000],
     ["hangs", undefined, 59_000],

@@ -225,24 +225,21 @@ export class Attempt<V, K> {
   }
 }
 
+/** All fields are own properties, so that a copy such as `{ ...job }` has them. */
 class Context<V, K> implements AttemptContext<V, K> {
   readonly attempt: number;
   readonly token: number;
-  readonly #source: Attempt<V, K>;
+  declare readonly signal: AbortSignal;
+  readonly finishIf: AttemptContext<V, K>["finishIf"];
+  readonly finish: AttemptContext<V, K>["finish"];
 
   constructor(source: Attempt<V, K>) {
-    this.#source = source;
     this.attempt = source.job.record.attempt;
     this.token = source.job.revision;
+    this.finishIf = (conditions, ...ops) => source.finishIf(conditions, ops);
+    this.finish = async (...ops) => {
+      await source.finishIf([], ops);
+    };
+    Object.defineProperty(this, "signal", { get: () => source.signal, enumerable: true, configurable: true });
   }
-
-  get signal(): AbortSignal {
-    return this.#source.signal;
-  }
-
-  readonly finishIf: AttemptContext<V, K>["finishIf"] = (conditions, ...ops) => this.#source.finishIf(conditions, ops);
-
-  readonly finish: AttemptContext<V, K>["finish"] = async (...ops) => {
-    await this.#source.finishIf([], ops);
-  };
 }

@@ -15,9 +15,10 @@ import { type Registration, type SessionOwner, WorkerSession } from "./worker-se
 
 export interface CloseOptions {
   /**
-   * How long to wait for running handlers. After that, their signals are aborted and their jobs are
-   * delivered again. A job with a key, or a run that must not overlap, is delivered again only once
-   * its handler has ended, but `close` does not wait for that. Default 10,000.
+   * How long to wait for running handlers and calls of `onGiveUp`. After that, the handlers' signals
+   * are aborted and their jobs are delivered again. A job with a key, or a run that must not overlap,
+   * is delivered again only once its handler has ended, but `close` does not wait for that. Default
+   * 10,000.
    */
   readonly graceMs?: number | undefined;
 }
@@ -105,15 +106,17 @@ export class Dispatcher<V, K> {
   async #close(consumer: Consumer<V, K>, graceMs: number): Promise<void> {
     const { clock } = this.#client;
     const reason = new ClosedError("the worker");
+    const endMs = clock.monotonicMs() + graceMs;
     const settled = consumer.close();
     if (!(await settlesWithin(clock, graceMs, settled))) {
       for (const attempt of consumer.running) attempt.interrupt(reason);
       await settlesWithin(clock, STOP_MS, settled);
       await settlesWithin(clock, RETURN_MS, consumer.written());
     }
-    if (consumer.lingering === 0) return this.#remove(consumer, reason);
+    if (consumer.lingering === 0) await this.#remove(consumer, reason);
     // The remaining handlers hold their keys, so the session must outlast them.
-    settled.then(() => this.#remove(consumer, reason)).catch((error: unknown) => this.#policy.report(error));
+    else settled.then(() => this.#remove(consumer, reason)).catch((error: unknown) => this.#policy.report(error));
+    await settlesWithin(clock, Math.max(endMs - clock.monotonicMs(), STOP_MS), this.#policy.reported());
   }
 
   async #remove(consumer: Consumer<V, K>, reason: ClosedError): Promise<void> {

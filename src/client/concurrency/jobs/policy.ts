@@ -106,6 +106,8 @@ export class JobPolicy {
   readonly #redeliveries: number;
   readonly #onError: NonNullable<RetryOptions["onError"]>;
   readonly #onGiveUp: NonNullable<RetryOptions["onGiveUp"]>;
+  /** The calls of `onGiveUp` that are still running. They never reject. */
+  readonly #reports = new Set<Promise<void>>();
 
   constructor(layout: QueueLayout, kind: JobKind, options: RetryOptions) {
     const { title } = kind;
@@ -139,8 +141,17 @@ export class JobPolicy {
     }
   }
 
-  /** Never rejects. */
-  async reportGivenUp(job: GivenUpJob): Promise<void> {
+  reportGivenUp(job: GivenUpJob): void {
+    const report = this.#callOnGiveUp(job).finally(() => this.#reports.delete(report));
+    this.#reports.add(report);
+  }
+
+  /** Resolves when the running calls of `onGiveUp` have ended. */
+  async reported(): Promise<void> {
+    await Promise.all(this.#reports);
+  }
+
+  async #callOnGiveUp(job: GivenUpJob): Promise<void> {
     try {
       await this.#onGiveUp(job);
     } catch (thrown) {

@@ -239,7 +239,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
 
   async #leave(job: ActiveJob, ending: Ending, deadWorkerKey?: string): Promise<boolean> {
     const succeeded = await this.#moves.leave(job, ending, deadWorkerKey);
-    if (succeeded && ending.givenUp !== undefined) void this.policy.reportGivenUp(ending.givenUp);
+    if (succeeded && ending.givenUp !== undefined) this.policy.reportGivenUp(ending.givenUp);
     return succeeded;
   }
 
