@@ -204,8 +204,8 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     transports: "all",
     "console/ui": ["src/console/ui/contract.ts"],
     client: [
-      ...["job-record", "layout", "states"].map((file) => `src/client/concurrency/jobs/${file}.ts`),
-      ...["src/client/concurrency/errors.ts", "src/client/txn.ts"],
+      ...["cancel-line", "control", "job-record", "layout", "states"].map((file) => `src/client/concurrency/jobs/${file}.ts`),
+      "src/client/txn.ts",
     ],
   },
   client: { base: "all", api: "all", "grpc-client": "entry", tls: "entry" },

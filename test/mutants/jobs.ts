@@ -16,7 +16,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: "retry-frees-ordered-line",
     breaks: "later ordered jobs wait for the retry of an earlier one",
-    edits: [{ file: `${JOBS}/policy.ts`, from: "record), keepsLine: layout.isOrdered(job.key) }", to: "record) }" }],
+    edits: [{ file: `${JOBS}/policy.ts`, from: "nowMs), keepsLine: layout.isOrdered(job.key) }", to: "nowMs) }" }],
   },
   {
     name: "dead-job-frees-ordered-line",

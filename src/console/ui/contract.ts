@@ -592,6 +592,8 @@ export interface JobRow {
   /** The option `key` that the job was added with. */
   readonly line?: Bytes | undefined;
   readonly isOrdered: boolean;
+  /** The job was aborted, and is not dead yet. */
+  readonly isAborting?: boolean;
   /** Set if the job blocks its key: the number of jobs that wait for it. */
   readonly blockedJobs?: number | undefined;
   readonly createdAt?: Time | undefined;
@@ -678,6 +680,8 @@ export interface JobTxnResponse extends Page {
    * changed already, or if the batch is empty.
    */
   readonly txn?: object;
+  /** Set if a worker of an earlier release weakens the action. */
+  readonly warning?: string;
 }
 
 // -- Cluster --

@@ -10,17 +10,10 @@ import {
   WorkQueue,
 } from "../../../src/client/concurrency/index.ts";
 import { InvalidUseError, op } from "../../../src/client/index.ts";
-import { type FaultRun, faultRun, startTestEtcd } from "../../../src/testing/index.ts";
+import { startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
+import { hang, listed, obey, quiet, simulated } from "./job-support.ts";
 import { faultyClient } from "./support.ts";
-
-const quiet = { onError: () => undefined, onGiveUp: () => undefined };
-async function simulated(body: (run: FaultRun) => Promise<void>): Promise<void> {
-  await faultRun({ seed: 1, members: 1, faults: [], body });
-}
-const hang = (): Promise<never> => new Promise(() => undefined);
-const obey = ({ signal }: Pick<Job, "signal">): Promise<never> =>
-  new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
 
 it("lists jobs by state and by key", () =>
   simulated(async (run) => {
@@ -31,11 +24,7 @@ it("lists jobs by state and by key", () =>
     const fail = (id: string) => Promise.reject(id.startsWith("dies") ? new NonRetryableError("") : new Error(""));
     queue.work(({ id }) => (id.startsWith("runs") ? hang() : fail(id)), { concurrency: 8 });
     await run.sleep(1000);
-    const ids = async (options: ListOptions): Promise<string> => {
-      const found: string[] = [];
-      for await (const { value } of queue.list(options)) found.push(`${value}`);
-      return found.join();
-    };
+    const ids = async (options: ListOptions): Promise<string> => (await listed(queue, options)).map(({ value }) => value).join();
     expect(await ids({})).toBe("runs,runs a,dies a0,dies b,fails,fails c,waits a,waits b");
     const filters: ListOptions[] = [
       { state: "delayed" },

@@ -5,16 +5,13 @@ import { ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
 import { NonRetryableError, RetryAfterError, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { LINES_MAX } from "../../../src/client/concurrency/jobs/line-heads.ts";
 import { type EtcdClient, InvalidUseError } from "../../../src/client/index.ts";
-import { type FaultRun, faultRun, startTestEtcd } from "../../../src/testing/index.ts";
+import { startTestEtcd } from "../../../src/testing/index.ts";
 import { skewed } from "../../support/skewed-client.ts";
 import { eventually } from "../../support/waiting.ts";
+import { quiet, simulated } from "./job-support.ts";
 
-const quiet = { onError: () => undefined };
 const key = "customer/7 é";
 const ordered = { key, ordered: true };
-async function simulated(body: (run: FaultRun) => Promise<void>): Promise<void> {
-  await faultRun({ seed: 1, members: 1, faults: [], body });
-}
 async function restore(from: EtcdClient<Uint8Array, Uint8Array>, to: EtcdClient<Uint8Array, Uint8Array>): Promise<void> {
   for (const { key: bytes, value, lease, modRevision } of (await from.range("holdfast/", { prefix: true })).kvs)
     if (ownedAs(keyStringOf(bytes), lease) === undefined) await to.put(restoredKey(keyStringOf(bytes), modRevision), value);

@@ -152,18 +152,21 @@ describe("a queue's page", { timeout: 300_000 }, () => {
 
   it("pauses and resumes a queue, and aborts a running job", async () => {
     const queue = new WorkQueue(server.client, "steered", ONE_ATTEMPT);
-    await using _worker = queue.work(({ signal }) => once(signal, "abort").then(() => signal.throwIfAborted()));
+    const ending = new AbortController();
+    await using _worker = queue.work(() => once(ending.signal, "abort"));
     await use("?view=steered&tab=active", async (page) => {
       await unlock(page);
       await confirm(page, "Pause");
       await page.sees("Paused steered.");
       expect(await queue.isPaused()).toBe(true);
-      await queue.add("", { id: "stuck", metadata: { [MARKUP]: MARKUP } });
+      await queue.add("", { id: "stuck", key: "k", metadata: { [MARKUP]: MARKUP } });
       await page.sees(link(page, "Waiting 1"));
       await confirm(page, "Resume");
       await follow(page, "stuck");
       await page.sees(openJob(page).getByText(MARKUP));
       await confirm(page, "Abort stuck");
+      await page.sees("Running, abort pending");
+      ending.abort();
       await page.sees(link(page, "Dead 1"));
     });
   });

@@ -356,6 +356,11 @@ it("pauses, resumes and aborts, unless a worker of an earlier release would igno
 
   await client.put("holdfast/queues/steered/workers/1", '{"startedAt":1}');
   await client.put("holdfast/queues/steered/active/1/old", "{}");
+  await client.put("holdfast/queues/steered/active/2/orphan", "{}");
+  const { key = "", modRevision = "" } = (await found(name, "orphan")) ?? {};
+  const { txn, warning } = await request("jobTxn", { ...name, action: "abort", key, modRevision });
+  expect([await succeeds(txn), warning]).toEqual([true, expect.stringContaining("can run again")]);
+  expect([(await found(name, "orphan"))?.isAborting, (await found(name, "old"))?.isAborting]).toEqual([true, undefined]);
   const rejections = [refusal(setPaused(true)), refusal(txnFor(name, "abort", await found(name, "old")))];
   expect([...(await Promise.all(rejections)), await setPaused(false)]).toEqual(["outdated-worker", "outdated-worker", true]);
 });

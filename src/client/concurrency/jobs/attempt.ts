@@ -6,7 +6,7 @@ import { type Compare, compare, type Op, op } from "../../txn.ts";
 import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
 import type { ActiveJob } from "./layout.ts";
-import type { Ending, JobPolicy } from "./policy.ts";
+import { ABORTED, type Ending, type JobPolicy } from "./policy.ts";
 import { isPostponement } from "./retry-errors.ts";
 
 /** What the handlers of work queues and schedules receive. */
@@ -53,10 +53,7 @@ export interface HandlerOptions<V, K> {
   readonly isExclusive: boolean;
 }
 
-type Outcome =
-  | { readonly kind: "succeeded" | "interrupted" }
-  | { readonly kind: "failed"; readonly error: unknown }
-  | { readonly kind: "aborted"; readonly error: Error };
+type Outcome = { readonly kind: "succeeded" | "interrupted" | "aborted" } | { readonly kind: "failed"; readonly error: unknown };
 
 /** A handler that ignores its signal for this long is taken to hang, and blocks no more jobs. */
 const LINGER = { timeouts: 10, minMs: 60_000 } as const;
@@ -123,8 +120,7 @@ export class Attempt<V, K> {
 
   /** A program or an operator has requested that the job be aborted. */
   giveUp(): void {
-    const error = Object.assign(new Error("the job was aborted on request"), { name: "AbortError" });
-    this.#stop({ kind: "aborted", error }, error);
+    this.#stop({ kind: "aborted" }, Object.assign(new Error(ABORTED.message), { name: ABORTED.name }));
   }
 
   /** Calls the handler. Returns undefined if its `finish` has ended the claim. Never rejects. */
@@ -144,7 +140,7 @@ export class Attempt<V, K> {
     if (outcome.kind === "failed" && outcome !== this.#verdict && !isPostponement(outcome.error)) policy.report(outcome.error, this.job);
     if (this.#finished) return undefined;
     if (outcome.kind === "failed") return policy.failed(this.job, outcome.error, client.clock.wallMs());
-    if (outcome.kind === "aborted") return policy.aborted(this.job, outcome.error, client.clock.wallMs());
+    if (outcome.kind === "aborted") return policy.aborted(this.job, client.clock.wallMs());
     if (outcome.kind === "interrupted") return policy.interrupted(this.job, client.clock.wallMs(), "alive");
     // A handler that has seen its signal abort may have returned early.
     return { ops: policy.succeeded(this.job), result: this.#controller?.signal.aborted === true ? "returned" : "done" };

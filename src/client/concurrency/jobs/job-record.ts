@@ -53,8 +53,11 @@ export interface AbortRecord {
   readonly revision: number;
 }
 
-/** Workers obey a pause and an abort from this level on. Up to 0.6.0, they store no level. */
-export const WORKER_LEVEL = 1;
+/**
+ * What a worker obeys. Up to 0.6.0, it stores no level. At level 1, which is 0.7.0, it obeys a
+ * pause and the notice of an abort. At level 2, it never returns an aborted job to the queue.
+ */
+export const WORKER_LEVEL = 2;
 export const NEW: JobRecord = { attempt: 0, failures: 0 };
 const NEW_PREFIX = utf8Bytes('{"attempt":0,');
 
@@ -71,6 +74,11 @@ export function originOf({ createdAt, metadata, place }: Origin): Origin {
   return { createdAt, metadata, place };
 }
 
-export function isOutdatedWorker(value: Uint8Array): boolean {
-  return (decodeRecord<WorkerRecord>(value).level ?? 0) < WORKER_LEVEL;
+export function levelOf(worker: Uint8Array): number {
+  return decodeRecord<WorkerRecord>(worker).level ?? 0;
+}
+
+/** Whether the worker ignores `pause` and `abort`. */
+export function isOutdatedWorker(worker: Uint8Array): boolean {
+  return levelOf(worker) < 1;
 }

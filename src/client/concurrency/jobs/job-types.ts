@@ -68,6 +68,8 @@ export interface JobStatus<V = string> extends JobOrigin {
   readonly error: string | undefined;
   /** Its stack trace and causes, while the job waits for its retry or is dead. Not enumerable. */
   readonly stack?: string;
+  /** True from `abort` until the job is dead, or its attempt has completed first. */
+  readonly aborting?: boolean;
   /** Defined for a waiting or delayed job. */
   readonly dueAt: Date | undefined;
 }

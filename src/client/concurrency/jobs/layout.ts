@@ -5,9 +5,10 @@
  *     ready/<due>-<order>/<id>   the job waits for a worker, or for its due time
  *     active/<worker>/<id>       a worker runs the job
  *     dead/<id>                  the job has used up its attempts
- *     due/<id>                   a hint that finds the `ready` key; it may be stale or missing
+ *     due/<id>                   a hint that finds the `ready` key; it may be stale or missing.
+ *                                An abort replaces it: see invariant 6
  *     workers/<worker>           attached to the worker's lease, whose ID is its name
- *     stop/<worker>              a request to abort a job, attached to the same lease
+ *     stop/<worker>              notifies the worker of an abort; attached to the same lease
  *     suspended                  the queue is paused
  *
  * A worker watches the range from `ready` to `workers`, and roles grant that range. A key that
@@ -43,11 +44,15 @@
  *    claim can still commit after its worker's lease has expired.
  * 5. An ordered job keeps `taken`, whose value is its ID, while it waits for its retry or is dead.
  *    It gives `taken` up only when it is deleted, or returns to its place at the front of the line.
+ * 6. `abort` writes "abort" to the `due` key of an active job. Every move from `active` to `ready`
+ *    compares that key, and gives the job up instead. So an abort outlasts its worker. It has no
+ *    folder of its own, because `retry` and `discard` of 0.7.0 must also clear it. A mark in the
+ *    `active` key would change its revision, which the worker takes for its own commit.
  *
  * The payload has its own key so that moves and watch events stay small. A generated ID ends with
  * the position of its first `ready` key, so that most jobs need no hint.
  */
-import { utf8Bytes } from "../../../base/bytes/bytes.ts";
+import { equalBytes, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import {
   blocksLine,
   dueAtIn,
@@ -62,7 +67,7 @@ import {
   TIME_DIGITS,
 } from "../../../base/job-folders.ts";
 import { verbatim } from "../../coding.ts";
-import { compare, type Op, op, type TxnOp } from "../../txn.ts";
+import { type Compare, compare, type Op, op, type TxnOp } from "../../txn.ts";
 import { encodeRecord } from "../records.ts";
 import { type AbortRecord, type ActiveRecord, type DeadRecord, jobRecord, NEW, originOf, type ReadyRecord } from "./job-record.ts";
 
@@ -76,14 +81,20 @@ export interface ActiveJob {
   readonly record: ActiveRecord;
 }
 
-type Writes = readonly Op<never, never>[];
+export type Writes = readonly Op<never, never>[];
 
 const ORDER_DIGITS = 4;
 const POSITION_LENGTH = TIME_DIGITS + 1 + ORDER_DIGITS;
 export const ORDERS = 36 ** ORDER_DIGITS;
+const ABORT = utf8Bytes("abort");
 const ENCODED = /^[\w\-.!~*'()%]+$/;
 const PLACE = /^[0-9a-z-]{1,64}$/;
 const POSITION_IN_ID = /-([0-9a-z]{1,10})-([0-9a-z]{1,4})$/;
+
+/** Whether the value of a `due` key is an abort. */
+export function isAbort(due: Uint8Array | undefined): boolean {
+  return due !== undefined && equalBytes(due, ABORT);
+}
 
 export function sortableOrder(order: number): string {
   return order.toString(36).padStart(ORDER_DIGITS, "0");
@@ -314,11 +325,16 @@ export class QueueLayout {
     return [op.txn({ if: [compare.value(taken, "=", verbatim(utf8Bytes(this.idOf(key))))], do: [op.delete(taken)] })];
   }
 
-  /** Asks a job's worker to abort the claim with this mod revision. The worker's key must exist. */
-  abort(activeKey: string, revision: number): Op<never, never> {
-    const worker = this.#segment(activeKey, 1);
+  /** Aborts the claim with this mod revision, and notifies its worker if that is alive. */
+  abort(activeKey: string, revision: number): Writes {
+    const [id, worker] = [this.idOf(activeKey), this.#segment(activeKey, 1)];
     const lease = /^[0-9a-f]{1,16}$/.test(worker) ? BigInt.asIntN(64, BigInt(`0x${worker}`)) : 0n;
-    return op.put(this.stop + worker, verbatim(encodeRecord({ id: this.idOf(activeKey), revision } satisfies AbortRecord)), { lease });
+    const notice = op.put(this.stop + worker, verbatim(encodeRecord({ id, revision } satisfies AbortRecord)), { lease });
+    return [op.put(this.due + id, verbatim(ABORT)), op.txn({ if: [compare.exists(this.workers + worker)], do: [notice] })];
+  }
+
+  isAborted(id: string): Compare<never, never> {
+    return compare.value(this.due + id, "=", verbatim(ABORT));
   }
 
   /** The deletions that end a claim. */

@@ -7,7 +7,7 @@ import { op } from "../../txn.ts";
 import type { RecordClient } from "../records.ts";
 import { warnIfHidden } from "./counts.ts";
 import { type DeadRecord, jobRecord } from "./job-record.ts";
-import type { QueueLayout } from "./layout.ts";
+import { isAbort, type QueueLayout } from "./layout.ts";
 import type { FoundJob } from "./lookup.ts";
 import { endOf, STATES, type StateRange, stateRanges } from "./states.ts";
 
@@ -57,9 +57,10 @@ export async function* listJobs(
 
   for (const range of rangesFor(layout, filter, nowMs)) {
     for await (const key of keysIn(range)) {
-      const txn = client.txn().do(op.get(key, { revision }), op.get(layout.jobs + layout.idOf(key), { revision }));
-      const [entry, payload] = (await txn.commit(options)).results;
-      if (entry !== undefined && payload !== undefined) yield { entry, payload: payload.value };
+      const id = layout.idOf(key);
+      const txn = client.txn().do(...[key, layout.jobs + id, layout.due + id].map((one) => op.get(one, { revision })));
+      const [entry, payload, due] = (await txn.commit(options)).results;
+      if (entry !== undefined && payload !== undefined) yield { entry, payload: payload.value, isAborted: isAbort(due?.value) };
     }
   }
 }

@@ -1,11 +1,11 @@
-/** Finds a job by its ID, and changes a job that is not running. */
+/** Finds a job by its ID, and changes it unless it has moved meanwhile. */
 import { utf8Text } from "../../../base/bytes/bytes.ts";
 import type { KeyValue } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
-import { compare, type Op, op } from "../../txn.ts";
+import { compare, op } from "../../txn.ts";
 import type { RecordClient } from "../records.ts";
 import { ignoreDenied } from "./denied.ts";
-import type { QueueLayout } from "./layout.ts";
+import { isAbort, type QueueLayout, type Writes } from "./layout.ts";
 
 const PAGE_SIZE = 10_000;
 
@@ -16,6 +16,7 @@ export interface FoundJob {
   /** Its key in that folder. */
   readonly entry: Entry;
   readonly payload: Uint8Array;
+  readonly isAborted: boolean;
 }
 
 export class JobLookup {
@@ -39,7 +40,7 @@ export class JobLookup {
     if (payload === undefined) return undefined;
     const at = { ...options, revision };
     const found = (folder: FoundJob["folder"], entry: Entry | undefined): FoundJob | undefined =>
-      entry && { folder, entry, payload: payload.value };
+      entry && { folder, entry, payload: payload.value, isAborted: isAbort(hint?.value) };
     const added = payload.modRevision;
     return (
       found("dead", letter) ??
@@ -64,19 +65,19 @@ export class JobLookup {
   /** Applies the writes that `plan` returns for the job's current state. False if it has none. */
   async change(
     id: string,
-    plan: (job: FoundJob) => readonly Op<never, never>[] | undefined,
+    plan: (job: FoundJob) => Writes | undefined | Promise<Writes | undefined>,
     options: CallOptions | undefined,
   ): Promise<boolean> {
     for (;;) {
       const job = await this.find(id, options);
-      const ops = job && plan(job);
+      const ops = job && (await plan(job));
       if (job === undefined || ops === undefined) return false;
       if (await this.#writeIfUnchanged(job.entry, ops, options)) return true;
     }
   }
 
   /** Like {@link change}, but much faster, for a job that must be dead. */
-  async changeDead(id: string, plan: (entry: Entry) => readonly Op<never, never>[], options: CallOptions | undefined): Promise<boolean> {
+  async changeDead(id: string, plan: (entry: Entry) => Writes, options: CallOptions | undefined): Promise<boolean> {
     const { dead, deadKeyed, deadOrdered } = this.#layout;
     for (;;) {
       const entry =
@@ -88,11 +89,7 @@ export class JobLookup {
     }
   }
 
-  async #writeIfUnchanged(
-    { key, modRevision }: Entry,
-    ops: readonly Op<never, never>[],
-    options: CallOptions | undefined,
-  ): Promise<boolean> {
+  async #writeIfUnchanged({ key, modRevision }: Entry, ops: Writes, options: CallOptions | undefined): Promise<boolean> {
     const txn = this.#client.txn().if(compare.modRevision(key, "=", modRevision));
     return (await txn.do(...ops).commit(options)).succeeded;
   }

@@ -22,6 +22,8 @@ export interface Claim {
   readonly job: ActiveJob;
   /** Its mod revision distinguishes the job from a later one with the same ID. */
   readonly payload: KeyValue<Uint8Array> | undefined;
+  /** A restore has returned the job to the queue during its abort. */
+  readonly isAborted: boolean;
 }
 
 interface Move extends TxnOp {
@@ -69,7 +71,7 @@ export class Moves {
   async claim(ready: ReadyJob): Promise<Claim | undefined> {
     const layout = this.#layout;
     const { id, line, dueAt, revision: from } = ready;
-    const last = jobRecord<ReadyRecord>(ready.record);
+    const last = jobRecord<ReadyRecord & ActiveRecord>(ready.record);
     const { attempt, failures, returns, error, createdAt, metadata } = last;
     const place = layout.placeOf(ready.key, last);
     const record: ActiveRecord = { attempt: attempt + 1, failures, returns, error, dueAt, from, createdAt, metadata, place };
@@ -77,6 +79,8 @@ export class Moves {
     const payloadKey = layout.jobs + id;
     const ops: Op[] = [op.get(payloadKey), op.delete(ready.key), op.put(key, encodeRecord(record))];
     if (last.hinted === true) ops.push(op.delete(layout.due + id));
+    // Only a restore puts the record of a claim into a `ready` key.
+    const isAborted = last.from !== undefined && (await this.#batcher.submit(op.txn({ if: [layout.isAborted(id)] }))).succeeded;
     const conditions = [compare.modRevision(ready.key, "=", from), compare.exists(layout.workers + this.#worker)];
     if (line !== undefined) {
       conditions.push(compare.absent(layout.taken + line));
@@ -85,7 +89,7 @@ export class Moves {
     const claim: Move = { op: "txn", if: conditions, do: ops, else: [op.get(key)], isClaim: true };
     const { succeeded, results, revision, wasPaused } = await this.#batcher.submit(claim);
     const found = results[0] as KeyValue<Uint8Array> | undefined;
-    if (succeeded) return { job: { id, line, key, revision, record }, payload: found };
+    if (succeeded) return { job: { id, line, key, revision, record }, payload: found, isAborted };
     if (found === undefined || jobRecord<ActiveRecord>(found.value).from !== from) {
       // The job may still be ready, and no watch event would then offer it again.
       if (wasPaused) ready.tried = false;
@@ -93,7 +97,7 @@ export class Moves {
     }
     // An earlier request made the claim, and its response was lost.
     const payload = await untilAnswered(this.#client.clock, this.#stopped, (options) => this.#client.get(payloadKey, options));
-    return { job: { id, line, key, revision: found.modRevision, record }, payload };
+    return { job: { id, line, key, revision: found.modRevision, record }, payload, isAborted };
   }
 
   /** Moves a due job into its line, without storing its stack trace a second time. */
@@ -104,21 +108,36 @@ export class Moves {
   }
 
   /**
-   * Ends a claim. Returns false if it has ended before.
+   * Ends a claim, and returns the ending that was written. Undefined if the claim has ended before.
    * @param deadWorkerKey for the claim of another worker: its key, which must be gone
    */
-  async leave(job: ActiveJob, { ops, leanOps, keepsLine, givenUp }: Ending, deadWorkerKey?: string): Promise<boolean> {
+  async leave(job: ActiveJob, ending: Ending, deadWorkerKey?: string): Promise<Ending | undefined> {
+    const layout = this.#layout;
+    const { leanOps, ifAborted } = ending;
     const conditions = [compare.modRevision(job.key, "=", job.revision)];
     if (deadWorkerKey !== undefined) conditions.push(compare.absent(deadWorkerKey));
-    const moveWith = (writes: readonly Op[]): TxnOp => {
+    const writesOf = ({ ops, keepsLine }: Ending): Op[] => [...layout.release(job, keepsLine), ...ops];
+    const moveWith = (usual: Ending): TxnOp => {
       // If the response is lost, the stored record shows whether this move gave the job up.
-      const record = givenUp && (writes.at(-1) as PutOp);
+      const { givenUp, ops } = ifAborted ?? usual;
+      const record = givenUp && (ops.at(-1) as PutOp);
       const isRecorded = record === undefined ? [] : [op.txn({ if: [compare.value(record.key, "=", record.value)] })];
-      return op.txn({ if: conditions, do: [...this.#layout.release(job, keepsLine), ...writes], else: isRecorded });
+      const writes =
+        ifAborted === undefined
+          ? writesOf(usual)
+          : [op.txn({ if: [layout.isAborted(job.id)], do: writesOf(ifAborted), else: writesOf(usual) })];
+      return op.txn({ if: conditions, do: writes, else: isRecorded });
     };
-    const move = leanOps === undefined ? moveWith(ops) : { ...moveWith(ops), lean: moveWith(leanOps) };
+    const move = leanOps === undefined ? moveWith(ending) : { ...moveWith(ending), lean: moveWith({ ...ending, ops: leanOps }) };
     const { succeeded, results, wasResent } = await this.#batcher.submit(move);
-    return succeeded || (wasResent && (results[0] as MoveResult | undefined)?.succeeded === true);
+    if ((succeeded || wasResent) && (results[0] as MoveResult | undefined)?.succeeded === true) return ifAborted ?? ending;
+    return succeeded ? ending : undefined;
+  }
+
+  /** Deletes the abort of a job whose attempt has completed first. */
+  clearAbort(id: string): Promise<unknown> {
+    const { jobs, due } = this.#layout;
+    return this.#batcher.submit(op.txn({ if: [compare.absent(jobs + id)], do: [op.delete(due + id)] }));
   }
 
   /**

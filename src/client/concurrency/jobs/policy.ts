@@ -85,12 +85,15 @@ export interface Ending {
   readonly leanOps?: readonly Op[];
   /** The job continues to block its line. */
   readonly keepsLine?: boolean;
+  /** Written instead if the job was aborted. Set if `ops` return the job to the queue. */
+  readonly ifAborted?: Ending;
   /** Reported once the writes are committed. */
   readonly givenUp?: GivenUpJob;
   /** "done": the handler has certainly done all its work. "returned": it may have stopped early. */
   readonly result?: "done" | "returned" | "failed";
 }
 
+export const ABORTED = { name: "AbortError", message: "the job was aborted on request" } as const;
 /** A single crash mostly has another cause, and isolating all its jobs would be slow. */
 const SUSPECT_CRASHES = 2;
 /** It grows with each crash, until it is longer than the culprit needs to crash. */
@@ -180,10 +183,10 @@ export class JobPolicy {
   failed(job: ActiveJob, error: unknown, nowMs: number): Ending {
     const { attempt, failures, returns } = job.record;
     const dueAt = chosenRetry(error, nowMs) ?? nowMs + backoffMs(failures, this.#backoffMs, this.#backoffMaxMs);
-    if (dueAt !== "never" && isPostponement(error)) return this.#delayed(job, dueAt, withoutAttempt(job));
+    if (dueAt !== "never" && isPostponement(error)) return this.#delayed(job, dueAt, withoutAttempt(job), nowMs);
     const endingWith = (record: JobRecord & { readonly error: string }): Ending => {
       if (dueAt === "never") return this.#givenUp(job, record, nowMs, "non-retryable");
-      return record.failures >= this.#attempts ? this.#givenUp(job, record, nowMs, "attempts") : this.#delayed(job, dueAt, record);
+      return record.failures >= this.#attempts ? this.#givenUp(job, record, nowMs, "attempts") : this.#delayed(job, dueAt, record, nowMs);
     };
     const lean = { attempt, failures: failures + 1, returns, error: summaryOf(error), ...originOf(job.record) };
     // The member's admission control recognizes `stack` only as the first field.
@@ -195,24 +198,30 @@ export class JobPolicy {
     const { attempt, failures, error } = job.record;
     const returns = worker === "alive" ? (job.record.returns ?? 0) + 1 : job.record.returns;
     const record = { attempt, failures, returns, error, ...originOf(job.record) };
-    if (attempt - failures <= this.#redeliveries) return { ops: this.layout.hinted(this.layout.frontKey(job), record) };
+    if (attempt - failures <= this.#redeliveries) return this.#returned(job, this.layout.frontKey(job), record, nowMs);
     const text = `interrupted ${attempt - failures} times, because its worker died, lost its lease or was closed`;
     return this.#givenUp(job, { ...record, error: text }, nowMs, "redeliveries");
   }
 
-  aborted(job: ActiveJob, error: Error, nowMs: number): Ending {
+  aborted(job: ActiveJob, nowMs: number): Ending {
     const { attempt, failures } = job.record;
-    return this.#givenUp(job, { attempt, failures, error: summaryOf(error), ...originOf(job.record) }, nowMs, "aborted");
+    const error = `${ABORTED.name}: ${ABORTED.message}`;
+    return this.#givenUp(job, { attempt, failures, error, ...originOf(job.record) }, nowMs, "aborted");
   }
 
   /** Returns a job whose handler was never called. This does not count as an attempt. */
-  unstarted(job: ActiveJob): Ending {
-    return { ops: this.layout.hinted(this.layout.frontKey(job), withoutAttempt(job)) };
+  unstarted(job: ActiveJob, nowMs: number): Ending {
+    return this.#returned(job, this.layout.frontKey(job), withoutAttempt(job), nowMs);
   }
 
-  #delayed(job: ActiveJob, dueAt: number, record: JobRecord): Ending {
+  #delayed(job: ActiveJob, dueAt: number, record: JobRecord, nowMs: number): Ending {
     const { layout } = this;
-    return { ops: layout.hinted(layout.retryKey(job.key, job.record, dueAt, true), record), keepsLine: layout.isOrdered(job.key) };
+    const readyKey = layout.retryKey(job.key, job.record, dueAt, true);
+    return { ...this.#returned(job, readyKey, record, nowMs), keepsLine: layout.isOrdered(job.key) };
+  }
+
+  #returned(job: ActiveJob, readyKey: string, record: JobRecord, nowMs: number): Ending {
+    return { ops: this.layout.hinted(readyKey, record), ifAborted: this.aborted(job, nowMs) };
   }
 
   #givenUp(job: ActiveJob, record: JobRecord & { readonly error: string }, nowMs: number, reason: GivenUpJob["reason"]): Ending {

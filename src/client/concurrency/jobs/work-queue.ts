@@ -13,7 +13,7 @@ import { callback, integer, milliseconds, oneOf, prefixOf } from "../recipe-inpu
 import { encodeRecord, type RecordClient } from "../records.ts";
 import { enlist } from "../replacement.ts";
 import type { WaitOptions } from "../session.ts";
-import { pauseQueue, requestAbort } from "./control.ts";
+import { abortJob, pauseQueue } from "./control.ts";
 import { countJobs, type QueueCounts, warnIfHidden } from "./counts.ts";
 import { ignoreDenied } from "./denied.ts";
 import { type CloseOptions, Dispatcher, type Worker } from "./dispatcher.ts";
@@ -189,14 +189,14 @@ export class WorkQueue<V = string, K = string> {
   }
 
   /**
-   * Aborts the signal of a running job, which then becomes a dead letter. A job that ends before
-   * its worker receives the request is not affected. False if the job is not active.
+   * Aborts the signal of a running job, which then becomes a dead letter. No further attempt starts
+   * until {@link retry}, but an attempt that completes first may still commit. False if the job is
+   * not active.
    * @throws OutdatedWorkerError if a release up to 0.6.0 runs the job
    */
   async abort(id: string, options?: CallOptions): Promise<boolean> {
     CALL_OPTIONS.check("abort", options);
-    const job = await this.#lookup.find(encodeId(id), options);
-    return job?.folder === "active" && requestAbort(this.#records, this.#layout, job.entry, options);
+    return abortJob(this.#records, this.#layout, encodeId(id), options);
   }
 
   /**
@@ -315,7 +315,7 @@ export class WorkQueue<V = string, K = string> {
   }
 
   #statusOf(
-    { entry: { key, value }, payload }: Pick<FoundJob, "entry" | "payload">,
+    { entry: { key, value }, payload, isAborted }: Omit<FoundJob, "folder">,
     nowMs: number,
     ...hidden: (keyof JobOrigin)[]
   ): JobStatus<V> {
@@ -330,6 +330,7 @@ export class WorkQueue<V = string, K = string> {
       error: record.error,
       state,
       dueAt,
+      ...(isAborted && state !== "dead" && { aborting: true }),
     };
     return withStack({ ...status, ...jobOrigin(layout.lineOf(key, value), layout.isOrdered(key), record) }, record.stack, ...hidden);
   }

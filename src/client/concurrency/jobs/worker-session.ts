@@ -203,6 +203,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
 
   #abort({ id = "", revision }: Partial<AbortRecord>): void {
     if (this.#held.has(id)) this.#aborted.set(id, revision);
+    else this.#moves.clearAbort(id).catch((error: unknown) => this.#retired.abort(error));
     for (const attempt of this.#attempts) if (attempt.job.id === id && attempt.job.revision === revision) attempt.giveUp();
   }
 
@@ -238,9 +239,9 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   }
 
   async #leave(job: ActiveJob, ending: Ending, deadWorkerKey?: string): Promise<boolean> {
-    const succeeded = await this.#moves.leave(job, ending, deadWorkerKey);
-    if (succeeded && ending.givenUp !== undefined) this.policy.reportGivenUp(ending.givenUp);
-    return succeeded;
+    const written = await this.#moves.leave(job, ending, deadWorkerKey);
+    if (written?.givenUp !== undefined) this.policy.reportGivenUp(written.givenUp);
+    return written !== undefined;
   }
 
   #dispatch(): void {
@@ -299,6 +300,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
         this.#owner.onFree();
       }
       if (claim !== undefined && (ending === undefined || (await this.#end(claim, ending)))) this.#owner.totals?.add(runMs);
+      if (this.#aborted.has(ready.id)) await this.#moves.clearAbort(ready.id);
     } catch (error) {
       this.#retired.abort(error);
     }
@@ -311,20 +313,20 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   }
 
   /** Returns undefined if the handler has ended the claim. */
-  async #attempt({ job, payload }: Claim, consumer: Consumer<V, K>): Promise<Ending | undefined> {
+  async #attempt({ job, payload, isAborted }: Claim, consumer: Consumer<V, K>): Promise<Ending | undefined> {
     // Deleting its payload cancels a job.
     if (payload === undefined) return { ops: [] };
     if (this.#owner.unacknowledged.get(job.id) === payload.modRevision) return { ops: this.policy.succeeded(job), result: "done" };
     await this.#shared.starts.wait();
+    const { clock } = this.client;
+    if (isAborted || this.#aborted.get(job.id) === job.revision) return this.policy.aborted(job, clock.wallMs());
     // After a pause of this process, the lease may be over before its timer has fired.
-    if (consumer.closing || this.#session.lease.safeForMs === 0) return this.policy.unstarted(job);
+    if (consumer.closing || this.#session.lease.safeForMs === 0) return this.policy.unstarted(job, clock.wallMs());
     const attempt = new Attempt(this, consumer.options, job, payload.value);
     this.#attempts.add(attempt);
     consumer.running.add(attempt);
     consumer.limit.onStarted();
-    const running = attempt.run();
-    if (this.#aborted.get(job.id) === job.revision) attempt.giveUp();
-    const ending = await running;
+    const ending = await attempt.run();
     consumer.limit.onEnded();
     this.#attempts.delete(attempt);
     consumer.running.delete(attempt);

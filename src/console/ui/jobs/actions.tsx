@@ -60,10 +60,10 @@ export function TaskDialog({ queue, task: { button, job }, report, close }: Dial
   const { verb, done, effect } = texts.jobActions[button];
   const id = inWords(fromBase64(job.id));
   const run = async (): Promise<void> => {
-    const { txn } = await call("jobTxn", { ...queue, action: ACTIONS[button], key: job.key, modRevision: job.modRevision });
+    const { txn, warning } = await call("jobTxn", { ...queue, action: ACTIONS[button], key: job.key, modRevision: job.modRevision });
     const result = txn && (await callV3<TxnResult>("kv/txn", txn));
     if (result?.succeeded !== true) throw new CallError({ code: ABORTED, message: texts.jobChanged });
-    report(`${done} ${id}.`);
+    report(`${done} ${id}.${warning === undefined ? "" : ` ${texts.warning(warning)}`}`);
   };
   return (
     <ConfirmDialog title={`${verb} ${id}?`} verb={verb} run={run} close={close}>

@@ -46,13 +46,14 @@ export function JobList({ label, jobs, choose, showsState = false }: JobListProp
 }
 
 /** A component of its own, so that the clock does not render the whole list every second. */
-function Summary({ job: { line, blockedJobs, attempts = 0, failedAt, dueAt } }: { readonly job: JobRow }) {
+function Summary({ job: { line, isAborting, blockedJobs, attempts = 0, failedAt, dueAt } }: { readonly job: JobRow }) {
   const parts = [
     line !== undefined && (
       <>
         {texts.jobKey.toLowerCase()} <KeyLink line={line} />
       </>
     ),
+    isAborting && <strong class="warning">{texts.aborting}</strong>,
     blockedJobs !== undefined && <strong class="warning">{texts.blocks(blockedJobs)}</strong>,
     attempts > 0 && texts.attemptCount(attempts),
     failedAt !== undefined && `${texts.failedAt.toLowerCase()} ${fromNow(failedAt)}`,

@@ -81,11 +81,17 @@ export function JobView({ queue, id, choose, changed }: JobViewProps) {
   );
 }
 
-function Facts({ job: { state, line, isOrdered, blockedJobs, attempts, createdAt, dueAt, failedAt } }: { readonly job: JobRow }) {
+function Facts({ job }: { readonly job: JobRow }) {
+  const { state, line, isOrdered, isAborting, blockedJobs, attempts, createdAt, dueAt, failedAt } = job;
   const when = (time: number | undefined): string | undefined =>
     time === undefined ? undefined : `${zonedMoment(time, memberNow.value)} (${fromNow(time)})`;
   const facts = [
-    [texts.jobState, texts.jobCounts[state] + (blockedJobs === undefined ? "" : `, ${texts.blocks(blockedJobs)}`)],
+    [
+      texts.jobState,
+      [texts.jobCounts[state], isAborting && texts.aborting, blockedJobs !== undefined && texts.blocks(blockedJobs)]
+        .filter(Boolean)
+        .join(", "),
+    ],
     [isOrdered ? texts.orderedKey : texts.jobKey, line && <KeyLink line={line} />],
     [texts.attempts, attempts],
     [texts.createdAt, when(createdAt)],

@@ -52,6 +52,7 @@ export const texts = {
   jobKey: "Key",
   orderedKey: "Ordered key",
   blocks: (jobs: number) => (jobs === 0 ? "blocks its key" : `blocks ${plural(jobs, "later job")}`),
+  aborting: "abort pending",
   unblocks: "The later jobs of its key then run without it.",
   jobState: "State",
   createdAt: "Created",
@@ -72,10 +73,11 @@ export const texts = {
     abort: {
       verb: "Abort",
       done: "Requested the abort of",
-      effect: "The worker aborts the handler's signal. The job then becomes a dead job.",
+      effect: "The worker aborts the handler's signal. The job becomes a dead job, unless it completes first.",
     },
     discard: { verb: "Discard", done: "Discarded", effect: "The job and its payload are deleted." },
   },
+  warning: (text: string) => `Warning: ${text}.`,
   jobChanged: "a worker or another client has changed this job meanwhile, so nothing was written",
   allDead: {
     retryAllTxn: {

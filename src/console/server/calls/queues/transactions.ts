@@ -4,8 +4,7 @@
  * permissions, the read-only mode and the audit log apply as to any other write.
  */
 import { EMPTY_BYTES, type KeyString } from "../../../../base/bytes/bytes.ts";
-import { OutdatedWorkerError } from "../../../../client/concurrency/errors.ts";
-import { isOutdatedWorker } from "../../../../client/concurrency/jobs/job-record.ts";
+import { checkAbort, checkPause, type StoredWorker } from "../../../../client/concurrency/jobs/control.ts";
 import { op } from "../../../../client/txn.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
 import { JOB_ACTIONS, type JobAction, type JobState, type JobTxnResponse } from "../../../ui/contract.ts";
@@ -43,10 +42,8 @@ export const jobTxn: ConsoleHandler = async (core, request, context): Promise<Jo
     const entry = view.find(key);
     if (entry === undefined || entry.main !== modRevision) return {};
     if (action !== "abort") return { txn: guarded([entry], await writesOf(view, action, entry, view.nowMs)) };
-    const worker = view.find(layout.workerKeyOf(key));
-    if (worker === undefined) return {};
-    await rejectOutdated(view, "abort", [worker]);
-    return { txn: guarded([entry, worker], [layout.abort(key, entry.main)]) };
+    const warning = checkAbort(layout, key, await workersOf(view));
+    return { txn: guarded([entry], layout.abort(key, entry.main)), ...(warning === undefined ? {} : { warning }) };
   });
 };
 
@@ -56,13 +53,16 @@ export const pauseTxn: ConsoleHandler = async (core, request, context): Promise<
   const paused = fields.flag("paused", true);
   fields.end();
   return withQueue(core, context, layout, async (view) => {
-    if (paused) await rejectOutdated(view, "pause", await view.keys(rangeOf(layout.workers), 0, Number.POSITIVE_INFINITY));
+    if (paused) checkPause(await workersOf(view));
     return { txn: guarded([], [paused ? op.put(layout.paused, EMPTY_BYTES) : op.delete(layout.paused)]) };
   });
 };
 
-async function rejectOutdated(view: QueueView, call: "pause" | "abort", workers: readonly KnownChange[]): Promise<void> {
-  for (const worker of workers) if (isOutdatedWorker(await view.recordAt(worker))) throw new OutdatedWorkerError(call, worker.key);
+async function workersOf(view: QueueView): Promise<StoredWorker[]> {
+  const workers: StoredWorker[] = [];
+  for (const worker of await view.keys(rangeOf(view.layout.workers), 0, Number.POSITIVE_INFINITY))
+    workers.push({ key: worker.key, value: await view.recordAt(worker) });
+  return workers;
 }
 
 export const retryAllTxn: ConsoleHandler = (...call) => allDeadTxn("retry", ...call);

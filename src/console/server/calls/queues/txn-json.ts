@@ -12,15 +12,22 @@ export function guarded(unchanged: readonly KnownChange[], writes: readonly Writ
   return { compare, success: writes.map(requestOf) };
 }
 
-/** The layout's writes are puts of bytes, single deletes, and transactions that compare values. */
+/** The layout's writes are puts of bytes, single deletes, and transactions of those. */
 function requestOf(write: Write): object {
-  if (write.op === "txn") return { request_txn: { compare: write.if.map(sameValue), success: (write.do as Write[]).map(requestOf) } };
+  if (write.op === "txn") {
+    const [success, failure] = [write.do, write.else].map((ops) => (ops as Write[]).map(requestOf));
+    return { request_txn: { compare: write.if.map(conditionOf), success, failure } };
+  }
   const key = encoded((write as PutOp | DeleteOp).key as KeyString);
   if (write.op !== "put") return { request_delete_range: { key } };
   const lease = write.options?.lease;
   return { request_put: { key, value: base64Text(write.value as Uint8Array), ...(lease === undefined ? {} : { lease: String(lease) }) } };
 }
 
-function sameValue({ key, to }: Compare): object {
-  return { key: encoded(key as KeyString), result: "EQUAL", target: "VALUE", value: base64Text(to as Uint8Array) };
+/** The layout compares values and revisions with "=", and tests for existence with "!=". */
+function conditionOf({ key, target, relation, to }: Compare): object {
+  const condition = { key: encoded(key as KeyString), result: relation === "=" ? "EQUAL" : "NOT_EQUAL" };
+  if (target === "value") return { ...condition, target: "VALUE", value: base64Text(to as Uint8Array) };
+  if (target === "modRevision") return { ...condition, target: "MOD", mod_revision: String(to) };
+  return { ...condition, target: "CREATE", create_revision: String(to) };
 }

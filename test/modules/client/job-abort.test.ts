@@ -1,0 +1,94 @@
+/** Once `abort` has returned true, the job does not start again until it is retried. */
+import { describe, expect, it, vi } from "vitest";
+import { type GivenUpJob, type Job, RetryAfterError, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { op } from "../../../src/client/index.ts";
+import { startTestEtcd } from "../../../src/testing/index.ts";
+import { eventually } from "../../support/waiting.ts";
+import { hang, listed, quiet, simulated } from "./job-support.ts";
+import { faultyClient } from "./support.ts";
+
+const KINDS = [{}, { key: "k" }, { key: "k", ordered: true }];
+
+describe.each(KINDS)("an aborted job with %o", (kind) => {
+  it.each(["before", "after"])("is dead if its process has crashed just before, and its lease expires %s the abort", (expiry) =>
+    simulated(async (run) => {
+      const givenUp: GivenUpJob[] = [];
+      const queue = new WorkQueue(run.client(), "q", { onGiveUp: (job) => givenUp.push(job) });
+      await queue.add("", { id: "a", ...kind });
+      const doomed = run.client();
+      await new Promise((resolve) => new WorkQueue(doomed, "q", { ...quiet, ttlSeconds: 2 }).work(() => resolve(doomed.close())));
+      if (expiry === "before") await run.sleep(4000);
+      expect(await queue.get("a")).not.toHaveProperty("aborting");
+      expect(await queue.abort("a")).toBe(true);
+      expect([await queue.get("a"), ...(await listed(queue))]).toMatchObject(Array(2).fill({ state: "active", aborting: true }));
+      const attempts: number[] = [];
+      queue.work(({ attempt }) =>
+        attempts.push(attempt) === 1 ? Promise.reject(new RetryAfterError("", { delayMs: 1, usesAttempt: false })) : undefined,
+      );
+      await run.sleep(4000);
+      expect([attempts, givenUp, await queue.get("a")]).toMatchObject([[], [{ id: "a", reason: "aborted" }], { state: "dead" }]);
+      expect(await queue.get("a")).not.toHaveProperty("aborting");
+      await queue.retry("a");
+      await run.sleep(500);
+      expect([attempts, await queue.get("a")]).toEqual([[1, 1], undefined]);
+    }),
+  );
+
+  it.each([
+    ["postpones itself", () => Promise.reject(new RetryAfterError("", { delayMs: 3_600_000, usesAttempt: false }))],
+    ["fails", () => Promise.reject(new Error("down"))],
+    ["is interrupted", hang],
+  ])("is dead if it %s before its worker has noticed, and the response to that is lost", async (_, end) => {
+    await using etcd = await startTestEtcd();
+    let [isDeaf, isAborted, losses] = [false, false, 0];
+    await using client = faultyClient(etcd, { silent: () => isDeaf, loseAnswer: (path) => path.endsWith("/Txn") && losses-- > 0 });
+    const queue = new WorkQueue(etcd.client, "q");
+    await queue.add("", { id: "a", ...kind });
+    const onGiveUp = vi.fn();
+    const worker = new WorkQueue(client, "q", { ...quiet, onGiveUp }).work(async ({ signal }) => {
+      isDeaf = true;
+      isAborted = await queue.abort("a");
+      losses = 1;
+      await Promise.race([end(), new Promise((_, reject) => signal.addEventListener("abort", reject))]);
+    });
+    await eventually("the job is aborted", () => isAborted);
+    await worker.close({ graceMs: 0 });
+    await eventually("the hook is called", () => onGiveUp.mock.calls.length > 0);
+    expect([await queue.get("a"), onGiveUp.mock.calls]).toMatchObject([{ state: "dead" }, [[{ reason: "aborted" }]]]);
+  });
+});
+
+it("makes a dead letter of a job with a key that ignores its signal until a restart", () =>
+  simulated(async (run) => {
+    const queue = new WorkQueue(run.client(), "q", quiet);
+    await queue.add("", { id: "a", key: "k" });
+    const client = run.client();
+    const worker = new WorkQueue(client, "q", { ...quiet, ttlSeconds: 2 }).work(hang);
+    await run.sleep(500);
+    await queue.abort("a");
+    await worker.close({ graceMs: 100 });
+    client.close();
+    const handler = vi.fn();
+    queue.work(handler);
+    await run.sleep(4000);
+    expect([handler.mock.calls, (await queue.get("a"))?.state]).toEqual([[], "dead"]);
+  }));
+
+it("lets an attempt commit that completes first, and leaves no key of the abort", () =>
+  simulated(async (run) => {
+    const client = run.client();
+    const queue = new WorkQueue(client, "q", quiet);
+    await queue.add("", { id: "a" });
+    // The abort and the end of the attempt commit together, so the worker cannot have noticed.
+    const abort = ({ id, token }: Job) => [
+      op.put(`holdfast/queues/q/due/${id}`, "abort"),
+      op.put(`holdfast/queues/q/stop/${worker}`, JSON.stringify({ id, revision: token })),
+    ];
+    await queue.pause();
+    await queue.work((job) => job.finish(...abort(job))).ready;
+    const worker = (await client.keys("holdfast/queues/q/workers/", { prefix: true })).keys[0]?.key.split("/").at(-1);
+    await queue.resume();
+    await run.sleep(500);
+    const count = (folder: string) => client.count(`holdfast/queues/q/${folder}/`, { prefix: true });
+    expect([await queue.get("a"), await count("stop"), await count("due")]).toEqual([undefined, 1, 0]);
+  }));
