@@ -101,6 +101,7 @@ export interface ConsoleCalls {
   jobTxn: [JobTxnRequest, JobTxnResponse];
   retryAllTxn: [AllDeadTxnRequest, JobTxnResponse];
   discardAllTxn: [AllDeadTxnRequest, JobTxnResponse];
+  cancelKeyTxn: [CancelKeyTxnRequest, JobTxnResponse];
   members: [MembersRequest, MembersResponse];
   series: [SeriesRequest, SeriesResponse];
   times: [TimesRequest, TimesResponse];
@@ -673,6 +674,9 @@ export interface AllDeadTxnRequest extends QueueName {
   readonly upTo: Int64;
   readonly from?: Next | undefined;
 }
+
+/** Selects the last jobs of a key. If the response has `next`, commit it and call again. */
+export type CancelKeyTxnRequest = QueueName & Pick<KeyJobsRequest, "key">;
 
 export interface JobTxnResponse extends Page {
   /**

@@ -150,6 +150,44 @@ describe("an ordered key", () => {
     }));
 });
 
+describe("cancelKey", () => {
+  it.each(["dead", "delayed", "active"])("deletes the jobs after a %s one without running them", (state) =>
+    simulated(async (run) => {
+      const client = run.client();
+      const queue = new WorkQueue(client, "q", { ...quiet, attempts: state === "dead" ? 1 : 2, backoffMs: 60_000 });
+      await Promise.all(numbers(250).map((id) => queue.add("", { id, ...ordered })));
+      const log: string[] = [];
+      const first = () => (state === "active" ? run.sleep(2000) : Promise.reject(new Error("down")));
+      queue.work(({ id }) => (log.push(id) === 1 ? first() : undefined));
+      await run.sleep(1000);
+      await Promise.all([queue.add("", { key }), queue.add("", { key, delayMs: 1000 }), queue.add("", { key: "other", delayMs: 60_000 })]);
+      expect([await queue.cancelKey(key), await queue.cancelKey(key)]).toEqual([state === "active" ? 251 : 252, 0]);
+      await queue.add("", { id: "new", ...ordered });
+      await run.sleep(3000);
+      expect([log, await client.count("holdfast/queues/q/jobs/", { prefix: true })]).toEqual([["1", "new"], 1]);
+      await expect(queue.cancelKey("")).rejects.toThrow(InvalidUseError);
+    }),
+  );
+
+  it("leaves no gap while a worker sorts and runs the jobs", () =>
+    simulated(async (run) => {
+      const queue = new WorkQueue(run.client(), "q");
+      await Promise.all(numbers(1000).map((id) => queue.add("", { id, ...ordered })));
+      const log: string[] = [];
+      await queue.work(({ id }) => log.push(id)).ready;
+      const cancelled = await queue.cancelKey(key);
+      await run.sleep(3000);
+      expect([log, cancelled > 900]).toEqual([numbers(1000 - cancelled), true]);
+    }));
+
+  it("fits a low --max-txn-ops", async () => {
+    await using etcd = await startTestEtcd({ config: { maxTxnOps: 8 } });
+    const queue = new WorkQueue(etcd.client, "q");
+    for (const id of numbers(20)) await queue.add("", { id, ...ordered });
+    expect([await queue.cancelKey(key), (await queue.counts()).waiting]).toEqual([20, 0]);
+  });
+});
+
 describe.each([undefined, key])("the retries of jobs with the key %s keep their order", (key) => {
   it("if they are due at the same time", () =>
     simulated(async (run) => {

@@ -171,7 +171,7 @@ describe("a queue's page", { timeout: 300_000 }, () => {
     });
   });
 
-  it("lists the jobs of a key, a page at a time", async () => {
+  it("lists the jobs of a key, a page at a time, and cancels them", async () => {
     const queue = new WorkQueue(server.client, "keyed");
     for (let n = 1; n <= 25; n++) await queue.add("", { id: `event-${n}`, key: MARKUP });
     await use("?view=keyed&tab=waiting", async (page) => {
@@ -179,7 +179,11 @@ describe("a queue's page", { timeout: 300_000 }, () => {
       await page.sees("20 jobs found.");
       await page.button("Find more");
       await page.sees("25 jobs found.");
+      await unlock(page);
+      await confirm(page, "Cancel all jobs of this key");
+      await page.sees("Cancelled 25 jobs.");
     });
+    expect((await queue.counts()).waiting).toBe(0);
   });
 
   it("retries all dead jobs", async () => {

@@ -213,6 +213,7 @@ it("has the permissions of the queue's keys, and logs each action", async () => 
       jobTxn,
       retryAllTxn: { upTo: "9" },
       discardAllTxn: { upTo: "9" },
+      cancelKeyTxn: { key: b64("k") },
     };
     // With `seen`, a response may come from the cache that the permitted call has filled.
     const context = { caller: "test", token, seen: 0 };
@@ -323,6 +324,31 @@ it("shows the jobs that block ordered keys, lists a key's jobs, and unblocks the
   await eventually(() => ran.length === 8);
   const numbersOf = (key: string): string => ran.flatMap((id) => (id.startsWith(key) ? id.slice(-1) : [])).join("");
   expect(keys.map(numbersOf)).toEqual(["321", "321", "21"]);
+});
+
+it("cancels the jobs of a blocked key in batches, and runs none of them", async () => {
+  const [queue, name] = [new WorkQueue(client, "cancelled", QUIET), named("cancelled")];
+  const key = "customer/é";
+  await Promise.all(Array.from({ length: 150 }, (_, at) => queue.add(String(at), { key, ordered: true })));
+  const ran: string[] = [];
+  await using _worker = queue.work(({ value }) => (value === "0" ? Promise.reject(new Error("down")) : ran.push(value)));
+  await eventually(async () => (await queue.counts()).dead === 1);
+  await Promise.all([queue.add("unordered", { key }), queue.add("delayed", { key, delayMs: HOUR_MS })]);
+  await queue.add("", { key: "other", delayMs: HOUR_MS });
+  const counts: unknown[] = [];
+  for (let more = true; more; ) {
+    const { txn, next } = await request("cancelKeyTxn", { ...name, key: utf8(key) });
+    await succeeds(txn);
+    counts.push(await queue.counts());
+    more = next !== undefined;
+  }
+  expect(counts).toMatchObject([
+    { waiting: 50, delayed: 2, dead: 1 },
+    { waiting: 0, delayed: 1, dead: 0 },
+  ]);
+  await queue.add("new", { key, ordered: true });
+  await eventually(() => ran.length > 0);
+  expect(ran).toEqual(["new"]);
 });
 
 it("finds a key's dead jobs among many, and retries a full batch of ordered ones", async () => {

@@ -30,15 +30,11 @@ export async function* listJobs(
 ): AsyncGenerator<Omit<FoundJob, "folder">> {
   const { revision } = await client.range(layout.jobs, options);
 
-  async function* entriesIn([, first, end]: StateRange): AsyncGenerator<Entry> {
+  async function* visibleIn(range: StateRange): AsyncGenerator<Entry> {
     try {
-      for (let from = first, more = true; more; ) {
-        const page = await client.range(from, { ...options, end, revision, limit: PAGE_SIZE });
-        yield* page.kvs.filter(({ key, value }) => filter.line === undefined || layout.lineOf(key, value) === filter.line);
-        [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];
-      }
+      yield* entriesIn(client, layout, range, filter.line, { ...options, revision });
     } catch (error) {
-      if (!isRpcError(error, "permission-denied") || layout.folderOf(first)?.kind === "keyless") throw error;
+      if (!isRpcError(error, "permission-denied") || layout.folderOf(range[1])?.kind === "keyless") throw error;
       await warnIfHidden(client, layout, options);
     }
   }
@@ -46,7 +42,7 @@ export async function* listJobs(
   async function* keysIn(range: StateRange): AsyncGenerator<string> {
     const [state, from] = range;
     const placed: [place: string, key: string][] = [];
-    for await (const { key, value, modRevision } of entriesIn(range)) {
+    for await (const { key, value, modRevision } of visibleIn(range)) {
       // These folders are not in the order of their jobs.
       if (state === "dead") placed.push([layout.placeOf(key, jobRecord<DeadRecord>(value)), key]);
       else if (from === layout.unsorted) placed.push([layout.waitingKey(key, modRevision), key]);
@@ -65,7 +61,21 @@ export async function* listJobs(
   }
 }
 
-function rangesFor(layout: QueueLayout, { state, line }: JobFilter, nowMs: number): StateRange[] {
+export async function* entriesIn(
+  client: RecordClient,
+  layout: QueueLayout,
+  [, first, end]: StateRange,
+  line: string | undefined,
+  options: CallOptions & { readonly revision: number },
+): AsyncGenerator<Entry> {
+  for (let from = first, more = true; more; ) {
+    const page = await client.range(from, { ...options, end, limit: PAGE_SIZE });
+    yield* page.kvs.filter(({ key, value }) => line === undefined || layout.lineOf(key, value) === line);
+    [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];
+  }
+}
+
+export function rangesFor(layout: QueueLayout, { state, line }: JobFilter, nowMs: number): StateRange[] {
   const { keyless, keyed, ordered } = stateRanges(layout, nowMs);
   const ranges = [...(line === undefined ? keyless : []), ...keyed, ...ordered]
     .filter(([its, from]) => (state === "blocking" ? layout.blocksLine(from) : its === (state ?? its)))

@@ -13,6 +13,7 @@ import { callback, integer, milliseconds, oneOf, prefixOf } from "../recipe-inpu
 import { encodeRecord, type RecordClient } from "../records.ts";
 import { enlist } from "../replacement.ts";
 import type { WaitOptions } from "../session.ts";
+import { cancelLine } from "./cancel-line.ts";
 import { abortJob, pauseQueue } from "./control.ts";
 import { countJobs, type QueueCounts, warnIfHidden } from "./counts.ts";
 import { ignoreDenied } from "./denied.ts";
@@ -178,7 +179,10 @@ export class WorkQueue<V = string, K = string> {
     return this.#list({ state, line: key === undefined ? undefined : encodeLine(key) }, call);
   }
 
-  /** Deletes a job, so that no further attempt starts. False if it is active or does not exist. */
+  /**
+   * Deletes a job, so that no further attempt starts. False if it is active or does not exist. If
+   * the job has blocked its key, the later jobs run. To delete those too, call {@link cancelKey}.
+   */
   async cancel(id: string, options?: CallOptions): Promise<boolean> {
     CALL_OPTIONS.check("cancel", options);
     return this.#lookup.change(
@@ -186,6 +190,16 @@ export class WorkQueue<V = string, K = string> {
       ({ folder, entry }) => (folder === "active" ? undefined : this.#layout.remove(entry.key, entry.value)),
       options,
     );
+  }
+
+  /**
+   * Deletes the waiting, delayed and dead jobs of a key, and returns their number. No job runs
+   * without its predecessors meanwhile. A running job and jobs that are added during the call stay.
+   * After an error, call it again for the remaining jobs.
+   */
+  async cancelKey(key: string, options?: CallOptions): Promise<number> {
+    CALL_OPTIONS.check("cancelKey", options);
+    return cancelLine(this.#records, this.#layout, encodeLine(key), options ?? {});
   }
 
   /**

@@ -21,6 +21,7 @@ import { leases } from "./leases.ts";
 import { locks } from "./locks.ts";
 import { members } from "./members.ts";
 import { keyJobs } from "./queues/by-key.ts";
+import { cancelKeyTxn } from "./queues/cancel-key.ts";
 import { queue } from "./queues/list.ts";
 import { job } from "./queues/lookup.ts";
 import { deadJobs } from "./queues/search.ts";
@@ -51,6 +52,7 @@ const HANDLERS = {
   jobTxn,
   retryAllTxn,
   discardAllTxn,
+  cancelKeyTxn,
   members,
   storage,
   access,
@@ -82,6 +84,7 @@ const SHARED: ReadonlySet<ConsoleHandler> = new Set([
   storage,
   series,
 ]);
+const SCANNING: ReadonlySet<ConsoleHandler> = new Set([search, deadJobs, keyJobs, cancelKeyTxn]);
 const FRESH_MS = 1000;
 /**
  * Longer cache lifetimes for the most expensive calls. A new revision does not invalidate these:
@@ -101,9 +104,7 @@ export function createConsole(parts: ConsoleParts): ConsoleService {
   const searches = new ConcurrencyLimiter(SEARCHES);
   const shared = new ResponseCache(core.member.clock);
   const work = (handler: ConsoleHandler, request: unknown, context: ConsoleContext): Promise<object> =>
-    (handler === search || handler === deadJobs || handler === keyJobs ? searches : calls).pass(context.caller, endingOf(context), () =>
-      handler(core, request, context),
-    );
+    (SCANNING.has(handler) ? searches : calls).pass(context.caller, endingOf(context), () => handler(core, request, context));
   return {
     follow: (subscriber, context) =>
       follow(core, calls, subscriber, context).catch((error) => Promise.reject(toClientError(core, "live", error))),

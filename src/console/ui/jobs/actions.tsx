@@ -1,7 +1,7 @@
 /** The actions on a queue. The member builds each transaction, and the page commits it. */
 import { useEffect, useState } from "preact/hooks";
-import { fromBase64 } from "../bytes/byte-text.ts";
-import type { JobAction, JobRow, JobState, QueueName } from "../contract.ts";
+import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
+import type { JobAction, JobRow, JobState, JobTxnResponse, QueueName } from "../contract.ts";
 import { CallError, call, callV3 } from "../member/calls.ts";
 import { inWords } from "../parts/commands.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
@@ -97,8 +97,28 @@ export interface DeadJobs {
   readonly revision: string;
 }
 
-export function AllDeadDialog({ queue, dead, report, close }: DialogProps & { readonly dead: DeadJobs }) {
-  const { verb, question, effect, done } = texts.allDead[dead.action];
+export function AllDeadDialog({ queue, dead, ...dialog }: DialogProps & { readonly dead: DeadJobs }) {
+  const { question, ...words } = texts.allDead[dead.action];
+  const batch = (from: string | undefined) => call(dead.action, { ...queue, upTo: dead.revision, from });
+  return <BatchDialog {...dialog} {...words} title={question(dead.count)} batch={batch} />;
+}
+
+export function CancelKeyDialog({ queue, line, ...dialog }: DialogProps & { readonly line: ByteText }) {
+  const { question, ...words } = texts.cancelKey;
+  const batch = () => call("cancelKeyTxn", { ...queue, key: toBase64(line) });
+  return <BatchDialog {...dialog} {...words} title={question(inWords(line))} batch={batch} />;
+}
+
+interface BatchDialogProps extends Omit<DialogProps, "queue"> {
+  readonly title: string;
+  readonly verb: string;
+  readonly effect: string;
+  readonly done: (jobs: number) => string;
+  /** Builds the next transaction, which has a nested one for each job. */
+  readonly batch: (from: string | undefined) => Promise<JobTxnResponse>;
+}
+
+function BatchDialog({ title, verb, effect, done, batch, report, close }: BatchDialogProps) {
   const [handled, setHandled] = useState(0);
   const [closed] = useState(() => new AbortController());
   useEffect(() => () => closed.abort(), []);
@@ -106,10 +126,10 @@ export function AllDeadDialog({ queue, dead, report, close }: DialogProps & { re
     let total = handled;
     let from: string | undefined;
     do {
-      const { txn, next } = await call(dead.action, { ...queue, upTo: dead.revision, from });
+      const { txn, next } = await batch(from);
       if (txn !== undefined && !closed.signal.aborted) {
         const { responses = [] } = await callV3<TxnResult>("kv/txn", txn);
-        total += responses.filter(({ response_txn: one }) => one?.succeeded === true).length;
+        total += responses.filter(({ response_txn: one }) => hasWritten(one)).length;
         setHandled(total);
       }
       from = next;
@@ -117,9 +137,14 @@ export function AllDeadDialog({ queue, dead, report, close }: DialogProps & { re
     report(done(total));
   };
   return (
-    <ConfirmDialog title={question(dead.count)} verb={verb} run={run} close={close}>
+    <ConfirmDialog title={title} verb={verb} run={run} close={close}>
       <p>{effect}</p>
       {handled > 0 && <p class="muted">{done(handled)}</p>}
     </ConfirmDialog>
   );
+}
+
+/** A transaction that has not found its job can try a second key. */
+function hasWritten(result: TxnResult | undefined): boolean {
+  return result !== undefined && (result.succeeded === true || hasWritten(result.responses?.[0]?.response_txn));
 }

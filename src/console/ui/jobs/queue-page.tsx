@@ -9,7 +9,7 @@ import { go, route } from "../member/route.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
-import { AllDeadDialog, type DeadJobs, PauseDialog, type Pausing, type Task, TaskDialog } from "./actions.tsx";
+import { AllDeadDialog, CancelKeyDialog, type DeadJobs, PauseDialog, type Pausing, type Task, TaskDialog } from "./actions.tsx";
 import { JobList } from "./job-list.tsx";
 import { JobView } from "./job-view.tsx";
 import { Pager, PER_PAGE } from "./pager.tsx";
@@ -37,6 +37,7 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
 
   const [task, setTask] = useState<Task>();
   const [dead, setDead] = useState<DeadJobs>();
+  const [cancelled, setCancelled] = useState<ByteText>();
   const [pausing, setPausing] = useState<Pausing>();
   const [changed, setChanged] = useState<readonly JobRow[]>([]);
   const [searches, setSearches] = useState(0);
@@ -74,7 +75,16 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
             <SearchField onSearch={() => setSearches(searches + 1)} />
           </div>
           <ErrorMessage error={error} at={at} />
-          {find !== undefined && <SearchResults key={`${searches} ${find}`} queue={queue} text={find} choose={setTask} changed={changed} />}
+          {find !== undefined && (
+            <SearchResults
+              key={`${searches} ${find}`}
+              queue={queue}
+              text={find}
+              choose={setTask}
+              cancelKey={() => setCancelled(find)}
+              changed={changed}
+            />
+          )}
           {find === undefined && counts !== undefined && (
             <Pager state={state} rank={rank} total={counts[state]} move={(to) => setPosition({ state, rank: to })}>
               {state === "dead" && (
@@ -103,6 +113,7 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
       </div>
       {task !== undefined && <TaskDialog queue={queue} task={task} report={report} close={() => setTask(undefined)} />}
       {dead !== undefined && <AllDeadDialog queue={queue} dead={dead} report={report} close={() => setDead(undefined)} />}
+      {cancelled !== undefined && <CancelKeyDialog queue={queue} line={cancelled} report={report} close={() => setCancelled(undefined)} />}
       {pausing !== undefined && <PauseDialog queue={queue} action={pausing} report={report} close={() => setPausing(undefined)} />}
     </div>
   );

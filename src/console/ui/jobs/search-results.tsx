@@ -7,6 +7,7 @@ import { type ByteText, toText } from "../bytes/byte-text.ts";
 import type { JobRow, QueueName } from "../contract.ts";
 import { type CallError, call, caller } from "../member/calls.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
+import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import type { Task } from "./actions.tsx";
 import { JobList } from "./job-list.tsx";
 import { texts } from "./texts.ts";
@@ -27,11 +28,12 @@ interface SearchResultsProps {
   readonly queue: QueueName;
   readonly text: ByteText;
   readonly choose: (task: Task) => void;
+  readonly cancelKey: () => void;
   /** The jobs that the user has changed. A search is too expensive to repeat after each action. */
   readonly changed: readonly JobRow[];
 }
 
-export function SearchResults({ queue, text, choose, changed }: SearchResultsProps) {
+export function SearchResults({ queue, text, choose, cancelKey, changed }: SearchResultsProps) {
   const exact = useJob(queue, text, changed);
   const [wanted, setWanted] = useState(STEP);
   const keyed = useKeyJobs(queue, text, wanted, changed);
@@ -52,6 +54,11 @@ export function SearchResults({ queue, text, choose, changed }: SearchResultsPro
           <span class={isSearching ? "muted waiting" : "muted"} role="status" aria-busy={isSearching}>
             {isSearching ? texts.searching(left) : `${texts.jobsFound(jobs.length)} ${left ? texts.notSearched(left) : ""}`}
           </span>
+        )}
+        {keyed.value?.jobs.some(({ state }) => state !== "active") && (
+          <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(cancelKey)}>
+            {texts.cancelKey.verb}
+          </button>
         )}
         {hasMore && (
           <button type="button" class="at-end" aria-disabled={isSearching} onClick={() => isSearching || setWanted(wanted + STEP)}>

@@ -53,7 +53,7 @@ export const texts = {
   orderedKey: "Ordered key",
   blocks: (jobs: number) => (jobs === 0 ? "blocks its key" : `blocks ${plural(jobs, "later job")}`),
   aborting: "abort pending",
-  unblocks: "The later jobs of its key then run without it.",
+  unblocks: "The later jobs of its key then run without it. To delete those too, select the key.",
   jobState: "State",
   createdAt: "Created",
   metadata: "Metadata",
@@ -79,6 +79,12 @@ export const texts = {
   },
   warning: (text: string) => `Warning: ${text}.`,
   jobChanged: "a worker or another client has changed this job meanwhile, so nothing was written",
+  cancelKey: {
+    verb: "Cancel all jobs of this key",
+    question: (key: string) => `Cancel all jobs of the key ${key}?`,
+    effect: "Its waiting, delayed and dead jobs are deleted, the last one first. A running job continues. Close this dialog to stop.",
+    done: (jobs: number) => `Cancelled ${plural(jobs, "job")}.`,
+  },
   allDead: {
     retryAllTxn: {
       verb: "Retry all",

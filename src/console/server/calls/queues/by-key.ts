@@ -10,7 +10,7 @@ import { layoutIn, type QueueView, rangeOf, withQueue } from "./queue-view.ts";
 /** Records per step of a scan. They are read from the disk, which writes also need. */
 const RECORDS = 128;
 
-interface Step {
+export interface Step {
   readonly jobs: readonly KnownChange[];
   /** Where the scan continues. Undefined at the folder's end. */
   readonly next: KeyString | undefined;
@@ -35,14 +35,18 @@ export const keyJobs: ConsoleHandler = async (core, request, context): Promise<J
     let from = resumed < 0 ? folders[0] : page?.key;
     do {
       const folder = folders[index] as string;
-      const scan = folder === deadOrdered || folder === deadKeyed ? scanRecords : scanKeys;
-      const { jobs, next } = await scan(view, line, from as KeyString, rangeOf(folder)[1], limit - found.length);
+      const { jobs, next } = await scanOf(view, folder)(view, line, from as KeyString, rangeOf(folder)[1], limit - found.length);
       found.push(...jobs);
       from = next ?? folders[++index];
     } while (from !== undefined && found.length < limit && !view.budget.isExhausted());
     return { jobs: await view.rows(found), ...(from === undefined ? {} : { next: nextPage(view.browser.revision, from as KeyString) }) };
   });
 };
+
+/** The function that finds a line's jobs in this folder. */
+export function scanOf({ layout }: QueueView, folder: string): typeof scanKeys {
+  return layout.folderOf(folder)?.state === "dead" ? scanRecords : scanKeys;
+}
 
 /** Reads only the index. */
 async function scanKeys(view: QueueView, line: string, from: KeyString, to: KeyString, limit: number): Promise<Step> {

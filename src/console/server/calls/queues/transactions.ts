@@ -17,7 +17,7 @@ import { guarded, type Write } from "./txn-json.ts";
 
 const BATCH_JOBS_MAX = 100;
 /** The JSON of a batch, which must stay far below the request limit. */
-const BATCH_CHARACTERS_MAX = 256 * 1024;
+export const BATCH_CHARACTERS_MAX = 256 * 1024;
 /** A nested transaction's operations count towards the limit of the outer one. */
 const OPS_PER_JOB = 5;
 
@@ -65,6 +65,10 @@ async function workersOf(view: QueueView): Promise<StoredWorker[]> {
   return workers;
 }
 
+export function batchLimit(maxTxnOps: number): number {
+  return Math.max(1, Math.min(BATCH_JOBS_MAX, maxTxnOps - OPS_PER_JOB));
+}
+
 export const retryAllTxn: ConsoleHandler = (...call) => allDeadTxn("retry", ...call);
 export const discardAllTxn: ConsoleHandler = (...call) => allDeadTxn("remove", ...call);
 
@@ -75,7 +79,7 @@ async function allDeadTxn(action: "retry" | "remove", ...[core, request, context
   const page = fields.next();
   fields.end();
   if (upTo === undefined) throw wrongRequest('"upTo" is required');
-  const limit = Math.max(1, Math.min(BATCH_JOBS_MAX, core.member.config.maxTxnOps - OPS_PER_JOB));
+  const limit = batchLimit(core.member.config.maxTxnOps);
   return withQueue(core, context, layout, async (view) => {
     const from = page?.key ?? ("" as KeyString);
     // All batches use one due time, because members with different clocks may build them.

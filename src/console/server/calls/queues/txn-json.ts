@@ -13,7 +13,7 @@ export function guarded(unchanged: readonly KnownChange[], writes: readonly Writ
 }
 
 /** The layout's writes are puts of bytes, single deletes, and transactions of those. */
-function requestOf(write: Write): object {
+export function requestOf(write: Write): object {
   if (write.op === "txn") {
     const [success, failure] = [write.do, write.else].map((ops) => (ops as Write[]).map(requestOf));
     return { request_txn: { compare: write.if.map(conditionOf), success, failure } };
