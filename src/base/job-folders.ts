@@ -66,6 +66,11 @@ export function isReady({ state }: JobFolder): boolean {
   return state !== "active" && state !== "dead";
 }
 
+/** Checks the field `line` of a dead job's record, which any client can write. */
+export function asLine(line: unknown): string | undefined {
+  return typeof line === "string" && /^[\w\-.!~*'()%]+$/.test(line) ? line : undefined;
+}
+
 /** Formats Unix milliseconds so that keys sort by time. */
 export function sortableTime(ms: number): string {
   return String(Math.floor(ms)).padStart(TIME_DIGITS, "0");

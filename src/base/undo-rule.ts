@@ -3,7 +3,7 @@
  * Keys have one character per byte, and may begin with a client's namespace. The keys of a job are
  * described in client/concurrency/jobs/layout.ts.
  */
-import { FOLDERS, folderNamed, isReady, type JobFolder, placeAt, QUEUE_KEYS, sortableTime } from "./job-folders.ts";
+import { asLine, FOLDERS, folderNamed, isReady, type JobFolder, placeAt, QUEUE_KEYS, sortableTime } from "./job-folders.ts";
 
 export const LEFT_OUT = {
   ownership: "a lock, an election or a worker",
@@ -48,7 +48,7 @@ export function scopeOf(prefix: string): string {
 export function ownedAs(key: string, lease: bigint): LeftOut | undefined {
   const name = key.slice(key.lastIndexOf("/") + 1);
   if (lease !== 0n && (name === lease.toString(16) || name === String(lease))) return "ownership";
-  if (QUEUE.test(key) && key === scopeOf(key) + QUEUE_KEYS.taken + name) return "ownership";
+  if (QUEUE.test(key) && key.startsWith(scopeOf(key) + QUEUE_KEYS.taken)) return "ownership";
   return /holdfast\/schedules\/[^/]+\//.test(key) ? "schedule" : undefined;
 }
 
@@ -60,12 +60,38 @@ export function restoredKey(key: string, modRevision: number): string {
   const job = jobKeyOf(key);
   if (job?.folder === undefined) return key;
   const { queue, folder, segments, id } = job;
-  const lineIn = ({ name }: JobFolder): string => `${queue}${name}/${segments.line}/`;
-  if (folder === FOLDERS.unsorted) return `${lineIn(FOLDERS.waitingOrdered)}${placeAt(modRevision, `${segments.position}`)}/${id}`;
+  const pathIn = ({ name }: JobFolder): string => `${queue}${name}/${segments.line}/`;
+  if (folder === FOLDERS.unsorted) return `${pathIn(FOLDERS.waitingOrdered)}${placeAt(modRevision, `${segments.position}`)}/${id}`;
   if (folder.state !== "active" && folder !== FOLDERS.timedOrdered) return key;
   const front = `${sortableTime(0)}-0000/${id}`;
   if (folder.kind === "keyless") return `${queue}${FOLDERS.ready.name}/${front}`;
-  return lineIn(folder.kind === "keyed" ? FOLDERS.waiting : FOLDERS.waitingOrdered) + front;
+  return pathIn(folder.kind === "keyed" ? FOLDERS.waiting : FOLDERS.waitingOrdered) + front;
+}
+
+/** The keys with which a restored job blocks its line. Write one in the job's own transaction. */
+export interface LineBlock {
+  /** Create it with the value `id`, unless it exists. */
+  readonly taken: string;
+  readonly id: string;
+  /** Otherwise create this empty key. Workers then pass the line on when its holder has ended. */
+  readonly next: string;
+}
+
+/** Defined for a dead ordered job, which blocks its line again when it is restored. */
+export function blockOf(key: string, value: string): LineBlock | undefined {
+  const job = jobKeyOf(key);
+  const line = job?.folder === FOLDERS.deadOrdered ? lineIn(value) : undefined;
+  if (job === undefined || line === undefined) return undefined;
+  const taken = job.queue + QUEUE_KEYS.taken + line;
+  return { taken, id: job.id, next: `${taken}/${job.id}` };
+}
+
+function lineIn(deadRecord: string): string | undefined {
+  try {
+    return asLine(JSON.parse(deadRecord).line);
+  } catch {
+    return undefined; // Another program wrote the value.
+  }
 }
 
 /** Distinguishes the jobs that were deleted by mistake from those that have finished. */

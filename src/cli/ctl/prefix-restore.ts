@@ -9,7 +9,7 @@ import type { ArchivedPrefix } from "../../add-ons/continuous-backup/tools/read-
 import * as api from "../../api/index.ts";
 import { bytesOfKey, concatBytes, copyBytes, equalBytes, type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
-import { jobKeyOf, type LeftOut, ownedAs, restoredKey, scopeOf } from "../../base/undo-rule.ts";
+import { blockOf, jobKeyOf, type LeftOut, ownedAs, restoredKey, scopeOf } from "../../base/undo-rule.ts";
 import { ExitError } from "../cobra/command.ts";
 import type { Client } from "./client.ts";
 import { Status } from "./context.ts";
@@ -174,13 +174,32 @@ export class PrefixRestore {
         : { requestPut: api.PutRequest.create({ key, value: archived.value, lease: grantedLease ?? archived.lease }) },
     );
     try {
-      const request = api.TxnRequest.create({ compare: [compare], success: [operation] });
+      const request = api.TxnRequest.create({
+        compare: [compare],
+        success: [operation, ...(archived === undefined ? [] : blocking(key, archived.value))],
+      });
       return (await this.#client.call(api.KvService.txn, request, this.#options)).succeeded;
     } catch (error) {
       if (isError(error, "lease-not-found")) return false;
       throw error;
     }
   }
+}
+
+function blocking(key: Uint8Array, value: Uint8Array): api.RequestOp[] {
+  const block = blockOf(keyStringOf(key), keyStringOf(value));
+  if (block === undefined) return [];
+  const bytes = (text: string): Uint8Array => bytesOfKey(text as KeyString);
+  const put = (name: string, text: string): api.RequestOp =>
+    api.RequestOp.create({ requestPut: api.PutRequest.create({ key: bytes(name), value: bytes(text) }) });
+  const isFree = api.Compare.create({
+    key: bytes(block.taken),
+    target: api.CompareTarget.MOD,
+    result: api.CompareResult.EQUAL,
+    modRevision: 0,
+  });
+  const requestTxn = api.TxnRequest.create({ compare: [isFree], success: [put(block.taken, block.id)], failure: [put(block.next, "")] });
+  return [api.RequestOp.create({ requestTxn })];
 }
 
 /** A job's payload sorts before its `ready` key, and must exist before a worker sees that key. */

@@ -8,7 +8,7 @@ import { type EtcdClient, InvalidUseError } from "../../../src/client/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { skewed } from "../../support/skewed-client.ts";
 import { eventually } from "../../support/waiting.ts";
-import { quiet, simulated } from "./job-support.ts";
+import { hang, quiet, simulated } from "./job-support.ts";
 
 const key = "customer/7 é";
 const ordered = { key, ordered: true };
@@ -122,6 +122,21 @@ describe("an ordered key", () => {
       expect(log).toEqual(["b", "a"]);
     }),
   );
+
+  it("keeps a job aborted that a restore has returned to the queue", () =>
+    simulated(async (run) => {
+      const client = run.client().raw();
+      const queue = new WorkQueue(client.text(), "q");
+      for (const id of "ab") await queue.add("", { id, key: "k", ordered: true });
+      queue.work(hang);
+      await run.sleep(500);
+      await queue.abort("a");
+      await restore(client, client.namespace("copy/"));
+      const [copy, log] = [new WorkQueue(client.namespace("copy/").text(), "q", quiet), [] as string[]];
+      copy.work(({ id }) => log.push(id));
+      await run.sleep(500);
+      expect([log, (await copy.get("a"))?.state]).toEqual([[], "dead"]);
+    }));
 
   it("keeps its order among more keys and unsorted jobs than a worker remembers", { timeout: 120_000 }, async () => {
     await using etcd = await startTestEtcd();

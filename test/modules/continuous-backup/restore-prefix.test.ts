@@ -1,8 +1,9 @@
+import { once } from "node:events";
 import { describe, expect, it } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { runTool } from "../../../src/cli/cobra/command.ts";
 import { ctlTool } from "../../../src/cli/ctl/tool.ts";
-import { openSession, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { NonRetryableError, openSession, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { get, put, text } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
@@ -119,6 +120,43 @@ it.each([undefined, "k"])("restore-prefix brings back unfinished jobs with the k
   await second.close();
   expect(ran).toEqual(["running", "waiting"]);
 });
+
+it.each(["the deletion of its queue", "a discard, while the next job runs"])(
+  "a dead ordered job blocks its key again after %s",
+  async (loss) => {
+    await using site = new Site();
+    const member = await site.start("data", { listenClientUrls: ["http://127.0.0.1:0"] });
+    const { client } = member;
+    const queue = new WorkQueue(client, "q", { onError: () => undefined });
+    const add = (id: string, key = "k/é") => queue.add("", { id, key, ordered: true });
+    for (const id of "abc") await add(id);
+    const [started, gate] = [[] as string[], new AbortController()];
+    await using _worker = queue.work(async ({ id }) => {
+      if (started.push(id) === 1) throw new NonRetryableError("down");
+      if (loss.includes("discard") && !gate.signal.aborted) await once(gate.signal, "abort");
+    });
+    await eventually("the first job is dead", async () => (await queue.counts()).dead === 1);
+    const { revision } = member.server.store;
+    await (loss.includes("discard") ? queue.discard("a") : client.delete("holdfast/", { prefix: true }));
+    const before = loss.includes("discard") ? ["a", "b"] : ["a"];
+    await eventually("the key has continued", () => started.length === before.length);
+    await archived(member);
+
+    const { io } = recordingIo();
+    const words = [`--endpoints=${member.clientUrls}`, "--command-timeout=60s", "restore-prefix", "holdfast/", "--from", site.url];
+    expect(await runTool(ctlTool, [...words, `--to-revision=${revision}`, "--yes"], io, io)).toBe(0);
+    gate.abort();
+    const holder = async () => (await client.get("holdfast/queues/q/taken/k%2F%C3%A9"))?.value;
+    await eventually("the key is blocked or has continued", async () => (await holder()) === "a" || started.includes("c"));
+    await add("other", "other");
+    await eventually("another key has run", () => started.includes("other"));
+    expect(started).toEqual([...before, "other"]);
+    await queue.retry("a");
+    await eventually("the key is empty", async () => (await queue.get("c")) === undefined);
+    expect(started.slice(before.length + 1)).toEqual(loss.includes("discard") ? ["a", "c"] : ["a", "b", "c"]);
+    expect(await client.count("holdfast/queues/q/taken/", { prefix: true })).toBe(0);
+  },
+);
 
 describe("restore-prefix of jobs whose end the backup lacks", () => {
   const UNSAVED = { backupUrl: "", listenClientUrls: ["http://127.0.0.1:0"] };

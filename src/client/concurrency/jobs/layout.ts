@@ -31,6 +31,7 @@
  *     timed-ordered/<due>-<place>/<line>/<id>   a `ready` key: the job waits for its retry
  *     active-ordered/<worker>/<line>/<id>       an `active` key
  *     dead-ordered/<id>                         a `dead` key
+ *     taken/<line>/<id>                         a restored dead job waits for `taken`
  *
  * Invariants:
  * 1. While a job exists, it has exactly one of the keys `ready`, `active` and `dead`. Every move is
@@ -44,6 +45,7 @@
  *    claim can still commit after its worker's lease has expired.
  * 5. An ordered job keeps `taken`, whose value is its ID, while it waits for its retry or is dead.
  *    It gives `taken` up only when it is deleted, or returns to its place at the front of the line.
+ *    A restore takes the line for a dead job. If another job has it, the next claim passes it on.
  * 6. `abort` writes "abort" to the `due` key of an active job. Every move from `active` to `ready`
  *    compares that key, and gives the job up instead. So an abort outlasts its worker. It has no
  *    folder of its own, because `retry` and `discard` of 0.7.0 must also clear it. A mark in the
@@ -54,6 +56,7 @@
  */
 import { equalBytes, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import {
+  asLine,
   blocksLine,
   dueAtIn,
   FOLDERS,
@@ -87,7 +90,6 @@ const ORDER_DIGITS = 4;
 const POSITION_LENGTH = TIME_DIGITS + 1 + ORDER_DIGITS;
 export const ORDERS = 36 ** ORDER_DIGITS;
 const ABORT = utf8Bytes("abort");
-const ENCODED = /^[\w\-.!~*'()%]+$/;
 const PLACE = /^[0-9a-z-]{1,64}$/;
 const POSITION_IN_ID = /-([0-9a-z]{1,10})-([0-9a-z]{1,4})$/;
 
@@ -238,7 +240,7 @@ export class QueueLayout {
     const folder = this.folderOf(key);
     if (folder === undefined || folder.kind === "keyless") return undefined;
     if (folder.state !== "dead") return this.#segment(key, 1 + folder.segments.indexOf("line"));
-    return typeof line === "string" && ENCODED.test(line) ? line : undefined;
+    return asLine(line);
   }
 
   /** Jobs in the order of their places are in the order in which they first waited. */
@@ -321,8 +323,17 @@ export class QueueLayout {
   /** Frees the line that `key` blocks. After a restore, `taken` can belong to another job. */
   unblock(key: string, line = this.lineOf(key)): Writes {
     if (!this.blocksLine(key)) return [];
-    const taken = this.taken + line;
-    return [op.txn({ if: [compare.value(taken, "=", verbatim(utf8Bytes(this.idOf(key))))], do: [op.delete(taken)] })];
+    const [taken, id] = [this.taken + line, this.idOf(key)];
+    return [
+      op.txn({ if: [compare.value(taken, "=", verbatim(utf8Bytes(id)))], do: [op.delete(taken)], else: [op.delete(`${taken}/${id}`)] }),
+    ];
+  }
+
+  /** Gives a free line to the restored job that has the key `taken/<line>/<id>`, if it is still dead. */
+  passLine(line: string, key: string, revision: number): TxnOp {
+    const [taken, id] = [this.taken + line, this.idOf(key)];
+    const block = op.txn({ if: [compare.modRevision(this.deadOrdered + id, "=", revision)], do: [op.put(taken, verbatim(utf8Bytes(id)))] });
+    return op.txn({ if: [compare.absent(taken)], do: [op.delete(key), block] });
   }
 
   /** Aborts the claim with this mod revision, and notifies its worker if that is alive. */

@@ -3,6 +3,7 @@ import { isRpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { QUEUE_KEYS } from "../../../base/job-folders.ts";
 import type { KeyValue } from "../../coding.ts";
+import type { RangeResult } from "../../results.ts";
 import { type Compare, compare, type Op, op, type PutOp, type TxnOp } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
 import { Counter } from "../counter.ts";
@@ -67,7 +68,7 @@ export class Moves {
     });
   }
 
-  /** Returns undefined if another worker was first, or the queue is paused. */
+  /** Returns undefined if another worker was first, the line is taken, or the queue is paused. */
   async claim(ready: ReadyJob): Promise<Claim | undefined> {
     const layout = this.#layout;
     const { id, line, dueAt, revision: from } = ready;
@@ -82,17 +83,23 @@ export class Moves {
     // Only a restore puts the record of a claim into a `ready` key.
     const isAborted = last.from !== undefined && (await this.#batcher.submit(op.txn({ if: [layout.isAborted(id)] }))).succeeded;
     const conditions = [compare.modRevision(ready.key, "=", from), compare.exists(layout.workers + this.#worker)];
+    const reads: Op[] = [op.get(key)];
     if (line !== undefined) {
+      const restored = `${layout.taken}${line}/`;
+      conditions.push(compare.absent(restored, { prefix: true }));
+      reads.push(op.range(restored, { prefix: true, limit: 1 }));
       conditions.push(compare.absent(layout.taken + line));
       ops.push(op.put(layout.taken + line, layout.isOrdered(key) ? utf8Bytes(id) : EMPTY_BYTES));
     }
-    const claim: Move = { op: "txn", if: conditions, do: ops, else: [op.get(key)], isClaim: true };
+    const claim: Move = { op: "txn", if: conditions, do: ops, else: reads, isClaim: true };
     const { succeeded, results, revision, wasPaused } = await this.#batcher.submit(claim);
     const found = results[0] as KeyValue<Uint8Array> | undefined;
     if (succeeded) return { job: { id, line, key, revision, record }, payload: found, isAborted };
     if (found === undefined || jobRecord<ActiveRecord>(found.value).from !== from) {
+      const blocker = (results[1] as RangeResult<Uint8Array> | undefined)?.kvs[0];
+      const passed = blocker && (await this.#batcher.submit(layout.passLine(line as string, blocker.key, blocker.modRevision)));
       // The job may still be ready, and no watch event would then offer it again.
-      if (wasPaused) ready.tried = false;
+      if (wasPaused || passed?.succeeded === true) ready.tried = false;
       return undefined;
     }
     // An earlier request made the claim, and its response was lost.

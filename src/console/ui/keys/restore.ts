@@ -20,9 +20,9 @@ export async function restoreData(
   onProgress: (through: number) => void,
   all?: readonly DeletedKey[],
 ): Promise<Restored> {
-  const { planUndo, targetOf } = await import("./undo-plan.ts");
+  const { planUndo, targetOf, blockingOf } = await import("./undo-plan.ts");
   const keys = planUndo(chosen, all);
-  return { ...(await restore(keys, targetOf, onProgress)), leftOut: chosen.length - keys.length };
+  return { ...(await restore(keys, { targetOf, blockingOf }, onProgress)), leftOut: chosen.length - keys.length };
 }
 
 /** Lists all keys first, because restoring removes keys from the list and would shift its pages. */

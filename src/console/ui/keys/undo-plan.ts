@@ -1,11 +1,20 @@
 /** Applies the undo rule to deleted keys. It is loaded on demand, and shares no code with the page. */
-import { JobFates, jobKeyOf, ownedAs, restoredKey } from "../../../base/undo-rule.ts";
+import { blockOf, JobFates, jobKeyOf, ownedAs, restoredKey } from "../../../base/undo-rule.ts";
 import type { ByteText } from "../bytes/byte-text.ts";
 import type { DeletedKey } from "../contract.ts";
 
 /** The key that is written for a deleted key, which is in base64. */
 export function targetOf(key: string, modRevision: string | undefined): ByteText {
   return restoredKey(atob(key), Number(modRevision ?? 0)) as ByteText;
+}
+
+/** The operation that makes a restored job block its key, if it does. */
+export function blockingOf(key: ByteText, value: ByteText): object[] {
+  const block = blockOf(key, value);
+  if (block === undefined) return [];
+  const put = (name: string, text: string): object => ({ request_put: { key: btoa(name), value: btoa(text) } });
+  const isFree = { key: btoa(block.taken), result: "EQUAL", target: "CREATE", create_revision: "0" };
+  return [{ request_txn: { compare: [isFree], success: [put(block.taken, block.id)], failure: [put(block.next, "")] } }];
 }
 
 /** The chosen keys to write, in order. With `all` deleted keys, finished jobs are left out too. */

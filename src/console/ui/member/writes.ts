@@ -69,11 +69,11 @@ export type Outcome =
 
 const txn = (request: object): Promise<TxnResponse> => callV3("kv/txn", request);
 
-async function guarded(key: ByteText, guard: object, operation: object): Promise<Outcome> {
+async function guarded(key: ByteText, guard: object, ...operations: object[]): Promise<Outcome> {
   const name = toBase64(key);
   const response = await txn({
     compare: [{ key: name, result: "EQUAL", ...guard }],
-    success: [operation],
+    success: operations,
     failure: [{ request_range: { key: name } }],
   });
   if (response.succeeded === true) return { written: true, revision: response.header.revision };
@@ -202,10 +202,16 @@ export interface Restored {
   readonly leftOut: number;
 }
 
+interface UndoRule {
+  targetOf(key: string, modRevision: string | undefined): ByteText;
+  /** Operations that must commit together with this key. */
+  blockingOf(key: ByteText, value: ByteText): object[];
+}
+
 /** Restores deleted keys to their last values, in batches. Reports the number processed so far. */
 export async function restore(
   keys: readonly DeletedKey[],
-  targetOf: (key: string, modRevision: string | undefined) => ByteText,
+  { targetOf, blockingOf }: UndoRule,
   onProgress: (through: number) => void,
 ): Promise<Omit<Restored, "leftOut">> {
   let [restored, kept] = [0, 0];
@@ -213,15 +219,16 @@ export async function restore(
     const reads = step.map(({ revision, last }) => ({ request_range: { key: last.key, revision: String(BigInt(revision) - 1n) } }));
     const values = ((await txn({ success: reads })).responses ?? []).flatMap(({ response_range: range }) => range?.kvs ?? []);
     const puts = values.map((raw) => ({ key: targetOf(raw.key, raw.mod_revision), value: fromBase64(raw.value ?? "") }));
-    const all = await txn({
+    const blocks = puts.map(({ key, value }) => blockingOf(key, value));
+    const all = {
       compare: puts.map(({ key }) => ({ key: toBase64(key), result: "EQUAL", ...absent })),
       success: puts.map(({ key, value }) => putNew(key, value)),
-    });
-    if (all.succeeded === true) restored += puts.length;
+    };
+    if (blocks.flat().length === 0 && (await txn(all)).succeeded === true) restored += puts.length;
     else {
-      // Retry key by key, so that one recreated key does not block the others.
-      for (const { key, value } of puts) {
-        if ((await guarded(key, absent, putNew(key, value))).written) restored += 1;
+      // Write key by key, so that one recreated key does not block the others.
+      for (const [at, { key, value }] of puts.entries()) {
+        if ((await guarded(key, absent, putNew(key, value), ...(blocks[at] ?? []))).written) restored += 1;
         else kept += 1;
       }
     }
