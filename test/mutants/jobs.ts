@@ -26,6 +26,6 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: "ordered-head-ignores-unsorted",
     breaks: "ordered jobs run in the order of their commits, whatever their producers' clocks show",
-    edits: [{ file: `${JOBS}/lines.ts`, from: "Math.min(revision, this.#unsorted.oldestRevision - 1)", to: "revision" }],
+    edits: [{ file: `${JOBS}/unsorted-jobs.ts`, from: "Math.min(this.#revision, oldest - 1)", to: "this.#revision" }],
   },
 ];

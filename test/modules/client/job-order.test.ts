@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { keyStringOf } from "../../../src/base/bytes/bytes.ts";
 import { ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
-import { NonRetryableError, RetryAfterError, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { type Job, NonRetryableError, RetryAfterError, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { LINES_MAX } from "../../../src/client/concurrency/jobs/line-heads.ts";
 import { type EtcdClient, InvalidUseError } from "../../../src/client/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
@@ -156,6 +156,45 @@ describe("an ordered key", () => {
     await eventually("all jobs have run", () => Object.values(logs).join("").length === 2 * keys.length);
     expect(new Set(Object.values(logs))).toEqual(new Set(["ab"]));
   });
+
+  it.each([1, 50])("runs during an import into %i other keys, with jobs from before, after and during it", { timeout: 120_000 }, (keys) =>
+    simulated(async (run) => {
+      const client = run.client();
+      const queue = new WorkQueue(client, "q");
+      await queue.add("before", ordered);
+      await Promise.all(numbers(6000).map((n) => queue.add("import", { key: String(Number(n) % keys), ordered: true })));
+      await queue.add("after", ordered);
+      const log: string[] = [];
+      const unsorted = await new Promise<number>((resolve) => {
+        const handler = async ({ value }: Job): Promise<void> => {
+          if (value === "import") await hang();
+          if (log.push(value) === 1) await queue.add("during", ordered);
+          if (value === "during") resolve(await client.count("holdfast/queues/q/unsorted/", { prefix: true }));
+        };
+        queue.work(handler, { concurrency: 64 });
+      });
+      expect(log).toEqual(["before", "after", "during"]);
+      expect(unsorted).toBeGreaterThan(3000);
+    }),
+  );
+
+  it("keeps the order of an import that is longer than a worker remembers, from wrong clocks", { timeout: 120_000 }, () =>
+    simulated(async (run) => {
+      const values = numbers(3000);
+      for (const [at, offsetMs] of [0, -60_000, -120_000].entries()) {
+        const producer = new WorkQueue(
+          skewed(run.client(), () => offsetMs),
+          "q",
+        );
+        await Promise.all(values.slice(1000 * at, 1000 * (at + 1)).map((value) => producer.add(value, ordered)));
+      }
+      const log: string[] = [];
+      await new Promise<void>((resolve) =>
+        new WorkQueue(run.client(), "q").work(({ value }) => (log.push(value) < 20 ? undefined : Promise.all([resolve(), hang()]))),
+      );
+      expect(log).toEqual(numbers(20));
+    }),
+  );
 
   it("rejects invalid options", () =>
     simulated(async (run) => {

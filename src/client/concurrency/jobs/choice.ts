@@ -110,7 +110,7 @@ export function interleave(first: Choice, second: Choice): Choice {
 }
 
 /** FNV-1a without its low bits, which mix poorly. */
-function hashOf(id: string): number {
+export function hashOf(id: string): number {
   let hash = 0x811c9dc5;
   for (let index = 0; index < id.length; index += 1) hash = Math.imul(hash ^ id.charCodeAt(index), 0x01000193);
   return hash >>> 4;

@@ -10,8 +10,8 @@
  * or waits for an earlier job. Mutual exclusion does not depend on this class: the claim's
  * transaction decides.
  *
- * The order of ordered jobs does depend on it. Such a job is listed only if all jobs up to its
- * revision had left `unsorted` before the read began. No job can then get in front of it.
+ * The order of ordered jobs does depend on it. Such a job is listed only if all jobs of its line up
+ * to its revision had left `unsorted` before the read began. No job can then get in front of it.
  *
  * The alternative is a stored list of runnable lines. But a transaction cannot put a key twice, so
  * two `addOp` for one line could not maintain it, and every restore would have to repair it.
@@ -45,6 +45,8 @@ interface ReadResults {
 export interface LineHost {
   readonly layout: QueueLayout;
   probationOf(record: JobRecord): number;
+  /** All jobs of the line up to this revision have left `unsorted`. */
+  sortedUpTo(line: string): number;
   /** Runs the reads in one transaction. */
   read(ops: Reads): Promise<ReadResults>;
   onChanged(): void;
@@ -79,8 +81,6 @@ export class LineHeads {
   #isBusy = false;
   /** Until a job is seen in the folder, events of `taken` cause no reads. */
   #hasSeenJobs = false;
-  /** All jobs up to this revision have left `unsorted`. */
-  #sortedUpTo = 0;
 
   /** @param folder `waiting` or `waiting-ordered` */
   constructor(host: LineHost, folder: string) {
@@ -124,11 +124,9 @@ export class LineHeads {
     }
   }
 
-  /** All jobs up to `revision` have left `unsorted`. Call {@link refresh} after this. */
-  onSorted(revision: number): void {
-    if (revision <= this.#sortedUpTo) return;
-    this.#sortedUpTo = revision;
-    for (const [line, awaited] of this.#early) if (awaited <= revision) this.#invalidate(line);
+  /** More jobs may have left `unsorted`. Call {@link refresh} after this. */
+  onSorted(): void {
+    for (const [line, awaited] of this.#early) if (awaited <= this.#host.sortedUpTo(line)) this.#invalidate(line);
   }
 
   refresh(): void {
@@ -177,7 +175,7 @@ export class LineHeads {
     const { layout, probationOf } = this.#host;
     this.#stale.delete(line);
     this.#reading.set(line, undefined);
-    const sortedUpTo = this.#sortedUpTo;
+    const sortedUpTo = this.#isOrdered ? this.#host.sortedUpTo(line) : 0;
     // The first job of a taken line may not be next: the active one returns to the front if it is
     // interrupted.
     const reads = [op.get(layout.taken + line), firstIn(this.#folder, line, this.#floors.get(line))];
@@ -192,9 +190,10 @@ export class LineHeads {
     // When a program begins to order a key, the jobs that are already waiting go first. One that was
     // interrupted since then has a newer revision.
     if (unordered !== undefined && (unordered.modRevision < added || layout.isFrontKey(unordered.key))) return;
-    if (added > this.#sortedUpTo) this.#early.set(line, added);
-    else if (added > sortedUpTo) this.#stale.add(line);
-    else {
+    if (added > sortedUpTo) {
+      if (added > this.#host.sortedUpTo(line)) this.#early.set(line, added);
+      else this.#stale.add(line);
+    } else {
       this.#heads.set(line, readyJob(layout, first, probationOf, line));
       this.#setFloor(line, first.key);
     }

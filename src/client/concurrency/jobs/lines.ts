@@ -11,7 +11,9 @@ import { LineHeads, type LineHost } from "./line-heads.ts";
 import type { Moves } from "./moves.ts";
 import type { JobPolicy } from "./policy.ts";
 import { Promoter } from "./promoter.ts";
-import { ReadyWindow } from "./ready-window.ts";
+import { ReadyWindow, WINDOW_SIZE } from "./ready-window.ts";
+import { endOf } from "./states.ts";
+import { UnsortedJobs } from "./unsorted-jobs.ts";
 
 export interface LinesOptions {
   readonly client: RecordClient;
@@ -26,6 +28,7 @@ export interface LinesOptions {
 /** The ordered jobs, or the other jobs with a key. */
 interface Group {
   readonly heads: LineHeads;
+  readonly windows: readonly ReadyWindow[];
   readonly promoters: readonly Promoter[];
   readonly activeFolder: string;
   /** The further folders that its moves write. */
@@ -39,7 +42,7 @@ export class Lines {
   readonly windows: readonly ReadyWindow[];
   readonly #client: RecordClient;
   readonly #layout: QueueLayout;
-  readonly #unsorted: ReadyWindow;
+  readonly #unsorted: UnsortedJobs;
   readonly #ordered: Group;
   readonly #groups: readonly Group[];
   #lastWasInLine = false;
@@ -48,9 +51,15 @@ export class Lines {
   constructor({ client, policy, moves, retired, onChanged }: LinesOptions) {
     const { clock } = client;
     const { layout } = policy;
+    const unsorted = new UnsortedJobs(layout);
+    const [timed, timedOrdered] = [
+      new ReadyWindow(layout, undefined, layout.timed),
+      new ReadyWindow(layout, undefined, layout.timedOrdered),
+    ];
     const host: LineHost = {
       layout,
       probationOf: (record) => policy.probationMs(record),
+      sortedUpTo: (line) => unsorted.sortedUpTo(line),
       read: (ops) => {
         const txn = client.txn().do(...ops);
         return untilAnswered(clock, retired.signal, (options) => txn.commit(options));
@@ -58,33 +67,35 @@ export class Lines {
       onChanged,
       onError: (error) => retired.abort(error),
     };
-    const promoter = (folder: string, dueInMs: (job: ReadyJob) => number): Promoter =>
-      new Promoter(clock, new ReadyWindow(layout, undefined, folder), dueInMs, moves, retired);
+    const promoter = (jobs: ReadyWindow | UnsortedJobs, dueInMs: (job: ReadyJob) => number): Promoter =>
+      new Promoter(clock, jobs, dueInMs, moves, retired);
     const atDueTime = (job: ReadyJob): number => job.dueAt - clock.wallMs();
     // A new job is due when it is seen, whatever its producer's clock has shown.
-    const sorter = promoter(layout.unsorted, (job) => {
+    const sorter = promoter(unsorted, (job) => {
       job.seenMs ??= clock.monotonicMs();
       return job.seenMs - clock.monotonicMs();
     });
     const keyed: Group = {
       heads: new LineHeads(host, layout.waiting),
-      promoters: [promoter(layout.timed, atDueTime)],
+      windows: [timed],
+      promoters: [promoter(timed, atDueTime)],
       activeFolder: layout.activeKeyed,
       folders: [layout.timed, layout.waiting, layout.deadKeyed, layout.taken],
       isPermitted: false,
     };
     this.#ordered = {
       heads: new LineHeads(host, layout.waitingOrdered),
-      promoters: [sorter, promoter(layout.timedOrdered, atDueTime)],
+      windows: [unsorted.window, timedOrdered],
+      promoters: [sorter, promoter(timedOrdered, atDueTime)],
       activeFolder: layout.activeOrdered,
       folders: [layout.unsorted, layout.timedOrdered, layout.waitingOrdered, layout.deadOrdered, layout.taken],
       isPermitted: false,
     };
     this.#client = client;
     this.#layout = layout;
-    this.#unsorted = sorter.window;
+    this.#unsorted = unsorted;
     this.#groups = [keyed, this.#ordered];
-    this.windows = this.#groups.flatMap(({ promoters }) => promoters.map(({ window }) => window));
+    this.windows = this.#groups.flatMap(({ windows }) => windows);
   }
 
   /** The folders in which this worker may reclaim jobs. */
@@ -99,22 +110,37 @@ export class Lines {
     await Promise.all(this.#groups.map(check));
   }
 
+  /** Call it once, before the events that follow `revision`. */
+  async scan(revision: number, signal: AbortSignal): Promise<void> {
+    const { unsorted } = this.#layout;
+    const range = { end: endOf(unsorted), limit: WINDOW_SIZE, revision };
+    for (let from = unsorted, more = true; more; ) {
+      const page = await untilAnswered(this.#client.clock, signal, (options) => this.#client.range(from, { ...options, ...range }));
+      for (const kv of page.kvs) this.#unsorted.add(kv);
+      [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];
+    }
+  }
+
   /** Call {@link advance} after a batch of events. */
   apply(event: WatchEvent<Uint8Array>): void {
     const window = this.windows.find(({ folder }) => event.key.startsWith(folder));
     if (window === undefined) for (const { heads } of this.#groups) heads.apply(event);
     else if (event.type === "put") window.put(event.kv);
     else window.delete(event.key);
+    if (window !== this.#unsorted.window) return;
+    if (event.type === "put") this.#unsorted.add(event.kv);
+    else this.#unsorted.delete(event.key);
   }
 
   /** @param revision all events up to it are applied */
   advance(rank: number, revision: number): void {
-    this.#ordered.heads.onSorted(Math.min(revision, this.#unsorted.oldestRevision - 1));
-    for (const { heads, promoters, isPermitted } of this.#groups) {
+    this.#unsorted.advance(revision);
+    this.#ordered.heads.onSorted();
+    for (const { heads, windows, promoters, isPermitted } of this.#groups) {
       // Every worker may read the folders that it watches, so it also finds the jobs it cannot run.
       heads.refresh();
       if (isPermitted) for (const promoter of promoters) promoter.wake(rank);
-      else if (promoters.some(({ window }) => window.first(1).length > 0)) warnOfHiddenJobs(this.#layout);
+      else if (windows.some((window) => window.first(1).length > 0)) warnOfHiddenJobs(this.#layout);
     }
   }
 

@@ -10,7 +10,7 @@ const STAGGER = { stepMs: 50, stepsMax: 5 } as const;
 
 export class Promoter {
   readonly #clock: Clock;
-  readonly window: ReadyWindow;
+  readonly #jobs: Pick<ReadyWindow, "first">;
   readonly #dueInMs: (job: ReadyJob) => number;
   readonly #moves: Moves;
   readonly #retired: AbortController;
@@ -18,9 +18,9 @@ export class Promoter {
   #isBusy = false;
 
   /** @param retired stops the promoter, which also aborts it when a move fails */
-  constructor(clock: Clock, window: ReadyWindow, dueInMs: (job: ReadyJob) => number, moves: Moves, retired: AbortController) {
+  constructor(clock: Clock, jobs: Pick<ReadyWindow, "first">, dueInMs: (job: ReadyJob) => number, moves: Moves, retired: AbortController) {
     this.#clock = clock;
-    this.window = window;
+    this.#jobs = jobs;
     this.#dueInMs = dueInMs;
     this.#moves = moves;
     this.#retired = retired;
@@ -31,18 +31,19 @@ export class Promoter {
     this.#timer?.cancel();
   }
 
-  /** Call it when the window or this worker's rank among all workers has changed. */
+  /** Call it when the jobs or this worker's rank among all workers have changed. */
   wake(rank: number): void {
     this.#timer?.cancel();
-    const [next] = this.window.first(1);
-    if (next === undefined || this.#isBusy || this.#retired.signal.aborted) return;
+    if (this.#isBusy || this.#retired.signal.aborted) return;
+    const [next] = this.#jobs.first(1);
+    if (next === undefined) return;
     const staggerMs = Math.min(Math.max(rank, 0), STAGGER.stepsMax) * STAGGER.stepMs;
     const waitMs = this.#dueInMs(next) + staggerMs;
     if (waitMs > 0) {
       this.#timer = pollingClock(this.#clock, SLEEP_MAX_MS).timer(Math.ceil(waitMs), () => this.wake(rank));
       return;
     }
-    const due = this.window.first(BATCH_MAX).filter((job) => this.#dueInMs(job) + staggerMs <= 0);
+    const due = this.#jobs.first(BATCH_MAX).filter((job) => this.#dueInMs(job) + staggerMs <= 0);
     for (const job of due) job.tried = true;
     this.#isBusy = true;
     Promise.all(due.map((job) => this.#moves.promote(job))).then(

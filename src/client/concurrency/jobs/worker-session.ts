@@ -125,7 +125,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       // This range has the `ready`, `taken` and worker keys, but no payloads or `active` keys.
       const watch = this.#records.watch(this.#layout.ready, { end: `${this.#layout.workers}\x7f`, fromRevision, signal });
       await this.#reclaim("", signal);
-      await Promise.all(windows.map((window) => this.#refill(window, signal)));
+      await Promise.all([this.#lines.scan(revision, signal), ...windows.map((window) => this.#refill(window, signal))]);
       this.#lines.advance(this.#rank, revision);
       onReady();
       this.#owner.registration?.onWorkersChanged();
