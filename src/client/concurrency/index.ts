@@ -38,6 +38,7 @@ export type {
   WorkOptions,
   WorkQueueOptions,
 } from "./jobs/job-types.ts";
+export type { QueueRateLimit } from "./jobs/permits.ts";
 export type { FailedAttempt, GivenUpJob, RetryOptions } from "./jobs/policy.ts";
 export { NonRetryableError, RetryAfterError, type RetryAfterOptions } from "./jobs/retry-errors.ts";
 export { WorkQueue } from "./jobs/work-queue.ts";

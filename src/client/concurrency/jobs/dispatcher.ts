@@ -10,8 +10,7 @@ import { openSession } from "../session.ts";
 import { Consumer, type ConsumerOptions } from "./consumer.ts";
 import type { JobPolicy } from "./policy.ts";
 import { StallLimit } from "./stall-limit.ts";
-import type { Totals } from "./totals.ts";
-import { type Registration, type SessionOwner, WorkerSession } from "./worker-session.ts";
+import { type SessionExtras, type SessionOwner, WorkerSession } from "./worker-session.ts";
 
 export interface CloseOptions {
   /**
@@ -55,14 +54,13 @@ export class Dispatcher<V, K> {
   #done: Promise<void> | undefined;
   #current: WorkerSession<V, K> | undefined;
 
-  constructor(client: EtcdClient<V, K>, policy: JobPolicy, { registration, totals }: { registration?: Registration; totals?: Totals }) {
+  constructor(client: EtcdClient<V, K>, policy: JobPolicy, extras: SessionExtras) {
     this.#client = client;
     this.#policy = policy;
     const onFree = (): void => this.#current?.dispatchSoon();
     this.#owner = {
       policy,
-      registration,
-      totals,
+      ...extras,
       consumers: this.#consumers,
       stopped: this.#stop.signal,
       unacknowledged: new Map(),

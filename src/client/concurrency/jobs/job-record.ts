@@ -55,7 +55,8 @@ export interface AbortRecord {
 
 /**
  * What a worker obeys. Up to 0.6.0, it stores no level. At level 1, which is 0.7.0, it obeys a
- * pause and the notice of an abort. At level 2, it never returns an aborted job to the queue.
+ * pause and the notice of an abort. At level 2, it never returns an aborted job to the queue, and
+ * can have a rate limit.
  */
 export const WORKER_LEVEL = 2;
 export const NEW: JobRecord = { attempt: 0, failures: 0 };

@@ -3,6 +3,7 @@ import type { CallOptions } from "../../deadline.ts";
 import type { ReplaceOptions } from "../replacement.ts";
 import type { AttemptContext } from "./attempt.ts";
 import type { DueOptions } from "./due-time.ts";
+import type { QueueRateLimit } from "./permits.ts";
 import type { RetryOptions } from "./policy.ts";
 
 /** How a job was added. */
@@ -27,7 +28,13 @@ export interface Job<V = string, K = string> extends AttemptContext<V, K>, JobOr
   readonly value: V;
 }
 
-export type WorkQueueOptions = RetryOptions;
+export interface WorkQueueOptions extends RetryOptions {
+  /**
+   * Limits how many attempts start, across all workers that have this option. The other jobs stay
+   * waiting, which costs nothing. Default: no limit.
+   */
+  readonly rateLimit?: QueueRateLimit | undefined;
+}
 
 export interface JobOptions extends DueOptions {
   /**

@@ -9,6 +9,7 @@
  *                                An abort replaces it: see invariant 6
  *     workers/<worker>           attached to the worker's lease, whose ID is its name
  *     stop/<worker>              notifies the worker of an abort; attached to the same lease
+ *     limit/<window length>      the current window of the queue's rate limit
  *     suspended                  the queue is paused
  *
  * A worker watches the range from `ready` to `workers`, and roles grant that range. A key that

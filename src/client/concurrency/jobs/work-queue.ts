@@ -38,13 +38,14 @@ import type {
 import { QueueLayout } from "./layout.ts";
 import { type JobFilter, listJobs } from "./listing.ts";
 import { type FoundJob, JobLookup } from "./lookup.ts";
+import { checkedRateLimit, type QueueRateLimit } from "./permits.ts";
 import { type JobKind, JobPolicy, RETRY_NAMES } from "./policy.ts";
 import { type DuplicateCheck, type NewJob, Producer } from "./producer.ts";
 import { STATES, stateOf } from "./states.ts";
 import { Totals } from "./totals.ts";
 
 const JOB_NAMES = { delayMs: true, runAt: true, id: true, key: true, ordered: true, metadata: true } as const;
-const QUEUE_OPTIONS = new OptionNames<WorkQueueOptions>(RETRY_NAMES);
+const QUEUE_OPTIONS = new OptionNames<WorkQueueOptions>({ ...RETRY_NAMES, rateLimit: true });
 const JOB_OPTIONS = new OptionNames<JobOptions>(JOB_NAMES);
 const ADD_OPTIONS = new OptionNames<JobOptions & WaitOptions>({ ...JOB_NAMES, ...WAIT_NAMES });
 const WORK_OPTIONS = new OptionNames<WorkOptions>({ concurrency: true, timeoutMs: true, replace: true });
@@ -69,6 +70,7 @@ export class WorkQueue<V = string, K = string> {
   readonly #policy: JobPolicy;
   readonly #producer: Producer;
   readonly #lookup: JobLookup;
+  readonly #rateLimit: QueueRateLimit | undefined;
   #dispatcher: Dispatcher<V, K> | undefined;
   #retriedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -86,6 +88,7 @@ export class WorkQueue<V = string, K = string> {
     this.#records = client.raw().withTextKeys();
     this.#layout = layout;
     this.#policy = new JobPolicy(layout, kind, options);
+    this.#rateLimit = options?.rateLimit === undefined ? undefined : checkedRateLimit(options.rateLimit);
     this.#lookup = new JobLookup(this.#records, layout);
     this.#producer = new Producer(this.#records, layout);
   }
@@ -142,7 +145,10 @@ export class WorkQueue<V = string, K = string> {
     const timeoutMs = milliseconds("timeoutMs", options.timeoutMs ?? 0);
     const forget = enlist(this.#client, "worker", this.name, options, () => void close());
     if (this.#dispatcher?.stopped !== false)
-      this.#dispatcher = new Dispatcher(this.#client, this.#policy, { totals: new Totals(this.#records, this.#layout) });
+      this.#dispatcher = new Dispatcher(this.#client, this.#policy, {
+        totals: new Totals(this.#records, this.#layout),
+        rateLimit: this.#rateLimit,
+      });
     const worker = this.#dispatcher.start({
       handler: (attempt) => {
         const { id, key, line, record } = attempt.job;

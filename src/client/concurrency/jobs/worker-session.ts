@@ -12,6 +12,7 @@ import type { EtcdClient } from "../../client.ts";
 import { type CallOptions, linked } from "../../deadline.ts";
 import { LeaseLostError } from "../../lease.ts";
 import { op } from "../../txn.ts";
+import { warnOnce } from "../../warning.ts";
 import type { WatchEvent } from "../../watch.ts";
 import { JobLostError, OutdatedWorkerError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
@@ -21,10 +22,19 @@ import { Attempt, type AttemptHost } from "./attempt.ts";
 import type { ReadyJob } from "./choice.ts";
 import type { Consumer } from "./consumer.ts";
 import type { IsolatedWorker, Suspect } from "./isolation.ts";
-import { type AbortRecord, type ActiveRecord, isOutdatedWorker, jobRecord, WORKER_LEVEL, type WorkerRecord } from "./job-record.ts";
+import {
+  type AbortRecord,
+  type ActiveRecord,
+  isOutdatedWorker,
+  jobRecord,
+  levelOf,
+  WORKER_LEVEL,
+  type WorkerRecord,
+} from "./job-record.ts";
 import type { ActiveJob, QueueLayout } from "./layout.ts";
 import { Lines } from "./lines.ts";
 import { type Claim, Moves } from "./moves.ts";
+import { Permits, type QueueRateLimit } from "./permits.ts";
 import type { Ending, JobPolicy } from "./policy.ts";
 import { pollingClock } from "./polling-clock.ts";
 import { type ProcessState, processStateOf } from "./process-state.ts";
@@ -34,17 +44,22 @@ import type { Totals } from "./totals.ts";
 const UNACKNOWLEDGED_MAX = 10_000;
 
 /** How a schedule takes part in the list of workers. */
-export interface Registration {
+interface Registration {
   /** Stored in the worker's key. */
   readonly definition: string;
   onWorkersChanged(): void;
 }
 
+/** What only a schedule or only a work queue has. */
+export interface SessionExtras {
+  readonly registration?: Registration;
+  readonly totals?: Totals;
+  readonly rateLimit?: QueueRateLimit | undefined;
+}
+
 /** What outlives a session. */
-export interface SessionOwner<V, K> {
+export interface SessionOwner<V, K> extends SessionExtras {
   readonly policy: JobPolicy;
-  readonly registration: Registration | undefined;
-  readonly totals: Totals | undefined;
   readonly consumers: ReadonlySet<Consumer<V, K>>;
   readonly stopped: AbortSignal;
   /**
@@ -70,6 +85,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   readonly #window: ReadyWindow;
   readonly #lines: Lines;
   readonly #moves: Moves;
+  readonly #permits: Permits | undefined;
   readonly #retired = new AbortController();
   /** The keys of all live workers, sorted. */
   #workers: string[] = [];
@@ -82,7 +98,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   #timer: Timer | undefined;
 
   constructor(session: Session<V, K>, owner: SessionOwner<V, K>) {
-    const { policy, stopped } = owner;
+    const { policy, stopped, rateLimit } = owner;
     this.client = session.client;
     this.policy = policy;
     this.stopped = stopped;
@@ -100,6 +116,8 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       retired: this.#retired,
       onChanged: () => this.dispatchSoon(),
     });
+    const onError = (error: unknown): void => this.#retired.abort(error);
+    this.#permits = rateLimit && new Permits(this.#records, policy.layout, rateLimit, () => this.dispatchSoon(), onError);
     this.#shared = processStateOf(this.client.clock);
     this.#shared.isolation.add(this);
     this.#shared.starts.leases.add(session.lease);
@@ -175,6 +193,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       .do(op.put(this.workerKey, record, { lease: this.#session.lease.id }), op.range(workers, { prefix: true }), op.get(paused));
     const { results, revision } = await this.#request(signal, (options) => txn.commit(options));
     this.#workers = results[1]?.kvs.map(({ key }) => key) ?? [];
+    for (const { value } of results[1]?.kvs ?? []) this.#checkLimited(value);
     this.#isPaused = results[2] !== undefined;
     return revision;
   }
@@ -191,6 +210,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       if (event.type === "put") this.#abort(decodeRecord<AbortRecord>(event.kv.value));
     } else if (key.startsWith(this.#layout.workers)) {
       this.#owner.registration?.onWorkersChanged();
+      if (event.type === "put") this.#checkLimited(event.kv.value);
       if (this.#isPaused && event.type === "put" && isOutdatedWorker(event.kv.value))
         this.policy.report(new OutdatedWorkerError("pause", key));
       this.#workers = this.#workers.filter((other) => other !== key);
@@ -199,6 +219,14 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       else return key.slice(this.#layout.workers.length);
     } else this.#lines.apply(event);
     return undefined;
+  }
+
+  #checkLimited(worker: Uint8Array): void {
+    if (this.#permits === undefined || levelOf(worker) >= WORKER_LEVEL) return;
+    warnOnce(
+      "HOLDFAST_OUTDATED_WORKER",
+      `${this.policy.title} has a worker of holdfast 0.7.0 or earlier, which ignores rateLimit; upgrade all workers`,
+    );
   }
 
   #abort({ id = "", revision }: Partial<AbortRecord>): void {
@@ -264,12 +292,16 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     const { jobs: ordinary, suspect: first, waitMs } = this.#lines.choose(demand, this.#window.choose(demand));
     const suspect = first !== undefined && isolation.admits(first) ? { probationMs: first.probationMs } : undefined;
     const jobs = suspect === undefined ? ordinary : [first, ...ordinary];
+    const wanted = Math.min(jobs.length, count);
+    const allowed = this.#permits?.allow(wanted) ?? wanted;
     let next = 0;
     for (const consumer of this.#owner.consumers)
-      for (; consumer.free > 0 && next < jobs.length && !isolation.isPaused; next += 1)
+      for (; consumer.free > 0 && next < allowed && !isolation.isPaused; next += 1)
         void this.#process(jobs[next] as ReadyJob, consumer, next === 0 ? suspect : undefined);
-    if (jobs.length < count && waitMs !== Number.POSITIVE_INFINITY)
-      this.#timer = pollingClock(clock, SLEEP_MAX_MS).timer(Math.ceil(waitMs), () => this.#dispatch());
+    if (allowed === count) return;
+    const sleepMs = allowed < wanted ? (this.#permits as Permits).waitMs : waitMs;
+    if (sleepMs !== Number.POSITIVE_INFINITY)
+      this.#timer = pollingClock(clock, SLEEP_MAX_MS).timer(Math.ceil(sleepMs), () => this.#dispatch());
   }
 
   get #mayClaim(): boolean {
@@ -281,6 +313,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     this.#held.add(ready.id);
     this.#lines.onChosen(ready);
     consumer.begin();
+    const refund = this.#permits?.take();
     try {
       let claim: Claim | undefined;
       let ending: Ending | undefined;
@@ -291,6 +324,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
           ready.tried = true;
           claim = await this.#moves.claim(ready);
         }
+        if (claim === undefined) refund?.();
         const startedMs = this.client.clock.monotonicMs();
         if (claim !== undefined) ending = await this.#attempt(claim, consumer);
         runMs = this.client.clock.monotonicMs() - startedMs;

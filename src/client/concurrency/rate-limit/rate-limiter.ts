@@ -2,7 +2,7 @@
 import type { EtcdClient } from "../../client.ts";
 import { InvalidUseError } from "../../errors.ts";
 import { OptionNames } from "../../option-names.ts";
-import { integer } from "../recipe-input.ts";
+import { integer, prefixOf } from "../recipe-input.ts";
 import { type Changed, counted, type RateLimitStoreOptions, Windows } from "./windows.ts";
 
 export interface RateLimiterOptions extends RateLimitStoreOptions {
@@ -39,7 +39,7 @@ export class RateLimiter {
     this.name = name;
     this.limit = integer("limit", options?.limit, 0);
     this.windowMs = integer("windowMs", options.windowMs, 1);
-    this.#windows = new Windows(client, name, options);
+    this.#windows = new Windows(client, prefixOf("limits", name), options);
   }
 
   /** Counts `cost` hits if they fit into the key's window. Otherwise it counts nothing. */

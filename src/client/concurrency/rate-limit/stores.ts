@@ -4,7 +4,7 @@
  */
 import type { EtcdClient } from "../../client.ts";
 import { OptionNames } from "../../option-names.ts";
-import { DURATION_MS_MAX } from "../recipe-input.ts";
+import { DURATION_MS_MAX, prefixOf } from "../recipe-input.ts";
 import { type Changed, counted, type RateLimitStoreOptions, type Window, Windows } from "./windows.ts";
 
 const OPTIONS = new OptionNames<RateLimitStoreOptions>({ timeoutMs: true });
@@ -32,7 +32,7 @@ export function expressRateLimitStore(
   options: RateLimitStoreOptions = {},
 ): ExpressRateLimitStore {
   OPTIONS.check("expressRateLimitStore", options);
-  const windows = new Windows(client, name, options);
+  const windows = new Windows(client, prefixOf("limits", name), options);
   const hitsOf = ({ count, resetAt }: Window): ExpressHits => ({ totalHits: count, resetTime: new Date(resetAt) });
   let windowMs = 60_000;
   return {
@@ -83,7 +83,7 @@ export function fastifyRateLimitStore(
   settings: object,
 ) => FastifyRateLimitStore {
   OPTIONS.check("fastifyRateLimitStore", options);
-  const windows = new Windows(client, name, options);
+  const windows = new Windows(client, prefixOf("limits", name), options);
   return class Store implements FastifyRateLimitStore {
     readonly #settings: FastifySettings;
     readonly #scope: string;

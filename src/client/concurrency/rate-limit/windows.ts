@@ -12,7 +12,7 @@ import { compare, type Op, op } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
 import { CONFLICT, untilNoConflict } from "../contention.ts";
 import { despiteOutages, untilAnswered } from "../outages.ts";
-import { milliseconds, prefixOf } from "../recipe-input.ts";
+import { milliseconds } from "../recipe-input.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
 
 export interface RateLimitStoreOptions {
@@ -51,9 +51,9 @@ export class Windows {
   /** Only for keys with a change in progress. */
   readonly #batchers = new Map<string, Batcher<Change, Changed>>();
 
-  constructor(client: Pick<EtcdClient, "raw">, name: string, { timeoutMs = TIMEOUT_MS }: RateLimitStoreOptions) {
+  constructor(client: Pick<EtcdClient, "raw">, prefix: string, { timeoutMs = TIMEOUT_MS }: RateLimitStoreOptions) {
     this.#client = client.raw().withTextKeys();
-    this.#prefix = prefixOf("limits", name);
+    this.#prefix = prefix;
     this.#timeoutMs = milliseconds("timeoutMs", timeoutMs);
     this.#leases = new ExpiringLeases(this.#client.leases, this.#client.clock, { countsDowntime: true });
   }
