@@ -141,10 +141,11 @@ export class Moves {
     return succeeded ? ending : undefined;
   }
 
-  /** Deletes the abort of a job whose attempt has completed first. */
-  clearAbort(id: string): Promise<unknown> {
+  /** Deletes the abort with this revision, if the job's attempt has completed first. */
+  clearAbort(id: string, revision: number): Promise<unknown> {
     const { jobs, due } = this.#layout;
-    return this.#batcher.submit(op.txn({ if: [compare.absent(jobs + id)], do: [op.delete(due + id)] }));
+    const conditions = [compare.absent(jobs + id), compare.modRevision(due + id, "=", revision)];
+    return this.#batcher.submit(op.txn({ if: conditions, do: [op.delete(due + id)] }));
   }
 
   /**

@@ -91,8 +91,8 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   #workers: string[] = [];
   readonly #held = new Set<string>();
   readonly #attempts = new Set<Attempt<V, K>>();
-  /** The revisions of the claims to abort, by ID. A request can precede the handler's start. */
-  readonly #aborted = new Map<string, number | undefined>();
+  /** The revisions of a claim and of its abort, by ID. An abort can precede the handler's start. */
+  readonly #aborted = new Map<string, { readonly claim: number | undefined; readonly abort: number }>();
   #dispatchDue = false;
   #isPaused = false;
   #timer: Timer | undefined;
@@ -207,7 +207,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     } else if (key === this.#layout.paused) {
       this.#isPaused = event.type === "put";
     } else if (key === this.#layout.stop + this.#session.suffix) {
-      if (event.type === "put") this.#abort(decodeRecord<AbortRecord>(event.kv.value));
+      if (event.type === "put") this.#abort(decodeRecord<AbortRecord>(event.kv.value), event.kv.modRevision);
     } else if (key.startsWith(this.#layout.workers)) {
       this.#owner.registration?.onWorkersChanged();
       if (event.type === "put") this.#checkLimited(event.kv.value);
@@ -229,9 +229,9 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     );
   }
 
-  #abort({ id = "", revision }: Partial<AbortRecord>): void {
-    if (this.#held.has(id)) this.#aborted.set(id, revision);
-    else this.#moves.clearAbort(id).catch((error: unknown) => this.#retired.abort(error));
+  #abort({ id = "", revision }: Partial<AbortRecord>, abort: number): void {
+    if (this.#held.has(id)) this.#aborted.set(id, { claim: revision, abort });
+    else this.#moves.clearAbort(id, abort).catch((error: unknown) => this.#retired.abort(error));
     for (const attempt of this.#attempts) if (attempt.job.id === id && attempt.job.revision === revision) attempt.giveUp();
   }
 
@@ -334,7 +334,8 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
         this.#owner.onFree();
       }
       if (claim !== undefined && (ending === undefined || (await this.#end(claim, ending)))) this.#owner.totals?.add(runMs);
-      if (this.#aborted.has(ready.id)) await this.#moves.clearAbort(ready.id);
+      const aborted = this.#aborted.get(ready.id);
+      if (aborted !== undefined) await this.#moves.clearAbort(ready.id, aborted.abort);
     } catch (error) {
       this.#retired.abort(error);
     }
@@ -353,7 +354,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     if (this.#owner.unacknowledged.get(job.id) === payload.modRevision) return { ops: this.policy.succeeded(job), result: "done" };
     await this.#shared.starts.wait();
     const { clock } = this.client;
-    if (isAborted || this.#aborted.get(job.id) === job.revision) return this.policy.aborted(job, clock.wallMs());
+    if (isAborted || this.#aborted.get(job.id)?.claim === job.revision) return this.policy.aborted(job, clock.wallMs());
     // After a pause of this process, the lease may be over before its timer has fired.
     if (consumer.closing || this.#session.lease.safeForMs === 0) return this.policy.unstarted(job, clock.wallMs());
     const attempt = new Attempt(this, consumer.options, job, payload.value);
