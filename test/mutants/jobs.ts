@@ -28,4 +28,19 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     breaks: "ordered jobs run in the order of their commits, whatever their producers' clocks show",
     edits: [{ file: `${JOBS}/unsorted-jobs.ts`, from: "Math.min(this.#revision, oldest - 1)", to: "this.#revision" }],
   },
+  {
+    name: "restored-job-frees-ordered-line",
+    breaks: "later ordered jobs wait for a restored dead one",
+    edits: [{ file: "src/base/undo-rule.ts", from: "job?.folder === FOLDERS.deadOrdered", to: "false" }],
+  },
+  {
+    name: "aborted-job-returns",
+    breaks: "an aborted job does not start again until it is retried",
+    edits: [{ file: `${JOBS}/policy.ts`, from: ", ifAborted: this.aborted(job, nowMs)", to: "" }],
+  },
+  {
+    name: "key-cancelled-from-the-front",
+    breaks: "cancelKey lets no job run without its predecessors",
+    edits: [{ file: `${JOBS}/cancel-line.ts`, from: "= lastFirst(layout, entries);", to: "= lastFirst(layout, entries).reverse();" }],
+  },
 ];

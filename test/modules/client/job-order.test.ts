@@ -8,7 +8,8 @@ import { type EtcdClient, InvalidUseError } from "../../../src/client/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { skewed } from "../../support/skewed-client.ts";
 import { eventually } from "../../support/waiting.ts";
-import { hang, quiet, simulated } from "./job-support.ts";
+import { hang, listed, quiet, simulated } from "./job-support.ts";
+import { faultyClient } from "./support.ts";
 
 const key = "customer/7 é";
 const ordered = { key, ordered: true };
@@ -233,6 +234,17 @@ describe("cancelKey", () => {
       await run.sleep(3000);
       expect([log, cancelled > 900]).toEqual([numbers(1000 - cancelled), true]);
     }));
+
+  it("leaves the first jobs and their blocked key if it fails halfway", async () => {
+    await using etcd = await startTestEtcd();
+    const queue = new WorkQueue(etcd.client, "q", quiet);
+    await Promise.all(numbers(150).map((id) => queue.add("", { id, ...ordered })));
+    await using _worker = queue.work(() => Promise.reject(new NonRetryableError("down")));
+    await eventually("the first job is dead", async () => (await queue.counts()).dead === 1);
+    await using client = faultyClient(etcd, { loseAnswer: (path) => path.endsWith("/Txn") });
+    await expect(new WorkQueue(client, "q").cancelKey(key)).rejects.toThrow("lost");
+    expect((await listed(queue)).map(({ id }) => id).toSorted()).toEqual(numbers(50).toSorted());
+  });
 
   it("fits a low --max-txn-ops", async () => {
     await using etcd = await startTestEtcd({ config: { maxTxnOps: 8 } });

@@ -171,6 +171,23 @@ describe("a queue's page", { timeout: 300_000 }, () => {
     });
   });
 
+  it("restores a deleted queue whose dead job blocks its key", async () => {
+    const queue = new WorkQueue(server.client, "undone", ONE_ATTEMPT);
+    for (const id of "ab") await queue.add("", { id, key: "k", ordered: true });
+    const worker = queue.work(() => Promise.reject(new Error("down")));
+    await eventually("the first job is dead", async () => (await queue.counts()).dead === 1);
+    await worker.close();
+    await server.client.delete("holdfast/queues/undone/", { prefix: true });
+    await ConsolePage.use(browser, `${server.clientUrls[0]}/console/#/keys/holdfast/queues/undone/`, async (page) => {
+      await unlock(page);
+      await page.button("Deleted keys");
+      await confirm(page, "Restore all");
+      await page.sees("keys restored");
+    });
+    expect(await queue.counts()).toMatchObject({ dead: 1, waiting: 1 });
+    expect((await server.client.get("holdfast/queues/undone/taken/k"))?.value).toBe("a");
+  });
+
   it("lists the jobs of a key, a page at a time, and cancels them", async () => {
     const queue = new WorkQueue(server.client, "keyed");
     for (let n = 1; n <= 25; n++) await queue.add("", { id: `event-${n}`, key: MARKUP });

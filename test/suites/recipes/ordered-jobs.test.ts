@@ -9,23 +9,32 @@ import { ProcessCluster } from "../../support/process-cluster.ts";
 import { etcdKind } from "../../support/server-process.ts";
 import { skewed } from "../../support/skewed-client.ts";
 import { eventually } from "../../support/waiting.ts";
-import { checkOrder, handle, isDrained, RETRIES, runOrderedJobs } from "./ordered-jobs.ts";
+import { checkHistory } from "./ordered-history.ts";
+import { handle, isDrained, RETRIES, runOrderedJobs } from "./ordered-jobs.ts";
 
 const timeout = 600_000;
 const SEEDS = 10;
 
-it("X6: ordered jobs commit in order under crashes, partitions, retries and wrong clocks", { timeout }, () =>
-  runOrderedJobs(IS_FULL ? SEEDS : 1),
-);
+it("X6: ordered jobs commit in order under faults, wrong clocks, aborts, imports, cancellations and restores", { timeout }, async () => {
+  const tallies = await runOrderedJobs(IS_FULL ? SEEDS : 2);
+  for (const drawn of ["aborts", "cancellations", "restoreSteps"] as const)
+    expect(
+      tallies.some((tally) => tally[drawn] > 0),
+      drawn,
+    ).toBe(true);
+});
 
-it.each(["retry-frees-ordered-line", "dead-job-frees-ordered-line", "ordered-head-ignores-unsorted"])(
-  "the check detects the mutant %s",
-  { timeout },
-  async (mutant) => {
-    const faulty = await importFaulty<{ runOrderedJobs: typeof runOrderedJobs }>([mutant], "test/suites/recipes/ordered-jobs.ts");
-    await expect(faulty.runOrderedJobs(SEEDS)).rejects.toThrow("committed out of order");
-  },
-);
+it.each([
+  ["retry-frees-ordered-line", "committed out of order"],
+  ["dead-job-frees-ordered-line", "committed out of order"],
+  ["ordered-head-ignores-unsorted", "committed out of order"],
+  ["restored-job-frees-ordered-line", "committed out of order"],
+  ["aborted-job-returns", "started again after its abort"],
+  ["key-cancelled-from-the-front", "committed without its predecessors"],
+])("the check detects the mutant %s", { timeout }, async (mutant, finding) => {
+  const faulty = await importFaulty<{ runOrderedJobs: typeof runOrderedJobs }>([mutant], "test/suites/recipes/ordered-jobs.ts");
+  await expect(faulty.runOrderedJobs(SEEDS)).rejects.toThrow(finding);
+});
 
 it("ordered jobs commit in order on etcd, with retries, wrong clocks and a crashed worker", { timeout }, async (context) => {
   if (ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
@@ -53,5 +62,5 @@ it("ordered jobs commit in order on etcd, with retries, wrong clocks and a crash
   );
   await eventually("the queue is empty", () => isDrained(queue));
   await Promise.all([first?.close(), second?.close()]);
-  expect(await checkOrder(client)).toBe(121);
+  expect((await checkHistory(client)).finished).toBe(121);
 });

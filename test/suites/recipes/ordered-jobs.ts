@@ -1,14 +1,17 @@
-/** Ordered jobs from producers with wrong clocks, on replicas that are killed during the faults. */
+/**
+ * Ordered jobs from producers with wrong clocks, on replicas that are killed during the faults, and
+ * with an operator who interferes.
+ */
 import { type Job, NonRetryableError, RetryAfterError, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, op } from "../../../src/client/index.ts";
 import { type FaultRun, faultRun } from "../../../src/testing/index.ts";
 import { skewed } from "../../support/skewed-client.ts";
-import { check, settle, untilOver } from "./checks.ts";
+import { settle, untilOver } from "./checks.ts";
+import { checkHistory, MARKS, type Tally } from "./ordered-history.ts";
+import { QueueOperator } from "./queue-operator.ts";
 import { killReplicas, TTL_SECONDS } from "./service-bodies.ts";
 
 const KEYS = 12;
-const PAYLOADS = "holdfast/queues/q/jobs/";
-const END = "the end";
 /** Workers sort this backlog in several transactions, and begin with its newest jobs. */
 const BACKLOG = { offsetsMs: [3_600_000, 0, -3_600_000], jobs: 100 } as const;
 
@@ -19,7 +22,7 @@ export function handle({ id, finish }: Job, roll: number): Promise<void> {
   if (roll === 0) throw new NonRetryableError("planned");
   if (roll === 1) throw new RetryAfterError("planned", { delayMs: 30, usesAttempt: false });
   if (roll <= 3) throw new Error("planned");
-  return finish(op.put(`done/${id}`, ""));
+  return finish(op.put(MARKS.done + id, ""));
 }
 
 /** Retries the dead jobs, and returns whether the queue is empty. */
@@ -30,6 +33,10 @@ export async function isDrained(queue: WorkQueue): Promise<boolean> {
 }
 
 export async function orderedJobs(run: FaultRun): Promise<number> {
+  return (await tallyOf(run)).finished;
+}
+
+async function tallyOf(run: FaultRun): Promise<Tally> {
   let next = 0;
   const add = (queue: WorkQueue): Promise<string> => {
     const key = `k${run.random.below(KEYS)}`;
@@ -44,49 +51,33 @@ export async function orderedJobs(run: FaultRun): Promise<number> {
     );
   const producers = BACKLOG.offsetsMs.map((offsetMs) => queueAt(offsetMs));
   for (const producer of producers) await Promise.allSettled(Array.from({ length: BACKLOG.jobs }, () => add(producer)));
-  const work = (client: EtcdClient) =>
-    queueAt(run.random.below(2000), client).work((job) => run.sleep(run.random.below(20)).then(() => handle(job, run.random.below(20))), {
-      concurrency: KEYS,
-    });
-  const operator = queueAt(0);
+  const queue = queueAt(0);
+  const operator = new QueueOperator(run, run.client(), queue);
+  const handler = async (job: Job): Promise<void> => {
+    await (run.random.below(25) === 0 ? operator.abort(job.id) : run.sleep(run.random.below(20)));
+    await handle(job, run.random.below(20));
+  };
+  const work = (client: EtcdClient) => queueAt(run.random.below(2000), client).work(handler, { concurrency: KEYS });
   await Promise.all([
     killReplicas(run, work),
-    untilOver(run, () => isDrained(operator).then(() => run.sleep(200))),
+    untilOver(run, async () => {
+      await run.sleep(100);
+      const roll = run.random.below(5);
+      if (roll === 0) await operator.importAndCancel();
+      if (roll === 1) await operator.deleteAndRestore();
+      await run.sleep(100);
+      await isDrained(queue);
+    }),
     ...producers.map((producer) => untilOver(run, () => add(producer).then(() => run.sleep(200)))),
   ]);
-  await settle(run, "the queue is empty", () => isDrained(operator));
-  return checkOrder(run.client("auditor"));
+  await settle(run, "the queue is empty", () => isDrained(queue));
+  return checkHistory(run.client("auditor"));
 }
 
 /** A mutant's bundle needs its own copy of the simulator too. */
-export async function runOrderedJobs(seeds: number): Promise<void> {
-  for (let seed = 1; seed <= seeds; seed += 1) await faultRun({ seed, durationMs: 5000, body: orderedJobs });
-}
-
-/**
- * Replays the history: each job commits once, and after all jobs that were added to its key before
- * it. IDs begin with the key and a dot. Returns the number of jobs.
- */
-export async function checkOrder(client: EtcdClient): Promise<number> {
-  const unfinished = new Map<string, string[]>();
-  let finished = 0;
-  await client.put(END, "", { retry: "always" });
-  for await (const { events } of client.watch("", { prefix: true, only: "puts", fromRevision: 1 })) {
-    for (const { key } of events) {
-      if (key === END) {
-        const lost = [...unfinished.values()].flat();
-        check(lost.length === 0, `the jobs ${lost} were lost`);
-        return finished;
-      }
-      const id = key.slice(key.lastIndexOf("/") + 1);
-      const [name = ""] = id.split(".");
-      const line = unfinished.get(name) ?? [];
-      if (key.startsWith(PAYLOADS)) unfinished.set(name, [...line, id]);
-      if (!key.startsWith("done/")) continue;
-      const expected = line.shift();
-      check(id === expected, `job ${id} committed out of order: ${expected} was next`);
-      finished += 1;
-    }
-  }
-  throw new Error("the watch has ended early");
+export async function runOrderedJobs(seeds: number): Promise<Tally[]> {
+  const tallies: Tally[] = [];
+  for (let seed = 1; seed <= seeds; seed += 1)
+    await faultRun({ seed, durationMs: 8000, body: async (run) => tallies.push(await tallyOf(run)) });
+  return tallies;
 }

@@ -1,0 +1,114 @@
+/** The controls of a queue work beside the workers of 0.7.0, and on the jobs that it has stored. */
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { describe, expect, it, type TestContext } from "vitest";
+import { WorkQueue } from "../../src/client/concurrency/index.ts";
+import type { createClient } from "../../src/client/index.ts";
+import { startTestEtcd } from "../../src/testing/index.ts";
+import { hang, obey, quiet } from "../modules/client/job-support.ts";
+import { warningsOf } from "../modules/client/support.ts";
+import { eventually } from "../support/waiting.ts";
+import { checkoutOf, missingCheckout } from "./checkouts.ts";
+
+const OPTIONS = { ...quiet, attempts: 1, ttlSeconds: 2 };
+const ordered = { key: "k", ordered: true };
+
+/** Each test has its own queue, because a warning is emitted once for each. */
+async function queues(context: TestContext, name: string) {
+  const checkout = checkoutOf("newest") ?? context.skip(missingCheckout("newest"));
+  const load = (entry: string): Promise<unknown> => import(pathToFileURL(join(checkout, "dist", entry)).href);
+  const etcd = await startTestEtcd({ listen: true });
+  const client = ((await load("client/index.js")) as { createClient: typeof createClient }).createClient({ endpoints: etcd.endpoints });
+  context.onTestFinished(async () => {
+    client.close();
+    await etcd.close();
+  });
+  const released = (await load("client/concurrency/index.js")) as { WorkQueue: typeof WorkQueue };
+  const queue = new WorkQueue(etcd.client, name, OPTIONS);
+  const reaches = (id: string, state: string | undefined) =>
+    eventually(`${id} is ${state}`, async () => (await queue.get(id))?.state === state);
+  return { etcd, queue, reaches, old: new released.WorkQueue(client, name, OPTIONS), crashOld: () => client.close() };
+}
+
+describe("a queue with a worker of 0.7.0", { timeout: 120_000 }, () => {
+  it("aborts that worker's job with a warning, and lets that release retry it", async (context) => {
+    const { queue, old, reaches } = await queues(context, "aborted");
+    const warnings = warningsOf("HOLDFAST_OUTDATED_WORKER");
+    await old.add("", { id: "a", ...ordered });
+    const signals: AbortSignal[] = [];
+    const worker = old.work((job) => (signals.push(job.signal) > 0 ? obey(job) : undefined));
+    await eventually("the job runs", () => signals.length === 1);
+    expect(await queue.abort("a")).toBe(true);
+    await reaches("a", "dead");
+    expect(warnings).toEqual([expect.stringContaining("an aborted job can run again")]);
+    await worker.close();
+
+    expect(await old.retry("a")).toBe(true);
+    const second = queue.work(obey);
+    await reaches("a", "active");
+    expect(await queue.get("a")).not.toHaveProperty("aborting");
+    await second.close({ graceMs: 0 });
+  });
+
+  it("keeps an abort when that worker is replaced", async (context) => {
+    const { queue, old, reaches, crashOld } = await queues(context, "replaced");
+    await old.add("", { id: "a", key: "k" });
+    await new Promise((started) => old.work(() => Promise.all([started(undefined), hang()])));
+    await queue.abort("a");
+    expect(await old.get("a")).toMatchObject({ state: "active" });
+    crashOld();
+    const ran: string[] = [];
+    await using _worker = queue.work(({ id }) => ran.push(id));
+    await reaches("a", "dead");
+    expect(ran).toEqual([]);
+  });
+
+  it("obeys that release's abort and pause", async (context) => {
+    const { queue, old, reaches } = await queues(context, "obeying");
+    await queue.add("", { id: "a" });
+    await using _worker = queue.work(obey);
+    await reaches("a", "active");
+    await old.pause();
+    expect([await old.abort("a"), await queue.isPaused()]).toEqual([true, true]);
+    await reaches("a", "dead");
+  });
+
+  it("pauses that worker, and cancels a job and a blocked key without running them", async (context) => {
+    const { queue, old, reaches } = await queues(context, "cancelled");
+    const ran: string[] = [];
+    await Promise.all(Array.from({ length: 250 }, (_, at) => old.add("", { id: `job ${at}`, ...ordered })));
+    old.work(({ id }) => (id === "job 0" ? Promise.reject(new Error("down")) : ran.push(id)));
+    await reaches("job 0", "dead");
+    await queue.pause();
+    await old.add("", { id: "plain" });
+    expect(await queue.cancel("plain")).toBe(true);
+    await queue.resume();
+    expect(await queue.cancelKey("k")).toBe(250);
+    await old.add("", { id: "last", ...ordered });
+    await reaches("last", undefined);
+    expect(ran).toEqual(["last"]);
+  });
+
+  it("keeps the order of an import that both releases add, sort and run", async (context) => {
+    const { queue, old } = await queues(context, "imported");
+    const logs = new Map<string, number[]>();
+    const handler = ({ key = "", value }: { key?: string; value: string }) => logs.set(key, [...(logs.get(key) ?? []), Number(value)]);
+    const add = (producer: WorkQueue, from: number) =>
+      Promise.all(Array.from({ length: 1500 }, (_, at) => producer.add(String(from + at), { key: `k${at % 100}`, ordered: true })));
+    await add(old, 0);
+    old.work(handler, { concurrency: 50 });
+    await using _worker = queue.work(handler, { concurrency: 50 });
+    await add(queue, 1500);
+    await eventually("all jobs have run", () => new Set([...logs.values()].flat()).size === 3000);
+    for (const log of logs.values()) expect(log).toEqual(log.toSorted((a, b) => a - b));
+  });
+
+  it("warns that such a worker ignores a rate limit", async (context) => {
+    const { etcd, old } = await queues(context, "limited");
+    const warnings = warningsOf("HOLDFAST_OUTDATED_WORKER");
+    await old.work(() => undefined).ready;
+    await using _worker = new WorkQueue(etcd.client, "limited", { rateLimit: { limit: 1, windowMs: 1000 } }).work(() => undefined);
+    await eventually("it has warned", () => warnings.length > 0);
+    expect(warnings).toEqual([expect.stringContaining("ignores rateLimit")]);
+  });
+});

@@ -1,0 +1,87 @@
+/** An operator who aborts, imports, cancels and restores the ordered jobs of the queue `q`. */
+import { blockOf, ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
+import type { WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { compare, type EtcdClient, type Op, op } from "../../../src/client/index.ts";
+import type { FaultRun } from "../../../src/testing/index.ts";
+import { check, isExpected, settle } from "./checks.ts";
+import { MARKS } from "./ordered-history.ts";
+
+const QUEUE = "holdfast/queues/q/";
+/** All keys of the queue, except for the receipts of producers and the pause. */
+const LOST = [
+  ["a", "added/"],
+  ["added0", "suspended"],
+  ["t", "z"],
+] as const;
+const IMPORT_JOBS = 300;
+const KEYS_PER_TXN = 50;
+
+export class QueueOperator {
+  readonly #run: FaultRun;
+  readonly #client: EtcdClient;
+  readonly #queue: WorkQueue;
+  #steps = 0;
+
+  constructor(run: FaultRun, client: EtcdClient, queue: WorkQueue) {
+    this.#run = run;
+    this.#client = client;
+    this.#queue = queue;
+  }
+
+  /** The abort races with the end of the attempt, or the handler ignores it for a while. */
+  async abort(id: string): Promise<void> {
+    const aborted = this.#queue.abort(id).catch((error: unknown) => check(isExpected(error), `abort failed: ${error}`));
+    await (this.#run.random.below(3) === 0 ? this.#run.sleep(1000) : Promise.race([aborted, this.#run.sleep(this.#run.random.below(30))]));
+  }
+
+  /** Imports jobs into a new key, and cancels those that have not run after a while. */
+  async importAndCancel(): Promise<void> {
+    const key = `import${this.#steps++}`;
+    const add = (_: unknown, at: number) => this.#queue.add("", { id: `${key}.${at}`, key, ordered: true });
+    await Promise.allSettled(Array.from({ length: IMPORT_JOBS }, add));
+    await this.#run.sleep(this.#run.random.below(300));
+    await this.#once(MARKS.canceling + key, []);
+    // The first call may end halfway, as after a crash.
+    const crash = new AbortController();
+    void this.#run.sleep(this.#run.random.below(50)).then(() => crash.abort());
+    await Promise.allSettled([this.#queue.cancelKey(key, { signal: crash.signal })]);
+    await this.#run.sleep(200);
+    await this.#surely(() => this.#queue.cancelKey(key));
+  }
+
+  /** Deletes the queue, and restores it by the undo rule. The pause keeps new jobs from overtaking. */
+  async deleteAndRestore(): Promise<void> {
+    const mark = (): string => `${MARKS.restore}${this.#steps++}`;
+    await this.#once(`paused/${this.#steps++}`, [op.put(`${QUEUE}suspended`, "")]);
+    const deletion = mark();
+    await this.#once(
+      deletion,
+      LOST.map(([from, end]) => op.delete(QUEUE + from, { end: QUEUE + end })),
+    );
+    const revision = ((await this.#surely(() => this.#client.get(deletion)))?.modRevision ?? 0) - 1;
+    const ops: Op<string, string>[] = [];
+    for (const [from, end] of LOST) {
+      const { kvs } = await this.#surely(() => this.#client.range(QUEUE + from, { end: QUEUE + end, revision }));
+      for (const { key, value, lease, modRevision } of kvs) {
+        if (lease !== 0n || ownedAs(key, lease) !== undefined) continue;
+        ops.push(op.put(restoredKey(key, modRevision), value));
+        const block = blockOf(key, value);
+        if (block !== undefined) ops.push(op.put(block.taken, block.id));
+      }
+    }
+    while (ops.length > 0) await this.#once(mark(), ops.splice(0, KEYS_PER_TXN));
+    await this.#once(`resumed/${this.#steps++}`, [op.delete(`${QUEUE}suspended`)]);
+  }
+
+  /** Commits `ops` exactly once, together with the key `mark`. */
+  async #once(mark: string, ops: readonly Op<string, string>[]): Promise<void> {
+    const txn = this.#client.txn().if(compare.absent(mark));
+    await this.#surely(() => txn.do(op.put(mark, ""), ...ops).commit());
+  }
+
+  async #surely<T>(request: () => Promise<T>): Promise<T> {
+    const results: T[] = [];
+    await settle(this.#run, "the operator's request has succeeded", async () => results.push(await request()) > 0);
+    return results[0] as T;
+  }
+}
