@@ -68,13 +68,13 @@ export function restoredKey(key: string, modRevision: number): string {
   return pathIn(folder.kind === "keyed" ? FOLDERS.waiting : FOLDERS.waitingOrdered) + front;
 }
 
-/** The keys with which a restored job blocks its line. Write one in the job's own transaction. */
+/** The keys with which a restored job blocks its line. Write them in the job's own transaction. */
 export interface LineBlock {
   /** Create it with the value `id`, unless it exists. */
   readonly taken: string;
   readonly id: string;
-  /** Otherwise create this empty key. Workers then pass the line on when its holder has ended. */
-  readonly next: string;
+  /** Otherwise put these empty keys. Workers then pass the line on when its holder has ended. */
+  readonly otherwise: readonly string[];
 }
 
 /** Defined for a dead ordered job, which blocks its line again when it is restored. */
@@ -83,7 +83,7 @@ export function blockOf(key: string, value: string): LineBlock | undefined {
   const line = job?.folder === FOLDERS.deadOrdered ? lineIn(value) : undefined;
   if (job === undefined || line === undefined) return undefined;
   const taken = job.queue + QUEUE_KEYS.taken + line;
-  return { taken, id: job.id, next: `${taken}/${job.id}` };
+  return { taken, id: job.id, otherwise: [`${taken}/`, `${taken}/${job.id}`] };
 }
 
 function lineIn(deadRecord: string): string | undefined {

@@ -198,7 +198,11 @@ function blocking(key: Uint8Array, value: Uint8Array): api.RequestOp[] {
     result: api.CompareResult.EQUAL,
     modRevision: 0,
   });
-  const requestTxn = api.TxnRequest.create({ compare: [isFree], success: [put(block.taken, block.id)], failure: [put(block.next, "")] });
+  const requestTxn = api.TxnRequest.create({
+    compare: [isFree],
+    success: [put(block.taken, block.id)],
+    failure: block.otherwise.map((name) => put(name, "")),
+  });
   return [api.RequestOp.create({ requestTxn })];
 }
 

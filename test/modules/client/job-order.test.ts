@@ -1,10 +1,10 @@
 /** Ordered keys, the order of retries, and postponed jobs. */
 import { describe, expect, it } from "vitest";
 import { keyStringOf } from "../../../src/base/bytes/bytes.ts";
-import { ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
+import { blockOf, ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
 import { type Job, NonRetryableError, RetryAfterError, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { LINES_MAX } from "../../../src/client/concurrency/jobs/line-heads.ts";
-import { type EtcdClient, InvalidUseError } from "../../../src/client/index.ts";
+import { type EtcdClient, InvalidUseError, op } from "../../../src/client/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { skewed } from "../../support/skewed-client.ts";
 import { eventually } from "../../support/waiting.ts";
@@ -123,6 +123,32 @@ describe("an ordered key", () => {
       expect(log).toEqual(["b", "a"]);
     }),
   );
+
+  it("is passed on to each of several restored dead jobs that is still dead", () =>
+    simulated(async (run) => {
+      const client = run.client();
+      const queue = new WorkQueue(client, "q");
+      for (const id of ["running", "last"]) await queue.add("", { id, key: "k", ordered: true });
+      const log: string[] = [];
+      queue.work(({ id }) => (log.push(id) === 1 ? run.sleep(1000) : undefined));
+      await run.sleep(500);
+      for (const id of "abc") {
+        const [dead, record] = [`holdfast/queues/q/dead-ordered/${id}`, '{"line":"k","failedAt":1}'];
+        const waiting = blockOf(dead, record)?.otherwise.map((one) => op.put(one, "")) ?? [];
+        await client
+          .txn()
+          .do(op.put(`holdfast/queues/q/jobs/${id}`, ""), op.put(dead, record), ...waiting)
+          .commit();
+      }
+      await queue.discard("a");
+      for (const id of "bc") {
+        await run.sleep(1000);
+        expect([log, (await client.get("holdfast/queues/q/taken/k"))?.value]).toEqual([["running"], id]);
+        await queue.discard(id);
+      }
+      await run.sleep(500);
+      expect([log, await client.count("holdfast/queues/q/taken/", { prefix: true })]).toEqual([["running", "last"], 0]);
+    }));
 
   it("keeps a job aborted that a restore has returned to the queue", () =>
     simulated(async (run) => {

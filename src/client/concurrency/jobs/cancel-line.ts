@@ -10,14 +10,12 @@ import type { KeyValue } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
 import { compare, op, type TxnOp } from "../../txn.ts";
 import type { RecordClient } from "../records.ts";
-import type { QueueLayout } from "./layout.ts";
+import type { QueueLayout, Written } from "./layout.ts";
 import { entriesIn, rangesFor } from "./listing.ts";
 
 /** With their nested operations, they fit the default limit of 128. */
 const BATCH_MAX = 100;
 const REASONS_TO_SPLIT = ["too-many-ops", "request-too-large"] as const;
-
-export type LineEntry = Pick<KeyValue<Uint8Array>, "key" | "modRevision">;
 
 interface Removed {
   readonly succeeded: boolean;
@@ -48,7 +46,7 @@ export async function cancelLine(client: RecordClient, layout: QueueLayout, line
 }
 
 /** Sorts the `ready` and `dead` keys of one line into the order of their deletion. */
-export function lastFirst<Entry extends LineEntry>(layout: QueueLayout, entries: readonly Entry[]): Entry[] {
+export function lastFirst<Entry extends Written>(layout: QueueLayout, entries: readonly Entry[]): Entry[] {
   const rankOf = (entry: Entry): string => {
     if (layout.blocksLine(entry.key)) return "";
     return `${layout.isOrdered(entry.key) ? 2 : 1}${promotedKey(layout, entry) ?? entry.key}`;
@@ -58,7 +56,7 @@ export function lastFirst<Entry extends LineEntry>(layout: QueueLayout, entries:
 }
 
 /** Deletes the job unless it has started. A worker may have moved it into its line meanwhile. */
-export function removalOf(layout: QueueLayout, entry: LineEntry, value: Uint8Array): TxnOp {
+export function removalOf(layout: QueueLayout, entry: Written, value: Uint8Array): TxnOp {
   const next = promotedKey(layout, entry);
   return op.txn({
     if: [compare.modRevision(entry.key, "=", entry.modRevision)],
@@ -67,7 +65,7 @@ export function removalOf(layout: QueueLayout, entry: LineEntry, value: Uint8Arr
   });
 }
 
-function promotedKey(layout: QueueLayout, { key, modRevision }: LineEntry): string | undefined {
+function promotedKey(layout: QueueLayout, { key, modRevision }: Written): string | undefined {
   const folder = layout.folderOf(key);
   const isPromoted = folder === FOLDERS.unsorted || folder === FOLDERS.timed || folder === FOLDERS.timedOrdered;
   return isPromoted ? layout.waitingKey(key, modRevision) : undefined;

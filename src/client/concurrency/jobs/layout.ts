@@ -33,6 +33,7 @@
  *     active-ordered/<worker>/<line>/<id>       an `active` key
  *     dead-ordered/<id>                         a `dead` key
  *     taken/<line>/<id>                         a restored dead job waits for `taken`
+ *     taken/<line>/                             such a key may exist; a range in a claim is slow
  *
  * Invariants:
  * 1. While a job exists, it has exactly one of the keys `ready`, `active` and `dead`. Every move is
@@ -70,7 +71,7 @@ import {
   sortableTime,
   TIME_DIGITS,
 } from "../../../base/job-folders.ts";
-import { verbatim } from "../../coding.ts";
+import { type KeyValue, verbatim } from "../../coding.ts";
 import { type Compare, compare, type Op, op, type TxnOp } from "../../txn.ts";
 import { encodeRecord } from "../records.ts";
 import { type AbortRecord, type ActiveRecord, type DeadRecord, jobRecord, NEW, originOf, type ReadyRecord } from "./job-record.ts";
@@ -85,6 +86,7 @@ export interface ActiveJob {
   readonly record: ActiveRecord;
 }
 
+export type Written = Pick<KeyValue<Uint8Array>, "key" | "modRevision">;
 export type Writes = readonly Op<never, never>[];
 
 const ORDER_DIGITS = 4;
@@ -325,16 +327,22 @@ export class QueueLayout {
   unblock(key: string, line = this.lineOf(key)): Writes {
     if (!this.blocksLine(key)) return [];
     const [taken, id] = [this.taken + line, this.idOf(key)];
-    return [
-      op.txn({ if: [compare.value(taken, "=", verbatim(utf8Bytes(id)))], do: [op.delete(taken)], else: [op.delete(`${taken}/${id}`)] }),
-    ];
+    return [op.txn({ if: [compare.value(taken, "=", verbatim(utf8Bytes(id)))], do: [op.delete(taken)] })];
   }
 
-  /** Gives a free line to the restored job that has the key `taken/<line>/<id>`, if it is still dead. */
-  passLine(line: string, key: string, revision: number): TxnOp {
-    const [taken, id] = [this.taken + line, this.idOf(key)];
-    const block = op.txn({ if: [compare.modRevision(this.deadOrdered + id, "=", revision)], do: [op.put(taken, verbatim(utf8Bytes(id)))] });
-    return op.txn({ if: [compare.absent(taken)], do: [op.delete(key), block] });
+  /**
+   * Gives a free line to the next restored job, if that is still dead.
+   * @param flag the key `taken/<line>/`, which is passed together with the two keys after it
+   */
+  passLine(line: string, flag: Written, [next, later]: readonly Written[]): TxnOp {
+    const taken = this.taken + line;
+    const ops: Op[] = later === undefined ? [op.delete(flag.key)] : [];
+    if (next !== undefined) {
+      const id = this.idOf(next.key);
+      const isDead = compare.modRevision(this.deadOrdered + id, "=", next.modRevision);
+      ops.push(op.delete(next.key), op.txn({ if: [isDead], do: [op.put(taken, verbatim(utf8Bytes(id)))] }));
+    }
+    return op.txn({ if: [compare.absent(taken), compare.modRevision(flag.key, "=", flag.modRevision)], do: ops });
   }
 
   /** Aborts the claim with this mod revision, and notifies its worker if that is alive. */

@@ -3,7 +3,7 @@ import { isRpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { QUEUE_KEYS } from "../../../base/job-folders.ts";
 import type { KeyValue } from "../../coding.ts";
-import type { RangeResult } from "../../results.ts";
+import type { CallOptions } from "../../deadline.ts";
 import { type Compare, compare, type Op, op, type PutOp, type TxnOp } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
 import { Counter } from "../counter.ts";
@@ -86,8 +86,8 @@ export class Moves {
     const reads: Op[] = [op.get(key)];
     if (line !== undefined) {
       const restored = `${layout.taken}${line}/`;
-      conditions.push(compare.absent(restored, { prefix: true }));
-      reads.push(op.range(restored, { prefix: true, limit: 1 }));
+      conditions.push(compare.absent(restored));
+      reads.push(op.get(restored));
       conditions.push(compare.absent(layout.taken + line));
       ops.push(op.put(layout.taken + line, layout.isOrdered(key) ? utf8Bytes(id) : EMPTY_BYTES));
     }
@@ -96,15 +96,21 @@ export class Moves {
     const found = results[0] as KeyValue<Uint8Array> | undefined;
     if (succeeded) return { job: { id, line, key, revision, record }, payload: found, isAborted };
     if (found === undefined || jobRecord<ActiveRecord>(found.value).from !== from) {
-      const blocker = (results[1] as RangeResult<Uint8Array> | undefined)?.kvs[0];
-      const passed = blocker && (await this.#batcher.submit(layout.passLine(line as string, blocker.key, blocker.modRevision)));
+      const isPassed = line !== undefined && results[1] !== undefined && (await this.#passLine(line));
       // The job may still be ready, and no watch event would then offer it again.
-      if (wasPaused || passed?.succeeded === true) ready.tried = false;
+      if (wasPaused || isPassed) ready.tried = false;
       return undefined;
     }
     // An earlier request made the claim, and its response was lost.
     const payload = await untilAnswered(this.#client.clock, this.#stopped, (options) => this.#client.get(payloadKey, options));
     return { job: { id, line, key, revision: found.modRevision, record }, payload, isAborted };
+  }
+
+  /** A restored dead job waits for the line. Returns false if the line is taken. */
+  async #passLine(line: string): Promise<boolean> {
+    const read = (options: CallOptions) => this.#client.range(`${this.#layout.taken}${line}/`, { ...options, prefix: true, limit: 3 });
+    const [flag, ...blockers] = (await untilAnswered(this.#client.clock, this.#stopped, read)).kvs;
+    return flag === undefined || (await this.#batcher.submit(this.#layout.passLine(line, flag, blockers))).succeeded;
   }
 
   /** Moves a due job into its line, without storing its stack trace a second time. */

@@ -14,7 +14,9 @@ export function blockingOf(key: ByteText, value: ByteText): object[] {
   if (block === undefined) return [];
   const put = (name: string, text: string): object => ({ request_put: { key: btoa(name), value: btoa(text) } });
   const isFree = { key: btoa(block.taken), result: "EQUAL", target: "CREATE", create_revision: "0" };
-  return [{ request_txn: { compare: [isFree], success: [put(block.taken, block.id)], failure: [put(block.next, "")] } }];
+  return [
+    { request_txn: { compare: [isFree], success: [put(block.taken, block.id)], failure: block.otherwise.map((name) => put(name, "")) } },
+  ];
 }
 
 /** The chosen keys to write, in order. With `all` deleted keys, finished jobs are left out too. */
