@@ -74,6 +74,15 @@ it("makes a dead letter of a job with a key that ignores its signal until a rest
     expect([handler.mock.calls, (await queue.get("a"))?.state]).toEqual([[], "dead"]);
   }));
 
+it("does not reschedule an aborted job that a restore has returned to the queue", () =>
+  simulated(async (run) => {
+    const client = run.client();
+    const keys = { "jobs/a": "", "due/a": "abort", "ready/000000000000000-0000/a": '{"attempt":1,"failures":0,"from":5}' };
+    for (const [key, value] of Object.entries(keys)) await client.put(`holdfast/queues/q/${key}`, value);
+    const queue = new WorkQueue(client, "q");
+    expect([await queue.reschedule("a", { delayMs: 1 }), await queue.get("a")]).toMatchObject([false, { aborting: true }]);
+  }));
+
 it("lets an attempt commit that completes first, and leaves no key of the abort", () =>
   simulated(async (run) => {
     const client = run.client();

@@ -250,8 +250,8 @@ export class WorkQueue<V = string, K = string> {
     const name = encodeId(id);
     const nowMs = this.#client.clock.wallMs();
     const dueAt = requiredDueTime({ delayMs, runAt }, nowMs);
-    const plan = ({ folder, entry }: FoundJob) =>
-      folder === "ready" ? this.#layout.reschedule(entry.key, entry.value, dueAt, nowMs) : undefined;
+    const plan = ({ folder, entry, isAborted }: FoundJob) =>
+      folder === "ready" && !isAborted ? this.#layout.reschedule(entry.key, entry.value, dueAt, nowMs) : undefined;
     return this.#lookup.change(name, plan, call);
   }
 
