@@ -49,7 +49,7 @@ export class QueueOperator {
     await this.#surely(() => this.#queue.cancelKey(key));
   }
 
-  /** Deletes the queue, and restores it by the undo rule. The pause keeps new jobs from overtaking. */
+  /** Deletes the queue, and restores it by the undo rule. A pause keeps new jobs waiting. */
   async deleteAndRestore(): Promise<void> {
     const mark = (): string => `${MARKS.restore}${this.#steps++}`;
     await this.#once(`paused/${this.#steps++}`, [op.put(`${QUEUE}suspended`, "")]);

@@ -2,7 +2,7 @@
  * Deletes all jobs of a line that are not running.
  *
  * Invariant: a job is deleted no later than the jobs that run before it. The job that blocks the
- * line is deleted last. So no job runs without its predecessors, even if the caller crashes halfway.
+ * line is deleted last. So no job runs without its predecessors, even if the caller crashes.
  */
 import { isRpcError } from "../../../api/index.ts";
 import { FOLDERS } from "../../../base/job-folders.ts";

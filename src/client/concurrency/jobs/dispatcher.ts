@@ -14,10 +14,10 @@ import { type SessionExtras, type SessionOwner, WorkerSession } from "./worker-s
 
 export interface CloseOptions {
   /**
-   * How long to wait for running handlers and calls of `onGiveUp`. After that, the handlers' signals
-   * are aborted and their jobs are delivered again. A job with a key, or a run that must not overlap,
-   * is delivered again only once its handler has ended, but `close` does not wait for that. Default
-   * 10,000.
+   * How long to wait for running handlers and calls of `onGiveUp`. After that, the signals of the
+   * handlers are aborted and their jobs are delivered again. A job with a key, or a run that must
+   * not overlap, is delivered again only once its handler has ended, but `close` does not wait for
+   * that. Default 10,000.
    */
   readonly graceMs?: number | undefined;
 }
