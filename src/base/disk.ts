@@ -51,8 +51,11 @@ export function isOtherFile(id: string | undefined, other: string | undefined): 
 }
 
 export interface DiskFile {
-  /** Bytes at `position`; shorter than requested only at the end of the file. */
-  read(position: number, length: number): Promise<Uint8Array>;
+  /**
+   * Bytes at `position`; shorter than requested only at the end of the file. An urgent read starts
+   * before the others that wait for a thread.
+   */
+  read(position: number, length: number, isUrgent?: boolean): Promise<Uint8Array>;
   /**
    * Fills `into` on the calling thread and returns how many bytes it read: fewer only at the end of
    * the file. It may wait for the disk, so a serving member must not use it. Absent where it is not

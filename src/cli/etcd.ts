@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { systemClock } from "../base/system/clock.ts";
 import { installedFile } from "../base/system/installed.ts";
+import { trustPoolSize } from "../base/system/read-slots.ts";
 import { flushCompileCache } from "./compile-cache.ts";
 import { tuneCollections } from "./gc-tuning.ts";
 import { fitHeap } from "./heap-size.ts";
@@ -85,6 +86,7 @@ export const serving = new Promise<void>((resolve) => {
   serves = resolve;
 });
 
+trustPoolSize();
 void serving.then(tuneCollections);
 void main(process.argv.slice(2));
 

@@ -187,15 +187,6 @@ export class CatchUpRounds {
         // The cached events would keep all their previous values alive.
         if (recent) this.#recent.clear(this.#state.notified + 1);
       }
-      while (missing.length > 0 && this.#previous.congested !== undefined) {
-        this.#flush();
-        await this.#previous.congested;
-        if (this.#state.generation !== generation) return;
-        work = 0;
-        // New revisions were cached during the wait. Only a fresh batch can bring a watcher up to
-        // date.
-        if (recent && batch.next <= this.#state.notified) return;
-      }
       const portion = await this.#inSteps(portionOf(watcher, matching, this.#formFor(watcher), this.#options.fragmentBytes));
       if (portion === undefined) return;
       // It may have been cancelled meanwhile.

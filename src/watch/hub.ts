@@ -29,7 +29,7 @@ import { headerOf } from "./progress.ts";
 import { type Selection, Selections } from "./selection.ts";
 import { type StreamHost, WatchStream } from "./stream.ts";
 import { Taps } from "./taps.ts";
-import { type SharedEvent, WatchEvent } from "./watch-event.ts";
+import { WatchEvent } from "./watch-event.ts";
 import { type Watcher, WatchOption } from "./watcher.ts";
 import { WatcherSet } from "./watcher-set.ts";
 
@@ -336,11 +336,6 @@ export class WatchHub implements WatchHubInterface {
   #handOutTo(watchers: readonly Watcher[], selections: Selections, header: ResponseHeader): void {
     for (const watcher of watchers) {
       if (watcher.state !== "synced" || watcher.next > header.revision) continue;
-      if (watcher.has(WatchOption.prevKv) && this.#previous.congested !== undefined) {
-        watcher.next = header.revision;
-        this.#watchers.lag(watcher);
-        continue;
-      }
       const selection = selections.of(watcher) ?? selections.select(watcher, this.#previous.lookUp);
       if (selection.events.length > 0) this.#handOut(watcher, header, selection, selections);
     }
@@ -388,10 +383,9 @@ export class WatchHub implements WatchHubInterface {
       },
       remove: (watcher) => this.#watchers.remove(watcher),
       resume: (stream) => this.#watchers.resume(stream),
-      mustWait: (stream, { events }) => {
-        const isPending = this.#previous.hasPending && events.some((event) => (event as SharedEvent).isPending);
-        if (isPending) this.#awaitingPrevious.add(stream);
-        return isPending;
+      awaitPrevious: (stream, events) => {
+        for (const event of events) this.#previous.request(event);
+        this.#awaitingPrevious.add(stream);
       },
       readable: (stream) => this.#readableStreams.push(stream),
       flush: () => this.#flush(),

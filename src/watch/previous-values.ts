@@ -7,7 +7,10 @@
  *
  * Invariants:
  * 1. No event leaves a stream while its previous key-value is pending.
- * 2. A compaction removes no row that a pending event needs.
+ * 2. A compaction removes no row whose load has been requested.
+ * 3. The requested loads are bounded, although they outlive their streams. Beyond the bound, a stream
+ *    requests a load when it reaches the event. If the value is compacted by then, the event lacks it,
+ *    as in etcd.
  */
 
 import { STEP_ITEMS, type Steps } from "../base/async/steps.ts";
@@ -20,38 +23,20 @@ import type { SharedEvent, WatchEvent } from "./watch-event.ts";
 /** Streams continue after each such load, so it is only a few reads deep on a slow disk. */
 const LOAD_ROWS_MAX = 64;
 
-interface Pending {
-  readonly event: SharedEvent;
-  readonly position: RevisionPosition;
-  readonly unpin: () => void;
-}
-
 export class PreviousValues {
   readonly #state: HubState;
   readonly #options: WatchHubOptions;
   readonly #onLoaded: () => void;
-  /** Oldest first. */
-  #pending: Pending[] = [];
-  #pendingBytes = 0;
-  #loading: Promise<void> | undefined;
+  /** The pending events whose load was requested, oldest first. The function unpins the row. */
+  readonly #requested = new Map<SharedEvent, () => void>();
+  #requestedBytes = 0;
+  #isLoading = false;
 
-  /** `onLoaded` is called when events are no longer pending. */
+  /** `onLoaded` is called when events are no longer pending, or more loads may be requested. */
   constructor(state: HubState, options: WatchHubOptions, onLoaded: () => void) {
     this.#state = state;
     this.#options = options;
     this.#onLoaded = onLoaded;
-  }
-
-  get hasPending(): boolean {
-    return this.#pending.length > 0;
-  }
-
-  /**
-   * Defined while too many events are pending, and resolves after the next load. Look up no more
-   * until then: pending events outlive their streams, so the streams' limits do not bound them.
-   */
-  get congested(): Promise<void> | undefined {
-    return this.#pendingBytes > this.#options.streamBytesMax ? this.#loading : undefined;
   }
 
   /**
@@ -78,22 +63,34 @@ export class PreviousValues {
     const { source } = this.#state;
     const previous = source.rowNow(position);
     if (previous !== undefined) return event.setPrevious(previous);
-    const pending = event.expectPrevious(source.bytesAt(position));
-    this.#add(pending, position);
+    // A place in the range cache is valid only in its own store, so it is left out.
+    const pending = event.expectPrevious({ main: position.main, sub: position.sub, bytes: source.bytesAt(position) });
+    this.request(pending);
     return pending;
   };
 
+  /** Starts the load for a pending event, unless too many wait. Call it again after `onLoaded`. */
+  request(event: SharedEvent): void {
+    if (event.pending === undefined || this.#requested.has(event)) return;
+    const revision = event.kv.modRevision;
+    if (!this.#isKept(revision)) event.completeWith(undefined);
+    else if (this.#requestedBytes <= this.#options.streamBytesMax) {
+      this.#requested.set(event, this.#state.source.pin(revision - 1));
+      this.#requestedBytes += bytesOf(event);
+      if (!this.#isLoading) void this.#load();
+    }
+  }
+
   /** The source was replaced. A row has the same position in every member's store. */
   onRestored(): void {
-    for (const { event, position } of this.#takeAll()) {
-      if (this.#isKept(event.kv.modRevision)) this.#add(event, position);
-      else event.completeWith(undefined);
-    }
+    const events = [...this.#requested.keys()];
+    this.close();
+    for (const event of events) this.request(event);
     this.#onLoaded();
   }
 
   close(): void {
-    this.#takeAll();
+    for (const event of this.#requested.keys()) this.#forget(event);
   }
 
   /** The previous key-value is the one visible at the preceding revision, unless that is compacted. */
@@ -101,41 +98,41 @@ export class PreviousValues {
     return revision - 1 >= this.#state.source.compactRevision;
   }
 
-  #add(event: SharedEvent, { main, sub }: RevisionPosition): void {
-    // A place in the range cache is valid only in its own store, so it is left out.
-    this.#pending.push({ event, position: { main, sub }, unpin: this.#state.source.pin(event.kv.modRevision - 1) });
-    this.#pendingBytes += bytesOf(event);
-    this.#loading ??= this.#loadSome();
-  }
-
-  #takeAll(): Pending[] {
-    const all = this.#pending;
-    for (const { unpin } of all) unpin();
-    this.#pending = [];
-    this.#pendingBytes = 0;
-    return all;
+  #forget(event: SharedEvent): void {
+    this.#requested.get(event)?.();
+    this.#requested.delete(event);
+    this.#requestedBytes -= bytesOf(event);
   }
 
   /** After a failure the events stay pending, until the member stops or replaces its store. */
-  async #loadSome(): Promise<void> {
-    await this.#options.yieldNow();
+  async #load(): Promise<void> {
+    this.#isLoading = true;
+    for (let isUsable = true; isUsable && this.#requested.size > 0; ) {
+      await this.#options.yieldNow();
+      isUsable = await this.#loadOldest();
+    }
+    this.#isLoading = false;
+  }
+
+  /** False if the present source has failed. */
+  async #loadOldest(): Promise<boolean> {
     const { source, generation } = this.#state;
-    const some = this.#pending.slice(0, LOAD_ROWS_MAX);
-    let isLoaded = false;
+    const events: SharedEvent[] = [];
+    for (const event of this.#requested.keys()) if (events.push(event) === LOAD_ROWS_MAX) break;
     try {
-      const rows = await source.rowsAt(some.map(({ position }) => position));
-      isLoaded = this.#state.generation === generation;
-      for (const [at, { event, unpin }] of (isLoaded ? this.#pending.splice(0, some.length) : []).entries()) {
+      const rows = await source.rowsAt(events.map(({ pending }) => pending as RevisionPosition));
+      if (this.#state.generation !== generation) return true;
+      for (const [at, event] of events.entries()) {
         event.completeWith(rows[at]);
-        this.#pendingBytes -= bytesOf(event);
-        unpin();
+        this.#forget(event);
       }
     } catch (error) {
-      if (this.#state.generation === generation) this.#options.onFailure?.(error);
+      if (this.#state.generation !== generation) return true;
+      this.#options.onFailure?.(error);
+      return false;
     }
-    const continues = this.hasPending && (isLoaded || this.#state.generation !== generation);
-    this.#loading = continues ? this.#loadSome() : undefined;
-    if (isLoaded) this.#onLoaded();
+    this.#onLoaded();
+    return true;
   }
 }
 

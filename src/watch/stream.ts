@@ -34,6 +34,9 @@ const CONTROL_UNREAD_CONGESTED = 1024;
  */
 const CONTROL_UNREAD_MAX = 65_536;
 
+/** A stream that waits for a previous key-value requests those of this many responses. */
+const REQUESTED_AHEAD = 64;
+
 const TOO_MANY_WATCHERS = "etcdserver: too many requests";
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 const EMPTY_RANGE = "mvcc: watcher range is empty";
@@ -70,8 +73,8 @@ export interface StreamHost {
   remove(watcher: Watcher): void;
   /** Resumes the stream's stalled watchers after its queue has drained. */
   resume(stream: WatchStream): void;
-  /** True if an event of the response is pending. The hub then wakes the stream after a load. */
-  mustWait?(stream: WatchStream, response: WatchResponse): boolean;
+  /** Requests the loads for those events that are pending, and wakes the stream after the next load. */
+  awaitPrevious?(stream: WatchStream, events: readonly SharedEvent[]): void;
   /** Marks the stream as readable. The next `flush` notifies its owner. */
   readable(stream: WatchStream): void;
   flush(): void;
@@ -221,7 +224,7 @@ export class WatchStream implements WatchStreamInterface {
     let events = 0;
     for (let at = this.#head; at < this.#queue.length && (taken.length === 0 || bytes < bytesMax); at += 1) {
       const one = this.#queue[at] as WatchResponse | LargeAnswer;
-      if (one instanceof LargeAnswer || this.#host.mustWait?.(this, one) === true) break;
+      if (one instanceof LargeAnswer || (hasPending(one) && this.#mustWait(at))) break;
       bytes += this.#sizes[at] as number;
       if (one instanceof EventsAnswer) objectBytes += one.objectBytes;
       if (one.events.length === 0) this.#controlUnread -= 1;
@@ -232,6 +235,13 @@ export class WatchStream implements WatchStreamInterface {
     if (taken.length === 0) this.#awaited = !this.#closed;
     else this.#dequeue(taken.length, bytes + objectBytes);
     return taken;
+  }
+
+  /** For the response at `at`, which has a pending event. A compacted value needs no wait. */
+  #mustWait(at: number): boolean {
+    const ahead = this.#queue.slice(at, at + REQUESTED_AHEAD).flatMap((one) => (one instanceof LargeAnswer ? [] : one.events));
+    this.#host.awaitPrevious?.(this, ahead as SharedEvent[]);
+    return hasPending(this.#queue[at] as WatchResponse);
   }
 
   #dequeue(count: number, bytes: number): void {
@@ -536,6 +546,11 @@ export class WatchStream implements WatchStreamInterface {
     this.#nextId += 1n;
     return id;
   }
+}
+
+function hasPending({ events }: WatchResponse): boolean {
+  for (const event of events) if ((event as SharedEvent).pending !== undefined) return true;
+  return false;
 }
 
 /** Filters with unknown numbers are ignored. */

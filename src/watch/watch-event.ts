@@ -18,6 +18,11 @@ const WIRE_BYTES_MAX = 1024;
 /** The measured heap of a `WatchEvent` with the store's change, besides its keys and values. */
 const CHANGE_OBJECT_BYTES = 800;
 
+/** A previous key-value that is only on disk, and its encoded size. */
+export interface PendingRow extends RevisionPosition {
+  readonly bytes: number;
+}
+
 /**
  * An event in its API form, shared by all watchers that receive it. If several responses hold it,
  * it is encoded once and the bytes are reused. A large event, or one for a single watcher, is
@@ -27,31 +32,30 @@ export class SharedEvent implements Event {
   readonly type: EventType;
   readonly kv: KeyValue;
   prevKv: KeyValue | undefined;
-  /** True while `prevKv` is being loaded. The event must not be sent until then. */
-  isPending: boolean;
+  /** Defined until `prevKv` has been loaded. The event must not be sent before that. */
+  pending: PendingRow | undefined;
   /** Bytes it takes in a response, with its tag and length. */
   readonly responseBytes: number;
   /** The number of responses that hold this event. */
   uses = 0;
   #wire: Uint8Array | undefined;
 
-  /** `previous` is the previous key-value, or its encoded size if it is pending. */
-  constructor(type: EventType, kv: KeyValue, previous: KeyValue | number | undefined) {
+  constructor(type: EventType, kv: KeyValue, prevKv: KeyValue | undefined, pending?: PendingRow) {
     this.type = type;
     this.kv = kv;
-    this.isPending = typeof previous === "number";
-    this.prevKv = typeof previous === "number" ? undefined : previous;
+    this.prevKv = prevKv;
+    this.pending = pending;
     this.responseBytes = eventBytes(
       type === EventType.PUT,
       keyValueBytes(kv),
-      typeof previous === "object" ? keyValueBytes(previous) : previous,
+      prevKv === undefined ? pending?.bytes : keyValueBytes(prevKv),
     );
   }
 
   /** Undefined if the previous key-value was compacted. `responseBytes` is then too large. */
   completeWith(prevKv: KeyValue | undefined): void {
     this.prevKv = prevKv;
-    this.isPending = false;
+    this.pending = undefined;
   }
 
   get wire(): Uint8Array | undefined {
@@ -106,9 +110,9 @@ export class WatchEvent {
     return this.#withPrevious;
   }
 
-  /** As `setPrevious`, for a key-value of this encoded size that has yet to be loaded. */
-  expectPrevious(bytes: number): SharedEvent {
-    this.#withPrevious = new SharedEvent(this.isPut ? EventType.PUT : EventType.DELETE, this.#change.kv, bytes);
+  /** As `setPrevious`, for a key-value that has yet to be loaded. */
+  expectPrevious(row: PendingRow): SharedEvent {
+    this.#withPrevious = new SharedEvent(this.isPut ? EventType.PUT : EventType.DELETE, this.#change.kv, undefined, row);
     return this.#withPrevious;
   }
 

@@ -9,7 +9,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   {
     name: "pending-event-is-sent",
     breaks: "an event waits for its previous key-value",
-    edits: [{ file: HUB, from: "        return isPending;", to: "        return false;" }],
+    edits: [{ file: "src/watch/stream.ts", from: "(hasPending(one) && this.#mustWait(at))", to: "false" }],
   },
   {
     name: "progress-bypasses-queue",

@@ -4,7 +4,7 @@ import type { Disk, DiskFile } from "../disk.ts";
 import { systemCachedRead } from "./cached-read.ts";
 import { fileIdOf } from "./file-id.ts";
 import { openFile } from "./open-file.ts";
-import { ReadSlots } from "./read-slots.ts";
+import { systemReadSlots } from "./read-slots.ts";
 import { flushDirectory, IS_WINDOWS, rejectDirectory, retryWhileShared } from "./windows.ts";
 
 /**
@@ -99,9 +99,6 @@ export function readNow(fd: number, position: number, into: Uint8Array): number 
   return done;
 }
 
-/** Created on first use, because a command sets the pool's size after it has loaded this module. */
-let readSlots: ReadSlots | undefined;
-
 class SystemFile implements DiskFile {
   readonly #handle: FileHandle;
   #hasCachedReads = true;
@@ -110,9 +107,9 @@ class SystemFile implements DiskFile {
     this.#handle = handle;
   }
 
-  async read(position: number, length: number): Promise<Uint8Array> {
-    readSlots ??= new ReadSlots(process.env.UV_THREADPOOL_SIZE);
-    const waiting = readSlots.take();
+  async read(position: number, length: number, isUrgent = false): Promise<Uint8Array> {
+    const readSlots = systemReadSlots();
+    const waiting = readSlots.take(isUrgent);
     if (waiting !== undefined) await waiting;
     try {
       const buffer = Buffer.allocUnsafe(length);

@@ -79,7 +79,7 @@ function withoutSync(disk: Disk): Disk {
     async open(path, options) {
       const file = await disk.open(path, options);
       return {
-        read: (position, length) => file.read(position, length),
+        read: (position, length, isUrgent) => file.read(position, length, isUrgent),
         readNow: file.readNow?.bind(file),
         readCached: file.readCached?.bind(file),
         write: (position, bytes) => file.write(position, bytes),

@@ -81,7 +81,8 @@ export class Prefetcher {
     for (let from = 0; from < all.length; from += LOAD_CHUNK_ROWS) {
       const some = all.slice(from, from + LOAD_CHUNK_ROWS);
       const [mains, subs, places] = [some.map((one) => one[0]), some.map((one) => one[1]), some.map((one) => one[2])];
-      for (const [i, pair] of (await rows.loadMany(mains, subs, true, places)).entries())
+      // Every later write waits for these reads, so they are urgent.
+      for (const [i, pair] of (await rows.loadMany(mains, subs, true, places, true)).entries())
         rows.hold(mains[i] as number, subs[i] as number, pair);
       if (slicer.due) await slicer.pause();
     }

@@ -210,9 +210,15 @@ export class Rows {
   }
 
   /** As `tryLoadMany`, for rows that the index knows. @throws RowCorruptError */
-  async loadMany(mains: readonly number[], subs: readonly number[], keep: boolean, places?: readonly number[]): Promise<StoredPair[]> {
+  async loadMany(
+    mains: readonly number[],
+    subs: readonly number[],
+    keep: boolean,
+    places?: readonly number[],
+    isUrgent = false,
+  ): Promise<StoredPair[]> {
     const pairs = this.#peekMany(mains, subs, places);
-    await this.#fill(pairs, mains, subs, keep);
+    await this.#fill(pairs, mains, subs, keep, isUrgent);
     const lost = pairs.indexOf(undefined);
     if (lost >= 0) missing(mains[lost] as number, subs[lost] as number);
     return pairs as StoredPair[];
@@ -223,11 +229,20 @@ export class Rows {
   }
 
   /** Reads the key-values that are still missing from `pairs`. */
-  async #fill(pairs: (StoredPair | undefined)[], mains: readonly number[], subs: readonly number[], keep: boolean): Promise<void> {
+  async #fill(
+    pairs: (StoredPair | undefined)[],
+    mains: readonly number[],
+    subs: readonly number[],
+    keep: boolean,
+    isUrgent = false,
+  ): Promise<void> {
     const absent: number[] = [];
     for (let i = 0; i < pairs.length; i += 1) if (pairs[i] === undefined) absent.push(i);
     if (absent.length === 0) return;
-    const rows = await this.backend.getMany(absent.map((i) => rowKeyIn(this.#keys, mains[i] as number, subs[i] as number)));
+    const rows = await this.backend.getMany(
+      absent.map((i) => rowKeyIn(this.#keys, mains[i] as number, subs[i] as number)),
+      isUrgent,
+    );
     for (let n = 0; n < absent.length; n += 1) {
       const i = absent[n] as number;
       const row = rows[n];

@@ -29,7 +29,7 @@ export interface DiskWatchdogOptions {
   readonly electionTicks: number;
   voterCount(): number;
   appliedIndex(): LogIndex;
-  /** The apply loop is busy with one large request, which says nothing about the disk. */
+  /** The apply loop is busy with one large request, and no read waits for the disk. */
   appliesLongRequest(): boolean;
   onSlowDisk(slow: boolean): void;
   onTransfer(): void;

@@ -80,7 +80,7 @@ function heldDisk(disk: Disk, lock: Hold, own: OwnFiles): Disk {
  */
 function heldFile(file: DiskFile, lock: Hold): DiskFile {
   return {
-    read: (position, length) => file.read(position, length),
+    read: (position, length, isUrgent) => file.read(position, length, isUrgent),
     readNow: file.readNow?.bind(file),
     readCached: file.readCached?.bind(file),
     write: async (position, bytes) => {
@@ -114,7 +114,8 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
     get: (key) => backend.get(key),
     getSync: (key) => backend.getSync(key),
     getQuickly: (key) => backend.getQuickly?.(key),
-    getMany: (keys) => backend.getMany(keys),
+    getMany: (keys, isUrgent) => backend.getMany(keys, isUrgent),
+    isWaitingForDisk: () => backend.isWaitingForDisk?.() === true,
     ...(backend.readRows === undefined ? {} : { readRows: backend.readRows.bind(backend) }),
     valueBytes: (key) => backend.valueBytes(key),
     tableBytes: () => backend.tableBytes?.() ?? 0,

@@ -81,7 +81,7 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     electionTicks,
     voterCount: () => member.state.confState.voters.length,
     appliedIndex: () => member.state.appliedIndex,
-    appliesLongRequest: () => assembled().applyLoop.appliesLongRequest,
+    appliesLongRequest: () => assembled().applyLoop.appliesLongRequest && member.state.backend.isWaitingForDisk?.() !== true,
     onSlowDisk: (slow) => observer.onSlowDisk?.(slow),
     onTransfer: () => observer.onSlowDiskTransfer?.(),
   });

@@ -14,8 +14,13 @@ export interface Backend {
   getSync(key: Uint8Array): Uint8Array | undefined;
   /** Like `getSync` for a revision, but undefined if that would wait for the disk or take long. */
   getQuickly?(key: Uint8Array): Uint8Array | undefined;
-  /** Returns the values in the order of `keys`, each as of some moment during the call. */
-  getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
+  /**
+   * Returns the values in the order of `keys`, each as of some moment during the call. See
+   * `DiskFile.read` for `isUrgent`.
+   */
+  getMany(keys: readonly Uint8Array[], isUrgent?: boolean): Promise<(Uint8Array | undefined)[]>;
+  /** True while `getMany` or `readRows` waits for a row that may not be in the page cache. */
+  isWaitingForDisk?(): boolean;
   /** Like `getMany` for revisions, without a copy of each. Left out where that saves nothing. */
   readRows?(wanted: WantedRows): Promise<void>;
   /** The length of a row's value. A store of segments knows it without reading the row. */
@@ -93,6 +98,7 @@ export type RowVisitor = (bytes: Uint8Array, from: number, to: number, valueByte
 
 /** The rows that `readRows` reads, and their receiver. */
 export interface WantedRows {
+  readonly isUrgent?: boolean;
   readonly length: number;
   /** The result may be overwritten by the next call. */
   keyAt(slot: number): Uint8Array;

@@ -103,7 +103,7 @@ export class SpillFile {
   async #load(block: Block): Promise<void> {
     this.#loaded.set(block, "loading");
     try {
-      this.#loaded.set(block, decodeBlock(block, await this.#file.read(block.offset, block.bytes)));
+      this.#loaded.set(block, decodeBlock(block, await this.#file.read(block.offset, block.bytes, true)));
     } catch (error) {
       this.#loaded.set(block, error instanceof Error ? error : new Error(String(error)));
     }

@@ -61,6 +61,20 @@ async function whileHung(stage: Stage, cluster: ProcessCluster, sick: Member): P
   stage.require((await cluster.status(sick)).raftTerm === raftTerm, "the leader has changed");
 }
 
+/** The followers skip the reads of a response, so only the leader's applier waits for them. */
+async function duringLongWrite(stage: Stage, cluster: ProcessCluster, sick: Member): Promise<void> {
+  for (let batch = 0; batch < 25; batch++) {
+    const success = Array.from({ length: 100 }, (_, n) => ({ request_put: { key: btoa(`many/${batch}/${n}`), value: btoa("v") } }));
+    await cluster.call(sick, "/v3/kv/txn", { success });
+  }
+  await sleep(1000);
+  const healthy = cluster.list.find((member) => member !== sick) as Member;
+  await using _ = await delayReads(stage, sick, HUNG_MS);
+  cluster.call(sick, "/v3/kv/deleterange", { key: btoa("many/"), range_end: btoa("many0"), prev_kv: true }).catch(() => undefined);
+  const { leader } = await cluster.status(healthy);
+  await eventually("a healthy member leads", async () => (await cluster.status(healthy)).leader !== leader);
+}
+
 export const SLOW_READ_SCENARIOS: readonly Scenario[] = [
   {
     name: "slow-reads",
@@ -91,6 +105,7 @@ export const SLOW_READ_SCENARIOS: readonly Scenario[] = [
       const verdict = await load.verdict();
       stage.requireGood({ ...verdict, violations: [...verdict.violations, ...leases.violations()] });
       await whileHung(stage, cluster, await cluster.leader());
+      await duringLongWrite(stage, cluster, await cluster.leader());
     },
   },
 ];

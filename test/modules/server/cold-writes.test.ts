@@ -11,13 +11,13 @@ let cluster: TestCluster;
 afterEach(() => cluster.close());
 
 /** Counts each member's reads of rows from now on. None of them is served from the page cache. */
-async function cold(): Promise<Map<EtcdServer, { blocking: number; waiting: number }>> {
-  const reads = new Map<EtcdServer, { blocking: number; waiting: number }>();
+async function cold(): Promise<Map<EtcdServer, Record<"blocking" | "waiting" | "urgent", number>>> {
+  const reads = new Map<EtcdServer, Record<"blocking" | "waiting" | "urgent", number>>();
   for (const member of cluster.members.values()) {
     await get(member, "any");
     const { backend, writer } = member.server.state;
     await writer.idle();
-    const counts = { blocking: 0, waiting: 0 };
+    const counts = { blocking: 0, waiting: 0, urgent: 0 };
     const { getSync, getQuickly, getMany } = backend;
     onTestFinished(() => void Object.assign(backend, { getSync, getQuickly, getMany }));
     backend.getQuickly = () => undefined;
@@ -25,8 +25,9 @@ async function cold(): Promise<Map<EtcdServer, { blocking: number; waiting: numb
       counts.blocking += 1;
       return getSync.call(backend, key);
     };
-    backend.getMany = async (keys) => {
+    backend.getMany = async (keys, isUrgent) => {
       counts.waiting += keys.length;
+      if (isUrgent === true) counts.urgent += keys.length;
       await new Promise((resolve) => setImmediate(resolve));
       return getMany.call(backend, keys);
     };
@@ -49,7 +50,7 @@ test("only the member that responds reads the rows of a response", async () => {
   expect(kvs.map((kv) => kv && name(kv.value))).toEqual(["old x", "old y", "old z"]);
   for (const member of reads.keys()) await get(member, "any");
   expect([...reads].map(([member, counts]) => [member === a, counts])).toEqual(
-    [...reads.keys()].map((member) => [member === a, { blocking: 0, waiting: member === a ? 3 : 0 }]),
+    [...reads.keys()].map((member) => [member === a, { blocking: 0, waiting: member === a ? 3 : 0, urgent: member === a ? 3 : 0 }]),
   );
 });
 
@@ -68,7 +69,7 @@ test("a request reads no row on the event loop if an earlier one in its batch ch
     a.services.kv.put(putOf("y", "new", { ignoreLease: true }), {}),
   ]);
   expect(response.responses[0]?.responseRange?.kvs.map(({ value }) => name(value))).toEqual(["old x"]);
-  expect(reads.get(a)).toEqual({ blocking: 0, waiting: 2 });
+  expect(reads.get(a)).toEqual({ blocking: 0, waiting: 2, urgent: 2 });
 });
 
 test("a compare of more values than a prefetch holds executes in slices, and so do its operations", async () => {
@@ -84,7 +85,7 @@ test("a compare of more values than a prefetch holds executes in slices, and so 
     success: [putOp("x", "", { ignoreValue: true }), deleteOp("y", "", { prevKv: true }), rangeOp("z")],
   });
   expect([succeeded, responses[1]?.responseDeleteRange?.prevKvs.length, responses[2]?.responseRange?.count]).toEqual([true, 1, 1]);
-  expect(reads.get(a)).toEqual({ blocking: 0, waiting: 15 });
+  expect(reads.get(a)).toEqual({ blocking: 0, waiting: 15, urgent: 2 });
   expect(await get(a, "x")).toBe("old x");
 });
 

@@ -197,7 +197,7 @@ describe("random watching", () => {
     let events = 0;
     for (const seed of seeds(60)) {
       const run = new Run(seed);
-      const violations = await run.go(3000);
+      const violations = await run.go(6000);
       expect({ seed, violations: violations.slice(0, 5) }).toEqual({ seed, violations: [] });
       events += run.events;
     }

@@ -75,6 +75,16 @@ test("the events that wait for a hung disk are bounded, although clients keep op
     brief.stream.close();
   }
   expect(t.member.pins.size).toBeLessThan(30);
+  // Watchers that need no slow row continue, whether they are synced or catch up.
+  t.member.isCold = () => false;
+  t.put("warm", "old");
+  const other = t.open();
+  other.create({ key: "warm", prevKv: true });
+  t.put("warm", "new");
+  other.create({ key: "warm", from: t.history.revision });
+  await t.settle();
+  expect(previousValues(other)).toEqual(["old", undefined]);
+  t.member.isCold = () => true;
   resume();
   await eventually(async () => {
     await t.settle();

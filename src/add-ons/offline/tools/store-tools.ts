@@ -150,7 +150,8 @@ export async function defragmentOffline(dataDir: string, patience: Patience): Pr
 
 /**
  * Converts the store of a stopped member to the format of release 0.2.0, and removes its opt-in to
- * format 3. False if it has that format already. @throws EtcdError when there is no store or it is in use for too long
+ * format 3. False if it has that format already.
+ * @throws EtcdError when there is no store or it is in use for too long
  */
 export async function downgradeStore(dataDir: string, patience: Patience): Promise<boolean> {
   const directory = storeOf(dataDir);

@@ -39,6 +39,8 @@ interface Wanted extends BlockPlace {
 }
 
 export class BlockReader {
+  /** The calls that wait for the thread pool. */
+  poolReads = 0;
   readonly #options: BlockReaderOptions;
   readonly #storedBuffer = new Uint8Array(INLINE_BYTES_MAX);
   readonly #plainBuffer = new Uint8Array(PLAIN_BUFFER_BYTES);
@@ -77,14 +79,14 @@ export class BlockReader {
       for (let from = 0, to = 0; from < all.length; from = to) {
         if (from > 0) await this.#options.yieldNow();
         for (let bytes = 0; to < all.length && bytes < STEP_BYTES; to += 1) bytes += Math.max(BLOCK_BYTES_MIN, sizeOf(all[to] as Wanted));
-        await this.#step(all.slice(from, to), take);
+        await this.#step(all.slice(from, to), take, wanted.isUrgent === true);
       }
     } finally {
       for (const { segment } of all) segment.release();
     }
   }
 
-  async #step(blocks: readonly Wanted[], take: (wanted: Wanted, plain: Uint8Array) => void): Promise<void> {
+  async #step(blocks: readonly Wanted[], take: (wanted: Wanted, plain: Uint8Array) => void, isUrgent: boolean): Promise<void> {
     const stored = new Map<Wanted, Uint8Array>();
     const missed: Wanted[] = [];
     for (const wanted of blocks) {
@@ -94,7 +96,7 @@ export class BlockReader {
       else if (isBrotli(bytes, sizeOf(wanted))) stored.set(wanted, copyBytes(bytes));
       else take(wanted, segment.decoded(block, bytes, this.#plainBuffer));
     }
-    if (missed.length > 0) await this.#readInPool(missed, stored);
+    if (missed.length > 0) await this.#readInPool(missed, stored, isUrgent);
     if (stored.size === 0) return;
     const left = [...stored.keys()];
     const plain = await uncompressed(this.#options.codec, left, [...stored.values()]);
@@ -102,21 +104,25 @@ export class BlockReader {
   }
 
   /** Ends only after all of its reads, because the caller then releases their segments. */
-  async #readInPool(blocks: Wanted[], into: Map<Wanted, Uint8Array>): Promise<void> {
+  async #readInPool(blocks: Wanted[], into: Map<Wanted, Uint8Array>, isUrgent: boolean): Promise<void> {
     const { nowMs, onDiskRead } = this.#options;
     const runs = runsOf(blocks);
     const queue = runs.values();
     const readRuns = async (): Promise<void> => {
       for (const run of queue) {
         const startMs = nowMs();
-        const stored = await (run[0] as Wanted).segment.stored(run.map(({ block }) => block));
+        const stored = await (run[0] as Wanted).segment.stored(
+          run.map(({ block }) => block),
+          isUrgent,
+        );
         onDiskRead?.(nowMs() - startMs);
         for (const [i, wanted] of run.entries()) into.set(wanted, stored[i] as Uint8Array);
       }
     };
-    for (const outcome of await Promise.allSettled(Array.from({ length: Math.min(runs.length, PARALLEL_READS) }, readRuns))) {
-      if (outcome.status === "rejected") throw outcome.reason;
-    }
+    this.poolReads += 1;
+    const outcomes = await Promise.allSettled(Array.from({ length: Math.min(runs.length, PARALLEL_READS) }, readRuns));
+    this.poolReads -= 1;
+    for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
   }
 }
 

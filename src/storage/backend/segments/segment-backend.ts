@@ -182,9 +182,14 @@ export class SegmentBackend implements Backend {
     }
   }
 
-  async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+  isWaitingForDisk(): boolean {
+    return this.#reader.poolReads > 0;
+  }
+
+  async getMany(keys: readonly Uint8Array[], isUrgent = false): Promise<(Uint8Array | undefined)[]> {
     const values = new Array<Uint8Array | undefined>(keys.length).fill(undefined);
     await this.readRows({
+      isUrgent,
       length: keys.length,
       keyAt: (slot) => keys[slot] as Uint8Array,
       take: (slot, bytes, from, to) => {

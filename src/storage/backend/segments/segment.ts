@@ -150,7 +150,7 @@ export class Segment {
   }
 
   /** These blocks, which must ascend, as they are stored. The caller holds the segment. */
-  async stored(blocks: readonly number[]): Promise<Uint8Array[]> {
+  async stored(blocks: readonly number[], isUrgent = false): Promise<Uint8Array[]> {
     const { table } = this;
     const endOf = (block: number): number => table.offset(block) + table.storedBytes(block);
     const result: Uint8Array[] = [];
@@ -158,7 +158,7 @@ export class Segment {
       while (to < blocks.length && this.isNear(blocks[to - 1] as number, blocks[to] as number)) to += 1;
       const offset = table.offset(blocks[from] as number);
       const length = endOf(blocks[to - 1] as number) - offset;
-      const run = await this.file.read(offset, length).catch((error: unknown) => rethrowFor(this.id, error));
+      const run = await this.file.read(offset, length, isUrgent).catch((error: unknown) => rethrowFor(this.id, error));
       for (const block of blocks.slice(from, to)) result.push(this.#verified(block, storedBlock(table, block, run, -offset)));
     }
     return result;
