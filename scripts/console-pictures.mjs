@@ -4,7 +4,7 @@
  * two minutes, because members sample their metrics every five seconds.
  */
 import { spawn } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -21,25 +21,27 @@ const QUALITY = 0.6;
 /** Slightly longer than a member's sampling interval. */
 const READING_MS = 5200;
 const START_MS = 120_000;
+const CONTENT_MS = 30_000;
 
-/** Each screenshot's name, its route, and the steps to perform first. */
+/** Each screenshot's name, its route, a text that it must show, and the steps to perform first. */
 const PICTURES = [
-  ["keys", "#/keys/config/?key=config/checkout/limits"],
+  ["keys", "#/keys/config/?key=config/checkout/limits", "/refund"],
   [
     "changes",
     "#/changes/",
+    "/refund",
     (page) =>
       page
         .getByRole("button", { name: /updated.*checkout\/limits/ })
         .first()
         .click(),
   ],
-  ["bin", "#/keys/offers/?view=bin"],
-  ["past", ({ revision }) => `#/keys/features/?key=features/new-basket&at=${revision}`],
-  ["locks", "#/locks/deploy/shop"],
-  ["jobs", "#/jobs/?view=mails&job=receipt-7291"],
-  ["cluster", "#/cluster/"],
-  ["storage", "#/storage/"],
+  ["bin", "#/keys/offers/?view=bin", "spring/"],
+  ["past", ({ revision }) => `#/keys/features/?key=features/new-basket&at=${revision}`, "on for 10 %"],
+  ["locks", "#/locks/deploy/shop", "runner-21"],
+  ["jobs", "#/jobs/?view=mails&job=receipt-7291", "550 mailbox unavailable"],
+  ["cluster", "#/cluster/", JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version],
+  ["storage", "#/storage/", "carts/"],
 ];
 
 prepare();
@@ -101,11 +103,11 @@ async function take(marks) {
   for (const colorScheme of ["light", "dark"]) {
     const context = await browser.newContext({ viewport: SIZE, colorScheme, reducedMotion: "reduce", timezoneId: "UTC", locale: "en-GB" });
     const page = await context.newPage();
-    for (const [name, fragment, prepareIt] of PICTURES) {
+    for (const [name, fragment, text, prepareIt] of PICTURES) {
       await page.goto("about:blank");
       await page.goto(PAGE + (typeof fragment === "string" ? fragment : fragment(marks)));
       await prepareIt?.(page);
-      await page.waitForLoadState("networkidle");
+      await untilShown(page, name, text);
       await page.evaluate(() => document.activeElement?.blur());
       await pause(500);
       const png = (await page.screenshot()).toString("base64");
@@ -115,6 +117,22 @@ async function take(marks) {
     await context.close();
   }
   await browser.close();
+}
+
+/** Fails unless the page has loaded, shows `text`, and reports a healthy cluster. */
+async function untilShown(page, name, text) {
+  const isComplete = (wanted) =>
+    document.querySelector(".verdict.good") !== null &&
+    document.querySelector("p.waiting") === null &&
+    [document.body.textContent, ...Array.from(document.querySelectorAll("textarea"), ({ value }) => value)].join().includes(wanted);
+  try {
+    await page.waitForFunction(isComplete, text, { timeout: CONTENT_MS });
+  } catch (cause) {
+    const shown = await page.locator("body").textContent();
+    await page.goto(`${PAGE}#/cluster/`);
+    const findings = await page.locator(".problems").allInnerTexts();
+    throw new Error(`the picture ${name} needs "${text}" and a healthy cluster, but shows:\n${shown}\n${findings}`, { cause });
+  }
 }
 
 /** Runs in the browser. */

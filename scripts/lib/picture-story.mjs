@@ -81,14 +81,23 @@ async function jobs(client) {
   const { schedule, WorkQueue } = await import("../../dist/client/concurrency/index.js");
   const options = { attempts: 3, backoffMs: 100, onError: () => undefined };
   const [mails, invoices] = ["mails", "invoices"].map((name) => new WorkQueue(client, name, options));
-  await mails.add("order 7291", { id: "receipt-7291" });
+  const customer = { key: "customer-4410", ordered: true };
+  await mails.add("receipt for order 7291", { id: "receipt-7291", metadata: { request: "c41f09" }, ...customer });
+  for (const mail of ["shipping", "review"]) await mails.add(`${mail} of order 7291`, { id: `${mail}-7291`, ...customer });
   for (let order = 1; order <= 18; order++) await invoices.add(`order ${order}`, { delayMs: 3_600_000 });
   return [
     schedule(client, "expire-carts", "*/10 * * * * *", () => undefined),
     schedule(client, "sales-report", "0 3 * * *", () => undefined, { timeZone: "Europe/Berlin" }),
-    mails.work(() => Promise.reject(new Error("550 mailbox unavailable"))),
+    mails.work(() => Promise.reject(mailError())),
     invoices.work(() => undefined),
   ];
+}
+
+/** It has the shop's stack trace, because the real one would show this machine's paths. */
+function mailError() {
+  const error = new Error("550 mailbox unavailable");
+  error.stack = `${error}\n    at send (/app/mail/smtp.js:48:11)\n    at async sendReceipt (/app/mail/receipts.js:19:3)`;
+  return error;
 }
 
 const cart = (number) => `carts/${((number * 7919) % 999_983).toString(36).padStart(4, "0")}`;
