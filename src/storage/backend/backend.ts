@@ -43,12 +43,18 @@ export interface Backend {
   /**
    * Returns the disk space of deleted rows where that is worth the copying. Reads and writes
    * continue. Left out where the backend does this by itself. In store format 3, it also converts
-   * one segment of format 2.
+   * one segment of format 2, and replaces poor dictionaries.
    */
   reclaim?(afterStep?: MergeThrottle): Promise<void>;
+  /** True if so much was written since the last `reclaim` that another is due. */
+  isReclaimDue?(): boolean;
   /** Left out where there are no segments. */
   formatStatus?(): FormatStatus;
-  /** Rewrites the store compactly without changing its content. Reads and writes continue. */
+  /**
+   * Rewrites the store compactly without changing its content. Reads and writes continue. When it
+   * resolves, no file holds a row that was deleted or replaced before the call.
+   * @throws BackendSpaceError, DeletedFileError
+   */
   defragment(): Promise<void>;
   /**
    * Compares the store's files with their checksums, and yields the number of bytes after each
@@ -62,6 +68,8 @@ export interface Backend {
    * write, checkpoint, defragmentation or synchronous read beside it.
    */
   rotateLogs?(): Promise<void>;
+  /** Removes the keys of deleted rows from those files. Call it likewise, after `defragment`. */
+  eraseLogs?(): Promise<void>;
   /**
    * `listener` is called once when the backend finds its files damaged, or fails to read or change
    * them. All later calls fail.
@@ -82,6 +90,11 @@ export interface FormatStatus {
   readonly format: StoreFormat;
   /** The uncompressed size of the rows in segments that have Brotli blocks, and are slow to read. */
   readonly brotliBytes: number;
+  /** The size of those segments' files, and once it is known an estimate of it in format 3. */
+  readonly brotliFileBytes?: number | undefined;
+  readonly convertedFileBytes?: number | undefined;
+  /** Set while the conversion waits until so much disk space is free. */
+  readonly awaitedFreeBytes?: number | undefined;
 }
 
 export interface BackendRange {

@@ -46,6 +46,8 @@ const WRITE_SLICE_ROWS = 2000;
 const KEPT_BATCH_BYTES_MAX = 4 << 20;
 /** A checkpoint adds about 1 KB to the files LOG and MANIFEST. */
 const CHECKPOINTS_PER_ROTATION = 64;
+/** A flushed table goes to the level above the first that it overlaps, and at most to level 2. */
+const FLUSH_LEVELS = 3;
 /** An option missing from the cross-platform types of `level`. */
 const SYNC: object = { sync: true };
 /** After all row keys: no row space begins with 0xff. */
@@ -235,7 +237,31 @@ export class LevelBackend implements Backend {
    * a crash in here is like a crash during a start.
    */
   async rotateLogs(): Promise<void> {
-    if (this.#checkpoints < CHECKPOINTS_PER_ROTATION) return;
+    if (this.#checkpoints >= CHECKPOINTS_PER_ROTATION) await this.#reopen();
+  }
+
+  /**
+   * LOG and MANIFEST name the keys at which tables and compactions ended. A new MANIFEST still has
+   * the last key that was compacted out of each level, so a live row is first compacted through all.
+   */
+  async eraseLogs(): Promise<void> {
+    const [first] = await this.#read(() => readSlice(this.#db, { gte: EMPTY_BYTES }, 1));
+    try {
+      for (let level = 0; level < FLUSH_LEVELS && first !== undefined; level += 1) {
+        await this.#change([{ type: "put", key: first[0], value: first[1] }]);
+        await this.checkpoint();
+      }
+      await this.#db.compactRange(EMPTY_BYTES, END_OF_KEYS);
+      await this.checkpoint();
+      await this.#reopen();
+      await systemDisk().remove(join(this.#directory, "LOG.old"));
+      await systemDisk().syncDirectory(this.#directory);
+    } catch (error) {
+      throw this.#poison(error);
+    }
+  }
+
+  async #reopen(): Promise<void> {
     assert(!this.#writing, "LevelDB is reopened during a write");
     this.#checkpoints = 0;
     this.#spareBatch = undefined;
@@ -256,6 +282,12 @@ export class LevelBackend implements Backend {
     // LevelDB is about to read every block.
     for await (const _ of this.checkFiles());
     try {
+      // A table in the deepest level keeps its replaced rows unless a table above overlaps it. So
+      // flush first, and then add a table that spans all keys. No row has either of its keys.
+      await this.#db.compactRange(EMPTY_BYTES, EMPTY_BYTES);
+      await this.#jobs.run(async () => {
+        for (const key of [EMPTY_BYTES, END_OF_KEYS]) await this.#db.del(key);
+      });
       await this.#db.compactRange(EMPTY_BYTES, END_OF_KEYS);
       await this.#proveWritable();
     } catch (error) {
