@@ -42,7 +42,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: MVCC_MUTANTS, file: "test/mutants/mvcc.ts", tests: "test/modules/mvcc test/chaos/sweep" },
   { mutants: ENCODED_RANGE_MUTANTS, file: "test/mutants/encoded-range.ts", tests: "test/modules/mvcc/encoded-range.test.ts" },
   { mutants: RANGE_RESPONSE_MUTANTS, file: "test/mutants/range-responses.ts", tests: "test/modules/server/range-mutants.test.ts" },
-  { mutants: SEGMENT_MUTANTS, file: "test/mutants/segments.ts", tests: "src/storage/backend/segments/mutants.test.ts" },
+  { mutants: SEGMENT_MUTANTS, file: "test/mutants/segments.ts", tests: "src/storage/backend/segments test/modules/server/erasure.test.ts" },
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
   { mutants: [...WATCH_MUTANTS, ...BACKLOG_MUTANTS], file: "test/mutants/watch.ts", tests: "test/modules/watch" },
   { mutants: MEMORY_MUTANTS, file: "test/mutants/memory.ts", tests: "src/base/async src/server/space" },

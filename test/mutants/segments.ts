@@ -18,4 +18,26 @@ export const SEGMENT_MUTANTS: readonly Mutant[] = [
     breaks: "a row refers to the dictionary only after two copies are stored",
     edits: [{ file: "src/storage/backend/segments/dictionary.ts", from: "return this.#copies >= 2 ?", to: "return this.#copies >= 1 ?" }],
   },
+  {
+    name: "merge-skips-sampled-rows",
+    breaks: "a dictionary holds only bytes of its own segment's rows",
+    edits: [
+      {
+        file: "src/storage/backend/segments/merge.ts",
+        from: "readInSteps(span.segment, rowsOf(span))",
+        to: "readInSteps(span.segment, rowsOf({ ...span, deletions: span.segment.table.deletions() }))",
+      },
+    ],
+  },
+  {
+    name: "defrag-keeps-dense-segments",
+    breaks: "after a defragmentation, no file holds a row that was deleted or replaced",
+    edits: [
+      {
+        file: "src/storage/backend/segments/merger.ts",
+        from: "segment.table.liveRows < segment.table.rows || segment.hasChanges || ",
+        to: "",
+      },
+    ],
+  },
 ];

@@ -136,6 +136,7 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
       lock.confirm();
       await backend.reclaim?.(afterStep);
     },
+    isReclaimDue: () => backend.isReclaimDue?.() === true,
     ...(backend.formatStatus === undefined ? {} : { formatStatus: backend.formatStatus.bind(backend) }),
     defragment: async () => {
       lock.confirm();

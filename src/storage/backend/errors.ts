@@ -1,4 +1,5 @@
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import { size } from "../../base/text/amounts.ts";
 
 /**
  * A write failed, now or earlier: nothing more can be trusted to reach the store in order, so every
@@ -45,6 +46,27 @@ export class BackendCorruptError extends EtcdError {
   constructor(cause: unknown) {
     super("backend-corrupt", GrpcCode.DataLoss, `backend: the store is damaged: ${textOf(cause)}`, { cause });
     this.name = "BackendCorruptError";
+  }
+}
+
+/** There is too little disk space to rewrite a part of the store. The store stays usable. */
+export class BackendSpaceError extends EtcdError {
+  /** The free space with which it would succeed. */
+  readonly neededBytes: number;
+
+  constructor(neededBytes: number, freeBytes: number) {
+    const amounts = `${size(neededBytes)} of free disk space, and has ${size(freeBytes)}`;
+    super("no-disk-space", GrpcCode.ResourceExhausted, `holdfast: rewriting the store needs ${amounts}; free some space and retry`);
+    this.name = "BackendSpaceError";
+    this.neededBytes = neededBytes;
+  }
+}
+
+/** A rewrite would close the store's open files, which may be the only copy of their rows. */
+export class DeletedFileError extends EtcdError {
+  constructor(name: string) {
+    super("unavailable", GrpcCode.Unavailable, `holdfast: the store's file ${name} was deleted; retry after the repair`);
+    this.name = "DeletedFileError";
   }
 }
 

@@ -18,10 +18,11 @@ const LZ4_MARK = 0x91;
 const BROTLI_BLOCK_BYTES = 32 << 10;
 const PLAIN_BLOCK_BYTES = 4 << 10;
 const BLOCK_ROWS = 32;
+const LZ4_FRAME_BYTES = 256 << 10;
 /** Smaller rows would save little, and take much longer to read or need more memory to locate. */
-const COMPRESSED_ROW_BYTES_MIN = 512;
+export const COMPRESSED_ROW_BYTES_MIN = 512;
 /** A block stays uncompressed unless it shrinks below this share. */
-const COMPRESSED_SHARE_MAX = 0.875;
+export const COMPRESSED_SHARE_MAX = 0.875;
 
 export interface Block {
   /** A block without rows is a copy of the dictionary. */
@@ -66,12 +67,16 @@ export class BrotliEncoder implements BlockEncoder {
 }
 
 export class Lz4Encoder implements BlockEncoder {
-  readonly frameBytes: number = 256 << 10;
   readonly #dictionary: DictionaryWriter;
   #buffer: Uint8Array = EMPTY_BYTES;
 
   constructor(dictionary: DictionaryWriter) {
     this.#dictionary = dictionary;
+  }
+
+  /** A copy of the dictionary can only start a frame, so frames are short while rows wait for one. */
+  get frameBytes(): number {
+    return this.#dictionary.awaitsCopy ? LZ4_FRAME_BYTES / 16 : LZ4_FRAME_BYTES;
   }
 
   encode(values: readonly Uint8Array[], frameOffset: number): Block[] {
@@ -99,8 +104,8 @@ export class Lz4Encoder implements BlockEncoder {
 
   /** The buffer of a frame with a large value is not kept. */
   #bufferOf(bytes: number): Uint8Array {
-    if (bytes > 2 * this.frameBytes) return allocateBytes(bytes);
-    if (this.#buffer.length === 0) this.#buffer = allocateBytes(2 * this.frameBytes);
+    if (bytes > 2 * LZ4_FRAME_BYTES) return allocateBytes(bytes);
+    if (this.#buffer.length === 0) this.#buffer = allocateBytes(2 * LZ4_FRAME_BYTES);
     return this.#buffer;
   }
 }

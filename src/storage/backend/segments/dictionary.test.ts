@@ -50,7 +50,7 @@ it.for(["active", "sealed"])("a damaged spot in the %s segment costs only the ro
   if (kind === "sealed") await backend.defragment();
   const expected = await contentsOf(backend);
   await backend.close();
-  const [path = ""] = machine.disk.filesBelow(DIRECTORY);
+  const path = machine.disk.filesBelow(DIRECTORY).at(-1) as string;
   const spot = new Uint8Array(16_384);
   let mostLost = 0;
   for (let at = 0; at < machine.fileBytes; at += spot.length) {
@@ -105,7 +105,7 @@ it("rows that are written after the choice of format 3 never count as unconverte
   await write(backend, FORMAT_3_KEY, Uint8Array.of(1));
   await write(backend, revision(ROWS + 1), prose(seededRandom(2), ROW_BYTES));
   await backend.close();
-  expect((await machine.open()).formatStatus?.()).toEqual({ format: 3, brotliBytes: before });
+  expect((await machine.open()).formatStatus?.()).toMatchObject({ format: 3, brotliBytes: before });
 });
 
 it("a deletion of the row that chooses format 3 leaves a store in format 2", async () => {

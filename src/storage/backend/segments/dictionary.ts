@@ -1,6 +1,6 @@
 /**
- * A segment's dictionary: samples of its first rows, to which its later rows refer. It is stored in
- * blocks without rows.
+ * Stores a segment's dictionary, to which its rows refer, in blocks without rows. A merge plans the
+ * dictionary in advance (`merge-plan.ts`). The active segment samples its first rows.
  *
  * Invariants:
  * 1. A dictionary holds only bytes of its own segment's rows. A `defrag` rewrites every segment
@@ -22,8 +22,17 @@ const SAMPLE_BYTES_MAX = 12 << 10;
 /** Consecutive rows are often of one kind, so a sample is followed by this many times its size. */
 const SKIP_FACTOR = 3;
 
+/** The size of a segment's values and dictionary, given the values' size without and with it. */
+export function bytesWithDictionary(dictionary: Uint8Array, withoutBytes: number, withBytes: number): number {
+  const firstBytes = Math.min(withoutBytes, COPY_GAP_BYTES);
+  const bytes = firstBytes + (1 - firstBytes / withoutBytes) * withBytes;
+  const laterCopies = Math.floor(Math.log(Math.max(1, bytes / (COPY_GAP_BYTES + dictionary.length))) / Math.log(COPY_GROWTH));
+  return bytes + (3 + laterCopies) * dictionary.length;
+}
+
 export class DictionaryWriter {
   readonly #segment: Segment;
+  readonly #isPlanned: boolean;
   #samples: Uint8Array | undefined;
   #sampledBytes = 0;
   #bytesToSkip = 0;
@@ -32,9 +41,11 @@ export class DictionaryWriter {
   #dueAt: number | undefined;
   #isEnding = false;
 
-  /** Continues with the dictionary that the segment has loaded, if any. */
-  constructor(segment: Segment) {
+  /** Without a planned dictionary, it continues with the one that the segment has loaded, if any. */
+  constructor(segment: Segment, planned: Uint8Array | undefined) {
     this.#segment = segment;
+    this.#isPlanned = planned !== undefined;
+    if (planned !== undefined) segment.dictionary = planned;
     const copies = segment.table.dictionaryBlocks();
     this.#copies = copies.length;
     if (copies.length >= 2) this.#dueAt = COPY_GROWTH * segment.table.offset(copies.at(-1) as number);
@@ -45,8 +56,12 @@ export class DictionaryWriter {
     return this.#copies >= 2 ? this.#segment.dictionary : EMPTY_BYTES;
   }
 
+  get awaitsCopy(): boolean {
+    return this.#isPlanned && this.#segment.dictionary.length > 0 && this.#copies < 2;
+  }
+
   sample(value: Uint8Array): void {
-    if (this.#segment.dictionary.length > 0) return;
+    if (this.#isPlanned || this.#segment.dictionary.length > 0) return;
     if (this.#bytesToSkip > 0) {
       this.#bytesToSkip -= value.length;
       return;

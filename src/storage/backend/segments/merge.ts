@@ -1,6 +1,5 @@
 /**
- * Returns the disk space of deleted rows, by copying the remaining rows of adjacent sealed segments
- * into one new segment.
+ * Chooses the adjacent sealed segments that a merge replaces, and copies their remaining rows.
  *
  * A segment is rewritten when at most half of it is still needed, which copies at most one byte for
  * each byte that it frees. If more than a quarter of the whole store would still be garbage, fuller
@@ -10,12 +9,12 @@
  * 1. After a reclaim with enough free disk space, the segments take at most 4/3 of what their rows
  *    need, plus {@link ACTIVE_GARBAGE_BYTES_MAX}.
  * 2. The number of segments, each an open file, depends on the size of the store and not on the
- *    number of merges ({@link choosePair}).
- * 3. A merge stops before it fills the disk, however wrong the estimate of its size was.
+ *    number of merges ({@link hasSpareFiles}).
  */
-import type { BackendOperation } from "../backend.ts";
+import type { BackendOperation, StoreFormat } from "../backend.ts";
 import type { Segment } from "./segment.ts";
 import { addFrames, type SegmentWriter } from "./segment-writer.ts";
+import { type Pause, readInSteps, rowsOf, type Span, STEP_BYTES, STEP_ROWS } from "./span.ts";
 
 /** The share of a segment that must be needed for it to stay. */
 export const KEPT_SHARE = 0.5;
@@ -23,20 +22,28 @@ export const KEPT_SHARE = 0.5;
 const DENSE_SHARE = 0.75;
 /** The active segment is not sealed early for less. */
 export const ACTIVE_GARBAGE_BYTES_MAX = 1 << 20;
-/** What a row costs in a segment besides its value and one copy of its key. */
-const ROW_OVERHEAD_BYTES = 30;
 /** Keeps the offsets in a row table within 32 bits, however well the values compress. */
 export const PLAIN_BYTES_MAX = 1 << 30;
 /** Lets small segments collect, so that a large one is not copied again for each of them. */
 const SPARE_SEGMENTS = 16;
-const STEP_BYTES = 512 << 10;
-const STEP_ROWS = 2048;
+/** Each window (`merge-plan.ts`) may take a file, and the copies of a dictionary. */
+const WINDOW_BYTES_MIN = 4 << 20;
+const WINDOWS_PER_STORE = 48;
+
+/** The uncompressed size of the rows that are not deleted. */
+export function liveBytesOf(segments: readonly Segment[]): number {
+  return segments.reduce((sum, { table }) => sum + table.liveBytes, 0);
+}
+
+export function windowBytesOf(segments: readonly Segment[]): number {
+  return Math.max(WINDOW_BYTES_MIN, liveBytesOf(segments) / WINDOWS_PER_STORE);
+}
 
 /** An estimate of the size that the segment would have after being rewritten. */
 export function neededBytes({ table, sizeBytes }: Segment): number {
   if (table.liveRows === 0) return 0;
-  const { rows, liveRows, liveBlockBytes } = table;
-  return Math.min(sizeBytes, liveBlockBytes + liveRows * (table.keys.bytes / rows + ROW_OVERHEAD_BYTES));
+  // A row's entries are stored twice: in its frame's row table, and in the footer.
+  return Math.min(sizeBytes, table.liveBlockBytes + (2 * table.encodedBytes(table.blocks) * table.liveRows) / table.rows);
 }
 
 /** The share up to which a reclaim rewrites these segments. */
@@ -77,12 +84,18 @@ export function chooseRun(sealed: readonly Segment[], isSparse: (segment: Segmen
 }
 
 /**
- * The two smallest neighbours, if there are more segments than half-full ones would make, plus
- * {@link SPARE_SEGMENTS}. Otherwise empty.
+ * False if there are more segments than half-full ones would make, plus {@link SPARE_SEGMENTS}, plus
+ * one for each window in format 3.
  */
-export function choosePair(sealed: readonly Segment[], segmentBytes: number): Segment[] {
+export function hasSpareFiles(sealed: readonly Segment[], segmentBytes: number, format: StoreFormat): boolean {
   const storeBytes = sealed.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-  if (sealed.length <= SPARE_SEGMENTS + (2 * storeBytes) / segmentBytes) return [];
+  const windows = format === 3 ? liveBytesOf(sealed) / windowBytesOf(sealed) : 0;
+  return sealed.length <= SPARE_SEGMENTS + (2 * storeBytes) / segmentBytes + windows;
+}
+
+/** The two smallest neighbours, if there are too many segments. Otherwise empty. */
+export function choosePair(sealed: readonly Segment[], segmentBytes: number, format: StoreFormat): Segment[] {
+  if (hasSpareFiles(sealed, segmentBytes, format)) return [];
   let pair: Segment[] = [];
   let leastBytes = segmentBytes;
   for (let i = 1; i < sealed.length; i += 1) {
@@ -95,29 +108,18 @@ export function choosePair(sealed: readonly Segment[], segmentBytes: number): Se
   return pair;
 }
 
-/**
- * Copies the rows that are not deleted, and seals the target. `pause` runs before each step, with
- * the bytes that the previous one copied. If it returns false, so does this, without sealing.
- */
-export async function copyRows(
-  sources: readonly Segment[],
-  target: SegmentWriter,
-  pause: (bytes: number) => Promise<boolean>,
-): Promise<boolean> {
+/** Copies the rows, and seals the target. */
+export async function copyRows(spans: readonly Span[], target: SegmentWriter, pause: Pause): Promise<void> {
   let operations: BackendOperation[] = [];
   let bytes = 0;
-  let stepBytes = 0;
   const flush = async (): Promise<void> => {
     addFrames(target.segment, await target.append(operations));
     operations = [];
     bytes = 0;
   };
-  for (const source of sources) {
-    for (let row = 0; row < source.table.rows && source.table.liveRows > 0; ) {
-      if (!(await pause(stepBytes))) return false;
-      stepBytes = 0;
-      const { rows, next } = await source.rows(row, source.table.rows, STEP_ROWS, STEP_BYTES);
-      row = next;
+  for (const span of spans) {
+    for await (const rows of readInSteps(span.segment, rowsOf(span))) {
+      let stepBytes = 0;
       for (const [key, value] of rows) {
         operations.push({ type: "put", key, value });
         stepBytes += value.length;
@@ -125,9 +127,9 @@ export async function copyRows(
       bytes += stepBytes;
       // The values are views of blocks that may be mostly deleted, so few are held at a time.
       if (bytes >= STEP_BYTES / 16 || operations.length >= STEP_ROWS / 16) await flush();
+      await pause(stepBytes);
     }
   }
   if (operations.length > 0) await flush();
   await target.seal();
-  return true;
 }

@@ -10,7 +10,7 @@ import { NO_NUMBERS, trimmed, withLength } from "./growing-arrays.ts";
 import { RowKeys } from "./row-keys.ts";
 
 /** The numbers of rows, blocks and key bytes. */
-const COUNTS_BYTES = 12;
+export const COUNTS_BYTES = 12;
 /** The fields of a block: the row after its last, and its offset, length and CRC as stored. */
 const ROW_END = 0;
 const OFFSET = 1;

@@ -20,11 +20,12 @@
  *    store fail, and the member could no longer copy it from the open files.
  * 7. An LZ4 block is written only after a durable catalog says format 3, which earlier releases
  *    reject. Until a batch has the row {@link FORMAT_3_KEY}, the store stays readable for them.
+ * 8. When `defragment` resolves, no file holds a row that was deleted or replaced before the call.
  */
 import { assert } from "../../../base/assert.ts";
 import { Serializer } from "../../../base/async/serializer.ts";
 import { ByteArena } from "../../../base/bytes/byte-arena.ts";
-import { bytesOfKey, compareBytes, copyBytes, EMPTY_BYTES, equalBytes, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
+import { bytesOfKey, compareBytes, EMPTY_BYTES, equalBytes, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
 import { compareBytes as compareShort } from "../../../base/bytes/bytes-portable.ts";
 import type {
   Backend,
@@ -39,7 +40,7 @@ import type {
   WantedRows,
 } from "../backend.ts";
 import { createBatch } from "../batch.ts";
-import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError, isReadFault } from "../errors.ts";
+import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError, DeletedFileError, isReadFault } from "../errors.ts";
 import { MemoryBackend } from "../memory.ts";
 import { FORMAT_3_KEY, isSegmentKey, SEGMENT_KEYS } from "../row-spaces.ts";
 import { concatenated } from "../slices.ts";
@@ -47,16 +48,8 @@ import { BlockReader, type BlockReaderOptions } from "./block-reader.ts";
 import { type CatalogHead, encodeChanges, loadCatalog } from "./catalog.ts";
 import type { Frame } from "./frame.ts";
 import { readJournal } from "./journal.ts";
-import {
-  ACTIVE_GARBAGE_BYTES_MAX,
-  choosePair,
-  chooseRun,
-  copyRows,
-  KEPT_SHARE,
-  neededBytes,
-  PLAIN_BYTES_MAX,
-  sparseShare,
-} from "./merge.ts";
+import { ACTIVE_GARBAGE_BYTES_MAX, neededBytes, PLAIN_BYTES_MAX } from "./merge.ts";
+import { Merger } from "./merger.ts";
 import { rethrowFor, Segment, type SegmentDirectory, segmentId, segmentName } from "./segment.ts";
 import { SegmentIterator } from "./segment-iterator.ts";
 import { type RowPlace, SegmentList } from "./segment-list.ts";
@@ -75,12 +68,10 @@ const SEGMENT_BYTES_MAX = 64 << 20;
 const SEGMENTS_PER_STORE = 32;
 /** Bounds the memory and the time that one save of the catalog takes. */
 const UNSAVED_ROWS_MAX = 50_000;
-/** Disk space that a merge leaves to the WAL. */
-const FREE_BYTES_MIN = 4 << 20;
+/** A reclaim is due after a seal, and after so much: a segment may hold many times its size. */
+const RECLAIM_BYTES = 8 << 20;
 /** A repair writes the end of the active segment again in pieces of this size. */
 const REWRITE_BYTES = 1 << 20;
-/** A conversion may make the store larger, and can wait. So it leaves the WAL much more. */
-const CONVERSION_FREE_BYTES_MIN = 128 << 20;
 const NEW_HEAD: CatalogHead = { activeId: 1, syncedBytes: 0, nextId: 2, lz4FromId: undefined };
 
 function formatOf(lz4FromId: number | undefined): StoreFormat {
@@ -93,9 +84,11 @@ export class SegmentBackend implements Backend {
   readonly #otherRows: MemoryBackend;
   readonly #reader: BlockReader;
   readonly #arena = new ByteArena();
-  /** Everything that changes the active segment or the catalog. */
+  /** Everything that changes the active segment or the list of segments. */
   readonly #changes = new Serializer();
-  readonly #merges = new Serializer();
+  /** Separate, so that batches are written while a defragmentation rewrites the catalog. */
+  readonly #catalogChanges = new Serializer();
+  readonly #merger: Merger;
   #active!: Segment;
   /** Undefined until the first change. */
   #writer: SegmentWriter | undefined;
@@ -106,8 +99,7 @@ export class SegmentBackend implements Backend {
   /** What the catalog lacks. A row maps to whether the catalog may have an older version. */
   readonly #unsavedRows = new Map<KeyString, boolean>();
   readonly #unsavedSegments = new Set<Segment>();
-  /** Set during a merge, whose copy may have been made before these deletions. */
-  #deletedMeanwhile: Uint8Array[] | undefined;
+  #bytesUntilReclaim = RECLAIM_BYTES;
   #isWriting = false;
   #failure: Error | undefined;
   #onFailure: ((error: Error) => void) | undefined;
@@ -129,6 +121,17 @@ export class SegmentBackend implements Backend {
     this.#options = options;
     this.#otherRows = new MemoryBackend(undefined, options.yieldNow);
     this.#reader = new BlockReader(options);
+    this.#merger = new Merger(options, {
+      sealed: () => this.#sealed,
+      unconverted: () => this.#segments.all.filter((segment) => this.#hasBrotli(segment)),
+      format: () => this.#format,
+      segmentBytes: () => this.#segmentBytes,
+      deletedFile: () => this.deletedFile(),
+      createSegment: (dictionary) => this.#createSegment(dictionary),
+      replace: (run, copies, deleted) => this.#replace(run, copies, deleted),
+      removeUnusedFiles: () => this.#requireFiles().then(() => this.#change(() => this.#removeUnusedFiles())),
+      assertUsable: () => this.#assertUsable(),
+    });
   }
 
   async #load(): Promise<void> {
@@ -244,8 +247,7 @@ export class SegmentBackend implements Backend {
   }
 
   formatStatus(): FormatStatus {
-    const slow = this.#segments.all.filter((segment) => this.#hasBrotli(segment));
-    return { format: this.#format, brotliBytes: slow.reduce((bytes, { table }) => bytes + table.liveBytes, 0) };
+    return this.#merger.status();
   }
 
   get #format(): StoreFormat {
@@ -279,6 +281,7 @@ export class SegmentBackend implements Backend {
       if (this.#isUpgradeDue(batch)) await this.#change((writer) => this.#upgrade(writer));
       await this.#change(async (writer) => {
         await this.#apply(await writer.append(this.#ascending(batch.operations)));
+        this.#bytesUntilReclaim -= batch.bytes;
         const { sizeBytes, table } = this.#active;
         const isFull = sizeBytes >= this.#segmentBytes || this.#unsavedRows.size >= UNSAVED_ROWS_MAX;
         if (table.bytes >= PLAIN_BYTES_MAX || (isFull && (await this.deletedFile()) === undefined)) await this.#sealActive(writer);
@@ -351,9 +354,7 @@ export class SegmentBackend implements Backend {
     const place = this.#segments.find(key);
     if (place === undefined) return;
     place.segment.table.delete(place.row);
-    if (place.segment === this.#active) return;
-    this.#unsavedSegments.add(place.segment);
-    this.#deletedMeanwhile?.push(copyBytes(key));
+    if (place.segment !== this.#active) this.#unsavedSegments.add(place.segment);
   }
 
   checkpoint(): Promise<void> {
@@ -375,7 +376,7 @@ export class SegmentBackend implements Backend {
 
   /** Removes what a crash has left, and makes durable what was read when the store was opened. */
   async #repair(): Promise<SegmentWriter> {
-    const { disk, directory, catalog } = this.#options;
+    const { catalog } = this.#options;
     const { file, sizeBytes } = this.#active;
     // After a failed fsync, pages may be in the cache but marked as written (catalogue BW19).
     for (let at = this.#syncedAtOpen; at < sizeBytes; at += REWRITE_BYTES) {
@@ -385,12 +386,17 @@ export class SegmentBackend implements Backend {
     if (isTorn) await file.truncate(sizeBytes);
     if (isTorn || this.#syncedAtOpen < sizeBytes) await file.sync();
     if (this.#active.id !== NEW_HEAD.activeId || this.#format === 3) await catalog.checkpoint();
+    await this.#removeUnusedFiles();
+    return new SegmentWriter(this.#options, this.#active, this.#format);
+  }
+
+  async #removeUnusedFiles(): Promise<void> {
+    const { disk, directory } = this.#options;
     const used = new Set([this.#active, ...this.#sealed].map(({ id }) => id));
     for (const name of (await disk.list(directory)) ?? []) {
       if (!used.has(segmentId(name) ?? this.#active.id)) await disk.remove(`${directory}/${name}`);
     }
     await disk.syncDirectory(directory);
-    return new SegmentWriter(this.#options, this.#active, this.#format);
   }
 
   async #sealActive(writer: SegmentWriter, lz4FromId = this.#lz4FromId): Promise<void> {
@@ -398,6 +404,7 @@ export class SegmentBackend implements Backend {
     await writer.seal();
     this.#writer = await SegmentWriter.create(this.#options, this.#nextId++, formatOf(lz4FromId));
     this.#active = this.#writer.segment;
+    this.#bytesUntilReclaim = 0;
     const isEmpty = full.table.rows === 0;
     if (!isEmpty) this.#unsavedSegments.add(full);
     await this.#saveCatalog(this.#writer, isEmpty ? [full] : [], lz4FromId);
@@ -415,16 +422,18 @@ export class SegmentBackend implements Backend {
       );
       this.#unsavedRows.clear();
       this.#unsavedSegments.clear();
-      // A write may make LevelDB merge its tables, and it aborts the process on a damaged one.
-      for await (const _ of catalog.checkFiles?.() ?? []);
-      await catalog.write(batch);
-      await catalog.checkpoint();
+      await this.#catalogChanges.run(async () => {
+        // A write may make LevelDB merge its tables, and it aborts the process on a damaged one.
+        for await (const _ of catalog.checkFiles?.() ?? []);
+        await catalog.write(batch);
+        await catalog.checkpoint();
+      });
       this.#lz4FromId = lz4FromId;
     } finally {
       for (const segment of dropped) await segment.close();
     }
     for (const segment of dropped) await disk.remove(segment.path);
-    await catalog.rotateLogs?.();
+    await this.#catalogChanges.run(async () => catalog.rotateLogs?.());
   }
 
   *#unsavedChanges(): Generator<BackendOperation, void, undefined> {
@@ -439,6 +448,7 @@ export class SegmentBackend implements Backend {
 
   async reclaim(afterStep?: MergeThrottle): Promise<void> {
     this.#assertUsable();
+    this.#bytesUntilReclaim = RECLAIM_BYTES;
     if ((await this.deletedFile()) !== undefined) return;
     const active = this.#active;
     const garbageBytes = active.sizeBytes - neededBytes(active);
@@ -448,121 +458,68 @@ export class SegmentBackend implements Backend {
         if (this.#active === active) await this.#sealActive(writer);
       });
     }
-    const share = sparseShare(this.#sealed);
-    await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share, sealsEarly, afterStep);
-    if (this.#format === 3) await this.#merges.run(() => this.#convertOne(afterStep));
+    await this.#merging(this.#merger.reclaim(sealsEarly, afterStep));
   }
 
-  /** Converts the newest segment first, because its rows are read most. */
-  async #convertOne(afterStep: MergeThrottle | undefined): Promise<void> {
-    this.#assertUsable();
-    const segment = this.#sealed.findLast((one) => this.#hasBrotli(one));
-    if (segment === undefined || (await this.#spareBytes()) < segment.table.liveBytes + CONVERSION_FREE_BYTES_MIN) return;
-    await this.#merge([segment], afterStep);
+  isReclaimDue(): boolean {
+    return this.#bytesUntilReclaim <= 0;
   }
 
   async defragment(): Promise<void> {
+    const { catalog } = this.#options;
+    await this.#requireFiles();
     await this.#change(async (writer) => {
       if (this.#active.sizeBytes > 0) await this.#sealActive(writer);
     });
-    await this.#mergeAll(
-      (segment) => segment.table.liveRows < segment.table.rows || neededBytes(segment) <= segment.sizeBytes * KEPT_SHARE,
-      true,
-    );
-  }
-
-  /** The number of merges is limited by the present segments, so that it ends under any load. */
-  #mergeAll(isSparse: (segment: Segment) => boolean, hasSealedEarly: boolean, afterStep?: MergeThrottle): Promise<void> {
-    return this.#merges.run(async () => {
+    await this.#merging(this.#merger.erase());
+    // LevelDB fails for good if the disk fills up, and may copy its tables once for each level.
+    await this.#merger.requireSpace(2 * (await catalog.sizeBytes()));
+    await this.#catalogChanges.run(async () => {
       this.#assertUsable();
-      const left = new Set(this.#sealed.filter(({ table }) => table.liveRows > 0));
-      // Dropping these needs no disk space, and makes some for the others.
-      let hasMerged = await this.#merge(
-        this.#sealed.filter((segment) => !left.has(segment)),
-        afterStep,
-      );
-      const isDue = (segment: Segment): boolean => left.has(segment) && isSparse(segment);
-      while (this.#sealed.some(isDue)) {
-        const bytesMax = Math.min(this.#segmentBytes, (await this.#spareBytes()) / 2);
-        const run = chooseRun(this.#sealed, isDue, bytesMax);
-        for (const segment of run) left.delete(segment);
-        if (await this.#merge(run, afterStep)) hasMerged = true;
-      }
-      // A store that only grows has no need to write its rows a second time.
-      if (!hasMerged && !hasSealedEarly) return;
-      for (let pairs = this.#sealed.length; pairs > 0; pairs -= 1) {
-        if (!(await this.#merge(choosePair(this.#sealed, this.#segmentBytes), afterStep))) return;
+      try {
+        await catalog.defragment();
+        await catalog.eraseLogs?.();
+      } catch (error) {
+        throw this.#poison(error);
       }
     });
   }
 
-  /** The disk space that a merge may take. */
-  async #spareBytes(): Promise<number> {
-    const { disk, directory } = this.#options;
-    return ((await disk.freeBytes?.(directory)) ?? Number.POSITIVE_INFINITY) - FREE_BYTES_MIN;
+  async #requireFiles(): Promise<void> {
+    const deletedFile = await this.deletedFile();
+    if (deletedFile !== undefined) throw new DeletedFileError(deletedFile);
   }
 
-  /** False if the run is empty, there is no disk space for its copy, or a file was deleted meanwhile. */
-  async #merge(run: readonly Segment[], afterStep: MergeThrottle | undefined): Promise<boolean> {
-    const bytes = run.reduce((sum, segment) => sum + neededBytes(segment), 0);
-    if (run.length === 0 || (bytes > 0 && bytes > (await this.#spareBytes()))) return false;
-    const deleted: Uint8Array[] = [];
-    this.#deletedMeanwhile = deleted;
-    let copy: Segment | undefined;
+  async #merging(work: Promise<void>): Promise<void> {
     try {
-      if (run.some(({ table }) => table.liveRows > 0)) {
-        copy = await this.#copyOf(run, afterStep);
-        if (copy === undefined) return false;
-      }
-      if ((await this.deletedFile()) !== undefined) return false;
-      await this.#change((writer) => {
-        this.#deletedMeanwhile = undefined;
-        this.#segments.remove(run);
-        for (const segment of run) this.#unsavedSegments.delete(segment);
-        const dropped = [...run];
-        if (copy?.table.rows === 0) dropped.push(copy);
-        else if (copy !== undefined) {
-          this.#segments.add(copy);
-          this.#unsavedSegments.add(copy);
-          for (const key of deleted) this.#delete(key);
-        }
-        copy = undefined;
-        return this.#saveCatalog(writer, dropped);
-      });
-      return true;
-    } finally {
-      this.#deletedMeanwhile = undefined;
-      await copy?.close();
-    }
-  }
-
-  /** Undefined if disk space runs low. A failure to write the copy leaves the store usable. */
-  async #copyOf(run: readonly Segment[], afterStep: MergeThrottle | undefined): Promise<Segment | undefined> {
-    // The repair deletes unknown files, and may free the name that the copy is about to take.
-    await this.#change(() => Promise.resolve());
-    const writer = await SegmentWriter.create(this.#options, this.#nextId++, this.#format);
-    let isComplete = false;
-    try {
-      const { nowMs, yieldNow } = this.#options;
-      let startMs = nowMs();
-      isComplete = await copyRows(run, writer, async (bytes) => {
-        await (afterStep?.(nowMs() - startMs, bytes) ?? yieldNow());
-        const { table } = writer.segment;
-        const hasSpace = (await this.#spareBytes()) > table.encodedBytes(table.blocks);
-        this.#assertUsable();
-        startMs = nowMs();
-        return hasSpace;
-      });
-      return isComplete ? writer.segment : undefined;
+      await work;
     } catch (error) {
       throw error instanceof BackendCorruptError || isReadFault(error) ? this.#readError(error) : error;
-    } finally {
-      if (!isComplete) {
-        await writer.idle();
-        await writer.segment.close();
-        await this.#options.disk.remove(writer.segment.path);
-      }
     }
+  }
+
+  async #createSegment(dictionary: Uint8Array | undefined): Promise<SegmentWriter> {
+    let id = 0;
+    let format = this.#format;
+    // As a change, so that it follows the repair, which deletes unknown files, and a running upgrade.
+    await this.#change(async () => {
+      id = this.#nextId++;
+      format = this.#format;
+    });
+    return SegmentWriter.create(this.#options, id, format, dictionary);
+  }
+
+  #replace(run: readonly Segment[], copies: Segment[], deleted: Iterable<Uint8Array>): Promise<void> {
+    return this.#change((writer) => {
+      this.#segments.remove(run);
+      for (const segment of run) this.#unsavedSegments.delete(segment);
+      for (const copy of copies.splice(0)) {
+        this.#segments.add(copy);
+        this.#unsavedSegments.add(copy);
+      }
+      for (const key of deleted) this.#delete(key);
+      return this.#saveCatalog(writer, run);
+    });
   }
 
   // -- damage, errors and the end --
@@ -596,8 +553,9 @@ export class SegmentBackend implements Backend {
 
   close(): Promise<void> {
     this.#closing ??= Promise.resolve().then(async () => {
-      await this.#merges.idle();
+      await this.#merger.idle();
       await this.#changes.idle();
+      await this.#catalogChanges.idle();
       await this.#writer?.idle();
       const files = [...new Set([...this.#segments.all, this.#active])].map((segment) => segment?.close());
       // Nothing is lost if a close fails: only what a checkpoint has fsynced is promised.

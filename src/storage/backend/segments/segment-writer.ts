@@ -23,8 +23,8 @@ export class SegmentWriter {
   #syncing: Promise<void> = Promise.resolve();
 
   /** The segment's file must be durable, and end after its last batch. */
-  constructor(place: SegmentDirectory, segment: Segment, format: StoreFormat) {
-    this.#dictionary = new DictionaryWriter(segment);
+  constructor(place: SegmentDirectory, segment: Segment, format: StoreFormat, dictionary?: Uint8Array) {
+    this.#dictionary = new DictionaryWriter(segment, dictionary);
     this.#encoder = format === 2 ? new BrotliEncoder(place.codec) : new Lz4Encoder(this.#dictionary);
     this.segment = segment;
     this.#syncedBytes = segment.sizeBytes;
@@ -32,7 +32,7 @@ export class SegmentWriter {
   }
 
   /** The file must not exist. Its name is durable when this resolves. */
-  static async create(place: SegmentDirectory, id: number, format: StoreFormat): Promise<SegmentWriter> {
+  static async create(place: SegmentDirectory, id: number, format: StoreFormat, dictionary?: Uint8Array): Promise<SegmentWriter> {
     const { disk, directory } = place;
     const file = await disk.open(`${directory}/${segmentName(id)}`, { create: true });
     try {
@@ -41,7 +41,7 @@ export class SegmentWriter {
       await file.close();
       throw error;
     }
-    return new SegmentWriter(place, new Segment(place, id, file), format);
+    return new SegmentWriter(place, new Segment(place, id, file), format, dictionary);
   }
 
   /** Writes one batch. Readers see it only after `addFrames`, which must precede the next one. */

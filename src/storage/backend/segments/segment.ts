@@ -6,8 +6,8 @@ import type { BackendRow } from "../backend.ts";
 import { BackendCorruptError } from "../errors.ts";
 import { decodeBlock, isBrotli } from "./blocks.ts";
 import type { BlockCodec } from "./codec.ts";
-import { isIntactBlock, storedBlock } from "./frame.ts";
-import { RowTable } from "./row-table.ts";
+import { HEADER_BYTES, isIntactBlock, storedBlock } from "./frame.ts";
+import { COUNTS_BYTES, RowTable } from "./row-table.ts";
 
 /** What all segments of a store share. */
 export interface SegmentDirectory {
@@ -95,6 +95,22 @@ export class Segment {
     return `${this.#place.directory}/${segmentName(this.id)}`;
   }
 
+  /**
+   * Whether a frame of this sealed segment has changes, such as a user's former password hash. They
+   * are the bytes that headers, row tables and blocks do not account for. A merge copies none.
+   */
+  get hasChanges(): boolean {
+    const { table } = this;
+    let bytes = table.encodedBytes(table.blocks) - COUNTS_BYTES;
+    for (let block = 0, end = 0; block < table.blocks; block += 1) {
+      // The blocks of one frame are adjacent.
+      if (table.offset(block) !== end) bytes += HEADER_BYTES + COUNTS_BYTES;
+      bytes += table.storedBytes(block);
+      end = table.offset(block) + table.storedBytes(block);
+    }
+    return bytes !== this.footer?.offset;
+  }
+
   /** Keeps the file open until `release`, even if the segment is replaced meanwhile. */
   hold(): void {
     this.#readers += 1;
@@ -171,10 +187,7 @@ export class Segment {
   async rows(from: number, to: number, rowsMax: number, bytesMax: number): Promise<{ rows: BackendRow[]; next: number }> {
     const { table } = this;
     const { blocks, next } = this.#liveBlocks(from, to, rowsMax, bytesMax);
-    this.hold();
-    const stored = await this.stored(blocks).finally(() => this.release());
-    const places = blocks.map((block) => ({ segment: this, block }));
-    const plain = await uncompressed(this.#place.codec, places, stored);
+    const plain = await this.#plain(blocks);
     const rows: BackendRow[] = [];
     for (const [i, block] of blocks.entries()) {
       for (let row = Math.max(from, table.firstRow(block)), end = Math.min(to, table.firstRow(block + 1)); row < end; row += 1) {
@@ -182,6 +195,26 @@ export class Segment {
       }
     }
     return { rows, next };
+  }
+
+  /** These rows, which must ascend, even if they are deleted. The values are views of shared buffers. */
+  async rowsAt(rows: readonly number[]): Promise<BackendRow[]> {
+    const { table } = this;
+    const blockOfRow = rows.map((row) => table.blockOf(row));
+    const blocks = [...new Set(blockOfRow)];
+    const plain = await this.#plain(blocks);
+    let at = 0;
+    return rows.map((row, i) => {
+      if (blocks[at] !== blockOfRow[i]) at += 1;
+      return [table.keys.at(row), table.valueIn(plain[at] as Uint8Array, blocks[at] as number, row)];
+    });
+  }
+
+  async #plain(blocks: readonly number[]): Promise<Uint8Array[]> {
+    this.hold();
+    const stored = await this.stored(blocks).finally(() => this.release());
+    const places = blocks.map((block) => ({ segment: this, block }));
+    return uncompressed(this.#place.codec, places, stored);
   }
 
   /**

@@ -1,0 +1,281 @@
+/**
+ * Rewrites sealed segments, one merge at a time: to return disk space, to convert them to format 3,
+ * to give them a better dictionary, and to erase deleted bytes.
+ *
+ * Invariants:
+ * 1. A merge stops before it fills the disk, however wrong the estimate of its size was.
+ * 2. A merge that can wait, or that enlarges the store, leaves {@link WRITE_RESERVE_BYTES} free.
+ * 3. When `erase` resolves, each segment that was sealed at its call has been replaced, unless it
+ *    had neither a deleted row nor the changes of a batch.
+ */
+import { Serializer } from "../../../base/async/serializer.ts";
+import type { FormatStatus, MergeThrottle, StoreFormat } from "../backend.ts";
+import { BackendSpaceError, DeletedFileError } from "../errors.ts";
+import {
+  choosePair,
+  chooseRun,
+  copyRows,
+  hasSpareFiles,
+  KEPT_SHARE,
+  liveBytesOf,
+  neededBytes,
+  sparseShare,
+  windowBytesOf,
+} from "./merge.ts";
+import { estimateShare, type PlannedSegment, plannedBytes, planSegments } from "./merge-plan.ts";
+import type { Segment, SegmentDirectory } from "./segment.ts";
+import type { SegmentWriter } from "./segment-writer.ts";
+import { deletedSince, type Pause, spanOf } from "./span.ts";
+
+/** Disk space that every merge leaves to the WAL. */
+const FREE_BYTES_MIN = 4 << 20;
+/** Two segments of the WAL. */
+const WRITE_RESERVE_BYTES = 128 << 20;
+/** A segment whose values keep more than this share of their size may have a poor dictionary. */
+const POOR_SHARE = 0.2;
+/** It is rewritten if that leaves at most this share of it, and frees at least so much. */
+const IMPROVED_SHARE = 0.7;
+const IMPROVED_BYTES_MIN = 256 << 10;
+/** The estimate for a conversion is renewed when the rows have changed by this share. */
+const ESTIMATE_DRIFT = 0.2;
+
+export interface MergerOptions extends SegmentDirectory {
+  readonly nowMs: () => number;
+  readonly yieldNow: () => Promise<void>;
+}
+
+/** What a merger needs of its store. */
+export interface MergedStore {
+  /** In the order of their keys. */
+  sealed(): Segment[];
+  /** Those with Brotli blocks, which in format 2 may include the active one. */
+  unconverted(): Segment[];
+  format(): StoreFormat;
+  segmentBytes(): number;
+  deletedFile(): Promise<string | undefined>;
+  createSegment(dictionary: Uint8Array | undefined): Promise<SegmentWriter>;
+  /**
+   * Atomically replaces `run` with the segments that it removes from `copies`, and deletes the rows
+   * of `deleted` in them.
+   */
+  replace(run: readonly Segment[], copies: Segment[], deleted: Iterable<Uint8Array>): Promise<void>;
+  /** Durably. No merge may be running. @throws DeletedFileError */
+  removeUnusedFiles(): Promise<void>;
+  assertUsable(): void;
+}
+
+export class Merger {
+  readonly #options: MergerOptions;
+  readonly #store: MergedStore;
+  readonly #jobs = new Serializer();
+  /** Segments whose dictionary was planned or examined since the store was opened. */
+  readonly #examined = new WeakSet<Segment>();
+  /** The free disk space for which the conversion waits. */
+  #awaitedBytes: number | undefined;
+  /** See `estimateShare`. It was measured on so many bytes. */
+  #estimate: { readonly share: number; readonly liveBytes: number } | undefined;
+
+  constructor(options: MergerOptions, store: MergedStore) {
+    this.#options = options;
+    this.#store = store;
+  }
+
+  status(): FormatStatus {
+    const unconverted = this.#store.unconverted();
+    const brotliBytes = liveBytesOf(unconverted);
+    const status = { format: this.#store.format(), brotliBytes };
+    if (brotliBytes === 0) return status;
+    const brotliFileBytes = unconverted.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    const convertedFileBytes = this.#estimate && Math.round(this.#estimate.share * brotliBytes);
+    return { ...status, brotliFileBytes, convertedFileBytes, awaitedFreeBytes: this.#awaitedBytes };
+  }
+
+  /** Leaves out the merges for which there is no disk space. */
+  reclaim(hasSealedEarly: boolean, afterStep: MergeThrottle | undefined): Promise<void> {
+    return this.#jobs.run(async () => {
+      const store = this.#store;
+      store.assertUsable();
+      const pause = this.#pauses(afterStep);
+      const before = store.sealed();
+      const share = sparseShare(before);
+      await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share, pause);
+      if (store.format() === 2) await this.#estimateConversion(pause);
+      else await this.#convertOne(pause);
+      await this.#improveDictionaries(pause);
+      // A store that only grows has no need to write its rows a second time.
+      const after = new Set(store.sealed());
+      if (hasSealedEarly || before.some((segment) => !after.has(segment))) await this.#mergePairs(pause);
+    });
+  }
+
+  /** @throws BackendSpaceError, DeletedFileError */
+  erase(): Promise<void> {
+    return this.#jobs.run(async () => {
+      this.#store.assertUsable();
+      const pause = this.#pauses(undefined);
+      const isDue = (segment: Segment): boolean =>
+        segment.table.liveRows < segment.table.rows || segment.hasChanges || neededBytes(segment) <= segment.sizeBytes * KEPT_SHARE;
+      // The merges that succeed may free the space for the others.
+      const skipped = new Set(await this.#mergeAll(isDue, pause));
+      for (const segment of this.#store.sealed().filter((one) => skipped.has(one))) await this.#merge([segment], pause);
+      await this.#improveDictionaries(pause);
+      await this.#mergePairs(pause);
+      await this.#store.removeUnusedFiles();
+    });
+  }
+
+  /** @throws BackendSpaceError unless a merge could write so many bytes */
+  async requireSpace(bytes: number, reserveBytes: number = FREE_BYTES_MIN): Promise<void> {
+    const freeBytes = await this.#freeBytes();
+    if (freeBytes < bytes + reserveBytes) throw new BackendSpaceError(Math.ceil(bytes + reserveBytes), freeBytes);
+  }
+
+  /** Resolves when the merges requested so far have ended. */
+  idle(): Promise<void> {
+    return this.#jobs.idle();
+  }
+
+  /**
+   * Returns the segments that it had to skip. The number of merges is limited by the present
+   * segments, so that it ends under any load.
+   */
+  async #mergeAll(isDue: (segment: Segment) => boolean, pause: Pause): Promise<Segment[]> {
+    const store = this.#store;
+    const left = new Set(store.sealed().filter(({ table }) => table.liveRows > 0));
+    const skipped: Segment[] = [];
+    const isLeft = (segment: Segment): boolean => left.has(segment) && isDue(segment);
+    // Dropping these needs no disk space, and makes some for the others.
+    let run = store.sealed().filter((segment) => !left.has(segment));
+    do {
+      for (const segment of run) left.delete(segment);
+      if (run.length > 0 && !(await unlessPutOff(this.#merge(run, pause)))) skipped.push(...run.filter(isDue));
+      const bytesMax = Math.min(store.segmentBytes(), ((await this.#freeBytes()) - FREE_BYTES_MIN) / 2);
+      run = chooseRun(store.sealed(), isLeft, bytesMax);
+    } while (run.length > 0);
+    return skipped;
+  }
+
+  async #mergePairs(pause: Pause): Promise<void> {
+    const store = this.#store;
+    for (let pairs = store.sealed().length; pairs > 0; pairs -= 1) {
+      const pair = choosePair(store.sealed(), store.segmentBytes(), store.format());
+      if (pair.length === 0 || !(await unlessPutOff(this.#merge(pair, pause)))) return;
+    }
+  }
+
+  /** Converts the newest segment first, because its rows are read most. */
+  async #convertOne(pause: Pause): Promise<void> {
+    const segment = this.#store.unconverted().at(-1);
+    if (segment === undefined || (await this.#freeBytes()) < (this.#awaitedBytes ?? 0)) return;
+    this.#awaitedBytes = undefined;
+    await unlessPutOff(this.#merge([segment], pause, { canWait: true }), (error) => {
+      this.#awaitedBytes = error.neededBytes;
+    });
+    if (this.#awaitedBytes !== undefined) await this.#estimateConversion(pause);
+  }
+
+  async #estimateConversion(pause: Pause): Promise<void> {
+    const segments = this.#store.unconverted();
+    const liveBytes = liveBytesOf(segments);
+    if (Math.abs(liveBytes - (this.#estimate?.liveBytes ?? 0)) <= liveBytes * ESTIMATE_DRIFT) return;
+    // Only merges close segments that have rows, so these stay open.
+    const share = await estimateShare(segments.map(spanOf), windowBytesOf(segments), pause);
+    this.#estimate = { share, liveBytes };
+  }
+
+  /** The active segment samples its first rows, which need not resemble its later ones. */
+  async #improveDictionaries(pause: Pause): Promise<void> {
+    if (this.#store.format() === 2) return;
+    const unconverted = new Set(this.#store.unconverted());
+    for (const segment of this.#store.sealed()) {
+      const { liveBlockBytes, liveBytes } = segment.table;
+      const bytesMax = Math.min(neededBytes(segment) * IMPROVED_SHARE, neededBytes(segment) - IMPROVED_BYTES_MIN);
+      if (unconverted.has(segment) || this.#examined.has(segment) || liveBlockBytes <= liveBytes * POOR_SHARE || bytesMax <= 0) continue;
+      if ((await this.#freeBytes()) < WRITE_RESERVE_BYTES + bytesMax) return;
+      if (await unlessPutOff(this.#merge([segment], pause, { canWait: true, bytesMax }))) this.#examined.add(segment);
+    }
+  }
+
+  /**
+   * Does nothing if the copies would take more than `bytesMax`. A failure to write them leaves the
+   * store usable. @throws BackendSpaceError, DeletedFileError
+   */
+  async #merge(run: readonly Segment[], pause: Pause, { canWait = false, bytesMax = Number.POSITIVE_INFINITY } = {}): Promise<void> {
+    const store = this.#store;
+    const plan = await this.#plan(run, pause);
+    const bytes = plannedBytes(plan);
+    if (bytes > bytesMax) return;
+    const isConverted = store.format() === 3 && store.unconverted().some((segment) => run.includes(segment));
+    const enlarges = isConverted && bytes > run.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    const reserveBytes = canWait || enlarges ? WRITE_RESERVE_BYTES : FREE_BYTES_MIN;
+    if (plan.length > 0) await this.requireSpace(bytes, reserveBytes);
+    const copies: Segment[] = [];
+    let writer: SegmentWriter | undefined;
+    let deletedFile: string | undefined;
+    try {
+      for (const { spans, dictionary } of plan) {
+        writer = await store.createSegment(dictionary);
+        const { table } = writer.segment;
+        copies.push(writer.segment);
+        this.#examined.add(writer.segment);
+        await copyRows(spans, writer, async (copiedBytes) => {
+          await pause(copiedBytes);
+          const freeBytes = await this.#freeBytes();
+          const footerBytes = table.encodedBytes(table.blocks);
+          if (freeBytes >= footerBytes + reserveBytes) return;
+          // The values count the copies as free space, because they are about to be deleted.
+          const writtenBytes = copies.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+          throw new BackendSpaceError(Math.ceil(Math.max(bytes, 2 * writtenBytes) + footerBytes + reserveBytes), freeBytes + writtenBytes);
+        });
+      }
+      deletedFile = await store.deletedFile();
+      if (deletedFile !== undefined) throw new DeletedFileError(deletedFile);
+      await store.replace(run, copies, deletedMeanwhile(plan));
+    } finally {
+      await writer?.idle();
+      for (const copy of copies) await copy.close();
+      // After a deletion from outside, a path may lead to another file.
+      if (deletedFile === undefined) for (const copy of copies) await this.#options.disk.remove(copy.path);
+    }
+  }
+
+  async #plan(run: readonly Segment[], pause: Pause): Promise<PlannedSegment[]> {
+    const store = this.#store;
+    const spans = run.filter(({ table }) => table.liveRows > 0).map(spanOf);
+    if (spans.length === 0) return [];
+    if (store.format() === 2) return [{ spans, dictionary: undefined, bytes: run.reduce((sum, one) => sum + neededBytes(one), 0) }];
+    const sealed = store.sealed();
+    return planSegments(spans, hasSpareFiles(sealed, store.segmentBytes(), 3) ? windowBytesOf(sealed) : Number.POSITIVE_INFINITY, pause);
+  }
+
+  #pauses(afterStep: MergeThrottle | undefined): Pause {
+    const { nowMs, yieldNow } = this.#options;
+    let startMs = nowMs();
+    return async (bytes) => {
+      await (afterStep?.(nowMs() - startMs, bytes) ?? yieldNow());
+      this.#store.assertUsable();
+      startMs = nowMs();
+    };
+  }
+
+  async #freeBytes(): Promise<number> {
+    const { disk, directory } = this.#options;
+    return (await disk.freeBytes?.(directory)) ?? Number.POSITIVE_INFINITY;
+  }
+}
+
+function* deletedMeanwhile(plan: readonly PlannedSegment[]): Generator<Uint8Array, void, undefined> {
+  for (const { spans } of plan) for (const span of spans) yield* deletedSince(span);
+}
+
+/** False if the merge lacked disk space, or a file was deleted meanwhile. */
+async function unlessPutOff(merging: Promise<void>, onNoSpace?: (error: BackendSpaceError) => void): Promise<boolean> {
+  try {
+    await merging;
+    return true;
+  } catch (error) {
+    if (error instanceof BackendSpaceError) onNoSpace?.(error);
+    else if (!(error instanceof DeletedFileError)) throw error;
+    return false;
+  }
+}
