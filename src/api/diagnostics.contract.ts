@@ -100,7 +100,17 @@ export interface Vitals {
   /** Absent if no response was too large in the last 15 minutes. */
   readonly oversizedResponse?: OversizedResponse | undefined;
   /** The store's format, and the uncompressed size of the rows that are still slow to read. */
-  readonly store?: { readonly format: number; readonly brotliBytes: number } | undefined;
+  readonly store?:
+    | {
+        readonly format: number;
+        readonly brotliBytes: number;
+        /** The size of the files with those rows, and an estimate of it in format 3. */
+        readonly brotliFileBytes?: number | undefined;
+        readonly convertedFileBytes?: number | undefined;
+        /** Set while the conversion waits until so much disk space is free. */
+        readonly awaitedFreeBytes?: number | undefined;
+      }
+    | undefined;
   /** Absent until enough samples exist. */
   readonly growth?: Growth | undefined;
   readonly autoCompaction?: AutoCompaction | undefined;

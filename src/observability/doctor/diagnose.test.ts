@@ -105,6 +105,12 @@ describe("one member of three", () => {
     [{ vitals: { store: { format: 2, brotliBytes: 4e7 } } }, undefined],
     [{ vitals: { store: { format: 2, brotliBytes: 6e7 } } }, "note store-format", "60"],
     [{ vitals: { store: { format: 3, brotliBytes: 6e6 } } }, "note store-conversion", "6"],
+    [
+      { vitals: { store: { format: 2, brotliBytes: 6e7, brotliFileBytes: 7e6, convertedFileBytes: 12e6 } } },
+      "note store-format",
+      "take 7.0 MB, and will take about 12 MB in format 3",
+    ],
+    [{ vitals: { store: { format: 3, brotliBytes: 6e6, awaitedFreeBytes: 14e7 } } }, "note store-conversion", "until 140 MB of disk space"],
     [{ vitals: growing(8) }, undefined],
     [{ vitals: growing(6) }, "warning quota-forecast", "in about 5 d 23 h"],
     [{ vitals: growing(6, 120) }, "note quota-forecast"],

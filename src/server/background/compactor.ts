@@ -2,12 +2,12 @@
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
-import { pause } from "../../base/async/waiting.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";
 import type { State } from "../state/state.ts";
+import { Reclaimer } from "./reclaimer.ts";
 import { UpkeepThrottle } from "./upkeep-throttle.ts";
 
 const REMOVED_PER_WRITTEN = 3;
@@ -32,11 +32,6 @@ export interface CompactionRunnerOptions {
 const SLICES_PER_BATCH = 4;
 const SLICE_ROWS_MIN = 250;
 
-function unconvertedBytes(backend: State["backend"]): number {
-  const status = backend.formatStatus?.();
-  return status?.format === 3 ? status.brotliBytes : 0;
-}
-
 /** Removes compacted rows slice by slice, with pauses, so that other work continues. */
 export class CompactionRunner {
   readonly #options: CompactionRunnerOptions;
@@ -45,11 +40,7 @@ export class CompactionRunner {
   #running = false;
   #stopped = false;
   #paused = false;
-  #reclaiming: Promise<void> | undefined;
-  #reclaimsAgain = false;
-  #seenCheckpoint = 0;
-  /** The last state that was found to use store format 3. */
-  #upgradedState: State | undefined;
+  readonly #reclaimer: Reclaimer;
   /** The slice under way; never rejects. */
   #current: Promise<void> = Promise.resolve();
   #timer: Timer | undefined;
@@ -63,12 +54,13 @@ export class CompactionRunner {
 
   constructor(options: CompactionRunnerOptions) {
     this.#options = options;
+    this.#reclaimer = new Reclaimer({ ...options, isHalted: () => this.#stopped || this.#paused, isCompacting: () => this.#running });
     this.#slices = Math.max(1, Math.min(SLICES_PER_BATCH, Math.floor(options.batchRevisions / SLICE_ROWS_MIN)));
   }
 
   /** Defined while disk space is being returned, and resolves afterwards. */
   get reclaiming(): Promise<void> | undefined {
-    return this.#reclaiming;
+    return this.#reclaimer.running;
   }
 
   /** There may be something to remove. */
@@ -86,33 +78,9 @@ export class CompactionRunner {
     this.#slice();
   }
 
-  /**
-   * Returns disk space once per checkpoint. Leases and failed transactions leave garbage without
-   * ever causing a compaction. Called after applying entries.
-   */
+  /** Called after applying entries. */
   considerReclaim(): void {
-    this.#considerConversion();
-    const { checkpointSequence } = this.#options.state().writer;
-    if (checkpointSequence === this.#seenCheckpoint || this.#running || this.#stopped || this.#paused) return;
-    this.#seenCheckpoint = checkpointSequence;
-    this.#reclaim();
-  }
-
-  /** Starts or resumes the conversion to store format 3, which each reclaim takes a step further. */
-  #considerConversion(): void {
-    const state = this.#options.state();
-    if (!state.usesFormat3 || state === this.#upgradedState) return;
-    this.#upgradedState = state;
-    state.writer.flushed().then(
-      () => {
-        const bytes = unconvertedBytes(state.backend);
-        this.#options.logger.info({ "unconverted-bytes": bytes }, "the store has format 3");
-        if (bytes === 0 || this.#running || this.#stopped || this.#paused) return;
-        this.#reclaim();
-      },
-      // The writer has already reported the failure.
-      () => undefined,
-    );
+    this.#reclaimer.consider();
   }
 
   /** Resolves when nothing is left to remove and the removal is in the store. */
@@ -156,6 +124,7 @@ export class CompactionRunner {
 
   stop(): void {
     this.#stopped = true;
+    this.#reclaimer.cancelRetry();
     this.#wait = undefined;
     this.#timer?.cancel();
     for (const waiter of this.#waiters) waiter.reject(rpcError("server-stopped"));
@@ -195,7 +164,7 @@ export class CompactionRunner {
           this.#running = false;
           state.writer.flushed().then(
             () => {
-              if (!this.#stopped && !this.#paused && state.store.compactionPending) this.#reclaim();
+              if (!this.#stopped && !this.#paused && state.store.compactionPending) this.#reclaimer.start();
               this.kick();
             },
             // The writer has already reported the failure.
@@ -245,40 +214,6 @@ export class CompactionRunner {
     const waiters = this.#waiters;
     this.#waiters = [];
     for (const waiter of waiters) waiter.resolve();
-    this.#reclaim();
-  }
-
-  /** Only now, because a segment that is rewritten during a compaction would need it again. */
-  #reclaim(): void {
-    if (this.#reclaiming !== undefined) {
-      this.#reclaimsAgain = true;
-      return;
-    }
-    const { backend, writer, store } = this.#options.state();
-    if (backend.reclaim === undefined) return;
-    this.#reclaimsAgain = false;
-    const throttle = new UpkeepThrottle();
-    const bytesBefore = unconvertedBytes(backend);
-    this.#reclaiming = backend
-      .reclaim((busyMs, bytes) => {
-        const pauseMs = throttle.pauseMs(busyMs, bytes, store.appended.bytes);
-        return pauseMs > 0 ? pause(this.#options.clock, pauseMs, undefined) : undefined;
-      })
-      .then(() => {
-        const leftBytes = unconvertedBytes(backend);
-        if (leftBytes >= bytesBefore) return;
-        if (leftBytes === 0) this.#options.logger.info({}, "converted the store to format 3");
-        // Otherwise the end of the compaction continues the conversion.
-        else if (!this.#running) this.#reclaimsAgain = true;
-      })
-      .catch((error: unknown) => {
-        // A store that has failed reports that by itself.
-        if (this.#stopped || this.#paused || writer.failed !== undefined) return;
-        this.#options.logger.warn({ error: String(error) }, "failed to return the disk space of deleted rows");
-      })
-      .then(() => {
-        this.#reclaiming = undefined;
-        if (this.#reclaimsAgain && !this.#stopped && !this.#paused) this.#reclaim();
-      });
+    this.#reclaimer.start();
   }
 }

@@ -100,6 +100,17 @@ const fragmentation: Check = ({ members }) =>
     return [finding("fragmentation", "note", [member], summary, "Run holdfastctl defrag on it. It responds slowly meanwhile.")];
   });
 
+/** For the member whose files grow most. Empty until a member has sampled its values. */
+function conversionEstimate(members: readonly MemberReport[]): string {
+  const [worst] = members
+    .flatMap(({ vitals }) => {
+      const { brotliFileBytes: before, convertedFileBytes: after } = vitals?.store ?? {};
+      return before === undefined || after === undefined ? [] : [{ before, after }];
+    })
+    .sort((a, b) => b.after - b.before - (a.after - a.before));
+  return worst === undefined ? "" : ` Their files take ${size(worst.before)}, and will take about ${size(worst.after)} in format 3.`;
+}
+
 const storeFormat: Check = ({ members }) => {
   const slowBytes = ({ vitals }: MemberReport): number => vitals?.store?.brotliBytes ?? 0;
   const most = (some: readonly MemberReport[]): string => size(Math.max(...some.map(slowBytes)));
@@ -107,21 +118,20 @@ const storeFormat: Check = ({ members }) => {
   const converting = members.filter((member) => member.vitals?.store?.format === 3 && slowBytes(member) > 0);
   const findings: Finding[] = [];
   if (old.length > 0) {
-    const summary = `The store on ${namesOf(old)} has format 2, in which ${most(old)} of values are slow to read.`;
+    const summary = `The store on ${namesOf(old)} has format 2, in which ${most(old)} of values are slow to read.${conversionEstimate(old)}`;
     const advice =
       "When you no longer need a rollback to 0.6.0 or earlier, restart one member with --upgrade-store (upgradeStore: true). All members then convert online.";
     findings.push(finding("store-format", "note", old, summary, advice));
   }
   if (converting.length > 0) {
-    const summary = `The store on ${namesOf(converting)} is being converted to format 3, and ${most(converting)} of values are left.`;
+    const summary = `The store on ${namesOf(converting)} is being converted to format 3, and ${most(converting)} of values are left.${conversionEstimate(converting)}`;
+    const awaitedBytes = ({ vitals }: MemberReport): number => vitals?.store?.awaitedFreeBytes ?? 0;
+    const waiting = converting.filter((member) => awaitedBytes(member) > 0);
+    const wait = ` It waits until ${size(Math.max(0, ...waiting.map(awaitedBytes)))} of disk space are free on ${namesOf(waiting)}.`;
     findings.push(
-      finding(
-        "store-conversion",
-        "note",
-        converting,
-        summary,
-        "If that amount does not fall, free some disk space and restart the member.",
-      ),
+      waiting.length > 0
+        ? finding("store-conversion", "note", converting, summary + wait, "Free some disk space. The conversion then resumes by itself.")
+        : finding("store-conversion", "note", converting, summary, "If that amount does not fall, look for a warning in the log."),
     );
   }
   return findings;

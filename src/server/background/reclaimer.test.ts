@@ -1,0 +1,35 @@
+import { expect, it } from "vitest";
+import { ManualClock } from "../../../test/support/manual-clock.ts";
+import { objectBursts } from "../../../test/support/object-bursts.ts";
+import { Machine, revision } from "../../../test/support/segment-machine.ts";
+import { eventually } from "../../../test/support/waiting.ts";
+import { silentLogger } from "../../base/logger.ts";
+import { seededRandom } from "../../base/random.ts";
+import { createBatch, FORMAT_3_KEY } from "../../storage/backend/index.ts";
+import type { State } from "../state/state.ts";
+import { Reclaimer } from "./reclaimer.ts";
+
+it("a conversion without disk space says so once, and resumes without a write", async () => {
+  const machine = new Machine();
+  const backend = await machine.open(4 << 20);
+  const [values, upgrade] = [createBatch(), createBatch()];
+  for (const [i, value] of objectBursts(seededRandom(1), 1, 100).entries()) values.put(revision(i + 1), value);
+  upgrade.put(FORMAT_3_KEY, Uint8Array.of(1));
+  for (const batch of [values, upgrade]) await backend.write(batch);
+  machine.disk.faults.freeBytes = 100 << 20;
+  const clock = new ManualClock();
+  const lines: string[] = [];
+  const log = (_fields: object, message: string): void => void lines.push(message);
+  const writer = { checkpointSequence: 0, flushed: () => Promise.resolve() };
+  const state = { backend, writer, usesFormat3: true, store: { appended: { bytes: 0 } } } as unknown as State;
+  const logger = { ...silentLogger, info: log, warn: log };
+  const reclaimer = new Reclaimer({ clock, logger, state: () => state, isHalted: () => false, isCompacting: () => false });
+  reclaimer.consider();
+  for (const freeBytes of [100 << 20, 200 << 20]) {
+    await eventually("the conversion waits", () => lines.length > 1 && reclaimer.running === undefined);
+    machine.disk.faults.freeBytes = freeBytes;
+    await clock.advanceAsync(5000);
+  }
+  await reclaimer.running;
+  expect(lines).toEqual(["the store has format 3", expect.stringContaining("waits for disk space"), "converted the store to format 3"]);
+});

@@ -1,0 +1,139 @@
+/** Runs the store's reclaims one at a time, and through them its conversion to format 3. */
+
+import { pause } from "../../base/async/waiting.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { State } from "../state/state.ts";
+import { UpkeepThrottle } from "./upkeep-throttle.ts";
+
+/** A conversion that made no progress is tried again after this time. */
+const RETRY_MS = 5000;
+
+export interface ReclaimerOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  state(): State;
+  /** True while the member stops, or replaces its state. */
+  isHalted(): boolean;
+  /** A segment that is rewritten during a compaction would need it again. */
+  isCompacting(): boolean;
+}
+
+function unconvertedBytes(backend: State["backend"]): number {
+  const status = backend.formatStatus?.();
+  return status?.format === 3 ? status.brotliBytes : 0;
+}
+
+export class Reclaimer {
+  readonly #options: ReclaimerOptions;
+  #running: Promise<void> | undefined;
+  #runsAgain = false;
+  #retry: Timer | undefined;
+  #seenCheckpoint = 0;
+  /** The last state that was found to use store format 3. */
+  #upgradedState: State | undefined;
+  /** What the log last said about the conversion. */
+  #conversion: "none" | "running" | "waiting" = "none";
+
+  constructor(options: ReclaimerOptions) {
+    this.#options = options;
+  }
+
+  /** Defined while disk space is being returned, and resolves afterwards. */
+  get running(): Promise<void> | undefined {
+    return this.#running;
+  }
+
+  /**
+   * Reclaims once per checkpoint, and when the store asks for it. Leases and failed transactions
+   * leave garbage without ever causing a compaction.
+   */
+  consider(): void {
+    const state = this.#options.state();
+    if (state.usesFormat3 && state !== this.#upgradedState) this.#onFormat3(state);
+    const { checkpointSequence } = state.writer;
+    if ((checkpointSequence === this.#seenCheckpoint && state.backend.isReclaimDue?.() !== true) || !this.#mayStart) return;
+    this.#seenCheckpoint = checkpointSequence;
+    this.start();
+  }
+
+  get #mayStart(): boolean {
+    return !this.#options.isHalted() && !this.#options.isCompacting();
+  }
+
+  #onFormat3(state: State): void {
+    this.#upgradedState = state;
+    state.writer.flushed().then(
+      () => {
+        const bytes = unconvertedBytes(state.backend);
+        this.#options.logger.info({ "unconverted-bytes": bytes }, "the store has format 3");
+        if (bytes === 0) return;
+        if (this.#conversion === "none") this.#conversion = "running";
+        if (this.#mayStart) this.start();
+      },
+      // The writer has already reported the failure.
+      () => undefined,
+    );
+  }
+
+  start(): void {
+    if (this.#running !== undefined) {
+      this.#runsAgain = true;
+      return;
+    }
+    const { clock, logger, isHalted } = this.#options;
+    const { backend, writer, store } = this.#options.state();
+    if (backend.reclaim === undefined) return;
+    this.#runsAgain = false;
+    this.cancelRetry();
+    const throttle = new UpkeepThrottle();
+    const bytesBefore = unconvertedBytes(backend);
+    if (bytesBefore > 0 && this.#conversion === "none") this.#conversion = "running";
+    this.#running = backend
+      .reclaim((busyMs, bytes) => {
+        const pauseMs = throttle.pauseMs(busyMs, bytes, store.appended.bytes);
+        return pauseMs > 0 ? pause(clock, pauseMs, undefined) : undefined;
+      })
+      .catch((error: unknown) => {
+        // A store that has failed reports that by itself.
+        if (!isHalted() && writer.failed === undefined)
+          logger.warn({ error: String(error) }, "failed to return the disk space of deleted rows");
+      })
+      .then(() => {
+        this.#running = undefined;
+        if (isHalted()) return;
+        this.#continueConversion(bytesBefore);
+        if (this.#runsAgain) this.start();
+      });
+  }
+
+  cancelRetry(): void {
+    this.#retry?.cancel();
+    this.#retry = undefined;
+  }
+
+  /** Each reclaim converts one segment. While a compaction runs, its end starts the next. */
+  #continueConversion(bytesBefore: number): void {
+    const { clock, logger } = this.#options;
+    const status = this.#options.state().backend.formatStatus?.();
+    if (this.#conversion === "none" || status?.format !== 3) return;
+    const { brotliBytes, awaitedFreeBytes } = status;
+    if (brotliBytes === 0) {
+      this.#conversion = "none";
+      logger.info({}, "converted the store to format 3");
+      return;
+    }
+    const conversion = awaitedFreeBytes === undefined ? "running" : "waiting";
+    if (conversion === "waiting" && this.#conversion !== conversion) {
+      const fields = { "needed-free-bytes": awaitedFreeBytes, "unconverted-bytes": brotliBytes };
+      logger.warn(fields, "the conversion to store format 3 waits for disk space; free some, and it resumes by itself");
+    } else if (this.#conversion !== conversion) logger.info({}, "resumed the conversion to store format 3");
+    this.#conversion = conversion;
+    if (brotliBytes < bytesBefore) this.#runsAgain ||= this.#mayStart;
+    else {
+      this.#retry = clock.timer(RETRY_MS, () => {
+        if (this.#mayStart) this.start();
+      });
+    }
+  }
+}
