@@ -2,6 +2,7 @@
 
 export { OBJECT_COPIES } from "./answer-budget.ts";
 export { ExecutionFailedError, RowCorruptError } from "./errors.ts";
+export { hasUnfinishedCompaction } from "./history/compaction.ts";
 export { compactionMarks, EtcdRows, parseRevisionKey, REVISION_ROWS, revisionKey } from "./history/etcd-form.ts";
 export type { HistoryLimits, HistoryPage } from "./history/history.ts";
 export type { HistorySize } from "./history/history-sizes.ts";

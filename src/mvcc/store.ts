@@ -460,6 +460,11 @@ export class MvccStore {
     return this.#compactor.pending;
   }
 
+  /** Whether the compactions up to this revision have removed their rows. Later ones may be pending. */
+  hasRemovedUpTo(revision: Revision): boolean {
+    return this.#compactor.hasRemovedUpTo(revision);
+  }
+
   /** Measures `compactedBytes`, in slices. `written` resolves when the present rows are written. */
   async measureCompacted(written: Promise<void>): Promise<void> {
     const revision = this.#compactRevision;

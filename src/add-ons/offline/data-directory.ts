@@ -10,13 +10,14 @@ import type { Disk } from "../../base/disk.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, type Revision } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { RevisionHash } from "../../mvcc/index.ts";
+import { hasUnfinishedCompaction, type RevisionHash } from "../../mvcc/index.ts";
 import { decodeConfChange, type Entry } from "../../raft/index.ts";
 import { decodeRaftRequest, type RaftRequest } from "../../server/consensus/raft-request.ts";
 import type { Identity } from "../../server/directory/identity-file.ts";
 import { isPartialStore, partialStoreText } from "../../server/directory/mixed-data.ts";
 import { otherHistoryText } from "../../server/failures/advice.ts";
 import { SWITCH_MARKER } from "../../server/snapshots/swap.ts";
+import { removeIndex } from "../../server/state/index-file.ts";
 import { openState } from "../../server/state/open-state.ts";
 import type { State } from "../../server/state/state.ts";
 import { type Backend, FORMAT_3_KEY } from "../../storage/backend/index.ts";
@@ -133,17 +134,29 @@ export async function forgetFormat3(options: OfflineStoreOptions): Promise<void>
   });
 }
 
+const COMPACTION_SLICE_ROWS = 10_000;
+
 export interface Defragmented {
   readonly beforeBytes: number;
   readonly afterBytes: number;
 }
 
-/** @throws StoreUnusableError, the backend's error */
+/** Erases what a member's defragmentation would. @throws as storeHashKv, BackendSpaceError */
 export async function defragmentStore(options: OfflineStoreOptions): Promise<Defragmented> {
   const backend = await openStore(options);
   try {
     const beforeBytes = await backend.sizeBytes();
+    // The member may have stopped during a compaction.
+    if (await hasUnfinishedCompaction(backend)) {
+      const { store, writer } = await openState(options, backend);
+      while (store.compactionPending) {
+        await store.compactSlice(() => writer.batch, COMPACTION_SLICE_ROWS);
+        await writer.flushed();
+      }
+    }
     await backend.defragment();
+    await removeIndex(options);
+    await options.disk.syncDirectory(options.directory);
     await backend.checkpoint();
     return { beforeBytes, afterBytes: await backend.sizeBytes() };
   } finally {

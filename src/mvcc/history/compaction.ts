@@ -22,7 +22,7 @@ import { readUint32, readUint64, writeUint64 } from "../../base/bytes/big-endian
 import { ByteArena } from "../../base/bytes/byte-arena.ts";
 import { concatBytes, crc32, type KeyString, utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Revision } from "../../base/ids.ts";
-import type { BackendBatch } from "../../storage/backend/backend.ts";
+import type { Backend, BackendBatch } from "../../storage/backend/backend.ts";
 import { RowSpace } from "../../storage/backend/row-spaces.ts";
 import { RowCorruptError } from "../errors.ts";
 import { findGarbage } from "../key-index/tree-garbage.ts";
@@ -73,6 +73,11 @@ export function decodeMark(mark: Uint8Array | undefined): Revision {
   return readUint64(mark, 0);
 }
 
+/** Reads only the marks. @throws RowCorruptError */
+export async function hasUnfinishedCompaction(backend: Backend): Promise<boolean> {
+  return decodeMark(await backend.get(COMPACT_ASKED_KEY)) > decodeMark(await backend.get(COMPACT_FINISHED_KEY));
+}
+
 interface Job {
   readonly revision: Revision;
   /** The compaction before; -1 for none. */
@@ -108,6 +113,7 @@ export class Compactor {
   readonly #jobs: Job[] = [];
   readonly #keys = new ByteArena();
   #running = false;
+  #finishedRevision: Revision = -1;
 
   constructor(options: CompactorOptions) {
     this.#options = options;
@@ -115,6 +121,11 @@ export class Compactor {
 
   get pending(): boolean {
     return this.#jobs.length > 0;
+  }
+
+  /** See `MvccStore.hasRemovedUpTo`. */
+  hasRemovedUpTo(revision: Revision): boolean {
+    return !this.pending || this.#finishedRevision >= revision;
   }
 
   get isHeldUp(): boolean {
@@ -227,6 +238,7 @@ export class Compactor {
     batch.put(COMPACT_FINISHED_KEY, encodeMark(job.revision));
     if (job.hash !== undefined)
       this.#options.hashes.add({ hash: job.hash.value, compactRevision: job.previous, hashRevision: job.revision });
+    this.#finishedRevision = job.revision;
     this.#jobs.shift();
   }
 }

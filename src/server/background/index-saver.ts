@@ -9,9 +9,9 @@ import { hexText } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { RowTotals } from "../../mvcc/index.ts";
-import { linkKey } from "../../storage/backend/index.ts";
+import { BackendClosedError, linkKey } from "../../storage/backend/index.ts";
 import { isDamage } from "../failures/damage.ts";
-import { type IndexPlace, writeIndex } from "../state/index-file.ts";
+import { type IndexPlace, removeIndex, writeIndex } from "../state/index-file.ts";
 import type { State } from "../state/state.ts";
 import { UpkeepThrottle } from "./upkeep-throttle.ts";
 
@@ -67,6 +67,8 @@ export class IndexSaver {
   /** `MvccStore.appended` at the last failed save, as a number of rows. */
   #failedAt = 0;
   #waiting: Timer | undefined;
+  /** A discarded index is saved again, however few rows are new. */
+  #isDiscarded = false;
 
   constructor(options: IndexSaverOptions) {
     this.#options = options;
@@ -111,11 +113,39 @@ export class IndexSaver {
 
   #begin(): void {
     this.#stopWaiting();
-    this.#saving = this.#save(this.#abort.signal).finally(() => {
+    this.#track(this.#save(this.#abort.signal));
+  }
+
+  /**
+   * Durably removes the saved index, which may name keys that have been compacted since. A new one
+   * follows in the background. @throws BackendClosedError while the state is replaced or closed
+   */
+  async discard(): Promise<void> {
+    const { place } = this.#options;
+    if (place === undefined) return;
+    const state = this.#options.state();
+    const { signal } = this.#abort;
+    this.#stopWaiting();
+    const removing = Promise.resolve(this.#saving).then(async () => {
+      if (signal.aborted) throw new BackendClosedError();
+      this.#isDiscarded ||= state.savedIndex !== undefined;
+      state.savedIndex = undefined;
+      await removeIndex(place);
+      await place.disk.syncDirectory(place.directory);
+    });
+    this.#track(Promise.allSettled([removing]));
+    await removing;
+  }
+
+  /** No save begins until `work` has ended. */
+  #track(work: Promise<unknown>): void {
+    const saving = work.then(() => {
+      if (this.#saving !== saving) return;
       this.#saving = undefined;
       // The writes may have ended during the save.
       this.consider();
     });
+    this.#saving = saving;
   }
 
   /** Called after the last entry is applied. With `save`, saves the index if it is due. */
@@ -135,7 +165,7 @@ export class IndexSaver {
     if (place === undefined || writer.failed !== undefined) return false;
     const newRows = rowsIn(store.appended) - Math.max(this.#failedAt, savedIndex === undefined ? 0 : rowsIn(savedIndex.appended));
     const isLarge = rowsIn({ rows: store.rowCount, bytes: store.bytesInUse }) >= this.#keysMin;
-    return isLarge && newRows >= newRowsMin && newRows * rowsPerNewRow > store.rowCount;
+    return isLarge && (this.#isDiscarded || (newRows >= newRowsMin && newRows * rowsPerNewRow > store.rowCount));
   }
 
   async #save(signal: AbortSignal): Promise<void> {
@@ -179,6 +209,7 @@ export class IndexSaver {
       logger.info({ reason: error instanceof Error ? error.message : String(error) }, "the key index is not saved now");
     } finally {
       state.savingSequence = undefined;
+      if (!signal.aborted) this.#isDiscarded = false;
     }
   }
 

@@ -25,6 +25,7 @@ export interface ServicesDependencies {
   readonly backup: (signal: AbortSignal | undefined) => AsyncIterable<{ blob: Uint8Array; remainingBytes: number }>;
   linearizableProbe(options: { serializable: boolean; signal?: AbortSignal }): Promise<void>;
   versions(): { server: string; cluster: string; storage: string };
+  discardSavedIndex(): Promise<void>;
   onDefragment?(running: boolean): void;
   /** True if every member is known to run holdfast. */
   allRunHoldfast(): boolean;
@@ -50,6 +51,7 @@ export function createServices(core: ServiceCore, deps: ServicesDependencies): S
       hashBackend: () => core.reading(undefined, hashBackend),
       allRunHoldfast: () => deps.allRunHoldfast(),
       reachesAll: () => deps.reachesAll(),
+      discardSavedIndex: () => deps.discardSavedIndex(),
       onDefragment: (running) => {
         defragmenting = running;
         deps.onDefragment?.(running);

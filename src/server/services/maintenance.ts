@@ -2,7 +2,6 @@ import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { SERVER_VERSION, storedVersion } from "../../api/versions.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
-import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { MemberId, Revision } from "../../base/ids.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";
@@ -14,6 +13,7 @@ import type { ActiveAlarm } from "../state/alarms.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, requireCurrentRoot } from "./current-state.ts";
+import { createDefragment, type DefragmentDependencies } from "./defragment.ts";
 import { changeVersion, type DowngradeDependencies } from "./downgrade.ts";
 
 /** The parts of the member that this service uses. */
@@ -46,18 +46,15 @@ export type MaintenanceCore = Pick<
   | "logger"
 >;
 
-export interface MaintenanceDependencies extends DowngradeDependencies {
+export interface MaintenanceDependencies extends DowngradeDependencies, DefragmentDependencies {
   /** The store as a stream of blobs for a backup; the digest comes last. */
   backup(signal: AbortSignal | undefined): AsyncIterable<{ blob: Uint8Array; remainingBytes: number }>;
   /** Checksum over the whole backend; for tests. */
   hashBackend(): Promise<number>;
-  onDefragment(running: boolean): void;
 }
 
 /** The Maintenance service (docs/reference/semantics.md: "HashKV", "Alarms and the quota"). */
 export function createMaintenanceService(core: MaintenanceCore, deps: MaintenanceDependencies): MaintenanceService {
-  let defragmenting: Promise<void> | undefined;
-
   function since(startMs: number): string {
     return formatDurationMs(Math.round(core.clock.monotonicMs() - startMs));
   }
@@ -76,39 +73,6 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
     core.admit(context, { learnerMay: true, healingMay: true });
     await core.access.requireUser(context);
     return statusHere(core);
-  }
-
-  async function defragment(_request: api.DefragmentRequest, context: CallContext): Promise<api.DefragmentResponse> {
-    core.admit(context);
-    await core.access.requireRoot(context);
-    // It would close the open files, which may be the only copy. Other errors recur below.
-    const deleted = await core.state.backend.deletedFile?.().catch(() => undefined);
-    if (deleted !== undefined)
-      throw new EtcdError("unavailable", GrpcCode.Unavailable, `holdfast: the store's file ${deleted} was deleted; retry after the repair`);
-    // One at a time: a second caller shares the run.
-    defragmenting ??= (async () => {
-      const startMs = core.clock.monotonicMs();
-      deps.onDefragment(true);
-      core.logger.info({}, "starting defragment");
-      try {
-        await core.state.defragment();
-        core.logger.info({ took: since(startMs) }, "finished defragment");
-      } catch (error) {
-        if (!EtcdError.is(error) || error.reason !== "backend-closed") {
-          core.logger.warn({ error: String(error) }, "failed to defragment");
-          throw error;
-        }
-        // Either a snapshot replaced the store with a freshly written one, or the member is
-        // stopping and `admit` throws.
-        core.admit({});
-      } finally {
-        deps.onDefragment(false);
-        core.onTimed("defragmentation", core.clock.monotonicMs() - startMs);
-        defragmenting = undefined;
-      }
-    })();
-    await defragmenting;
-    return api.DefragmentResponse.create();
   }
 
   async function hash(_request: api.HashRequest, context: CallContext): Promise<api.HashResponse> {
@@ -178,7 +142,7 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
     return changeVersion(core, deps, request, context);
   }
 
-  return { alarm, status, defragment, hash, hashKv, snapshot, moveLeader, downgrade };
+  return { alarm, status, defragment: createDefragment(core, deps), hash, hashKv, snapshot, moveLeader, downgrade };
 }
 
 /** This member's status. The caller checks permissions. */

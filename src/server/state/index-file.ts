@@ -83,8 +83,9 @@ export async function writeIndex({ disk, directory }: IndexPlace, head: IndexHea
   await disk.syncDirectory(directory);
 }
 
+/** Also removes what a crash has left of a save. */
 export async function removeIndex({ disk, directory }: IndexPlace): Promise<void> {
-  await disk.remove(`${directory}/${FILE}`);
+  for (const name of [FILE, `${FILE}.new`]) await disk.remove(`${directory}/${name}`);
 }
 
 class FrameWriter {

@@ -54,6 +54,7 @@ export function createRequests(member: Earlier, assembled: Assembled): Requests 
     linearizableProbe: (options) => probeRead(assembled(), options),
     allRunHoldfast: () => transport.kindOf === undefined || member.peers.ids().every((id) => transport.kindOf?.(id) === "holdfast"),
     reachesAll: async () => (await Promise.allSettled(member.peers.reportedVersions())).every(({ status }) => status === "fulfilled"),
+    discardSavedIndex: () => assembled().background.index.discard(),
     onDefragment: (running) => member.observer.onDefragment?.(running),
     auth: { passwords, tokens, random: deps.random, bcryptCost: config.bcryptCost },
     versions: () => ({

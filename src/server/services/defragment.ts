@@ -1,0 +1,106 @@
+/**
+ * Maintenance.Defragment: erases compacted history, and former users and roles, from the store's
+ * files while the member serves.
+ *
+ * Invariant: after a successful call, no file of the store holds what a compaction or an auth
+ * request removed before the call. A member without a leader knows only those that it has applied.
+ */
+import * as api from "../../api/index.ts";
+import { pause } from "../../base/async/waiting.ts";
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import { NO_MEMBER } from "../../base/ids.ts";
+import { formatDurationMs } from "../../base/text/go-duration.ts";
+import { BackendClosedError } from "../../storage/backend/index.ts";
+import type { MaintenanceService } from "../calls/services.contract.ts";
+import type { State } from "../state/state.ts";
+import type { ServiceCore } from "./core.ts";
+
+/** A defragmentation fails if a compaction is held up for so long. */
+const HELD_UP_MS_MAX = 30_000;
+const POLL_MS = 20;
+
+type DefragmentCore = Pick<ServiceCore, "clock" | "access" | "admit" | "leader" | "linearizable" | "reading" | "onTimed" | "logger">;
+
+export interface DefragmentDependencies {
+  /** See `IndexSaver.discard`. */
+  discardSavedIndex(): Promise<void>;
+  onDefragment(running: boolean): void;
+}
+
+export function createDefragment(core: DefragmentCore, deps: DefragmentDependencies): MaintenanceService["defragment"] {
+  const { clock, logger } = core;
+  /** Never rejects. */
+  let last: Promise<unknown> = Promise.resolve();
+  /** Callers share a run only until it begins, because it may miss what was removed since. */
+  let next: Promise<void> | undefined;
+
+  async function run(): Promise<void> {
+    next = undefined;
+    const startMs = clock.monotonicMs();
+    deps.onDefragment(true);
+    logger.info({}, "starting defragment");
+    try {
+      // A snapshot may replace the store, and have a compaction pending too.
+      for (let isErased = false; !isErased; ) isErased = await erase(await core.reading(undefined, usable));
+      logger.info({ took: formatDurationMs(Math.round(clock.monotonicMs() - startMs)) }, "finished defragment");
+    } catch (error) {
+      logger.warn({ error: String(error) }, "failed to defragment");
+      throw error;
+    } finally {
+      deps.onDefragment(false);
+      core.onTimed("defragmentation", clock.monotonicMs() - startMs);
+    }
+  }
+
+  /** False if the state was closed meanwhile. */
+  async function erase(state: State): Promise<boolean> {
+    try {
+      await awaitCompaction(state);
+      await state.defragment();
+      // Last, so that the next save does not take the disk space that the merges need.
+      await deps.discardSavedIndex();
+      return true;
+    } catch (error) {
+      if (!(error instanceof BackendClosedError)) throw error;
+      core.admit({});
+      await pause(clock, POLL_MS, undefined);
+      return false;
+    }
+  }
+
+  async function awaitCompaction({ store, writer }: State): Promise<void> {
+    const revision = store.compactRevision;
+    let progressMs = clock.monotonicMs();
+    while (!store.hasRemovedUpTo(revision)) {
+      if (writer.failed !== undefined) throw writer.failed;
+      if (!store.isRemovalHeldUp) progressMs = clock.monotonicMs();
+      else if (clock.monotonicMs() - progressMs > HELD_UP_MS_MAX) {
+        const problem = `a backup, a snapshot or a read has held up the compaction at revision ${revision} for ${HELD_UP_MS_MAX / 1000} s`;
+        throw new EtcdError("unavailable", GrpcCode.Unavailable, `holdfast: ${problem}; defragment again when it has ended`);
+      }
+      await pause(clock, POLL_MS, undefined);
+    }
+  }
+
+  return async (_request, context) => {
+    core.admit(context);
+    await core.access.requireRoot(context);
+    // The compaction may have gone through another member. As in etcd, no quorum is required.
+    if (core.leader !== NO_MEMBER) {
+      await core.linearizable(context.signal)?.catch((error: unknown) => {
+        if (core.leader !== NO_MEMBER) throw error;
+      });
+    }
+    next ??= last.then(run);
+    const result = next;
+    last = Promise.allSettled([result]);
+    await result;
+    return api.DefragmentResponse.create();
+  };
+}
+
+/** @throws BackendClosedError, so that `reading` waits for the next state */
+async function usable(state: State): Promise<State> {
+  await state.writer.flushed();
+  return state;
+}
