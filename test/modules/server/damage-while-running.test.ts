@@ -39,11 +39,11 @@ test("the scrub finds silent damage, and a single member rebuilds its store with
   await eventually("a pass of the scrub reads it", () => metrics.scrubPasses.value > 0 && metrics.scrubBytes.value > 0);
   const before = member.server;
   const store = join(cluster.directory("a"), "member/snap/db");
-  const segment = join(store, "format-2/00000001.seg");
+  const segment = join(store, "format-2/00000003.seg");
   // In the row table, which only the scrub and a start read.
   const at = statSync(segment).size - 1;
   overwrite(segment, at, Uint8Array.of((readFileSync(segment)[at] as number) ^ 1), `${store}.link`);
-  expect((await before.failed).message).toMatch(/the segment 00000001\.seg has a damaged row table/);
+  expect((await before.failed).message).toMatch(/the segment 00000003\.seg has a damaged row table/);
   await expect(before.services.kv.range(api.RangeRequest.create({ key: Uint8Array.of(1) }), {})).rejects.toMatchObject({
     reason: "restarting",
   });

@@ -26,7 +26,7 @@ async function filled(names: readonly string[], config: EtcdConfig = {}): Promis
   const cluster = await startCluster(names, { clock: hurried, snapshotCount: 10, ...config });
   onTestFinished(() => cluster.close());
   const leader = await cluster.leader();
-  // Without this value, the first segment may be sparse enough for a merge, which renames it.
+  // The defragmentation writes segment 3. Without this value, a later merge might rename it.
   await leader.client.put("ballast", randomBytes(20_000));
   for (const key of KEYS) {
     await put(leader, key, key);
@@ -64,7 +64,7 @@ test.for([/\.wal$/, /^wal.(?!lock)/])("the WAL becomes whole without a restart a
 
 test.for<[RegExp, string]>([
   [/^snap$/, "a"],
-  [/1\.seg$/, "a"],
+  [/3\.seg$/, "a"],
   [/2\.seg$/, "a"],
   [/\.ldb$/, "a"],
   [/MANIFEST/, "a"],

@@ -288,7 +288,7 @@ describe("salvage", () => {
     await stop(server);
     rmSync(join(dataDir, "member/wal"), { recursive: true });
     const store = join(dataDir, "member/snap/db");
-    const table = join(store, "format-2/00000001.seg");
+    const table = join(store, "format-2/00000003.seg");
     const bytes = readFileSync(table);
     // The layout depends on timing, so a fixed offset may hit no row.
     const at = bytes.indexOf("value 120 ");
