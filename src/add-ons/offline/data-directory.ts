@@ -17,7 +17,7 @@ import type { Identity } from "../../server/directory/identity-file.ts";
 import { isPartialStore, partialStoreText } from "../../server/directory/mixed-data.ts";
 import { otherHistoryText } from "../../server/failures/advice.ts";
 import { SWITCH_MARKER } from "../../server/snapshots/swap.ts";
-import { removeIndex } from "../../server/state/index-file.ts";
+import { eraseIndex } from "../../server/state/index-file.ts";
 import { openState } from "../../server/state/open-state.ts";
 import type { State } from "../../server/state/state.ts";
 import { type Backend, FORMAT_3_KEY } from "../../storage/backend/index.ts";
@@ -155,8 +155,7 @@ export async function defragmentStore(options: OfflineStoreOptions): Promise<Def
       }
     }
     await backend.defragment();
-    await removeIndex(options);
-    await options.disk.syncDirectory(options.directory);
+    await eraseIndex(options);
     await backend.checkpoint();
     return { beforeBytes, afterBytes: await backend.sizeBytes() };
   } finally {

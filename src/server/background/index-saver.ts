@@ -11,7 +11,7 @@ import type { Logger } from "../../base/logger.ts";
 import type { RowTotals } from "../../mvcc/index.ts";
 import { BackendClosedError, linkKey } from "../../storage/backend/index.ts";
 import { isDamage } from "../failures/damage.ts";
-import { type IndexPlace, removeIndex, writeIndex } from "../state/index-file.ts";
+import { eraseIndex, type IndexPlace, writeIndex } from "../state/index-file.ts";
 import type { State } from "../state/state.ts";
 import { UpkeepThrottle } from "./upkeep-throttle.ts";
 
@@ -130,8 +130,7 @@ export class IndexSaver {
       if (signal.aborted) throw new BackendClosedError();
       this.#isDiscarded ||= state.savedIndex !== undefined;
       state.savedIndex = undefined;
-      await removeIndex(place);
-      await place.disk.syncDirectory(place.directory);
+      await eraseIndex(place);
     });
     this.#track(Promise.allSettled([removing]));
     await removing;

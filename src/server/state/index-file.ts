@@ -83,9 +83,14 @@ export async function writeIndex({ disk, directory }: IndexPlace, head: IndexHea
   await disk.syncDirectory(directory);
 }
 
-/** Also removes what a crash has left of a save. */
 export async function removeIndex({ disk, directory }: IndexPlace): Promise<void> {
+  await disk.remove(`${directory}/${FILE}`);
+}
+
+/** Durably removes the file, and what a crash has left of a save. No save may be running. */
+export async function eraseIndex({ disk, directory }: IndexPlace): Promise<void> {
   for (const name of [FILE, `${FILE}.new`]) await disk.remove(`${directory}/${name}`);
+  await disk.syncDirectory(directory);
 }
 
 class FrameWriter {
