@@ -124,7 +124,7 @@ export class CompactionRunner {
 
   stop(): void {
     this.#stopped = true;
-    this.#reclaimer.cancelRetry();
+    this.#reclaimer.cancelTimers();
     this.#wait = undefined;
     this.#timer?.cancel();
     for (const waiter of this.#waiters) waiter.reject(rpcError("server-stopped"));

@@ -8,6 +8,8 @@ import { UpkeepThrottle } from "./upkeep-throttle.ts";
 
 /** A conversion that made no progress is tried again after this time. */
 const RETRY_MS = 5000;
+/** Examining dictionaries reads every segment, so it waits this long while the member starts. */
+const START_MS = 5000;
 
 export interface ReclaimerOptions {
   readonly clock: Clock;
@@ -29,6 +31,8 @@ export class Reclaimer {
   #running: Promise<void> | undefined;
   #runsAgain = false;
   #retry: Timer | undefined;
+  #startTimer: Timer | undefined;
+  #isStarting = true;
   #seenCheckpoint = 0;
   /** The last state that was found to use store format 3. */
   #upgradedState: State | undefined;
@@ -77,6 +81,7 @@ export class Reclaimer {
   }
 
   start(): void {
+    if (this.#options.isHalted()) return;
     if (this.#running !== undefined) {
       this.#runsAgain = true;
       return;
@@ -85,7 +90,11 @@ export class Reclaimer {
     const { backend, writer, store } = this.#options.state();
     if (backend.reclaim === undefined) return;
     this.#runsAgain = false;
-    this.cancelRetry();
+    this.#retry?.cancel();
+    this.#startTimer ??= clock.timer(START_MS, () => {
+      this.#isStarting = false;
+      if (this.#mayStart) this.start();
+    });
     const throttle = new UpkeepThrottle();
     const bytesBefore = unconvertedBytes(backend);
     if (bytesBefore > 0 && this.#conversion === "none") this.#conversion = "running";
@@ -93,7 +102,7 @@ export class Reclaimer {
       .reclaim((busyMs, bytes) => {
         const pauseMs = throttle.pauseMs(busyMs, bytes, store.appended.bytes);
         return pauseMs > 0 ? pause(clock, pauseMs, undefined) : undefined;
-      })
+      }, this.#isStarting)
       .catch((error: unknown) => {
         // A store that has failed reports that by itself.
         if (!isHalted() && writer.failed === undefined)
@@ -107,9 +116,9 @@ export class Reclaimer {
       });
   }
 
-  cancelRetry(): void {
+  cancelTimers(): void {
     this.#retry?.cancel();
-    this.#retry = undefined;
+    this.#startTimer?.cancel();
   }
 
   /** Each reclaim converts one segment. While a compaction runs, its end starts the next. */

@@ -132,9 +132,9 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
       lock.confirm();
       await backend.checkpoint();
     },
-    reclaim: async (afterStep) => {
+    reclaim: async (afterStep, keepsDictionaries) => {
       lock.confirm();
-      await backend.reclaim?.(afterStep);
+      await backend.reclaim?.(afterStep, keepsDictionaries);
     },
     isReclaimDue: () => backend.isReclaimDue?.() === true,
     ...(backend.formatStatus === undefined ? {} : { formatStatus: backend.formatStatus.bind(backend) }),

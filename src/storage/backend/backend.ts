@@ -43,9 +43,9 @@ export interface Backend {
   /**
    * Returns the disk space of deleted rows where that is worth the copying. Reads and writes
    * continue. Left out where the backend does this by itself. In store format 3, it also converts
-   * one segment of format 2, and replaces poor dictionaries.
+   * one segment of format 2, and replaces poor dictionaries unless it `keepsDictionaries`.
    */
-  reclaim?(afterStep?: MergeThrottle): Promise<void>;
+  reclaim?(afterStep?: MergeThrottle, keepsDictionaries?: boolean): Promise<void>;
   /** True if so much was written since the last `reclaim` that another is due. */
   isReclaimDue?(): boolean;
   /** Left out where there are no segments. */

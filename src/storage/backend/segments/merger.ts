@@ -64,6 +64,11 @@ export interface MergedStore {
   assertUsable(): void;
 }
 
+interface ReclaimFacts {
+  readonly hasSealedEarly: boolean;
+  readonly keepsDictionaries: boolean;
+}
+
 export class Merger {
   readonly #options: MergerOptions;
   readonly #store: MergedStore;
@@ -91,7 +96,7 @@ export class Merger {
   }
 
   /** Leaves out the merges for which there is no disk space. */
-  reclaim(hasSealedEarly: boolean, afterStep: MergeThrottle | undefined): Promise<void> {
+  reclaim({ hasSealedEarly, keepsDictionaries }: ReclaimFacts, afterStep: MergeThrottle | undefined): Promise<void> {
     return this.#jobs.run(async () => {
       const store = this.#store;
       store.assertUsable();
@@ -101,7 +106,7 @@ export class Merger {
       await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share, pause);
       if (store.format() === 2) await this.#estimateConversion(pause);
       else await this.#convertOne(pause);
-      await this.#improveDictionaries(pause);
+      if (!keepsDictionaries) await this.#improveDictionaries(pause);
       // A store that only grows has no need to write its rows a second time.
       const after = new Set(store.sealed());
       if (hasSealedEarly || before.some((segment) => !after.has(segment))) await this.#mergePairs(pause);

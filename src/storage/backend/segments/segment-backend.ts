@@ -446,7 +446,7 @@ export class SegmentBackend implements Backend {
 
   // -- returning disk space --
 
-  async reclaim(afterStep?: MergeThrottle): Promise<void> {
+  async reclaim(afterStep?: MergeThrottle, keepsDictionaries = false): Promise<void> {
     this.#assertUsable();
     this.#bytesUntilReclaim = RECLAIM_BYTES;
     if ((await this.deletedFile()) !== undefined) return;
@@ -458,7 +458,7 @@ export class SegmentBackend implements Backend {
         if (this.#active === active) await this.#sealActive(writer);
       });
     }
-    await this.#merging(this.#merger.reclaim(sealsEarly, afterStep));
+    await this.#merging(this.#merger.reclaim({ hasSealedEarly: sealsEarly, keepsDictionaries }, afterStep));
   }
 
   isReclaimDue(): boolean {
