@@ -109,7 +109,7 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
         reader.read(value, main, sub, tombstone);
         list.add(main, sub);
         const key = reader.keyString(value);
-        const isLater = index.restore(key, main, sub, reader.create, reader.version);
+        const isLater = index.restore(key, main, sub, reader.create, reader.version, reader.lease !== NO_LEASE);
         if (!tombstone) index.placed(wire.keepsUnread(value.length) ? wire.add(value.subarray(CHECKSUM_BYTES), main) : 0);
         // A finished compaction leaves only each key's newest change at or below its revision, and
         // no deletion below it.

@@ -14,7 +14,7 @@ import { changeAt, changeCount, copyChange, findChange } from "./key-index/key-c
 import { QUAD } from "./key-index/key-index.ts";
 import { type BuiltTree, TreeBuilder } from "./key-index/tree-builder.ts";
 import type { TreeIndex } from "./key-index/tree-index.ts";
-import { beginAt, endAt, keyAt, LEAF_KEYS_MAX, type Leaf } from "./key-index/tree-node.ts";
+import { beginAt, CREATE, endAt, keyAt, LEAF_KEYS_MAX, type Leaf, MAIN } from "./key-index/tree-node.ts";
 import { walkLeaves } from "./key-index/tree-walks.ts";
 import { positionHash, type RowList } from "./rows/row-list.ts";
 import type { Rows } from "./rows/rows.ts";
@@ -134,11 +134,14 @@ class Block {
   take(): Uint8Array {
     const { keys, leases } = this;
     const earlier = this.#earlier.subarray(0, this.#earlierLength);
+    const quads = this.#quads.subarray(0, keys * QUAD);
+    setLeaseMarks(quads, false);
+    setLeaseMarks(earlier, false);
     const places = placesOf(keys, earlier.length / QUAD, leases.length, this.#keyBytes);
     const bytes = allocateBytes(places.end);
     const { buffer, byteOffset } = bytes;
     new Uint32Array(buffer, byteOffset, HEAD_BYTES / 4).set([keys, earlier.length / QUAD, leases.length, this.#keyBytes]);
-    new Float64Array(buffer, byteOffset + places.quads, keys * QUAD).set(this.#quads.subarray(0, keys * QUAD));
+    new Float64Array(buffer, byteOffset + places.quads, keys * QUAD).set(quads);
     new Float64Array(buffer, byteOffset + places.earlier, earlier.length).set(earlier);
     new BigInt64Array(buffer, byteOffset + places.leases, leases.length).set(leases.map(({ id }) => BigInt.asIntN(64, id)));
     new Uint32Array(buffer, byteOffset + places.leaseKeys, leases.length).set(leases.map(({ key }) => key));
@@ -153,6 +156,11 @@ class Block {
     this.changed = [];
     return bytes;
   }
+}
+
+/** The format has no lease marks (`key-index.ts`), and lists only the leases of the newest changes. */
+function setLeaseMarks(quads: Float64Array, isMarked: boolean): void {
+  for (let at = CREATE - MAIN; at < quads.length; at += QUAD) quads[at] = Math.abs(quads[at] as number) * (isMarked ? -1 : 1);
 }
 
 /** Where the parts of a block begin. */
@@ -278,7 +286,9 @@ function partsOf(block: Uint8Array) {
 }
 
 function takeKeys(parts: Parts, takes: TakesChange, builder: TreeBuilder, onLease: OnLease): void {
-  const { bytes, quads, earlier, lengths, counts, leaseKeys } = parts;
+  const { bytes, quads, lengths, counts, leaseKeys } = parts;
+  const earlier = parts.earlier.slice();
+  setLeaseMarks(earlier, true);
   const leased = new Map<number, LeaseId>();
   for (let i = 0; i < leaseKeys.length; i += 1) leased.set(leaseKeys[i] as number, BigInt.asIntN(64, parts.leases[i] as bigint) as LeaseId);
   let from = parts.keysFrom;
@@ -293,7 +303,10 @@ function takeKeys(parts: Parts, takes: TakesChange, builder: TreeBuilder, onLeas
       builder.add(bytes, from, to, quads, n * QUAD);
       if (first < end) builder.addHistory(earlier, first, (end - first) / QUAD);
       const lease = leased.size === 0 ? undefined : leased.get(n);
-      if (lease !== undefined) onLease(keyStringIn(bytes, from, to), lease);
+      if (lease !== undefined) {
+        builder.markLease();
+        onLease(keyStringIn(bytes, from, to), lease);
+      }
     }
     from = to;
     past = end;

@@ -43,6 +43,7 @@ import { checkRows, readUnread } from "./history/unread-rows.ts";
 import type { TreeIndex } from "./key-index/tree-index.ts";
 import { FIRST_REVISION, type Opened, type RowTotals, readAll } from "./open.ts";
 import { Estimates } from "./requests/estimates.ts";
+import { knownLeases } from "./requests/key-leases.ts";
 import { LongTxn } from "./requests/long-txn.ts";
 import { Prefetcher } from "./requests/prefetch.ts";
 import { ReadRoutes } from "./requests/read-routes.ts";
@@ -166,6 +167,11 @@ export class MvccStore {
       removeLinks: options.removeLinks,
     });
     if (opened.compactRevision > opened.compactFinished) this.#compactor.add(opened.compactRevision, opened.compactFinished, false);
+  }
+
+  /** Lets keys-only reads take current leases from the lessor. Until then they read the rows. */
+  useLessor(lessor: Pick<LeaseView, "leaseOf">): void {
+    this.#rows.knownLease = knownLeases(this.#index, this, lessor);
   }
 
   /** 1 for an empty store. */

@@ -62,14 +62,14 @@ function header(revision: number): ResponseHeader {
   return { clusterId: 0n, memberId: 0n, revision, raftTerm: 0 };
 }
 
-function toKeyValue(pair: Pair, strip: "nothing" | "value" | "value-and-lease" = "nothing"): KeyValue {
+function toKeyValue(pair: Pair, keysOnly = false): KeyValue {
   return {
     key: bytes(pair.key),
     createRevision: pair.createRevision,
     modRevision: pair.modRevision,
     version: pair.version,
-    value: strip === "nothing" ? bytes(pair.value) : new Uint8Array(0),
-    lease: strip === "value-and-lease" ? 0n : pair.lease,
+    value: keysOnly ? new Uint8Array(0) : bytes(pair.value),
+    lease: pair.lease,
   };
 }
 
@@ -302,8 +302,7 @@ export class MvccModel {
       answer.more = true;
       pairs = pairs.slice(0, limit);
     }
-    const strip = !request.keysOnly ? "nothing" : sortTarget === 4 ? "value" : "value-and-lease";
-    answer.kvs = pairs.map((pair) => toKeyValue(pair, strip));
+    answer.kvs = pairs.map((pair) => toKeyValue(pair, request.keysOnly));
     return answer;
   }
 

@@ -155,7 +155,10 @@ export class MvccTwin {
   readonly #fake = new FakeBackend();
   readonly #model = new MvccModel();
   readonly #maker: RequestMaker;
-  readonly #leases: LeaseView = { exists: (id: LeaseId) => KNOWN_LEASES.has(id), leaseOf: () => 0n as LeaseId };
+  readonly #leases: LeaseView = {
+    exists: (id: LeaseId) => KNOWN_LEASES.has(id),
+    leaseOf: (key) => (this.#attachments.get(key) ?? 0n) as LeaseId,
+  };
   readonly #attachments = new Map<string, bigint>();
   #store: MvccStore | undefined;
   #batch = createBatch();
@@ -214,6 +217,7 @@ export class MvccTwin {
         for (const [key, lease] of all) attachments.set(key, lease);
       },
     });
+    this.#store.useLessor(this.#leases);
     this.#same("attachments", [...attachments].sort(), [...this.#attachments].sort());
   }
 
@@ -392,6 +396,7 @@ export class MvccTwin {
     const before = this.store.revision;
     const actual = outcome(store);
     const expected = outcome(model);
+    this.#attach((actual as Partial<WriteOutcome<unknown>>).events ?? []);
     prefetcher.release();
     await this.#compareWrite(request, before, actual, expected);
   }
@@ -418,6 +423,7 @@ export class MvccTwin {
     this.#unwritten.push(this.#batch, batch);
     this.#batch = createBatch();
     const { response, events, revision } = commit();
+    this.#attach(events);
     return { outcome: { response, events: [...events], revision }, changed: events.length > 0 };
   }
 
@@ -432,6 +438,10 @@ export class MvccTwin {
     this.#same("revision", revision, this.#model.revision);
     if (events.length > 0 && revision !== before + 1) throw new Mismatch("a change takes one revision");
     await this.#compareEvents(events, wanted.events);
+  }
+
+  /** As the lessor does, in the step that makes the changes visible. */
+  #attach(events: Iterable<WriteOutcome<unknown>["events"][number]>): void {
     for (const { type, key, kv } of events) {
       if (type === "put" && kv.lease !== 0n) this.#attachments.set(key, kv.lease);
       else this.#attachments.delete(key);
@@ -628,8 +638,7 @@ export class MvccTwin {
       this.#saved = { revision, bytesInUse, rowsFrom: rowKeyFrom(revision + 1), blocks: replay(blocks) };
     } else {
       const { revision, bytesInUse } = store;
-      const leaseOf = (key: KeyString): LeaseId => (this.#attachments.get(key) ?? 0n) as LeaseId;
-      this.#saving = { of: store, revision, bytesInUse, blocks: store.saveIndex(revision, { leaseOf }) };
+      this.#saving = { of: store, revision, bytesInUse, blocks: store.saveIndex(revision, this.#leases) };
     }
   }
 }

@@ -18,7 +18,7 @@ import { undoubled } from "../../base/collections/undoubled.ts";
 import { QUAD, staysAtCompaction } from "./key-index.ts";
 import { CREATE, forgetEmptyHistories, historiesOf, type Leaf, MAIN, PLACE, SUB, VERSION } from "./tree-node.ts";
 
-/** Version 0 is a deletion. */
+/** Version 0 is a deletion. `create` is negative for a put that may have a lease. */
 export interface Change {
   readonly main: number;
   readonly sub: number;

@@ -7,6 +7,8 @@
  * a key that was put only once has no history. Neither has a key that was put once and deleted.
  * `leaf-histories.ts` stores the arrays, and `key-changes.ts` reads and changes all of them.
  *
+ * A negative create revision marks a put that may have a lease (`requests/key-leases.ts`).
+ *
  * Example: key "k" is put at 4 and 6, deleted at 9 (third change of that revision) and put at 12.
  *
  *     history  [4, 0, 4, 1,   6, 0, 4, 2,   9, 2, 0, 0]     newest (in the leaf)  12, 0, 12, 1

@@ -31,7 +31,7 @@ export function eachChange(
   let place = isLive(leaf, slot) ? (leaf.columns[leaf.base + PLACE + slot] as number) : 0;
   for (let n = changeCount(leaf, slot) - 1; n >= 0; n -= 1, place = 0) {
     const { main, sub, create, version } = changeAt(leaf, slot, n);
-    if (visit(main, sub, create, version, place) === true) return;
+    if (visit(main, sub, Math.abs(create), version, place) === true) return;
   }
 }
 

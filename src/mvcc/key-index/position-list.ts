@@ -37,7 +37,7 @@ export class PositionList {
     return this.#length * ENTRY_BYTES + this.#keyBytes;
   }
 
-  /** `place` is the key-value's place in the range cache, or 0. */
+  /** `create` has the sign that the index stores. `place` is the place in the range cache, or 0. */
   push(key: KeyString, main: number, sub: number, create: number, version: number, place = 0): void {
     if ((this.#length & CHUNK_MASK) === 0 && this.#length > 0) {
       this.#last = newChunk();
@@ -48,6 +48,10 @@ export class PositionList {
     this.#last.places.push(place);
     this.#length += 1;
     this.#keyBytes += key.length;
+  }
+
+  pushFrom(other: PositionList, i: number): void {
+    this.push(other.keyAt(i), other.mainAt(i), other.subAt(i), other.#number(i, 2), other.versionAt(i), other.placeAt(i));
   }
 
   keyAt(i: number): KeyString {
@@ -67,7 +71,11 @@ export class PositionList {
   }
 
   createAt(i: number): number {
-    return this.#number(i, 2);
+    return Math.abs(this.#number(i, 2));
+  }
+
+  mayHaveLeaseAt(i: number): boolean {
+    return this.#number(i, 2) < 0;
   }
 
   versionAt(i: number): number {

@@ -9,6 +9,7 @@ import { QUAD } from "./key-index.ts";
 import {
   beginAt,
   ColumnStore,
+  CREATE,
   INNER_CHILDREN_MAX,
   Inner,
   keyBytesOf,
@@ -67,6 +68,13 @@ export class TreeBuilder {
     leaf.lastMain = Math.max(leaf.lastMain, quads[at] as number);
     if (quads[at + VERSION - MAIN] !== 0) leaf.live += 1;
     this.#size += 1;
+  }
+
+  /** Marks the newest change of the last key as a put with a lease. */
+  markLease(): void {
+    const { columns, base, size } = this.#leaf as Leaf;
+    const at = base + (size - 1) * QUAD + CREATE;
+    columns[at] = -(columns[at] as number);
   }
 
   /** Gives the last key `count` earlier changes, which start at `quads[at]`. */

@@ -88,6 +88,7 @@ export class TreeIndex {
   sub = 0;
   create = 0;
   version = 0;
+  mayHaveLease = false;
   /**
    * Register: the place of the change found, or, after `put`, that of the newest change before; 0
    * for none.
@@ -169,7 +170,7 @@ export class TreeIndex {
   /**
    * Records a put. The registers then hold what was before and the new create revision and version.
    */
-  put(key: KeyString, main: number, sub: number): void {
+  put(key: KeyString, main: number, sub: number, hasLease = false): void {
     const slot = this.#shape.slotFor(key);
     const leaf = this.#shape.leafFound;
     const at = leaf.base + slot * QUAD;
@@ -190,18 +191,18 @@ export class TreeIndex {
     if (version <= 0) {
       this.newCreate = main;
       this.newVersion = 1;
-      columns[at + CREATE] = main;
       columns[at + VERSION] = 1;
       this.#shape.changed(leaf, main, 1);
       this.#liveKeyBytes += key.length;
     } else {
-      this.newCreate = undoubled(columns[at + CREATE] as number);
+      this.newCreate = this.create;
       this.newVersion = version + 1;
       columns[at + VERSION] = version + 1;
       this.#shape.changed(leaf, main, 0);
     }
     columns[at + MAIN] = main;
     columns[at + SUB] = sub;
+    columns[at + CREATE] = hasLease ? -this.newCreate : this.newCreate;
   }
 
   /** Finds a put, if it is the newest change of its key, for `placed`; false if not. */
@@ -269,7 +270,7 @@ export class TreeIndex {
    * Rebuilding: the next change of `key` in revision order, as its row says. Version 0 records a
    * deletion. True if there was an earlier one.
    */
-  restore(key: KeyString, main: number, sub: number, create: number, version: number): boolean {
+  restore(key: KeyString, main: number, sub: number, create: number, version: number, hasLease = false): boolean {
     const slot = this.#shape.slotFor(key);
     const leaf = this.#shape.leafFound;
     const at = leaf.base + slot * QUAD;
@@ -283,7 +284,7 @@ export class TreeIndex {
       columns[leaf.base + PLACE + slot] = 0;
       columns[at + MAIN] = main;
       columns[at + SUB] = sub;
-      columns[at + CREATE] = create;
+      columns[at + CREATE] = hasLease ? -create : create;
       columns[at + VERSION] = version;
     }
     const living = (version !== 0 ? 1 : 0) - (wasLive ? 1 : 0);
@@ -435,7 +436,8 @@ export class TreeIndex {
   #loadChange({ main, sub, create, version }: Change): void {
     this.main = main;
     this.sub = sub;
-    this.create = create;
+    this.create = Math.abs(create);
+    this.mayHaveLease = create < 0;
     this.version = version;
     this.place = 0;
   }

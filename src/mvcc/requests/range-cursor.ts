@@ -18,6 +18,8 @@ import { allocateBytes, type KeyString, keyStringOf } from "../../base/bytes/byt
 import type { HistoryParts } from "../history/history.ts";
 import type { Readers } from "../history/readers.ts";
 import type { Gaps } from "../rows/rows.ts";
+import { cacheKey } from "../rows/value-cache.ts";
+import { loadLeases } from "./key-leases.ts";
 import { endOf, hasFilters, responseHeader } from "./range.ts";
 import type { ResponseBuffers } from "./response-buffers.ts";
 import { type RangeAt, STRETCH_PAIRS_MAX, type Stretch } from "./stretch.ts";
@@ -55,7 +57,7 @@ export function encodeNow(parts: CursorParts, request: RangeRequest, revision: n
   const length = Math.min(count, limitOf(request));
   if (length > STRETCH_PAIRS_MAX) return undefined;
   stretch.plan(from, { to, revision, keysOnly: request.keysOnly }, length, PIECE_BYTES);
-  if (stretch.length < length) return undefined;
+  if (stretch.length < length || stretch.unknownLeases !== undefined) return undefined;
   const buffer = buffers.take(stretch.bytes);
   if (stretch.write(buffer, 0) === undefined) {
     return new EncodedRange(responseHeader(revision), [buffer], length, count > length, count, () => buffers.give(buffer));
@@ -79,6 +81,8 @@ export class RangeCursor {
 
   readonly #parts: CursorParts;
   readonly #range: RangeAt;
+  /** Holds the leases of one stretch. */
+  readonly #leases: Map<number | string, bigint> | undefined;
   readonly #limit: number;
   readonly #headerRevision: number;
   #count = 0;
@@ -94,7 +98,8 @@ export class RangeCursor {
   constructor(parts: CursorParts, request: RangeRequest, revision: number, headerRevision: number) {
     this.#parts = parts;
     this.#unreadKey = keyStringOf(request.key);
-    this.#range = { to: endOf(request.rangeEnd, this.#unreadKey), revision, keysOnly: request.keysOnly };
+    this.#leases = request.keysOnly ? new Map() : undefined;
+    this.#range = { to: endOf(request.rangeEnd, this.#unreadKey), revision, keysOnly: request.keysOnly, leases: this.#leases };
     this.#limit = limitOf(request);
     this.#headerRevision = headerRevision;
     parts.readers.enter(revision);
@@ -119,7 +124,11 @@ export class RangeCursor {
     let next = this.#unreadKey;
     let largestBytes = this.#parts.pieceBytes ?? PIECE_BYTES;
     while (next !== undefined && this.length < this.#limit) {
-      stretch.plan(next, this.#range, this.#limit - this.length, MEASURED_BYTES_MAX);
+      const loading = this.#plan(next, this.#limit - this.length, MEASURED_BYTES_MAX, slicer);
+      if (loading !== undefined) {
+        await loading;
+        continue;
+      }
       next = stretch.next;
       this.length += stretch.length;
       this.bytes += stretch.bytes;
@@ -194,7 +203,11 @@ export class RangeCursor {
       slicer.throwIfAborted();
       assert(this.#isOpen, "a range was read after its revision was unpinned");
       assert(this.#unreadKey !== undefined, "a range has fewer key-values than were measured");
-      stretch.plan(this.#unreadKey, this.#range, this.#unreadPairs, target.length - at);
+      const loading = this.#plan(this.#unreadKey, this.#unreadPairs, target.length - at, slicer);
+      if (loading !== undefined) {
+        await loading;
+        continue;
+      }
       const { isFull, bytes } = stretch;
       const gaps = stretch.write(target, at);
       at += bytes;
@@ -209,6 +222,20 @@ export class RangeCursor {
     assert(at > 0, "a key-value is larger than it was measured");
     if (this.#unreadPairs === 0) this.close();
     return target.subarray(0, at);
+  }
+
+  /** Plans a stretch. If it lacks leases, the result loads them, and the caller must plan again. */
+  #plan(from: KeyString, lengthMax: number, bytesMax: number, slicer: Slicer): Promise<void> | undefined {
+    const { stretch, rows } = this.#parts;
+    stretch.plan(from, this.#range, lengthMax, bytesMax);
+    if (stretch.unknownLeases === undefined) {
+      this.#leases?.clear();
+      return undefined;
+    }
+    const { mains, subs } = stretch.unknownLeases;
+    return loadLeases(rows, mains, subs, slicer).then((leases) => {
+      for (const [i, lease] of leases.entries()) this.#leases?.set(cacheKey(mains[i] as number, subs[i] as number), lease);
+    });
   }
 
   /** Also offers the loaded key-values to the range cache. */

@@ -16,6 +16,7 @@ import { PositionList } from "../key-index/position-list.ts";
 import { NEWEST, type TreeIndex } from "../key-index/tree-index.ts";
 import type { StoredPair } from "../rows/row.ts";
 import { LOAD_CHUNK_ROWS, type Rows } from "../rows/rows.ts";
+import { loadLeases } from "./key-leases.ts";
 
 /** Keys per step of a sliced walk: well below a millisecond. */
 const WALK_KEYS = 2048;
@@ -68,21 +69,24 @@ export function rangeSingle(
   const key = keyStringOf(request.key);
   const header = responseHeader(headerRevision);
   if (!index.findAt(key, revision)) return { header, kvs: [], more: false, count: 0 };
-  const { main, sub, create, version, place } = index;
+  const { main, sub, create, version, place, mayHaveLease } = index;
   if (request.countOnly || !passes(request, main, create)) return { header, kvs: [], more: false, count: 1 };
-  if (isFromIndex(request)) return { header, kvs: [pairWithoutValue(key, main, create, version)], more: false, count: 1 };
+  if (request.keysOnly) {
+    const lease = mayHaveLease ? rows.knownLease(key, main) : NO_LEASE;
+    if (lease !== undefined) return { header, kvs: [pairWithoutValue(key, main, create, version, lease)], more: false, count: 1 };
+  }
   const pair = load ? rows.loadNow(main, sub, place) : rows.loadQuickly(main, sub, place);
   if (pair === undefined) return undefined;
   return { header, kvs: [request.keysOnly ? withoutValue(pair.keyValue) : pair.keyValue], more: false, count: 1 };
 }
 
-/** True if the response needs no rows: it has no values, and so no leases either (quirk 8). */
+/** True if the read needs no values. It may still need a row for its lease (`key-leases.ts`). */
 export function isFromIndex(request: RangeRequest): boolean {
   return request.keysOnly && request.sortTarget !== SortTarget.VALUE;
 }
 
-function pairWithoutValue(key: KeyString, main: number, create: number, version: number): KeyValue {
-  return { key: bytesOfKey(key), createRevision: create, modRevision: main, version, value: EMPTY_BYTES, lease: NO_LEASE, wire: undefined };
+function pairWithoutValue(key: KeyString, main: number, create: number, version: number, lease: bigint): KeyValue {
+  return { key: bytesOfKey(key), createRevision: create, modRevision: main, version, value: EMPTY_BYTES, lease, wire: undefined };
 }
 
 /** One range read in progress. */
@@ -95,7 +99,7 @@ export class RangeRead {
   readonly #from: KeyString;
   readonly #to: KeyString | undefined;
   readonly #filtered: boolean;
-  /** The response needs no rows. */
+  /** The read needs no values. */
   readonly #fromIndex: boolean;
   readonly #fetchMax: number;
 
@@ -165,7 +169,7 @@ export class RangeRead {
     this.#cut();
     const kvs: KeyValue[] = [];
     for (let n = 0; n < this.#length; n += 1) {
-      const kv = this.#ready(n) ?? peek(this.#mainAt(n), this.#subAt(n), this.#placeAt(n))?.keyValue;
+      const kv = this.#ready(n) ?? this.#fromRow(n, peek(this.#mainAt(n), this.#subAt(n), this.#placeAt(n)));
       if (kv === undefined) return undefined;
       kvs.push(kv);
     }
@@ -183,7 +187,7 @@ export class RangeRead {
     this.#cut();
     const kvs: KeyValue[] = [];
     for (let n = 0; n < this.#length; n += 1)
-      kvs.push(this.#ready(n) ?? rows.loadNow(this.#mainAt(n), this.#subAt(n), this.#placeAt(n)).keyValue);
+      kvs.push(this.#ready(n) ?? (this.#fromRow(n, rows.loadNow(this.#mainAt(n), this.#subAt(n), this.#placeAt(n))) as KeyValue));
     return this.#response(headerRevision, count, kvs);
   }
 
@@ -192,7 +196,7 @@ export class RangeRead {
    * places in the range cache.
    */
   needs(mains: number[], subs: number[], places: number[]): void {
-    if (this.#request.countOnly || this.#fromIndex) return;
+    if (this.#request.countOnly) return;
     this.#walk(this.#fetchMax, ALL);
     // If the limit cuts before the sort, an earlier operation can make any examined row a result.
     if (!this.#sortsByValue && (this.#fetchMax === ALL || this.#request.sortTarget === SortTarget.KEY)) {
@@ -200,6 +204,7 @@ export class RangeRead {
       this.#cut();
     }
     for (let n = 0; n < this.#length; n += 1) {
+      if (this.#fromIndex && this.#knownLease(this.#at(n)) !== undefined) continue;
       mains.push(this.#mainAt(n));
       subs.push(this.#subAt(n));
       places.push(this.#placeAt(n));
@@ -233,9 +238,19 @@ export class RangeRead {
     if (!this.#fromIndex && this.#values === undefined) return this.#response(headerRevision, count, await this.#load(slicer, budget));
     budget.take(this.#length * PAIR_OVERHEAD_BYTES);
     const kvs = new Array<KeyValue>(this.#length);
-    for (let n = 0; n < kvs.length; n += 1) {
-      kvs[n] = this.#ready(n) as KeyValue;
-      if (n % LOAD_CHUNK_ROWS === LOAD_CHUNK_ROWS - 1 && slicer.due) await slicer.pause();
+    for (let from = 0; from < kvs.length; from += LOAD_CHUNK_ROWS) {
+      const unknown: number[] = [];
+      for (let n = from; n < Math.min(kvs.length, from + LOAD_CHUNK_ROWS); n += 1) {
+        const kv = this.#ready(n);
+        if (kv === undefined) unknown.push(n);
+        else kvs[n] = kv;
+      }
+      if (unknown.length > 0) {
+        const [mains, subs] = [unknown.map((n) => this.#mainAt(n)), unknown.map((n) => this.#subAt(n))];
+        const leases = await loadLeases(this.#rows, mains, subs, slicer);
+        for (const [i, n] of unknown.entries()) kvs[n] = this.#keyOnly(this.#at(n), leases[i] as bigint);
+      }
+      if (from + LOAD_CHUNK_ROWS <= kvs.length && slicer.due) await slicer.pause();
     }
     return this.#response(headerRevision, count, kvs);
   }
@@ -260,12 +275,8 @@ export class RangeRead {
   }
 
   #filter(found: PositionList): void {
-    for (let i = 0; i < found.length; i += 1) {
-      const main = found.mainAt(i);
-      const create = found.createAt(i);
-      if (passes(this.#request, main, create))
-        this.#positions.push(found.keyAt(i), main, found.subAt(i), create, found.versionAt(i), found.placeAt(i));
-    }
+    for (let i = 0; i < found.length; i += 1)
+      if (passes(this.#request, found.mainAt(i), found.createAt(i))) this.#positions.pushFrom(found, i);
   }
 
   /** Continues counting; true when done. */
@@ -437,11 +448,25 @@ export class RangeRead {
   #ready(n: number): KeyValue | undefined {
     const i = this.#at(n);
     if (this.#fromIndex) {
-      const positions = this.#positions;
-      return pairWithoutValue(positions.keyAt(i), positions.mainAt(i), positions.createAt(i), positions.versionAt(i));
+      const lease = this.#knownLease(i);
+      return lease === undefined ? undefined : this.#keyOnly(i, lease);
     }
     const kv = this.#values?.[i];
     return kv !== undefined && this.#request.keysOnly ? withoutValue(kv) : kv;
+  }
+
+  #fromRow(n: number, pair: StoredPair | undefined): KeyValue | undefined {
+    return pair !== undefined && this.#fromIndex ? this.#keyOnly(this.#at(n), pair.lease) : pair?.keyValue;
+  }
+
+  #knownLease(i: number): bigint | undefined {
+    const positions = this.#positions;
+    return positions.mayHaveLeaseAt(i) ? this.#rows.knownLease(positions.keyAt(i), positions.mainAt(i)) : NO_LEASE;
+  }
+
+  #keyOnly(i: number, lease: bigint): KeyValue {
+    const positions = this.#positions;
+    return pairWithoutValue(positions.keyAt(i), positions.mainAt(i), positions.createAt(i), positions.versionAt(i), lease);
   }
 
   #response(headerRevision: number, count: number, kvs: KeyValue[]): RangeResponse {
@@ -451,7 +476,7 @@ export class RangeRead {
 
 /** The key-values that a range examines: all, unless a limit can cut before sorting. */
 export function examinedMax(request: RangeRequest): number {
-  // Without an order a target sorts too, but after the cut to limit + 1 (quirk 7).
+  // As in etcd, a sort target without an order sorts only the first limit + 1 keys.
   const { sortOrder, sortTarget, limit } = request;
   const inOrder = sortOrder === SortOrder.NONE || (sortOrder === SortOrder.ASCEND && sortTarget === SortTarget.KEY);
   return limit > 0 && inOrder && !hasFilters(request) ? limit + 1 : ALL;

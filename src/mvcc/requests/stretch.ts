@@ -7,14 +7,16 @@
  */
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import { undoubled } from "../../base/collections/undoubled.ts";
+import { NO_LEASE } from "../../base/ids.ts";
 import type { HistoryParts } from "../history/history.ts";
 import { visibleChange } from "../key-index/key-changes.ts";
 import { QUAD } from "../key-index/key-index.ts";
-import { beginAt, CREATE, endAt, type Leaf, MAIN, ownKeyAt, PLACE, SUB, VERSION } from "../key-index/tree-node.ts";
+import { beginAt, CREATE, endAt, keyAt, type Leaf, MAIN, ownKeyAt, PLACE, SUB, VERSION } from "../key-index/tree-node.ts";
 import { walkLeaves } from "../key-index/tree-walks.ts";
 import { frameBytes, writeFrameHead } from "../rows/range-slab.ts";
-import { keyOnlyBytes, writeKeyHead, writeRevisions } from "../rows/row.ts";
+import { keyOnlyBytes, leaseFieldBytes, writeKeyHead, writeLeaseField, writeRevisions } from "../rows/row.ts";
 import { Gaps } from "../rows/rows.ts";
+import { cacheKey } from "../rows/value-cache.ts";
 
 /** Key-values between two clock checks: about 0.2 ms of work. */
 export const STRETCH_PAIRS_MAX = 1024;
@@ -31,6 +33,8 @@ export interface RangeAt {
   readonly to: KeyString | undefined;
   readonly revision: number;
   readonly keysOnly: boolean;
+  /** Leases that were read from rows, by `cacheKey`. */
+  readonly leases?: ReadonlyMap<number | string, bigint> | undefined;
 }
 
 export class Stretch {
@@ -41,6 +45,8 @@ export class Stretch {
   next: KeyString | undefined;
   /** True if the next key-value exceeds the plan's `bytesMax`. */
   isFull = false;
+  /** The rows whose leases a keys-only plan lacks. The caller must load them and plan again. */
+  unknownLeases: { readonly mains: number[]; readonly subs: number[] } | undefined;
 
   readonly #parts: HistoryParts;
   #range: RangeAt = { to: undefined, revision: 0, keysOnly: false };
@@ -54,7 +60,8 @@ export class Stretch {
   readonly #subs = new Uint32Array(STRETCH_PAIRS_MAX);
   /** The place in the range cache, or 0. */
   readonly #places = new Float64Array(STRETCH_PAIRS_MAX);
-  /** Only for keys without values. */
+  /** Only for keys without values. A lease is set only where the create revision is negative. */
+  readonly #leases = new Array<bigint>(STRETCH_PAIRS_MAX).fill(NO_LEASE);
   readonly #creates = new Float64Array(STRETCH_PAIRS_MAX);
   readonly #versions = new Float64Array(STRETCH_PAIRS_MAX);
   /** Where the index has the keys: the leaves, the plan's length after each, and the slots. */
@@ -81,6 +88,7 @@ export class Stretch {
     this.#leafEnds = [];
     this.isFull = false;
     this.next = undefined;
+    this.unknownLeases = undefined;
     const unvisited = walkLeaves(this.#parts.index.root, from, range.to, STRETCH_LEAVES_MAX, this.#planLeaf);
     this.next ??= unvisited;
   }
@@ -110,8 +118,23 @@ export class Stretch {
       // A view for each key would cost several times as much as these loops.
       for (; from + 4 <= end; from += 4, to += 4) targetView.setInt32(to, keysView.getInt32(from, true), true);
       for (; from < end; from += 1, to += 1) target[to] = keys[from] as number;
-      writeRevisions(target, to, this.#creates[i] as number, this.#mains[i] as number, this.#versions[i] as number);
+      const create = this.#creates[i] as number;
+      to = writeRevisions(target, to, Math.abs(create), this.#mains[i] as number, this.#versions[i] as number);
+      if (create < 0) writeLeaseField(target, to, this.#leases[i] as bigint);
     }
+  }
+
+  /** Finds the lease of key-value `i`, and returns the length of its field. */
+  #planLease(i: number, key: KeyString, main: number, sub: number): number {
+    const lease = this.#parts.rows.knownLease(key, main) ?? this.#range.leases?.get(cacheKey(main, sub));
+    if (lease === undefined) {
+      this.unknownLeases ??= { mains: [], subs: [] };
+      this.unknownLeases.mains.push(main);
+      this.unknownLeases.subs.push(sub);
+      return 0;
+    }
+    this.#leases[i] = lease;
+    return leaseFieldBytes(lease);
   }
 
   /** Returns true when the plan is complete. This is the hot loop of every list. */
@@ -140,9 +163,10 @@ export class Stretch {
       let bytes: number;
       if (place >= floor) bytes = rows.wire.entryBytes(place, main);
       else {
-        const length = keysOnly
-          ? keyOnlyBytes(endAt(leaf, slot) - beginAt(leaf, slot), create, main, version)
+        let length = keysOnly
+          ? keyOnlyBytes(endAt(leaf, slot) - beginAt(leaf, slot), Math.abs(create), main, version)
           : rows.bytesAt(undoubled(main), undoubled(sub));
+        if (create < 0 && keysOnly) length += this.#planLease(i, keyAt(leaf, slot), undoubled(main), undoubled(sub));
         this.#messageBytes[i] = length;
         this.#subs[i] = sub;
         this.#creates[i] = create;

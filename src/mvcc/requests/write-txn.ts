@@ -55,8 +55,8 @@ export interface WriteTxnParts {
 }
 
 /**
- * Validates the revision of a read inside a transaction. Quirk 4: negative revisions are checked
- * here, unlike outside a transaction.
+ * Validates the revision of a read inside a transaction. As in etcd, a negative revision can fail as
+ * compacted here. Outside a transaction it means the newest.
  */
 export function checkTxnRevision(requested: number, current: number, compacted: number): void {
   if (requested === 0) return;
@@ -183,7 +183,7 @@ export class WriteTxn {
       if (request.ignoreValue) value = present?.valueBytes ?? EMPTY_BYTES;
       if (request.ignoreLease) lease = present?.lease ?? NO_LEASE;
     }
-    index.put(key, main, sub);
+    index.put(key, main, sub, lease !== NO_LEASE);
     const { newCreate, newVersion, place } = index;
     const previous = newVersion === 1 ? undefined : this.#previous(key, main);
     const { row, wire, pair } = encodePut(arena, request.key, newCreate, main, sub, newVersion, value, lease);

@@ -57,14 +57,19 @@ function writeNumber(bytes: Uint8Array, at: number, value: number): number {
   return to + 1;
 }
 
-function sizeOfLease(lease: bigint): number {
-  let size = 1;
+/** The length of a KeyValue's last field. */
+export function leaseFieldBytes(lease: bigint): number {
+  if (lease === NO_LEASE) return 0;
+  let size = 2;
   for (let rest = BigInt.asUintN(64, lease); rest >= 128n; rest >>= 7n) size += 1;
   return size;
 }
 
-function writeLease(bytes: Uint8Array, at: number, lease: bigint): number {
-  let to = at;
+/** Writes a KeyValue's last field, and returns where it ends. */
+export function writeLeaseField(bytes: Uint8Array, at: number, lease: bigint): number {
+  if (lease === NO_LEASE) return at;
+  bytes[at] = TAG_LEASE;
+  let to = at + 1;
   let rest = BigInt.asUintN(64, lease);
   for (; rest >= 128n; rest >>= 7n) {
     bytes[to] = Number(rest & 127n) | 0x80;
@@ -235,7 +240,7 @@ export function encodePut(
   const valueLength = value.length;
   let size = CHECKSUM_BYTES + keyOnlyBytes(keyLength, createRevision, main, version);
   if (valueLength > 0) size += 1 + sizeOfNumber(valueLength) + valueLength;
-  if (lease !== NO_LEASE) size += 1 + sizeOfLease(lease);
+  size += leaseFieldBytes(lease);
   arena.reserve(size);
   const { bytes, offset } = arena;
   const start = offset + CHECKSUM_BYTES;
@@ -249,10 +254,7 @@ export function encodePut(
     at += valueLength;
   }
   const valueEnd = at;
-  if (lease !== NO_LEASE) {
-    bytes[at] = TAG_LEASE;
-    at = writeLease(bytes, at + 1, lease);
-  }
+  at = writeLeaseField(bytes, at, lease);
   const wire = arena.view(start, at);
   writeUint32(bytes, offset, crc32(wire, seedOf(main, sub, false)));
   return {

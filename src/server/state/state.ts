@@ -183,6 +183,7 @@ export class State {
       minTtlSeconds: 1,
     });
     await inSlices(lessor.restoreInSteps(leaseRows, attachments), new Slicer(options));
+    store.useLessor(lessor);
     const confState = decodeConfState(rowAt(rows, CONF_STATE_KEY));
     const versionBytes = rowAt(rows, CLUSTER_VERSION_KEY);
     const writer: BackendWriter = new BackendWriter({

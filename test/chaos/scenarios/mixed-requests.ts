@@ -18,8 +18,8 @@ function bearableFor(version: string): Bearable {
     // Before 3.7 only the member that is asked looks whether the revision is there, and the members
     // part.
     if (version !== "3.7" && writes) range.revision = 0;
-    // Before 3.7 it tells leases, too.
-    if (version !== "3.7") range.keysOnly = false;
+    // 3.7 omits the leases.
+    if (version === "3.7") range.keysOnly = false;
     // 3.5 does not look at all, and ends.
     if (version === "3.5" && (range.sortTarget > 4 || range.sortOrder > 2)) Object.assign(range, { sortTarget: 0, sortOrder: 0 });
   };

@@ -23,7 +23,7 @@ export interface RangeAnswer {
   readonly pairs: readonly Version[];
   readonly count: number;
   readonly more: boolean;
-  readonly keysOnly: "no" | "value" | "value-and-lease";
+  readonly keysOnly: boolean;
 }
 
 export type OpAnswer =
@@ -172,7 +172,7 @@ export class KvModel {
   range(request: api.RangeRequest, revision: number): RangeAnswer {
     const all = this.pairsAt(latin1(request.key), latin1(request.rangeEnd), revision);
     const count = all.length;
-    if (request.countOnly) return { pairs: [], count, more: false, keysOnly: "no" };
+    if (request.countOnly) return { pairs: [], count, more: false, keysOnly: false };
     const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision, limit, sortOrder, sortTarget } = request;
     let pairs = all;
     if (minModRevision !== 0) pairs = pairs.filter((pair) => pair.main >= minModRevision);
@@ -185,8 +185,7 @@ export class KvModel {
     if (sortTarget !== api.SortTarget.KEY || sortOrder === api.SortOrder.DESCEND) pairs = sorted(pairs, sortTarget, sortOrder);
     const more = limit > 0 && pairs.length > limit;
     if (more) pairs = pairs.slice(0, limit);
-    const keysOnly = !request.keysOnly ? "no" : sortTarget === api.SortTarget.VALUE ? "value" : "value-and-lease";
-    return { pairs, count, more, keysOnly };
+    return { pairs, count, more, keysOnly: request.keysOnly };
   }
 
   /** A transaction of nothing but ranges, as of a revision. */
@@ -402,14 +401,14 @@ export function keyBytes(key: string): Uint8Array {
 
 // -- comparing with what came over the API -------------------------------------------------------------------------------------------------
 
-function samePair(pair: Version, kv: api.KeyValue, keysOnly: RangeAnswer["keysOnly"]): boolean {
+function samePair(pair: Version, kv: api.KeyValue, keysOnly: boolean): boolean {
   return (
     pair.main === kv.modRevision &&
     pair.create === kv.createRevision &&
     pair.version === kv.version &&
     pair.key === latin1(kv.key) &&
-    (keysOnly === "no" ? pair.value : "") === latin1(kv.value) &&
-    (keysOnly === "value-and-lease" ? 0n : pair.lease) === kv.lease
+    (keysOnly ? "" : pair.value) === latin1(kv.value) &&
+    pair.lease === kv.lease
   );
 }
 
@@ -442,7 +441,7 @@ function previousDifference(expected: Version | undefined, actual: api.KeyValue 
   if (expected === undefined || actual === undefined) {
     return expected === actual ? undefined : `previous ${actual === undefined ? "none" : describeKv(actual)}`;
   }
-  return samePair(expected, actual, "no") ? undefined : `previous ${describeKv(actual)}, expected ${describePair(expected)}`;
+  return samePair(expected, actual, false) ? undefined : `previous ${describeKv(actual)}, expected ${describePair(expected)}`;
 }
 
 export function putDifference(expected: OpAnswer & { type: "put" }, actual: api.PutResponse): string | undefined {

@@ -12,6 +12,7 @@ import {
   PutResponse,
   RangeRequest,
   RangeResponse,
+  type RequestOp,
   TxnRequest,
   TxnResponse,
 } from "../../../src/api/index.ts";
@@ -34,6 +35,40 @@ const NO_SUCH_LEASE = 2n ** 62n;
 /** What a sort by `target` orders by. */
 function sortColumn({ kvs }: RangeResponse, target: number): unknown[] {
   return kvs.map((kv) => [kv.key, kv.version, kv.createRevision, kv.modRevision, kv.value].map(plain)[target]);
+}
+
+/** etcd 3.7 omits the leases of a keys-only read. So it reads whole key-values, which are stripped here. */
+async function rangeOfEtcd(oracle: OracleEtcd, request: RangeRequest): Promise<RangeResponse> {
+  const response = await oracle.call("kv/range", RangeRequest, { ...request, keysOnly: false }, RangeResponse);
+  stripValues(request, response);
+  return response;
+}
+
+async function txnOfEtcd(oracle: OracleEtcd, request: TxnRequest): Promise<TxnResponse> {
+  const response = await oracle.call("kv/txn", TxnRequest, withValues(request), TxnResponse);
+  stripTxnValues(request, response);
+  return response;
+}
+
+function withValues(txn: TxnRequest): TxnRequest {
+  const change = (op: RequestOp): RequestOp => ({
+    ...op,
+    requestRange: op.requestRange && { ...op.requestRange, keysOnly: false },
+    requestTxn: op.requestTxn && withValues(op.requestTxn),
+  });
+  return { ...txn, success: txn.success.map(change), failure: txn.failure.map(change) };
+}
+
+function stripValues({ keysOnly }: RangeRequest, { kvs }: RangeResponse): void {
+  if (keysOnly) for (const kv of kvs) kv.value = new Uint8Array(0);
+}
+
+function stripTxnValues({ success, failure }: TxnRequest, { succeeded, responses }: TxnResponse): void {
+  for (const [i, { requestRange, requestTxn }] of (succeeded ? success : failure).entries()) {
+    const { responseRange, responseTxn } = responses[i] ?? {};
+    if (requestRange && responseRange) stripValues(requestRange, responseRange);
+    if (requestTxn && responseTxn) stripTxnValues(requestTxn, responseTxn);
+  }
 }
 
 class Pair {
@@ -111,7 +146,7 @@ class Pair {
         checkRange(request);
         return this.store.reads.rangeNow(request) ?? (await this.store.reads.range(request));
       },
-      this.oracle.call("kv/range", RangeRequest, request, RangeResponse),
+      rangeOfEtcd(this.oracle, request),
       (our, their) => {
         const { sortTarget, keysOnly } = request;
         if (sortTarget === 0) return expect(comparable(our), what).toBe(comparable(their));
@@ -203,7 +238,7 @@ async function play(seed: number, port: number, keys: readonly string[]): Promis
             const response = store.reads.readOnlyTxnNow(request);
             return { response: response ?? store.txn(request, leases, batch).response, events: [], revision: store.revision };
           },
-          oracle.call("kv/txn", TxnRequest, request, TxnResponse),
+          txnOfEtcd(oracle, request),
         );
       } else if (dice < 93) {
         await pair.range(maker.range(store.revision));

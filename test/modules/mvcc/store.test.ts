@@ -291,8 +291,8 @@ describe("transactions", () => {
   });
 });
 
-describe("quirks that clients can see", () => {
-  it("1: nested compares see the state before the whole request", async () => {
+describe("edge cases that clients can see", () => {
+  it("nested compares see the state before the whole request", async () => {
     const h = await MvccHarness.open();
     const nested = txnOp({ compare: [compareOf("a", { target: 0, version: 0, result: 0 })], success: [rangeOp("a")], failure: [] });
     const { response } = h.txn({ success: [putOp("a", "1"), nested] });
@@ -300,7 +300,7 @@ describe("quirks that clients can see", () => {
     expect(pairs(response.responses[1]?.responseTxn?.responses[0]?.responseRange)).toEqual(["a 2 2 1 1"]);
   });
 
-  it("2: a missing key: a compare of values is false, all others compare with 0", async () => {
+  it("a missing key: a compare of values is false, all others compare with 0", async () => {
     const h = await MvccHarness.open();
     const holds = (more: Parameters<typeof compareOf>[1], end = ""): boolean =>
       h.txn({ compare: [compareOf("m", more, end)] }).response.succeeded;
@@ -314,7 +314,7 @@ describe("quirks that clients can see", () => {
     }
   });
 
-  it("2: present keys: every one must satisfy it; odd numbers and foreign members of the oneof", async () => {
+  it("present keys: every one must satisfy it; odd numbers and foreign members of the oneof", async () => {
     const h = await MvccHarness.open({ leases: [7n] });
     h.put("a", "x", { lease: 7n });
     h.put("b", "y");
@@ -337,7 +337,7 @@ describe("quirks that clients can see", () => {
     expect(holds("a", { target: 0, version: 77, result: 4 })).toBe(true);
   });
 
-  it("4: negative revisions fail inside transactions and mean the newest outside", async () => {
+  it("negative revisions fail inside transactions and mean the newest outside", async () => {
     const h = await MvccHarness.open();
     h.put("a", "1");
     expect(pairs(await h.range("a", "", { revision: -7 }))).toEqual(["a 2 2 1 1"]);
@@ -358,7 +358,7 @@ describe("quirks that clients can see", () => {
     expect(pairs(await h.range("a", "", { revision: -1 }))).toEqual(["a 2 2 1 1"]);
   });
 
-  it("5: an open-ended delete and a put in one transaction are executed in order", async () => {
+  it("an open-ended delete and a put in one transaction are executed in order", async () => {
     const h = await MvccHarness.open();
     h.put("k", "0");
     const { response, events } = h.txn({
@@ -386,7 +386,7 @@ describe("quirks that clients can see", () => {
     expect(await h.all(5)).toEqual(["k 5 5 1 3"]);
   });
 
-  it("5: a put cannot keep the value or lease of a key that its transaction has deleted", async () => {
+  it("a put cannot keep the value or lease of a key that its transaction has deleted", async () => {
     const h = await MvccHarness.open();
     h.put("k", "0");
     expect(reasonOf(() => h.txn({ success: [deleteOp("a", "\0"), putOp("k", "", { ignoreValue: true })] }))).toBe("key-not-found");
@@ -398,7 +398,7 @@ describe("quirks that clients can see", () => {
     expect(await h.all()).toEqual([]);
   });
 
-  it("6: headers inside a transaction: the revision as of the operation, nothing for a nested one", async () => {
+  it("headers inside a transaction: the revision as of the operation, nothing for a nested one", async () => {
     const h = await MvccHarness.open();
     h.put("a", "1");
     const { response } = h.txn({
@@ -422,7 +422,7 @@ describe("quirks that clients can see", () => {
     expect(nested?.responseTxn?.responses[0]?.responseRange?.header?.revision).toBe(3);
   });
 
-  it("7: without an order a target sorts, but after cutting to limit + 1", async () => {
+  it("without an order a target sorts, but after cutting to limit + 1", async () => {
     const h = await MvccHarness.open();
     for (const [key, value] of ["a9", "b8", "c1", "d0"].map((pair) => [...pair])) h.put(key as string, value);
     const keys = async (more: object): Promise<string> => (await h.range("a", "z", more)).kvs.map((kv) => name(kv.key)).join("");
@@ -436,17 +436,17 @@ describe("quirks that clients can see", () => {
     expect(await keys({ sortOrder: 2, limit: 3 })).toBe("dcb");
   });
 
-  it("8: without values there are no leases either, but for a sort by value", async () => {
+  it("a keys-only read returns the lease", async () => {
     const h = await MvccHarness.open({ leases: [7n] });
     h.put("a", "1", { lease: 7n });
-    expect(pairs(await h.range("a", "", { keysOnly: true }))).toEqual(["a 2 2 1 "]);
-    expect(pairs(await h.range("a", "z", { keysOnly: true }))).toEqual(["a 2 2 1 "]);
+    expect(pairs(await h.range("a", "", { keysOnly: true }))).toEqual(["a 2 2 1  lease 7"]);
+    expect(pairs(await h.range("a", "z", { keysOnly: true }))).toEqual(["a 2 2 1  lease 7"]);
     expect(pairs(await h.range("a", "", { keysOnly: true, sortTarget: 4 }))).toEqual(["a 2 2 1  lease 7"]);
     expect(pairs(await h.range("a", "z", { keysOnly: true, sortTarget: 4 }))).toEqual(["a 2 2 1  lease 7"]);
     expect(pairs(await h.range("a", "z"))).toEqual(["a 2 2 1 1 lease 7"]);
   });
 
-  it("9: the count ignores filters and limits", async () => {
+  it("the count ignores filters and limits", async () => {
     const h = await MvccHarness.open();
     for (const key of "abcd") h.put(key, key);
     const filtered = await h.range("a", "z", { minModRevision: 100, limit: 2 });
@@ -466,7 +466,7 @@ describe("quirks that clients can see", () => {
     expect((await h.range("a", "z", { minModRevision: -1, limit: -3 })).kvs.length).toBe(4);
   });
 
-  it("19: revision 0 can be compacted once", async () => {
+  it("revision 0 can be compacted once", async () => {
     const h = await MvccHarness.open();
     expect(reasonOf(() => h.compact(-1))).toBe("compacted");
     await h.compactAll(0);

@@ -30,6 +30,16 @@ export function normalise(path: string, answer: RawAnswer): string {
   return `${answer.status} ${answer.contentType}\n${JSON.stringify(visit(body, MASKED[path] ?? []))}`;
 }
 
+/** etcd 3.7 omits the leases of a keys-only read. Takes and returns a normalised response. */
+export function withoutKeyOnlyLeases(normalised: string): string {
+  return normalised.replaceAll(/("version":"\d+"),"lease":"-?\d+"/g, "$1");
+}
+
+/** Each key of a normalised response with its lease. */
+export function leasesIn(normalised: string): string {
+  return normalised.match(/"(key|lease)":"[^"]*"/g)?.join() ?? "";
+}
+
 const byText = (a: Json, b: Json): number => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1);
 
 /** A transaction can put several keys at one revision: sorted by it, they have no order in etcd. */

@@ -19,7 +19,7 @@ import { seededRandom } from "../../../src/base/random.ts";
 import { SEED_OPTIONS, Seeds } from "../../support/seeds.ts";
 import { etcdKind, holdfastKind } from "../../support/server-process.ts";
 import { sleep } from "../../support/waiting.ts";
-import { watchFacts } from "./compare.ts";
+import { leasesIn, watchFacts, withoutKeyOnlyLeases } from "./compare.ts";
 import { Generator, type Knowledge } from "./generate.ts";
 import { ServerUnderTest } from "./pair.ts";
 import { type Asked, grpcWay, jsonWay, type Request, requestOver, type WatchOver, type Way } from "./ways.ts";
@@ -80,6 +80,7 @@ const WATCH_BODIES = [
 /** Ours, theirs and, if there is one, our second server's. */
 type Answers = [Asked, Asked, Asked | undefined];
 
+const KEYS_ONLY = /"keys(_o|O)nly":\s*true/;
 const HASH = /^\/(v3\/maintenance\/hashkv|etcdserverpb\.Maintenance\/HashKV)/;
 
 interface Watched {
@@ -150,8 +151,16 @@ async function round(seed: number, requests: number): Promise<number> {
         return answer.value;
       }) as Answers;
       const [left, right, other] = HASH.test(request.shown) ? await settleHash(ways, request, found) : found;
-      if (left.comparable === right.comparable) passed++;
+      const isKeysOnly = KEYS_ONLY.test(request.shown);
+      const comparable = (asked: Asked): string => (isKeysOnly ? withoutKeyOnlyLeases(asked.comparable) : asked.comparable);
+      if (comparable(left) === comparable(right)) passed++;
       else report(seed, i, request.shown, left.comparable, right.comparable, recent);
+      if (isKeysOnly && request.json?.path === "/v3/kv/range" && left.answer.status === 200) {
+        const json = { ...request.json, body: request.json.body.replace(KEYS_ONLY, '"keys_only":false') };
+        const whole = await jsonWay(servers[1] as ServerUnderTest).ask({ ...request, json });
+        if (leasesIn(left.plain) === leasesIn(whole.plain)) passed++;
+        else report(seed, i, `leases: ${request.shown}`, left.plain, whole.plain, recent);
+      }
       if (other !== undefined && request.json !== undefined) {
         if (left.plain === other.plain) passed++;
         else report(seed, i, `gRPC and JSON: ${request.shown} ${request.json.body}`, left.plain, other.plain, recent);
