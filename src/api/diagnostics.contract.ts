@@ -19,6 +19,8 @@ export interface ClusterReport {
   readonly migration?: { readonly version: string; readonly formatLevel: number } | undefined;
   /** The URLs in the collecting member's `--initial-cluster` at which a separate cluster runs. */
   readonly separatePeers?: readonly { readonly url: string; readonly clusterId: Id }[] | undefined;
+  /** The roles that have several permission types for one range. Only root sees them. */
+  readonly conflictingRoles?: readonly string[] | undefined;
   /** The caller is not root, so key prefixes, client addresses and error details are left out. */
   readonly isRestricted?: boolean | undefined;
   /** The outcome of a linearizable read, if one was tried. */

@@ -327,11 +327,11 @@ export class AuthStore {
     const role = this.#role(request.name);
     const granted = ownPermission(perm);
     const { permissions } = role;
-    // Like etcd, compare only the first permission with this key, so that the stored state is
-    // identical.
+    // Only the first permission with this key can be replaced, so a grant may add a duplicate. etcd
+    // and all releases apply the entry that way. The Auth service removes conflicting duplicates.
     const at = permissions.findIndex(({ key }) => compareBytes(key, granted.key) >= 0);
     const found = permissions[at];
-    if (found !== undefined && equalBytes(found.key, granted.key) && equalBytes(found.rangeEnd, granted.rangeEnd)) {
+    if (found !== undefined && isSameRange(found, granted)) {
       role.permissions = permissions.with(at, granted);
     } else {
       role.permissions = [...permissions, granted].sort(byKey);
@@ -343,7 +343,7 @@ export class AuthStore {
   /** @throws role-not-found, permission-not-granted */
   revokePermission(request: AuthRoleRevokePermissionRequest, batch: BackendBatch): void {
     const role = this.#role(request.role);
-    const rest = role.permissions.filter(({ key, rangeEnd }) => !equalBytes(key, request.key) || !equalBytes(rangeEnd, request.rangeEnd));
+    const rest = role.permissions.filter((one) => !isSameRange(one, request));
     if (rest.length === role.permissions.length) throw rpcError("permission-not-granted");
     role.permissions = rest;
     this.#putRole(role, batch);
@@ -354,6 +354,25 @@ export class AuthStore {
   permissionsOf(name: string): Permission[] {
     const { permissions } = this.#role(name);
     return name === ROOT ? [ROOT_PERMISSION] : [...permissions];
+  }
+
+  /** The distinct types that the role has for exactly this range. Empty for an unknown role. */
+  typesOn(name: string, range: Pick<Permission, "key" | "rangeEnd">): Set<number> {
+    const same = this.#roles.get(name)?.permissions.filter((one) => isSameRange(one, range));
+    return new Set(same?.map(({ permType }) => permType));
+  }
+
+  /** The roles that have several types for one range, in byte order. */
+  rolesWithConflicts(): string[] {
+    return this.roleNames().filter((name) => {
+      const types = new Map<string, number>();
+      return this.#role(name).permissions.some(({ key, rangeEnd, permType }) => {
+        const range = `${key.length} ${keyStringOf(key)}${keyStringOf(rangeEnd)}`;
+        const earlier = types.get(range) ?? permType;
+        types.set(range, permType);
+        return earlier !== permType;
+      });
+    });
   }
 
   /** In byte order. */
@@ -416,6 +435,10 @@ function roleMessage({ name, permissions }: RoleEntry): Role {
 /** Copies the permission, because a request holds views of reused buffers. */
 function ownPermission({ permType, key, rangeEnd }: Permission): Permission {
   return Permission.create({ permType, key: copyBytes(key), rangeEnd: copyBytes(rangeEnd) });
+}
+
+function isSameRange(a: Permission, b: Pick<Permission, "key" | "rangeEnd">): boolean {
+  return equalBytes(a.key, b.key) && equalBytes(a.rangeEnd, b.rangeEnd);
 }
 
 function isGrantable({ key, rangeEnd }: Permission): boolean {

@@ -182,6 +182,7 @@ const ONLY_FULL = [
   "test/modules/server/turn-work.test.ts",
   "test/modules/tls/secret.test.ts",
   "test/modules/transports/http/profiling.test.ts",
+  "test/released/lowered-permission.test.ts",
   "test/released/migration.test.ts",
   "test/suites/diff/kills.test.ts",
   "test/suites/examples/service.test.ts",

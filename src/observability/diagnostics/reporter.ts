@@ -36,7 +36,7 @@ export class Reporter {
     this.#member = member;
   }
 
-  /** Like Status, it is open to every user. Only root sees key prefixes and client addresses. */
+  /** Like Status, it is open to every user. Only root sees key prefixes, clients and roles. */
   async report(context: CallContext): Promise<ClusterReport> {
     const { core } = this.#member.requests;
     core.admit(context, { learnerMay: true, healingMay: true });
@@ -46,7 +46,7 @@ export class Reporter {
       this.#running = undefined;
     });
     const report = await this.#running;
-    return isRoot ? report : restricted(report);
+    return isRoot ? { ...report, conflictingRoles: core.state.auth.rolesWithConflicts() } : restricted(report);
   }
 
   async #collect(): Promise<ClusterReport> {

@@ -169,6 +169,35 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
     return api.AuthRoleListResponse.create({ header: core.header(revision), roles: [...response] });
   }
 
+  /**
+   * Invariant: after a successful grant, the role has no other type for that range.
+   *
+   * A grant entry can leave the former type in place (`AuthStore.grantPermission`, etcd#21845). A
+   * revocation removes all types, so the member then proposes one, and the grant again. etcd and
+   * earlier releases apply those entries identically, which would not be true of a corrected grant.
+   */
+  async function roleGrantPermission(
+    request: api.AuthRoleGrantPermissionRequest,
+    context: CallContext,
+  ): Promise<api.AuthRoleGrantPermissionResponse> {
+    const response = api.AuthRoleGrantPermissionResponse.create(await change(raftRequest("auth-role-grant-permission", request), context));
+    const { name, perm } = request;
+    if (perm === undefined || core.state.auth.typesOn(name, perm).size <= 1) return response;
+    // A caller that hangs up must not stop this between the revocation and the grant.
+    const lasting: CallContext = { ...(await core.access.outlastingToken(context)), signal: undefined };
+    const revocation = api.AuthRoleRevokePermissionRequest.create({ role: name, key: perm.key, rangeEnd: perm.rangeEnd });
+    const grant = (): Promise<unknown> => propose(raftRequest("auth-role-grant-permission", request), lasting);
+    // Proposed together, they normally share a batch, and no request sees the role without the range.
+    const [revoked, granted] = await Promise.allSettled([
+      propose(raftRequest("auth-role-revoke-permission", revocation), lasting),
+      grant(),
+    ]);
+    // After a leader change, the log may have them in the other order.
+    if (granted.status === "rejected" || core.state.auth.typesOn(name, perm).size === 0) await grant();
+    if (revoked.status === "rejected" && (revoked.reason as api.RpcError).reason !== "permission-not-granted") throw revoked.reason;
+    return response;
+  }
+
   return {
     authEnable: async (request, context) => api.AuthEnableResponse.create(await change(raftRequest("auth-enable", request), context)),
     authDisable: async (request, context) => api.AuthDisableResponse.create(await change(raftRequest("auth-disable", request), context)),
@@ -189,8 +218,7 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
     roleList,
     roleDelete: async (request, context) =>
       api.AuthRoleDeleteResponse.create(await change(raftRequest("auth-role-delete", request), context)),
-    roleGrantPermission: async (request, context) =>
-      api.AuthRoleGrantPermissionResponse.create(await change(raftRequest("auth-role-grant-permission", request), context)),
+    roleGrantPermission,
     roleRevokePermission: async (request, context) =>
       api.AuthRoleRevokePermissionResponse.create(await change(raftRequest("auth-role-revoke-permission", request), context)),
   };

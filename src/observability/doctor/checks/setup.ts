@@ -92,6 +92,13 @@ const openToPages: Check = ({ members }) => {
   return [finding("open-to-websites", "note", open, "Any website can read and write this cluster from a browser.", advice)];
 };
 
+const duplicatePermissions: Check = ({ conflictingRoles = [] }) =>
+  conflictingRoles.map((role) => {
+    const summary = `The role ${JSON.stringify(role)} has duplicate permissions for one range, so lowering one may have had no effect.`;
+    const advice = `Find the range with: holdfastctl role get ${role}. Then revoke that permission, and grant it again with the intended type.`;
+    return finding("duplicate-permission", "warning", [], summary, advice);
+  });
+
 const SECRET = "Give all members a cluster secret (secret, --cluster-secret-file)";
 const TRUSTED = "If the network is trusted, set --insecure.";
 
@@ -131,5 +138,6 @@ export const SETUP_CHECKS: readonly Check[] = [
   learners,
   partialAutopilot,
   openPorts,
+  duplicatePermissions,
   openToPages,
 ];
