@@ -32,7 +32,7 @@ export class PeerRefusedError extends EtcdError {
   readonly text: string;
   /** Cluster id the other side named; undefined when it named none. */
   readonly clusterId: string | undefined;
-  /** The history stamp of a member of another cluster. */
+  /** The history stamp of a member of another cluster, or of one that reports a removal. */
   readonly stamp: string | undefined;
   /** The target of a redirect. */
   readonly location: string | undefined;

@@ -97,8 +97,6 @@ class HttpTransport implements HttpPeerTransport {
   /** Handlers and sends under way, for `close` to wait for. */
   readonly #running = new Set<Promise<void>>();
   readonly #rejections: RejectionLog;
-  /** The peers that reported this member as removed. */
-  readonly #removedBy = new Set<MemberId>();
   #closing: Promise<void> | undefined;
 
   constructor(options: HttpPeerTransportOptions) {
@@ -154,7 +152,7 @@ class HttpTransport implements HttpPeerTransport {
         queueMicrotask(() => {
           if (this.#closing === undefined) handlers.onUnsendable?.(peer, index);
         }),
-      removed: (by) => this.#reportRemoved(by),
+      removed: (by, stamp) => this.#reportRemoved(by, stamp),
       duplicate: (finding) =>
         queueMicrotask(() => {
           if (this.#closing === undefined) handlers.onDuplicate?.(finding);
@@ -323,12 +321,9 @@ class HttpTransport implements HttpPeerTransport {
     });
   }
 
-  #reportRemoved(by: MemberId): void {
-    if (this.#removedBy.has(by) || this.#closing !== undefined) return;
-    this.#removedBy.add(by);
-    this.#options.logger.warn({}, "a peer reports that this member was removed from the cluster");
+  #reportRemoved(by: MemberId, stamp: string | undefined): void {
     queueMicrotask(() => {
-      if (this.#closing === undefined) this.#handlers?.onRemoved(by);
+      if (this.#closing === undefined) this.#handlers?.onRemoved(by, stamp);
     });
   }
 

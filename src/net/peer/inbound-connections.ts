@@ -91,7 +91,8 @@ export class InboundConnections {
       rejections.warn(request, outcome.text);
       const sender = parseMemberId(headerText(headers, "x-server-from"));
       if (sender !== undefined && outcome.text === ADDRESSEE_MISMATCH) handlers.onMisaddressed?.(sender, stamp);
-      const own = sender !== undefined && outcome.text === CLUSTER_MISMATCH ? context.stampFor(sender) : undefined;
+      const own =
+        sender !== undefined && (outcome.text === CLUSTER_MISMATCH || outcome.status === 410) ? context.stampFor(sender) : undefined;
       return rejection(context, outcome.status, outcome.text, own === undefined ? {} : { [STAMP_HEADER]: own });
     }
     const { from } = outcome;

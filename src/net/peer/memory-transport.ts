@@ -207,8 +207,8 @@ interface Link {
   inFlight: number;
   /** True if it was reported unreachable since the last message was sent to it. */
   reported: boolean;
-  /** It has said that this member was removed. */
-  saidRemoved: boolean;
+  /** It rejects this member as removed, and this member keeps dialling it. */
+  isRejected: boolean;
   /** Set from the first message on if the link uses etcd's protocol. */
   etcd: MemoryEtcdCodec | undefined;
 }
@@ -426,7 +426,7 @@ export class MemoryTransport implements PeerTransport {
         activeSinceMs: undefined,
         inFlight: 0,
         reported: false,
-        saidRemoved: false,
+        isRejected: false,
         etcd: undefined,
       };
       this.#links.set(peer, link);
@@ -446,9 +446,16 @@ export class MemoryTransport implements PeerTransport {
   }
 
   #removed(handlers: PeerHandlers, link: Link): void {
-    if (link.saidRemoved) return;
-    link.saidRemoved = true;
-    this.#later(0, () => handlers.onRemoved(link.peer));
+    if (link.isRejected) return;
+    const dial = (): void => {
+      const other = link.isPeer ? this.#network.reach(handlers.memberId, link.peer) : undefined;
+      link.isRejected = other?.holdsRemoved(handlers.memberId) === true;
+      if (other === undefined || !link.isRejected) return;
+      handlers.onRemoved(link.peer, other.#stampFor(handlers.memberId));
+      this.#later(RECONNECT_MS, dial);
+    };
+    link.isRejected = true;
+    this.#later(0, dial);
   }
 
   #take(sender: PeerHandlers, bytes: Uint8Array, stamp: string | undefined): void {

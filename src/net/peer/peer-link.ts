@@ -441,7 +441,7 @@ export class PeerLink implements MemberLink {
     if (isOfEtcd(error)) this.#context.found(this.id, "etcd");
     if (error.text === CLUSTER_MISMATCH && error.stamp !== undefined) this.#context.otherCluster(this.id, error.stamp);
     if (error.clusterId !== hexId(this.#context.identity.clusterId)) return;
-    if (error.status === 410) this.#context.removed(this.id);
+    if (error.status === 410) this.#context.removed(this.id, error.stamp);
     if (error.status === DUPLICATE_STATUS) this.#context.duplicate(`member ${hexId(this.id)} reports that ${error.text}`);
   }
 

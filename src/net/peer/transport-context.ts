@@ -140,7 +140,7 @@ export interface TransportContext {
   /** That peer cannot take the entry at `index`. */
   unsendable(peer: MemberId, index: LogIndex): void;
   /** A peer of this cluster says that this member was removed. */
-  removed(by: MemberId): void;
+  removed(by: MemberId, stamp?: string): void;
   /** A peer reports that this process is a duplicate. */
   duplicate(finding: string): void;
   /** See `PeerHandlers.stampFor`. */

@@ -177,8 +177,11 @@ export interface PeerHandlers extends JoinHandlers {
    * only for the sender of a request: the call counts as a sign that the sender runs.
    */
   isSpared?(peer: MemberId): boolean;
-  /** This member learns from a peer that it has been removed. Called at most once for each. */
-  onRemoved(by: MemberId): void;
+  /**
+   * A peer reports that this member was removed. Called for every rejected dial. `stamp` is
+   * undefined for etcd and releases up to 0.7.0.
+   */
+  onRemoved(by: MemberId, stamp?: string): void;
   /** For GET /members on the peer port (for joining members), and /version. Sent unchanged. */
   membersJson(): string;
   /** Sent with `membersJson`, to show which member's list is newer. */

@@ -4,7 +4,7 @@
  */
 import type { LogIndex, Term } from "../../base/ids.ts";
 import type { Entry, LogView, Message } from "../../raft/index.ts";
-import { entryAt, type Fingerprint, fingerprintOf, type HistoryIdentity, sameFingerprint } from "./history-identity.ts";
+import { EMPTY_ORIGIN, entryAt, type Fingerprint, fingerprintOf, type HistoryIdentity, sameFingerprint } from "./history-identity.ts";
 
 /**
  * - `same`: nothing speaks against one history.
@@ -20,6 +20,18 @@ export function compareHistories(own: HistoryIdentity | undefined, theirs: Histo
   if (sameFingerprint(own.first, theirs.first)) return "same";
   // A term has one leader, and so one first request.
   return (own.settled && theirs.settled) || own.first?.term === theirs.first?.term ? "other" : "undecided";
+}
+
+/**
+ * Whether `--force-new-cluster` has made `theirs` from `own` (`randomHistoryIdentity`). Undefined if
+ * `theirs` names no former history. A history that began with a restore then counts as unrelated,
+ * because a restore is what gives a removed member its id again.
+ */
+export function isForcedFrom(own: HistoryIdentity | undefined, theirs: HistoryIdentity | undefined): boolean | undefined {
+  if (theirs?.first?.index !== 0 || theirs.origin === own?.origin) return false;
+  if (theirs.origin !== theirs.first.nonce) return own === undefined ? undefined : theirs.first.nonce === own.first?.nonce;
+  const beganWithRestore = own !== undefined && own.origin !== EMPTY_ORIGIN && own.first?.index !== 0;
+  return beganWithRestore ? false : undefined;
 }
 
 /**

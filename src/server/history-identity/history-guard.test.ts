@@ -91,6 +91,32 @@ function follower(entries: readonly Entry[], options: Options) {
   return { guard, admit, events, storage, raft, state, time };
 }
 
+describe("a report that this member was removed", () => {
+  const first = mark(2, 2, 7);
+  const founded = history(first, true);
+  const restored = { ...founded, origin: "digest" };
+  const random = (nonce: string): HistoryIdentity => ({ origin: "ab", first: { index: 0, term: 0, nonce }, settled: true });
+
+  test.each<[string, HistoryIdentity, HistoryIdentity | undefined, withLeader: boolean, without: boolean]>([
+    ["the same history", restored, restored, true, true],
+    ["the history before a restore", restored, founded, false, false],
+    ["a made-up history before a restore", restored, random("ab"), false, false],
+    ["a history that was forced from this one", restored, random("7"), true, true],
+    ["a history that was forced from another", restored, random("8"), false, false],
+    ["a history that may have been forced from this one", founded, random("ab"), false, true],
+    ["an unknown history", restored, undefined, false, true],
+  ])("from %s", (_, own, theirs, withLeader, without) => {
+    const { guard, admit, time } = follower([entry(2, 2, 7)], { commit: 2, term: 2, own });
+    const isBelieved = (): boolean => guard.admitsRemoval(3n as MemberId, theirs && JSON.stringify({ history: theirs }));
+    time.nowMs = 10_000;
+    admit(heartbeat(2, 2), { history: own });
+    time.nowMs += 2999;
+    expect(isBelieved()).toBe(withLeader);
+    time.nowMs += 1;
+    expect(isBelieved()).toBe(without);
+  });
+});
+
 describe("before the first request is committed", () => {
   const undecided = () => follower([entry(2, 2), entry(3, 2, 7)], { commit: 1, term: 2 });
 

@@ -14,7 +14,7 @@ import type { Message, RawNode } from "../../raft/index.ts";
 import { otherHistoryAdvice, otherHistoryText, RESTORED_BESIDE_RUNNING } from "../failures/advice.ts";
 import { ServerFailedError } from "../failures/server-failed.ts";
 import type { State } from "../state/state.ts";
-import { assumesSharedRequest, compareHistories, firstConflict, hasCommitted, type Relation } from "./compare.ts";
+import { assumesSharedRequest, compareHistories, firstConflict, hasCommitted, isForcedFrom, type Relation } from "./compare.ts";
 import {
   EMPTY_ORIGIN,
   type Fingerprint,
@@ -87,12 +87,17 @@ export class HistoryGuard {
   #otherLeader: { readonly term: Term; readonly sinceMs: number } | undefined;
   /** The start, or the last time at which this member could have learned of newer voters. */
   #learningMs: number;
+  /** The start, or the last time at which this member led or got a message from its leader. */
+  #ledMs: number;
+  /** The last logged verdict on each peer's report of a removal. */
+  readonly #removalVerdicts = new Map<MemberId, boolean>();
 
   constructor(options: HistoryGuardOptions) {
     this.#options = options;
     this.#own = new OwnIdentity({ ...options, log: options.raft.log });
     this.#rollback = new RollbackDetector(options.raft.log);
     this.#learningMs = options.clock.monotonicMs();
+    this.#ledMs = this.#learningMs;
     this.#own.onApplied(options.state().appliedIndex);
   }
 
@@ -131,6 +136,36 @@ export class HistoryGuard {
       this.#options.onError(error);
       return false;
     }
+  }
+
+  /**
+   * Whether to believe a peer that reports this member's removal. Peers repeat the report.
+   *
+   * Invariant: a peer of another history removes no member, unless it was forced from that member's
+   * history. A peer whose history is unknown removes no member that has a leader.
+   */
+  admitsRemoval(from: MemberId, text: string | undefined): boolean {
+    const isBelieved = this.#believesRemoval(from, text);
+    if (this.#removalVerdicts.get(from) !== isBelieved) {
+      this.#removalVerdicts.set(from, isBelieved);
+      const report = "a peer reports that this member was removed from the cluster";
+      const doubt = isBelieved ? "" : "; ignoring it for now, because that peer may have data from before a restore";
+      this.#options.logger.warn({ "remote-peer-id": hexId(from) }, report + doubt);
+    }
+    return isBelieved;
+  }
+
+  #believesRemoval(from: MemberId, text: string | undefined): boolean {
+    const { clock, electionMs, memberId, state } = this.#options;
+    const own = this.#own.current;
+    const theirs = text === undefined ? undefined : parseStamp(text)?.history;
+    const isForced = isForcedFrom(own, theirs);
+    if (state().membership.isRemoved(memberId) || isForced === true) return true;
+    // A member without data has no history to compare, and could never be healed under this id.
+    if (text !== undefined && isForced === false && !isBlank(own) && !this.admitsPeer(from, text)) return false;
+    if (own !== undefined && theirs !== undefined && compareHistories(own, theirs) === "same") return true;
+    // A leader sends nothing to a member that it has removed.
+    return clock.monotonicMs() - this.#ledMs >= LEADER_WITHIN * electionMs;
   }
 
   /**
@@ -176,6 +211,7 @@ export class HistoryGuard {
       );
       return undefined;
     }
+    if (isFromLeader(message)) this.#ledMs = this.#options.clock.monotonicMs();
     if (raft.quarantined) return message;
     const loss = this.#rollback.inspect(message, raft.term);
     if (loss === undefined) return this.#rollback.limitCommit(message);
@@ -197,6 +233,7 @@ export class HistoryGuard {
 
   tick(): void {
     const { raft, memberId, isLeader, state } = this.#options;
+    if (isLeader()) this.#ledMs = this.#options.clock.monotonicMs();
     if (this.#own.current === undefined && isLeader() && state().appliedTerm === raft.term) {
       const ids = state()
         .membership.list()

@@ -25,8 +25,11 @@ export function isEmptyState({ store, lessor, auth }: State): boolean {
   return store.revision === 1 && lessor.size === 0 && auth.revision <= 1;
 }
 
-/** For a history whose beginning is not in any log: one from before identities, or a forced one. */
-export function randomHistoryIdentity(random: Random): HistoryIdentity {
-  const nonce = random.bits64().toString(16);
-  return { origin: nonce, first: { index: 0, term: 0, nonce }, settled: true };
+/**
+ * For a history whose beginning is not in any log: one from before identities, or a forced one. A
+ * forced one keeps the nonce of `former`, by which the members that it removed recognize it.
+ */
+export function randomHistoryIdentity(random: Random, former?: HistoryIdentity): HistoryIdentity {
+  const origin = random.bits64().toString(16);
+  return { origin, first: { index: 0, term: 0, nonce: former?.first?.nonce ?? origin }, settled: true };
 }

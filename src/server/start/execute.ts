@@ -145,7 +145,12 @@ async function force(site: Site, { identity, running }: PlanOf<"force">): Promis
   await markSpared(site, identity.spared ?? []);
   const soleMemberFrom = await removeOthers(site, files, identity);
   deps.logger.info(positionOf(identity, files), soleMemberFrom > 0 ? "forcing restart member" : "restarting local member");
-  const data = await memberData(site, files, { ...alone(identity), history: randomHistoryIdentity(deps.random) }, { soleMemberFrom });
+  const data = await memberData(
+    site,
+    files,
+    { ...alone(identity), history: randomHistoryIdentity(deps.random, identity.history) },
+    { soleMemberFrom },
+  );
   // A quarantine ends only when the removal of the other members is durable.
   if (site.directory.marker !== undefined) await endQuarantine(site);
   return data;

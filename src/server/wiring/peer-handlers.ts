@@ -153,7 +153,9 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     onUnsendable: (peer, index) => driver.reportUnsendable(peer, index),
     isRemoved: (peer) => options.membership().isRemoved(peer),
     isSpared: (peer) => options.spared.onContact(peer),
-    onRemoved: options.onRemoved,
+    onRemoved: (by, stamp) => {
+      if (guard.admitsRemoval(by, stamp)) options.onRemoved(by);
+    },
     onDuplicate: options.onDuplicate,
     membersJson: () => `[${options.membership().list().map(memberJson).join(",")}]\n`,
     appliedIndex: () => options.core().state.appliedIndex,

@@ -400,10 +400,9 @@ describe("rejections", () => {
     expect(a.removedCalls).toBe(0);
     b.removedIds.add(a.id);
     b.transport.setPeers([]);
-    await eventually("told", () => a.removedCalls === 1);
+    await eventually("told", () => a.removedCalls > 0);
     a.transport.send([heartbeat(a.id, b.id, 1)]);
-    await eventually("refused again", () => b.counts.receiveFailed >= 3);
-    expect(a.removedCalls).toBe(1);
+    await eventually("every rejection is reported", () => a.removedCalls >= 3);
     expect(b.received).toEqual([]);
   });
 
@@ -414,7 +413,7 @@ describe("rejections", () => {
     await eventually("connected", () => isConnected(a, b));
     b.removedIds.add(a.id);
     a.transport.send([heartbeat(a.id, b.id, 1)]);
-    await eventually("told", () => a.removedCalls === 1);
+    await eventually("told", () => a.removedCalls > 0);
     expect(b.received).toEqual([]);
   });
 

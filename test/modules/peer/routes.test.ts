@@ -209,7 +209,7 @@ test.each(["none", "drops"] as const)("rejections reach the dialler, and are log
   const foreign = await peer(5, proxy, { clusterId: 9n as ClusterId });
   for (const one of [removed, spared, foreign]) one.transport.setPeers([{ id: a.id, urls: [a.front] }]);
   misled.transport.setPeers([{ id: memberId(9), urls: [a.front] }]);
-  await eventually(() => removed.removedCalls === 1);
+  await eventually(() => removed.removedCalls > 0);
   await eventually(() => spared.lines.some(({ fields }) => String(fields.error).includes("--force-new-cluster")));
   await eventually(() => foreign.lines.some(({ fields }) => fields.error === "cluster ID mismatch"));
   await eventually(() => a.lines.some(({ message }) => message === "ignored streaming request; ID mismatch"));

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { restoreSnapshot } from "../../../src/add-ons/offline/tools/store-tools.ts";
 import * as api from "../../../src/api/index.ts";
+import type { MemberId } from "../../../src/base/ids.ts";
 import { type Logger, silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { systemDisk } from "../../../src/base/system/disk.ts";
@@ -428,5 +429,67 @@ describe("lost state", () => {
     await eventually("the leader steps down", () => !leader.isLeader);
     await startReady([name]);
     expect(await get(cluster.member(name), "key")).toBe("new");
+  });
+});
+
+describe("a peer that reports a removal", () => {
+  /** c is removed. Then b and c are restored, which gives c its id again. a keeps its data. */
+  async function restoreRemoved(): Promise<MemberId> {
+    await begin();
+    const staleId = cluster.member("a").server.serviceCore.memberId;
+    const backup = await saveBackup("backup.db");
+    const id = cluster.member("c").server.serviceCore.memberId;
+    await stop(["c"]);
+    await eventually("c is removed", () => cluster.member("a").services.cluster.memberRemove(api.MemberRemoveRequest.create({ id }), {}));
+    await write("after the removal");
+    await stop(["a", "b"]);
+    for (const name of ["b", "c"]) await restore(name, backup);
+    return staleId;
+  }
+
+  /** Starts c, and counts the reports that it has handled. They may lose their stamps. */
+  async function startC(hasStamps: boolean): Promise<{ member: EtcdServer; reports: (count: number) => Promise<unknown> }> {
+    let handled = 0;
+    const transport = Object.assign(cluster.network.transport(), { fetchMembers: () => undefined });
+    const start = transport.start.bind(transport);
+    transport.start = (handlers) =>
+      start({
+        ...handlers,
+        onRemoved: (by, stamp) => {
+          handlers.onRemoved(by, hasStamps ? stamp : undefined);
+          handled += 1;
+        },
+      });
+    const member = await cluster.start("c", { transport });
+    return { member, reports: (count) => eventually(`${count} reports`, () => handled >= count) };
+  }
+
+  /** At 50 ms each, they take longer than three election timeouts and the grace period. */
+  const REPORTS = 60;
+
+  test.each([true, false])("does not stop a restored member that has a leader (stamps: %s)", async (hasStamps) => {
+    const staleId = await restoreRemoved();
+    const [{ member, reports }] = await Promise.all([startC(hasStamps), startUnseen("b")]);
+    await write("restored");
+    // Without b's stamp, a is not outnumbered and keeps running.
+    cluster.network.cut(cluster.member("b").server.serviceCore.memberId, staleId);
+    await startUnseen("a");
+    expect(await Promise.race([member.failed, reports(REPORTS)])).toBe(true);
+    await put(member, "key", "still serves");
+  });
+
+  test("does not stop a restored member that waits for its quorum", async () => {
+    await restoreRemoved();
+    await startUnseen("a");
+    const { member, reports } = await startC(true);
+    expect(await Promise.race([member.failed, reports(REPORTS)])).toBe(true);
+  });
+
+  test.each([true, false])("stops a member that was removed while it was down (stamps: %s)", async (hasStamps) => {
+    await begin();
+    const id = cluster.member("c").server.serviceCore.memberId;
+    await stop(["c"]);
+    await eventually("c is removed", () => cluster.member("a").services.cluster.memberRemove(api.MemberRemoveRequest.create({ id }), {}));
+    expect(await (await startC(hasStamps)).member.failed).toMatchObject({ failure: "removed" });
   });
 });
