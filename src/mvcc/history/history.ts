@@ -192,7 +192,7 @@ function previousOf(index: TreeIndex, key: KeyString, main: number, compacted: n
  * `compacted`.
  *
  * Of the changes at or below the compacted revision only those count that are visible at `upTo`.
- * (Quirk: if nothing at all is visible there, then whatever the compaction has left; a key that a
+ * (As in etcd, if nothing is visible there, all that the compaction has left counts. A key that a
  * transaction deleted and put again in revision `upTo` is not seen by this lookup.) A deletion
  * exactly at the compacted revision never counts.
  */

@@ -60,10 +60,7 @@ function order(compare: Compare, main: number, create: number, version: number, 
   }
 }
 
-/**
- * With no key in its range a compare of values is false, any other is evaluated against zeros
- * (quirk 2).
- */
+/** With no key in its range, a compare of values is false. Any other is evaluated against zeros. */
 function holdsForNone(compare: Compare): boolean {
   return compare.target !== CompareTarget.VALUE && relation(compare.result, order(compare, 0, 0, 0, undefined));
 }
@@ -227,7 +224,7 @@ export function compareNeeds(
 
 /**
  * Which branch each transaction of the tree takes, in the order in which execution meets them: the
- * whole decision is made before the first operation runs (quirk 1).
+ * whole decision is made before the first operation runs, so nested compares see none of them.
  */
 export function decide(request: TxnRequest, holds: (compares: readonly Compare[]) => boolean): boolean[] {
   const path: boolean[] = [];
