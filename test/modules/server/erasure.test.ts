@@ -135,6 +135,8 @@ test("a defragmentation erases a user from the catalog", async () => {
   await defragment(member);
   expect(findMarkers(storeIn(dataDir), [SECRET])).toContainEqual(expect.stringMatching(/\.ldb$/));
   await member.services.auth.userDelete(api.AuthUserDeleteRequest.create({ name: SECRET }), {});
+  // LevelDB logs the key at which a compaction stops.
+  writeFileSync(join(storeIn(dataDir), "format-2/catalog/LOG.old"), SECRET);
   await defragment(member);
   expect(findMarkers(storeIn(dataDir), [SECRET])).toEqual([]);
 });
