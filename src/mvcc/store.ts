@@ -36,6 +36,7 @@ import { COMPACT_ASKED_KEY, Compactor, encodeMark } from "./history/compaction.t
 import { type HistoryLimits, type HistoryPage, type HistoryParts, hashHistory, readHistory } from "./history/history.ts";
 import { type HistorySize, measureHistory } from "./history/history-sizes.ts";
 import { HistoryView } from "./history/history-view.ts";
+import { readKeyHistory } from "./history/key-history.ts";
 import { Readers } from "./history/readers.ts";
 import { measureDeletions, NO_DELETIONS, type RetainedDeletions } from "./history/retained-deletions.ts";
 import { RevisionView, type RevisionViewInterface } from "./history/revision-view.ts";
@@ -275,6 +276,7 @@ export class MvccStore {
     // All changes at `from` are read, also those that a later compaction exactly there removes.
     const pinned = this.#pinChanges(Math.max(from - 1, this.#compactRevision));
     try {
+      if (limits.key !== undefined) return await readKeyHistory(this.#history, limits.key, begin, end, this.#compactRevision, limits);
       return await readHistory(this.#history, begin, end, this.#compactRevision, limits, this.#backgroundSlicer());
     } finally {
       this.#readers.leave(pinned);

@@ -18,6 +18,8 @@ import type { WatcherSet } from "./watcher-set.ts";
 
 /** Reads of the store in one call of `catchUp`. */
 const READS_PER_ROUND = 16;
+/** If more watchers lag, they share reads of the whole history instead of reading their own keys. */
+const KEY_READERS_MAX = 256;
 /** A small read blocks the event loop for about a millisecond at a time. */
 const SMALL_READ = { revisionsMax: 100, bytesMax: 256 * 1024 };
 /**
@@ -126,6 +128,7 @@ export class CatchUpRounds {
         isSmall ? SMALL_READ.bytesMax : HISTORY_BYTES,
         Math.max(HISTORY_BYTES_MIN, HISTORY_BYTES_PER_ROOM * head.stream.roomBytes),
       ),
+      key: head.end === undefined && this.#watchers.lagging.size <= KEY_READERS_MAX ? head.start : undefined,
     });
     if (batch === undefined || this.#state.generation !== generation) return;
     if (batch === "large") await this.#large.serve(from, this.#watchers.lagging);
@@ -147,7 +150,7 @@ export class CatchUpRounds {
       stream.onHistoryRead(events.length);
       if (isOversized === true && next === from) return "large";
       const changes = await inSteps(watchEventsOf(events), this.#options.yieldNow);
-      return this.#state.generation === generation ? new HistoryBatch(changes, from, next) : undefined;
+      return this.#state.generation === generation ? new HistoryBatch(changes, from, next, limits.key) : undefined;
     } catch (error) {
       // The store was closed because it was replaced or the hub closed, so the result is not
       // needed.

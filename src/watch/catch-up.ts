@@ -3,6 +3,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { STEP_ITEMS, type Steps } from "../base/async/steps.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { OPEN_END } from "../base/bytes/range-end.ts";
 import { MergeSort } from "../base/collections/merge-sort.ts";
 import type { Revision } from "../base/ids.ts";
@@ -12,16 +13,17 @@ import { type Watcher, WatchOption } from "./watcher.ts";
 /** This many watchers are served by a linear scan. For more, sorting the events by key pays off. */
 const SCANS_MAX = 3;
 
-/** All events of the revisions in [from, next), oldest first. */
+/** The events of the revisions in [from, next), oldest first: all of them, or those of one key. */
 export class HistoryBatch {
   readonly events: readonly WatchEvent[];
   readonly from: Revision;
   readonly next: Revision;
+  readonly #key: KeyString | undefined;
   #scans = 0;
   /** Positions in `events`, by key, then by position. */
   #byKey: Uint32Array | undefined;
 
-  constructor(events: readonly WatchEvent[], from: Revision, next: Revision) {
+  constructor(events: readonly WatchEvent[], from: Revision, next: Revision, key?: KeyString) {
     assert(from < next, "a history batch has an empty revision range", { from, next });
     assert(
       events.length === 0 || ((events[0] as WatchEvent).revision >= from && (events.at(-1) as WatchEvent).revision < next),
@@ -30,10 +32,12 @@ export class HistoryBatch {
     this.events = events;
     this.from = from;
     this.next = next;
+    this.#key = key;
   }
 
-  /** True when the batch contains the watcher's next revision. */
+  /** True when the batch contains the watcher's events of its next revision. */
   covers(watcher: Watcher): boolean {
+    if (this.#key !== undefined && (watcher.end !== undefined || watcher.start !== this.#key)) return false;
     return watcher.next >= this.from && watcher.next < this.next;
   }
 

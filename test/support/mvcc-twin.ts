@@ -5,7 +5,7 @@
  */
 
 import { EncodedRange, KeyValue, RangeResponse, type ResponseHeader, type TxnRequest } from "../../src/api/index.ts";
-import type { KeyString } from "../../src/base/bytes/bytes.ts";
+import { type KeyString, keyStringOf } from "../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
@@ -528,7 +528,8 @@ export class MvccTwin {
     const from = Math.max(0, model.revision - this.#random.below(40));
     const upTo = from + this.#random.below(30);
     const expected = outcome(() => model.history(from, upTo));
-    const limits = { revisionsMax: 1 + this.#random.below(10), bytesMax: 1 + this.#random.below(500) };
+    const key = from % 2 === 0 ? undefined : (this.#maker.key() as KeyString);
+    const limits = { revisionsMax: 1 + this.#random.below(10), bytesMax: 1 + this.#random.below(500), key };
     const events: MvccEvent[] = [];
     for (let next = from; next <= Math.min(upTo, model.revision); ) {
       const page = await outcomeOf(async () => await store.history(next, upTo, limits));
@@ -546,7 +547,10 @@ export class MvccTwin {
       if (from <= model.revision) throw new Mismatch(`history ${from} to ${upTo} should have been refused`);
       return;
     }
-    await this.#compareEvents(events, expected as ModelEvent[]);
+    await this.#compareEvents(
+      events,
+      (expected as ModelEvent[]).filter((event) => key === undefined || keyStringOf(event.kv.key) === key),
+    );
   }
 
   async #hash(): Promise<void> {

@@ -113,6 +113,7 @@ export class MemberSource implements WatchSource {
     let next = from;
     while (next <= Math.min(upTo, this.revision) && next - from < limits.revisionsMax && bytes < limits.bytesMax) {
       for (const event of this.history_.eventsOf(next)) {
+        if (limits.key !== undefined && event.key !== limits.key) continue;
         events.push(event);
         bytes += event.kv.key.length + event.kv.value.length;
       }

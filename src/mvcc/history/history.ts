@@ -23,7 +23,7 @@ const EVENTS = 512;
 /** Leaves per step when looking for any living key at a past revision. */
 const COUNT_LEAVES = 64;
 /** The heap that an event takes on its way to a watcher, besides its key and value. */
-const EVENT_BYTES = 500;
+export const EVENT_BYTES = 500;
 
 export interface HistoryParts {
   readonly index: TreeIndex;
@@ -36,6 +36,8 @@ export interface HistoryLimits {
   readonly bytesMax: number;
   /** The same for one revision with several events. Default: no limit. */
   readonly revisionBytesMax?: number | undefined;
+  /** Reads only this key's events. `revisionsMax` then counts only its revisions. */
+  readonly key?: KeyString | undefined;
 }
 
 export interface HistoryPage {
@@ -183,7 +185,7 @@ export function eventOfRow({ index, rows }: HistoryParts, [rowKey, value]: Backe
   return new ChangeEvent(key, main, tombstone ? undefined : reader.pair(value, main), previous);
 }
 
-function previousOf(index: TreeIndex, key: KeyString, main: number, compacted: number): { main: number; sub: number } | undefined {
+export function previousOf(index: TreeIndex, key: KeyString, main: number, compacted: number): { main: number; sub: number } | undefined {
   return main - 1 >= compacted && index.findAt(key, main - 1) ? { main: index.main, sub: index.sub } : undefined;
 }
 

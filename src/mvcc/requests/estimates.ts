@@ -17,7 +17,8 @@ import { OBJECT_COPIES, PAIR_OVERHEAD_BYTES } from "../answer-budget.ts";
 import type { HistoryParts } from "../history/history.ts";
 import { PositionList } from "../key-index/position-list.ts";
 import { NEWEST } from "../key-index/tree-index.ts";
-import { endOf, examinedMax, isFromIndex } from "./range.ts";
+import { type Seek, seekKey } from "../key-index/tree-walks.ts";
+import { endOf, examinedMax, isFromIndex, isLastPage } from "./range.ts";
 
 /** Copying and summing so many bytes takes as long as reading or changing one more key. */
 export const BYTES_PER_KEY = 4096;
@@ -117,7 +118,7 @@ export class Estimates {
 
   *#memoryOfRange(request: RangeRequest): Steps<number> {
     if (request.countOnly) return 0;
-    const keysMax = examinedMax(request);
+    const keysMax = request.revision > 0 && isLastPage(request) ? ALL : examinedMax(request);
     let [keys, scratchBytes, rowBytes, largestBytes] = [0, 0, 0, 0];
     let next: KeyString | undefined;
     do {
@@ -161,8 +162,17 @@ export class Estimates {
     return this.#measure(op, op.limit === 1 && op.sortTarget !== SortTarget.VALUE ? 1 : ALL, ALL).bytes;
   };
 
+  /** Where the examined keys begin. At a past revision, finding a last page could take long. */
+  #firstKey(op: Operation): KeyString {
+    const from = keyStringOf(op.key);
+    if (!("countOnly" in op) || op.revision > 0 || !isLastPage(op)) return from;
+    const seek: Seek = { rank: this.#keysIn(op) - examinedMax(op), leavesLeft: ALL, found: undefined, next: undefined };
+    if (seek.rank > 0) seekKey(this.#parts.index.root, from, endOf(op.rangeEnd, from), NEWEST, seek);
+    return seek.found ?? from;
+  }
+
   /** Measures up to `lengthMax` key-values from `from` on, and examines about `keysMax` keys. */
-  #measure(op: Operation, lengthMax: number, keysMax: number, from = keyStringOf(op.key)): Stretch {
+  #measure(op: Operation, lengthMax: number, keysMax: number, from = this.#firstKey(op)): Stretch {
     const { index, rows } = this.#parts;
     const isRange = "countOnly" in op;
     const hasValues = !(isRange && isFromIndex(op));

@@ -6,6 +6,7 @@
  */
 
 import { type KeyValue, type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "../../api/index.ts";
+import { assert } from "../../base/assert.ts";
 import type { Slicer } from "../../base/async/slicer.ts";
 import { ByteArena } from "../../base/bytes/byte-arena.ts";
 import { bytesOfKey, compareBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
@@ -14,6 +15,7 @@ import { NO_LEASE } from "../../base/ids.ts";
 import { AnswerBudget, PAIR_OVERHEAD_BYTES } from "../answer-budget.ts";
 import { PositionList } from "../key-index/position-list.ts";
 import { NEWEST, type TreeIndex } from "../key-index/tree-index.ts";
+import { type Seek, seekKey } from "../key-index/tree-walks.ts";
 import type { StoredPair } from "../rows/row.ts";
 import { LOAD_CHUNK_ROWS, type Rows } from "../rows/rows.ts";
 import { loadLeases } from "./key-leases.ts";
@@ -107,6 +109,10 @@ export class RangeRead {
   #next: KeyString | undefined;
   /** Key-values visited by the walk. */
   #found = 0;
+  /** For the last page of a range: the search for its first key, and the keys before that. */
+  #seeksPage: boolean;
+  #seek: Seek | undefined;
+  #skipped = 0;
   /** Those of them that pass the filters. */
   readonly #positions = new PositionList();
   /**
@@ -141,6 +147,7 @@ export class RangeRead {
     this.#filtered = hasFilters(request);
     this.#fromIndex = isFromIndex(request);
     this.#fetchMax = examinedMax(request);
+    this.#seeksPage = isLastPage(request);
   }
 
   /**
@@ -157,7 +164,8 @@ export class RangeRead {
     const isComplete = this.#walk(lengthMax, RANGE_NOW_PAIRS_MAX + 1);
     if (!isComplete || this.#found > RANGE_NOW_PAIRS_MAX) return undefined;
     if (this.#next !== undefined && !isNewest && !this.#countStep(COUNT_LEAVES)) return undefined;
-    const count = this.#next === undefined ? this.#found : isNewest ? this.#index.count(this.#from, this.#to) : this.#counted;
+    const count =
+      this.#next === undefined ? this.#skipped + this.#found : isNewest ? this.#index.count(this.#from, this.#to) : this.#counted;
     let bytesLeft = bytesMax;
     const peek = (main: number, sub: number, place: number): StoredPair | undefined => {
       const pair = this.#rows.peek(main, sub, place);
@@ -181,7 +189,7 @@ export class RangeRead {
     const rows = this.#rows;
     if (this.#request.countOnly) return this.#response(headerRevision, this.#countNow(), []);
     this.#walk(this.#fetchMax, ALL);
-    const count = this.#next === undefined ? this.#found : this.#countNow();
+    const count = this.#next === undefined ? this.#skipped + this.#found : this.#countNow();
     if (this.#sortsByValue) this.#loadValues((main, sub, place) => rows.loadNow(main, sub, place));
     this.#sortNow();
     this.#cut();
@@ -228,7 +236,7 @@ export class RangeRead {
       if (!isWalked && slicer.due) await slicer.pause();
     }
     if (this.#next !== undefined) while (!this.#countStep(COUNT_LEAVES)) if (slicer.due) await slicer.pause();
-    const count = this.#next === undefined ? this.#found : this.#counted;
+    const count = this.#next === undefined ? this.#skipped + this.#found : this.#counted;
     if (this.#sortsByValue) this.#values = await this.#load(slicer, budget);
     if (this.#beginSort()) {
       while (!this.#fillSort(SORT_STEPS)) if (slicer.due) await slicer.pause();
@@ -262,6 +270,7 @@ export class RangeRead {
    * are collected, or the range is finished.
    */
   #walk(lengthMax: number, keysMax: number): boolean {
+    if (this.#seeksPage && !this.#seekPage(keysMax === ALL ? ALL : COUNT_LEAVES)) return false;
     if (this.#next === undefined || this.#found >= lengthMax) return true;
     const into = this.#filtered ? new PositionList() : this.#positions;
     this.#next = this.#index.collectSlice(this.#next, this.#to, this.#revision, into, lengthMax, keysMax);
@@ -272,6 +281,25 @@ export class RangeRead {
       this.#found = into.length;
     }
     return this.#next === undefined || this.#found >= lengthMax;
+  }
+
+  /** Moves the start of the walk to the last `#fetchMax` key-values. True when it is there. */
+  #seekPage(leavesMax: number): boolean {
+    if (this.#seek === undefined) {
+      if (!this.#countStep(leavesMax)) return false;
+      this.#skipped = Math.max(0, this.#counted - this.#fetchMax);
+      this.#seek = { rank: this.#skipped, leavesLeft: 0, found: undefined, next: this.#from };
+    }
+    const seek = this.#seek;
+    if (this.#skipped > 0) {
+      seek.leavesLeft = leavesMax;
+      const isInRange = seekKey(this.#index.root, seek.next as KeyString, this.#to, this.#revision, seek);
+      assert(isInRange, "a range has fewer keys than were counted");
+      if (seek.found === undefined) return false;
+      this.#next = seek.found;
+    }
+    this.#seeksPage = false;
+    return true;
   }
 
   #filter(found: PositionList): void {
@@ -479,7 +507,12 @@ export function examinedMax(request: RangeRequest): number {
   // As in etcd, a sort target without an order sorts only the first limit + 1 keys.
   const { sortOrder, sortTarget, limit } = request;
   const inOrder = sortOrder === SortOrder.NONE || (sortOrder === SortOrder.ASCEND && sortTarget === SortTarget.KEY);
-  return limit > 0 && inOrder && !hasFilters(request) ? limit + 1 : ALL;
+  return (limit > 0 && inOrder && !hasFilters(request)) || isLastPage(request) ? limit + 1 : ALL;
+}
+
+/** True if the response consists of the last keys of the range, which the index finds by their rank. */
+export function isLastPage(request: RangeRequest): boolean {
+  return request.limit > 0 && request.sortOrder === SortOrder.DESCEND && request.sortTarget === SortTarget.KEY && !hasFilters(request);
 }
 
 export function hasFilters(request: RangeRequest): boolean {
