@@ -5,7 +5,19 @@ export { EtcdError, GrpcCode } from "./base/errors.ts";
 export type { LogFields, Logger } from "./base/logger.ts";
 export type { Random } from "./base/random.ts";
 // The types and helpers needed for `server.client`. The rest of the client is in `holdfast/client`.
-export { compare, type EtcdClient, type KeyValue, mayHaveHappened, op, type View, type WatchBatch, type Watcher } from "./client/index.ts";
+export {
+  compare,
+  type EtcdClient,
+  InvalidCursorError,
+  json,
+  type KeyValue,
+  keyPath,
+  mayHaveHappened,
+  op,
+  type View,
+  type WatchBatch,
+  type Watcher,
+} from "./client/index.ts";
 export type { ConfigProblem, EtcdConfig } from "./config/index.ts";
 export {
   type AttachOptions,

@@ -1,11 +1,13 @@
 /** The option names of the key-value calls, for warnings about unknown ones. */
 import type { CodecOption } from "./codec.ts";
 import type { KeySelection } from "./coding.ts";
+import type { CursorOptions } from "./cursor-page.ts";
 import type { CallOptions } from "./deadline.ts";
 import { CALL_NAMES, OptionNames } from "./option-names.ts";
 import type { PageOptions } from "./pages.ts";
 import type { DeleteOptions, GetOptions, PutOptions, RangeOptions } from "./requests.ts";
 import type { ViewOptions } from "./view.ts";
+import { warnOnce } from "./warning.ts";
 import type { WatchOptions } from "./watch.ts";
 
 export const SELECTION_NAMES = { prefix: true, end: true, fromKey: true } as const;
@@ -21,8 +23,16 @@ export const KV_OPTIONS = {
   range: new OptionNames<RangeOptions>({ ...RANGE, ...CALL_NAMES }),
   sort: new OptionNames<NonNullable<RangeOptions["sort"]>>({ by: true, order: true }),
   pages: new OptionNames<PageOptions>({ ...SELECTION_NAMES, ...GET, pageSize: true, descending: true, ...CALL_NAMES }),
+  page: new OptionNames<CursorOptions>({
+    ...SELECTION_NAMES,
+    limit: true,
+    descending: true,
+    cursor: true,
+    serializable: true,
+    ...CALL_NAMES,
+  }),
   put: new OptionNames<PutOptions>({ ...PUT, ...CALL_NAMES }),
-  touch: new OptionNames<CallOptions & Pick<PutOptions, "lease">>({ lease: true, ...CALL_NAMES }),
+  touch: new OptionNames<CallOptions & Pick<PutOptions, "lease" | "ttlSeconds">>({ lease: true, ttlSeconds: true, ...CALL_NAMES }),
   delete: new OptionNames<DeleteOptions>({ ...DELETE, ...CALL_NAMES }),
   compact: new OptionNames<CallOptions & { physical: boolean }>({ physical: true, ...CALL_NAMES }),
   watch: new OptionNames<WatchOptions>({
@@ -47,3 +57,14 @@ export const TXN_OPTIONS = {
   delete: new OptionNames<InTxn<DeleteOptions>>({ ...DELETE, codec: true }),
   txn: new OptionNames<Record<"if" | "do" | "else", unknown>>({ if: true, do: true, else: true }),
 } as const;
+
+/** Without a selection, a call addresses one key. `prefix: false` says that this is intended. */
+export function warnUnlessSelected(call: string, options: KeySelection<unknown> | undefined): void {
+  if (options?.prefix !== undefined || options?.end !== undefined || options?.fromKey !== undefined) return;
+  warnOnce("HOLDFAST_SINGLE_KEY", `${call} selects only the key itself; pass { prefix: true } for the keys that begin with it`);
+}
+
+/** For the calls that are also used on single keys, which rarely end with a slash. */
+export function warnIfFolder(call: string, key: unknown, options: KeySelection<unknown> | undefined): void {
+  if (typeof key === "string" && key.endsWith("/")) warnUnlessSelected(call, options);
+}

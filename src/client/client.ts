@@ -3,17 +3,18 @@
 import * as api from "../api/index.ts";
 import type { Clock } from "../base/clock.ts";
 import { AuthClient, ClusterClient, MaintenanceClient, type MemberCallOptions } from "./admin.ts";
-import { KV_OPTIONS } from "./call-options.ts";
+import { KV_OPTIONS, warnIfFolder, warnUnlessSelected } from "./call-options.ts";
 import { rethrowWithCallerStack } from "./caller-stack.ts";
 import { portableClock } from "./clock.ts";
 import { bytes, type Codec, utf8 } from "./codec.ts";
 import { Coding, type KeyInput, type KeyValue, type ValueInput, verbatim } from "./coding.ts";
+import { type CursorOptions, type Page, readPage } from "./cursor-page.ts";
 import type { CallOptions } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import { Endpoints } from "./endpoints.ts";
 import { type DeletedPair, deletedBelow, historyOf } from "./history.ts";
-import type { LeaseInput } from "./ids.ts";
 import { type Lease, LeaseClient, type LeaseOptions } from "./lease.ts";
+import { readMany } from "./many-keys.ts";
 import { CALL_OPTIONS } from "./option-names.ts";
 import { type PageOptions, pages } from "./pages.ts";
 import {
@@ -44,7 +45,7 @@ import { hasTtl, TtlWriter } from "./time-to-live.ts";
 import type { Credentials } from "./tokens.ts";
 import type { Embedding, Transport } from "./transport.ts";
 import { TxnBuilder, type TxnRunner, txnRunner } from "./txn.ts";
-import { CodecByKey, type Schemas, type TypedKeysClient } from "./typed-keys.ts";
+import { CodecByKey, type Schemas, type TypedKeysClient, type TypedKeysReads } from "./typed-keys.ts";
 import { View, type ViewOptions } from "./view.ts";
 import { type WatchEvent, Watcher, type WatchOptions } from "./watch.ts";
 import { WatchHub } from "./watch-hub.ts";
@@ -134,7 +135,7 @@ export class EtcdClient<V = string, K = string> {
    * valibot and others). `get` returns the schema's output, and `put` rejects invalid values.
    * Values are stored as JSON unless the client has a codec other than text.
    */
-  namespace<S extends Schemas>(prefix: string | Uint8Array, schemas: S): TypedKeysClient<S>;
+  namespace<S extends Schemas>(prefix: string | Uint8Array, schemas: S): TypedKeysReads<S> & TypedKeysClient<S>;
   namespace<S extends Schemas>(prefix: string | Uint8Array, schemas?: S): EtcdClient<V, K> | TypedKeysClient<S> {
     const coding = this.#coding.below(prefix);
     if (schemas === undefined) return new EtcdClient(this.#shared, coding);
@@ -198,9 +199,16 @@ export class EtcdClient<V = string, K = string> {
     }
   }
 
+  /** Like {@link get} for any number of keys, all at one revision. The results are in their order. */
+  async getMany(keys: readonly KeyInput<K>[], options?: GetOptions): Promise<(KeyValue<V, K> | undefined)[]> {
+    KV_OPTIONS.get.warn("getMany", options);
+    return await readMany(this.#coding, this.#caller, keys, options);
+  }
+
   /** Reads a range at a single revision. For more than a few thousand keys, use {@link pages}. */
   async range(key: KeyInput<K>, options?: RangeOptions<K>): Promise<RangeResult<V, K>> {
     KV_OPTIONS.range.warn("range", options);
+    warnIfFolder("range", key, options);
     const request = rangeRequest(this.#coding, key, options);
     return rangeResult(this.#coding, await this.#caller.unary(api.KvService.range, request, options, "read"));
   }
@@ -208,6 +216,7 @@ export class EtcdClient<V = string, K = string> {
   /** Like {@link range}, but does not transfer values. */
   async keys(key: KeyInput<K>, options?: RangeOptions<K>): Promise<KeysResult<K>> {
     KV_OPTIONS.range.warn("keys", options);
+    warnIfFolder("keys", key, options);
     const request = { ...rangeRequest(this.#coding, key, options), keysOnly: true };
     return keysResult(this.#coding, await this.#caller.unary(api.KvService.range, request, options, "read"));
   }
@@ -215,6 +224,7 @@ export class EtcdClient<V = string, K = string> {
   /** Counts the keys in a range. */
   async count(key: KeyInput<K>, options?: RangeOptions<K>): Promise<number> {
     KV_OPTIONS.range.warn("count", options);
+    warnIfFolder("count", key, options);
     const request = rangeRequest(this.#coding, key, { ...options, countOnly: true });
     return (await this.#caller.unary(api.KvService.range, request, options, "read")).count;
   }
@@ -225,12 +235,25 @@ export class EtcdClient<V = string, K = string> {
    */
   pages(key: KeyInput<K>, options: PageOptions<K> = {}): AsyncGenerator<RangeResult<V, K>, void, undefined> {
     KV_OPTIONS.pages.warn("pages", options);
+    warnUnlessSelected("pages", options);
     return pages(this.#coding, this.#caller, key, options);
   }
 
   /** Yields the key-values of a range one at a time, reading them with {@link pages}. */
   async *entries(key: KeyInput<K>, options: PageOptions<K> = {}): AsyncGenerator<KeyValue<V, K>, void, undefined> {
-    for await (const page of this.pages(key, options)) yield* page.kvs;
+    KV_OPTIONS.pages.warn("pages", options);
+    warnUnlessSelected("entries", options);
+    for await (const page of pages(this.#coding, this.#caller, key, options)) yield* page.kvs;
+  }
+
+  /**
+   * Reads one page of the keys with the prefix `key`, or of another selection. Its cursors are safe
+   * to give to a browser, and never expire. Each page is read at the current revision.
+   * @throws InvalidCursorError
+   */
+  async page(key: KeyInput<K>, options: CursorOptions<K> = {}): Promise<Page<V, K>> {
+    KV_OPTIONS.page.warn("page", options);
+    return await readPage(this.#coding, this.#caller, key, options);
   }
 
   /** Writes a key. A rejected write may still have been applied: see `mayHaveHappened`. */
@@ -255,19 +278,21 @@ export class EtcdClient<V = string, K = string> {
   }
 
   /**
-   * Gives a key a new revision without changing its value. If `lease` is given, it replaces the
-   * key's lease (0n detaches it).
-   * @throws RpcError `key-not-found`
+   * Gives a key a new revision without changing its value. `ttlSeconds` gives it a new TTL from now
+   * on, and `lease` replaces its lease (0n detaches it). Other keys are not affected.
+   * @throws RpcError `key-not-found`, for example if the key has expired
    */
-  async touch(key: KeyInput<K>, options?: CallOptions & { readonly lease?: LeaseInput }): Promise<PutResult<V, K>> {
+  async touch(key: KeyInput<K>, options?: CallOptions & Pick<PutOptions, "lease" | "ttlSeconds">): Promise<PutResult<V, K>> {
     KV_OPTIONS.touch.warn("touch", options);
-    return this.#caller
-      .unary(api.KvService.put, touchRequest(this.#coding, key, options?.lease), options, "write")
-      .then(this.#putResult, rethrowWithCallerStack);
+    const response = hasTtl(options)
+      ? this.#putWithTtl(touchRequest(this.#coding, key, 0n), options.ttlSeconds, options)
+      : this.#caller.unary(api.KvService.put, touchRequest(this.#coding, key, options?.lease), options, "write");
+    return response.then(this.#putResult, rethrowWithCallerStack);
   }
 
   async delete(key: KeyInput<K>, options?: DeleteOptions<K>): Promise<DeleteResult<V, K>> {
     KV_OPTIONS.delete.warn("delete", options);
+    warnIfFolder("delete", key, options);
     const request = deleteRequest(this.#coding, key, options);
     return deleteResult(this.#coding, await this.#caller.unary(api.KvService.deleteRange, request, options, "write"));
   }
@@ -302,6 +327,7 @@ export class EtcdClient<V = string, K = string> {
   /** Watches a key or range for changes, starting now or at a given revision. */
   watch(key: KeyInput<K>, options?: WatchOptions<K>): Watcher<V, K> {
     KV_OPTIONS.watch.warn("watch", options);
+    warnIfFolder("watch", key, options);
     return new Watcher(this.#shared.hub, this.#coding, key, options);
   }
 

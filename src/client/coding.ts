@@ -4,7 +4,7 @@
  */
 
 import * as api from "../api/index.ts";
-import { concatBytes, copyBytes, EMPTY_BYTES, utf8Bytes } from "../base/bytes/bytes.ts";
+import { concatBytes, copyBytes, EMPTY_BYTES, utf8Bytes, utf8Text } from "../base/bytes/bytes.ts";
 import { type Codec, codecIn, decoderOf } from "./codec.ts";
 import { InvalidUseError, UndecodableError } from "./errors.ts";
 import { stringifiable } from "./ids.ts";
@@ -132,7 +132,16 @@ export class Coding<V, K> {
   }
 
   keyOf(key: Uint8Array): K {
-    return this.#decodeKey(this.prefix.length === 0 ? key : key.subarray(this.prefix.length));
+    try {
+      return this.#decodeKey(this.prefix.length === 0 ? key : key.subarray(this.prefix.length));
+    } catch (error) {
+      throw new UndecodableError("key", { cause: (error as Error).cause, key: this.nameOf(key) });
+    }
+  }
+
+  /** A stored key as it appears in an error message. */
+  nameOf(key: Uint8Array): string {
+    return JSON.stringify(utf8Text(key.subarray(this.prefix.length)));
   }
 
   valueOf(value: Uint8Array): V {
@@ -141,7 +150,8 @@ export class Coding<V, K> {
 
   /** Like {@link valueOf}, with the key's schema in a typed namespace. */
   valueAt(key: KeyInput<K>, value: Uint8Array): V {
-    return this.values instanceof CodecByKey ? this.#valueFor(this.values, this.keyOf(this.key(key)), value) : this.#decodeValue(value);
+    const stored = this.key(key);
+    return this.values instanceof CodecByKey ? this.#valueFor(this.values, this.keyOf(stored), value) : this.#valueIn(stored, value);
   }
 
   /** Applies an operation's `codec` option. The operation's own type tracks the value type. */
@@ -154,7 +164,7 @@ export class Coding<V, K> {
     const key = this.keyOf(kv.key);
     return stringifiable({
       key,
-      value: this.values instanceof CodecByKey ? this.#valueFor(this.values, key, kv.value) : this.#decodeValue(kv.value),
+      value: this.values instanceof CodecByKey ? this.#valueFor(this.values, key, kv.value) : this.#valueIn(kv.key, kv.value),
       createRevision: kv.createRevision,
       modRevision: kv.modRevision,
       version: kv.version,
@@ -170,6 +180,14 @@ export class Coding<V, K> {
   below(prefix: string | Uint8Array): Coding<V, K> {
     const more = typeof prefix === "string" ? utf8Bytes(prefix) : prefix;
     return new Coding(this.values, this.keys, concatBytes([this.prefix, more]));
+  }
+
+  #valueIn(key: Uint8Array, value: Uint8Array): V {
+    try {
+      return this.#decodeValue(value);
+    } catch (error) {
+      throw new UndecodableError("value", { cause: (error as Error).cause, key: this.nameOf(key) });
+    }
   }
 
   #valueFor(codec: CodecByKey, key: K, value: Uint8Array): V {

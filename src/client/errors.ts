@@ -10,6 +10,7 @@ import { EtcdError, GrpcCode } from "../base/errors.ts";
 export type ClientErrorReason =
   | "client-closed"
   | "invalid-use"
+  | "invalid-cursor"
   | "undecodable"
   | "bad-answer"
   | "unavailable"
@@ -53,6 +54,14 @@ export class InvalidUseError extends ClientError {
   }
 }
 
+/** The cursor of a page is damaged, or belongs to another prefix. Nothing was sent. */
+export class InvalidCursorError extends ClientError {
+  constructor() {
+    super("invalid-cursor", GrpcCode.InvalidArgument, "the cursor is malformed, or belongs to another list");
+    this.name = "InvalidCursorError";
+  }
+}
+
 /**
  * The codec cannot decode the stored bytes. They are intact on the server, and `client.raw()` can
  * read them.
@@ -62,7 +71,7 @@ export class UndecodableError extends ClientError {
     super(
       "undecodable",
       GrpcCode.DataLoss,
-      `the ${what}${options?.key === undefined ? "" : ` ${what === "pair" ? "" : "of "}${options.key}`} cannot be decoded`,
+      `the ${what}${options?.key === undefined ? "" : ` ${what === "value" ? "of " : ""}${options.key}`} cannot be decoded`,
       options,
     );
     this.name = "UndecodableError";

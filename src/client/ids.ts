@@ -39,6 +39,11 @@ export function describe(value: unknown): string {
   return typeof value === "object" && value !== null ? "an object" : String(value);
 }
 
+/** Describes a value that should be a number. A string from a URL or a variable often looks like one. */
+export function describeNumber(value: unknown): string {
+  return typeof value === "string" ? `the string ${describe(value)}` : typeof value === "bigint" ? `the bigint ${value}` : describe(value);
+}
+
 function toJSON(this: object): object {
   // A program that defines its own format for bigints keeps it.
   if ("toJSON" in BigInt.prototype) return this;

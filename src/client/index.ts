@@ -18,12 +18,14 @@ export { AuthClient, ClusterClient, MaintenanceClient } from "./admin.ts";
 export { EtcdClient } from "./client.ts";
 export { bytes, type Codec, type CodecOption, json, utf8 } from "./codec.ts";
 export type { KeyInfo, KeyInput, KeySelection, KeyValue, ValueInput } from "./coding.ts";
+export type { CursorOptions, Page } from "./cursor-page.ts";
 export type { CallOptions } from "./deadline.ts";
 export {
   BadAnswerError,
   ClientError,
   type ClientErrorReason,
   ClosedError,
+  InvalidCursorError,
   InvalidUseError,
   isCanceled,
   isDeadlineExceeded,
@@ -35,6 +37,7 @@ export type { DeletedPair } from "./history.ts";
 export { type Fetch, type HttpJsonOptions, httpJson } from "./http.ts";
 export type { LeaseInput, MemberInput } from "./ids.ts";
 export { inProcess, type LocalMember, type LocalServices } from "./in-process.ts";
+export { type KeyPart, type KeyPath, keyPath } from "./key-path.ts";
 export { type GrantOptions, Lease, LeaseClient, type LeaseEnd, LeaseLostError, type LeaseOptions, type TimeToLive } from "./lease.ts";
 export { type LocalClientOptions, localClient } from "./local.ts";
 export type { PageOptions } from "./pages.ts";
@@ -55,7 +58,7 @@ export {
   type TxnBuilder,
   type TxnResult,
 } from "./txn.ts";
-export type { Schemas, TypedKeysClient, TypedKeysView } from "./typed-keys.ts";
+export type { Schemas, TypedKeysClient, TypedKeysReads, TypedKeysView } from "./typed-keys.ts";
 export { View, type ViewChange, type ViewOptions } from "./view.ts";
 export { type DeleteEvent, type PutEvent, type WatchBatch, type WatchEvent, Watcher, type WatchOptions } from "./watch.ts";
 

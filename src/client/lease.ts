@@ -10,7 +10,7 @@ import type { Coding } from "./coding.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import { ClientError, ClosedError, InvalidUseError } from "./errors.ts";
-import { type LeaseInput, leaseId, stringifiable } from "./ids.ts";
+import { describeNumber, type LeaseInput, leaseId, stringifiable } from "./ids.ts";
 import { CALL_NAMES, CALL_OPTIONS, OptionNames } from "./option-names.ts";
 import type { Caller } from "./retrying-caller.ts";
 import type { Channel } from "./transport.ts";
@@ -379,7 +379,7 @@ export class LeaseClient<K> {
 
   async #grant(options: GrantOptions): Promise<{ readonly id: bigint; readonly ttlSeconds: number }> {
     if (!Number.isSafeInteger(options.ttlSeconds))
-      throw new InvalidUseError(`ttlSeconds must be a whole number, not ${options.ttlSeconds}`);
+      throw new InvalidUseError(`ttlSeconds must be a whole number, not ${describeNumber(options.ttlSeconds)}`);
     const request = { id: options.id ?? 0n, ttl: options.ttlSeconds };
     const { id, ttl } = await this.#caller.unary(api.LeaseService.leaseGrant, request, options, "write");
     return stringifiable({ id, ttlSeconds: ttl });

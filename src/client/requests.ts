@@ -5,7 +5,7 @@ import { KV_OPTIONS } from "./call-options.ts";
 import type { Coding, KeyInput, KeySelection, ValueInput } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
-import { type LeaseInput, leaseId } from "./ids.ts";
+import { describeNumber, type LeaseInput, leaseId } from "./ids.ts";
 import { warnUnlessOneOf } from "./option-names.ts";
 
 export interface GetOptions extends CallOptions {
@@ -65,7 +65,7 @@ const SORT_TARGETS: Readonly<Record<SortBy, number>> = {
 /** Validates a non-negative integer such as a revision or limit. Undefined becomes 0. */
 export function counter(value: number | undefined, what: string): number {
   if (value === undefined) return 0;
-  if (!Number.isSafeInteger(value) || value < 0) throw new InvalidUseError(`${what} must be a whole number, not ${value}`);
+  if (!Number.isSafeInteger(value) || value < 0) throw new InvalidUseError(`${what} must be a whole number, not ${describeNumber(value)}`);
   return value;
 }
 

@@ -5,7 +5,7 @@ import type { Clock } from "../base/clock.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 import { ExpiringLeases, type Lifetime } from "./expiring-leases.ts";
-import { leaseId } from "./ids.ts";
+import { describeNumber, leaseId } from "./ids.ts";
 import type { LeaseClient } from "./lease.ts";
 import { ReplacedLeases } from "./replaced-leases.ts";
 import type { PutOptions } from "./requests.ts";
@@ -86,7 +86,8 @@ export class TtlWriter {
 }
 
 function lifetimeOf(seconds: number): Lifetime {
-  if (!Number.isFinite(seconds) || seconds <= 0) throw new InvalidUseError(`ttlSeconds must be a number greater than 0, not ${seconds}`);
+  if (!Number.isFinite(seconds) || seconds <= 0)
+    throw new InvalidUseError(`ttlSeconds must be a number greater than 0, not ${describeNumber(seconds)}`);
   const ttlSeconds = Math.ceil(seconds);
   return { ttlSeconds, slackSeconds: Math.floor(ttlSeconds / SLACK_PARTS), isPrivate: ttlSeconds < FIXED_DEADLINE_FROM_SECONDS };
 }

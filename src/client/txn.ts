@@ -9,6 +9,7 @@ import { TXN_OPTIONS } from "./call-options.ts";
 import type { CodecOption } from "./codec.ts";
 import type { Coding, KeyInput, KeySelection, KeyValue, ValueInput } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
+import { duplicateKeyOf } from "./duplicate-key.ts";
 import { BadAnswerError } from "./errors.ts";
 import { type LeaseInput, leaseId } from "./ids.ts";
 import { CALL_OPTIONS } from "./option-names.ts";
@@ -314,6 +315,9 @@ export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter:
     try {
       return txnResult(coding, await caller.unary(api.KvService.txn, request, options, kind), success, failure);
     } catch (error) {
+      const duplicate = api.isRpcError(error, "duplicate-key") ? duplicateKeyOf(request) : undefined;
+      if (duplicate !== undefined)
+        throw Object.assign(api.rpcError("duplicate-key"), { message: `${(error as Error).message}: ${coding.nameOf(duplicate)}` });
       if (!api.isRpcError(error, "too-many-ops")) throw error;
       const dropped: Op[] = [];
       const shorter = [required(success, dropped), required(failure, dropped)] as const;

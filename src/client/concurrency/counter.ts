@@ -3,6 +3,7 @@
 import type { EtcdClient } from "../client.ts";
 import type { CallOptions } from "../deadline.ts";
 import { BadAnswerError, InvalidUseError } from "../errors.ts";
+import { describeNumber } from "../ids.ts";
 import { OptionNames } from "../option-names.ts";
 import { compare, op } from "../txn.ts";
 import { CONFLICT, untilNoConflict } from "./contention.ts";
@@ -64,7 +65,7 @@ export class Counter {
    * `mayHaveHappened`.
    */
   async add(change: number, options?: CallOptions): Promise<number> {
-    if (!Number.isSafeInteger(change)) throw new InvalidUseError(`a counter's change must be an integer, not ${change}`);
+    if (!Number.isSafeInteger(change)) throw new InvalidUseError(`a counter's change must be an integer, not ${describeNumber(change)}`);
     return (await addTo(this.#client, this.key, change, options)).value;
   }
 }
@@ -94,7 +95,8 @@ export class Sequence {
   constructor(client: Pick<EtcdClient, "text">, key: string, options: SequenceOptions = {}) {
     new OptionNames<SequenceOptions>({ block: true }).warn("Sequence", options);
     const { block = 1 } = options;
-    if (!Number.isSafeInteger(block) || block < 1) throw new InvalidUseError(`block must be a positive integer, not ${block}`);
+    if (!Number.isSafeInteger(block) || block < 1)
+      throw new InvalidUseError(`block must be a positive integer, not ${describeNumber(block)}`);
     this.#client = client.text();
     this.key = key;
     this.#block = block;

@@ -6,6 +6,7 @@
 import { EtcdError } from "../../base/errors.ts";
 import { type CallOptions, Deadline } from "../deadline.ts";
 import { ClosedError, InvalidUseError } from "../errors.ts";
+import { describeNumber } from "../ids.ts";
 import { WAIT_OPTIONS } from "../option-names.ts";
 import { compare, op } from "../txn.ts";
 import { untilDeleted } from "./claim.ts";
@@ -27,7 +28,8 @@ export class DoubleBarrier<V = string, K = string> {
 
   /** Use `session.doubleBarrier(name, count)`. */
   constructor(session: Session<V, K>, name: string, count: number) {
-    if (!Number.isInteger(count) || count < 1) throw new InvalidUseError(`a double barrier needs at least one participant, not ${count}`);
+    if (!Number.isInteger(count) || count < 1)
+      throw new InvalidUseError(`a double barrier needs at least one participant, not ${describeNumber(count)}`);
     this.#session = session;
     this.name = name;
     this.count = count;

@@ -69,6 +69,8 @@ export { openSession, type Session, type SessionOptions, type WaitOptions } from
 export {
   type CodecTransaction,
   type Isolation,
+  type RangeEntry,
+  type RangeTransaction,
   type StmOptions,
   type StmResult,
   stm,

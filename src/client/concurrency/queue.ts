@@ -6,6 +6,7 @@ import type { EtcdClient } from "../client.ts";
 import type { KeyValue, ValueInput } from "../coding.ts";
 import { type CallOptions, Deadline, pause } from "../deadline.ts";
 import { ClientError, canceledError, InvalidUseError } from "../errors.ts";
+import { describeNumber } from "../ids.ts";
 import { CALL_OPTIONS, OptionNames, WAIT_OPTIONS } from "../option-names.ts";
 import type { RangeOptions } from "../requests.ts";
 import type { RangeResult } from "../results.ts";
@@ -238,7 +239,7 @@ export class PriorityQueue<V = string, K = string> extends Queued<V, K> {
   /** @param priority 0 to 65535. The limit keeps the keys in numeric order. */
   async enqueue(value: ValueInput<V>, priority: number, options?: CallOptions): Promise<string> {
     if (!Number.isInteger(priority) || priority < 0 || priority > 0xffff) {
-      throw new InvalidUseError(`priority must be an integer from 0 to 65535, not ${priority}`);
+      throw new InvalidUseError(`priority must be an integer from 0 to 65535, not ${describeNumber(priority)}`);
     }
     const encoded = this.client.encodeValue(value);
     const prefix = this.prefix + String(priority).padStart(PRIORITY_DIGITS, "0");

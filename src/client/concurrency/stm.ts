@@ -6,21 +6,19 @@
 
 import { isRpcError } from "../../api/index.ts";
 import { backoffMs } from "../../base/async/backoff.ts";
-import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../client.ts";
 import { unfakedTimer } from "../clock.ts";
-import { bytes, type Codec, type CodecOption } from "../codec.ts";
-import type { Coding, KeyInput, KeyValue, ValueInput } from "../coding.ts";
+import type { CodecOption } from "../codec.ts";
+import type { KeyInput, KeySelection, ValueInput } from "../coding.ts";
 import { type CallOptions, Deadline } from "../deadline.ts";
-import { InvalidUseError } from "../errors.ts";
 import { CALL_NAMES, OptionNames, warnUnlessOneOf } from "../option-names.ts";
 import type { PutOptions } from "../requests.ts";
 import type { InputOf, OutputOf } from "../schema.ts";
-import { type Compare, compare, type Op, op } from "../txn.ts";
+import type { Op } from "../txn.ts";
 import type { Schemas, TypedKeysClient } from "../typed-keys.ts";
-import { warnOnce } from "../warning.ts";
 import { StmConflictError } from "./errors.ts";
 import { ConnectionMutexes } from "./keyed-mutex.ts";
+import { Attempt } from "./stm-attempt.ts";
 
 /**
  * - "serializable-snapshot": all reads see one revision. The transaction commits if no key that it
@@ -40,7 +38,7 @@ export interface StmOptions extends Pick<CallOptions, "signal" | "timeoutMs"> {
   readonly attemptsMax?: number | undefined;
 }
 
-type WriteOptions = Pick<PutOptions, "lease" | "ttlSeconds">;
+export type WriteOptions = Pick<PutOptions, "lease" | "ttlSeconds">;
 
 /**
  * The reads and writes of an STM transaction. Reads see the transaction's own writes. At most 128
@@ -78,6 +76,25 @@ export interface TypedKeysTransaction<S extends Schemas> extends Pick<Transactio
   put<Key extends keyof S & string>(key: Key, value: InputOf<S[Key]>, options?: WriteOptions): void;
 }
 
+/** A key of a range. It has no revisions, because it may be the transaction's own write. */
+export interface RangeEntry<V = string, K = string> {
+  readonly key: K;
+  readonly value: V;
+}
+
+/** The further methods of every transaction. As part of {@link Transaction}, they would break its mocks. */
+export interface RangeTransaction<V = string, K = string> {
+  /**
+   * Returns the keys with the prefix `key`, or of another selection, in key order. The transaction
+   * runs again if a key of the range appears, changes or is deleted. Each key counts as one that is
+   * checked for conflicts, and so does the range.
+   */
+  range<T>(key: KeyInput<K>, options: KeySelection<K> & CodecOption<T>): Promise<RangeEntry<T, K>[]>;
+  range(key: KeyInput<K>, options?: KeySelection<K>): Promise<RangeEntry<V, K>[]>;
+  /** Commits further operations with the writes, such as `queue.addOp(value)`. Reads do not see them. */
+  do(...ops: readonly Op<never, never>[]): void;
+}
+
 export interface StmResult<T> {
   /** The function's return value from the run that committed. */
   readonly value: T;
@@ -105,19 +122,19 @@ const WRITE_LOCK_MS_MAX = 250;
  */
 export function stm<V, K, T>(
   client: EtcdClient<V, K>,
-  fn: (transaction: CodecTransaction<V, K>) => Promise<T> | T,
+  fn: (transaction: CodecTransaction<V, K> & RangeTransaction<V, K>) => Promise<T> | T,
   options?: StmOptions,
 ): Promise<StmResult<T>>;
 /** In a namespace with schemas, each key has the type of its schema. */
 export function stm<S extends Schemas, T>(
   client: TypedKeysClient<S>,
-  fn: (transaction: TypedKeysTransaction<S>) => Promise<T> | T,
+  fn: (transaction: TypedKeysTransaction<S> & RangeTransaction<OutputOf<S[keyof S & string]>>) => Promise<T> | T,
   options?: StmOptions,
 ): Promise<StmResult<T>>;
 // Repeated, because an argument of type `any` selects the first overload and `Parameters` the last.
 export function stm<V, K, T>(
   client: EtcdClient<V, K>,
-  fn: (transaction: CodecTransaction<V, K>) => Promise<T> | T,
+  fn: (transaction: CodecTransaction<V, K> & RangeTransaction<V, K>) => Promise<T> | T,
   options?: StmOptions,
 ): Promise<StmResult<T>>;
 export function stm(client: unknown, fn: (transaction: never) => unknown, options?: StmOptions): Promise<StmResult<unknown>> {
@@ -188,170 +205,5 @@ async function lockWrites<V, K>(
     const release = await writeLocks.of(client).take(key, signal);
     const expiry = unfakedTimer(client.clock, WRITE_LOCK_MS_MAX, release);
     releases.push(release, () => expiry.cancel());
-  }
-}
-
-interface Entry<V, K> {
-  readonly key: KeyInput<K>;
-  /** Undefined if the key does not exist. */
-  readonly stored: Uint8Array | undefined;
-  /** Repeated reads return the same object. */
-  decoded?: { readonly codec: Codec<V>; readonly value: V };
-}
-interface Read<V, K> extends Entry<V, K> {
-  readonly modRevision: number;
-}
-interface Write<V, K> extends Entry<V, K> {
-  readonly operation: Op<Uint8Array, K>;
-}
-
-/** Programs rely on `stm` storing a value that its key's schema rejects, so that is no error. */
-function readBack<V, K>(coding: Coding<V, K>, key: KeyInput<K>, stored: Uint8Array): V {
-  try {
-    return coding.valueAt(key, stored);
-  } catch {
-    const unchecked = coding.valueOf(stored);
-    warnOnce(
-      "HOLDFAST_UNDECODABLE",
-      `stm writes a value that does not match the schema of the key ${JSON.stringify(key)}; reading it will fail`,
-    );
-    return unchecked;
-  }
-}
-
-class Attempt<V, K> implements Transaction<V, K> {
-  /** Values are bytes here, because each read and write can have its own codec. */
-  readonly #client: EtcdClient<Uint8Array, K>;
-  readonly #coding: Coding<V, K>;
-  readonly #isolation: Isolation;
-  readonly #signal: AbortSignal;
-  readonly #reads = new Map<KeyString, Read<V, K>>();
-  readonly #writes = new Map<KeyString, Write<V, K>>();
-  /** The revision of the first read, for the isolation levels that read at one revision. */
-  #revision = 0;
-  #first: Promise<unknown> | undefined;
-  #over = false;
-
-  constructor(client: EtcdClient<V, K>, isolation: Isolation, signal: AbortSignal) {
-    this.#client = client.withValues(bytes);
-    this.#coding = client.coding;
-    this.#isolation = isolation;
-    this.#signal = signal;
-  }
-
-  /** Whether reads are pinned to a revision. */
-  get pinned(): boolean {
-    return this.#revision > 0;
-  }
-
-  /** The function's argument. Its methods are own properties, so that a copy of it has them. */
-  transaction(): Transaction<V, K> {
-    return { get: this.get.bind(this), revision: this.revision.bind(this), put: this.put.bind(this), delete: this.delete.bind(this) };
-  }
-
-  /** Makes any further use of the transaction throw. */
-  end(): void {
-    this.#over = true;
-  }
-
-  #throwIfOver(): void {
-    if (this.#over) throw new InvalidUseError("the transaction cannot be used after its function has returned");
-  }
-
-  /** The keys that the transaction read, and then those that it wrote. */
-  get keys(): readonly string[] {
-    return [...this.#reads.keys(), ...this.#writes.keys()];
-  }
-
-  get writtenKeys(): readonly string[] {
-    return [...this.#writes.keys()];
-  }
-
-  async get(key: KeyInput<K>, options?: object): Promise<V | undefined> {
-    this.#throwIfOver();
-    const name = keyStringOf(this.#client.encodeKey(key));
-    const coding = this.#coding.forOperation(options);
-    const entry = this.#writes.get(name) ?? (await this.#read(name, key));
-    if (entry.stored === undefined) return undefined;
-    if (entry.decoded?.codec !== coding.values) entry.decoded = { codec: coding.values, value: coding.valueAt(key, entry.stored) };
-    return entry.decoded.value;
-  }
-
-  async revision(key: KeyInput<K>): Promise<number> {
-    this.#throwIfOver();
-    return (await this.#read(keyStringOf(this.#client.encodeKey(key)), key)).modRevision;
-  }
-
-  async #read(name: KeyString, key: KeyInput<K>): Promise<Read<V, K>> {
-    const known = this.#reads.get(name);
-    if (known !== undefined && this.#isolation !== "read-committed") return known;
-    const kv = await (this.#atOneRevision ? this.#readPinned(key) : this.#client.get(key, { signal: this.#signal }));
-    // For concurrent reads of one key, the first response applies to both.
-    const again = this.#reads.get(name);
-    if (again !== undefined && this.#isolation !== "read-committed") return again;
-    const read = { key, stored: kv?.value, modRevision: kv?.modRevision ?? 0 };
-    this.#reads.set(name, read);
-    return read;
-  }
-
-  /** The first read pins the revision. Concurrent reads wait for its response. */
-  async #readPinned(key: KeyInput<K>): Promise<KeyValue<Uint8Array, K> | undefined> {
-    if (this.#revision === 0 && this.#first !== undefined) await this.#first;
-    if (this.#revision > 0) return this.#client.get(key, { signal: this.#signal, revision: this.#revision });
-    const reading = this.#client.range(key, { signal: this.#signal });
-    this.#first = reading;
-    const { kvs, revision } = await reading;
-    this.#revision = revision;
-    return kvs[0];
-  }
-
-  put(key: KeyInput<K>, value: ValueInput<V>, options?: WriteOptions): void {
-    this.#throwIfOver();
-    // Encode now: the caller may mutate the value later, and reads must see what will be stored.
-    const coding = this.#coding.forOperation(options);
-    const name = keyStringOf(coding.key(key));
-    const stored = coding.value(value);
-    const decoded = { codec: coding.values, value: readBack(coding, key, stored) };
-    this.#writes.set(name, { key, stored, decoded, operation: op.put(key, stored, { ...options, codec: bytes }) });
-  }
-
-  delete(key: KeyInput<K>): void {
-    this.#throwIfOver();
-    this.#writes.set(keyStringOf(this.#client.encodeKey(key)), { key, operation: op.delete(key), stored: undefined });
-  }
-
-  /** Returns undefined on a conflict. */
-  async commit(): Promise<{ revision: number } | undefined> {
-    const writes = [...this.#writes.values()];
-    // A read-only transaction at a single revision is already consistent and needs no validation.
-    if (writes.length === 0 && (this.#atOneRevision || this.#reads.size === 0)) return { revision: this.#revision };
-    const conditions = this.#conditions();
-    if (conditions.length === 0 && writes.length === 0) return { revision: this.#revision };
-    // A transaction with only conditions would be evaluated by one member without a quorum. Adding
-    // a read makes it linearizable.
-    const proof = writes.length === 0 ? [op.get([...this.#reads.values()].map(({ key }) => key)[0] as KeyInput<K>)] : [];
-    const { succeeded, revision } = await this.#client
-      .txn()
-      .if(...conditions)
-      .do(...writes.map(({ operation }) => operation), ...proof)
-      .else(...proof)
-      .commit({ signal: this.#signal });
-    return succeeded ? { revision } : undefined;
-  }
-
-  get #atOneRevision(): boolean {
-    return this.#isolation === "serializable-snapshot" || this.#isolation === "serializable";
-  }
-
-  #conditions(): Compare<never, K>[] {
-    if (this.#isolation === "read-committed") return [];
-    const conditions: Compare<never, K>[] = [];
-    for (const { key, modRevision } of this.#reads.values()) conditions.push(compare.modRevision(key, "=", modRevision));
-    if (this.#isolation === "serializable-snapshot" && this.#revision > 0) {
-      for (const [name, { key }] of this.#writes) {
-        if (!this.#reads.has(name)) conditions.push(compare.modRevision(key, "<", this.#revision + 1));
-      }
-    }
-    return conditions;
   }
 }

@@ -24,7 +24,7 @@ interface Removed {
 
 /** Returns the number of deleted jobs. */
 export async function cancelLine(client: RecordClient, layout: QueueLayout, line: string, options: CallOptions): Promise<number> {
-  const { revision } = await client.range(layout.jobs, options);
+  const { revision } = await client.range(layout.jobs, { ...options, prefix: false });
   const entries: KeyValue<Uint8Array>[] = [];
   for (const range of rangesFor(layout, { state: undefined, line }, client.clock.wallMs()))
     if (range[0] !== "active")

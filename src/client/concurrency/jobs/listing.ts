@@ -28,7 +28,7 @@ export async function* listJobs(
   nowMs: number,
   options: CallOptions,
 ): AsyncGenerator<Omit<FoundJob, "folder">> {
-  const { revision } = await client.range(layout.jobs, options);
+  const { revision } = await client.range(layout.jobs, { ...options, prefix: false });
 
   async function* visibleIn(range: StateRange): AsyncGenerator<Entry> {
     try {

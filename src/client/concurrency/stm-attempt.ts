@@ -1,0 +1,253 @@
+/**
+ * One run of an `stm` function: what it has read and written, and the transaction that commits it.
+ *
+ * Invariant: unless the isolation is "read-committed", the commit fails if a key that was read has
+ * changed, or a key has appeared in a range that was read. A comparison of the whole range finds new
+ * and changed keys. It cannot see a deleted key, so each key that was read has its own comparison.
+ */
+import { isRpcError } from "../../api/index.ts";
+import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
+import { SELECTION_NAMES } from "../call-options.ts";
+import type { EtcdClient } from "../client.ts";
+import { bytes, type Codec } from "../codec.ts";
+import type { Coding, KeyInput, KeySelection, ValueInput } from "../coding.ts";
+import { InvalidUseError } from "../errors.ts";
+import { OptionNames } from "../option-names.ts";
+import type { RangeOptions } from "../requests.ts";
+import type { RangeResult } from "../results.ts";
+import { type Compare, compare, type Op, op } from "../txn.ts";
+import { warnOnce } from "../warning.ts";
+import type { Isolation, RangeEntry, RangeTransaction, Transaction, WriteOptions } from "./stm.ts";
+
+const RANGE_OPTIONS = new OptionNames<KeySelection & { codec: unknown }>({ ...SELECTION_NAMES, codec: true });
+/** The server's limit on comparisons is usually much lower, but only a commit can find it. */
+const RANGE_KEYS_MAX = 10_000;
+const REMEDY = "read a smaller range, or keep a count in one key";
+
+interface Entry<V, K> {
+  readonly key: KeyInput<K>;
+  /** Undefined if the key does not exist. */
+  readonly stored: Uint8Array | undefined;
+  /** Repeated reads return the same object. */
+  decoded?: { readonly codec: Codec<V>; readonly value: V };
+}
+interface Read<V, K> extends Entry<V, K> {
+  readonly modRevision: number;
+}
+interface ReadRange<K> {
+  readonly key: KeyInput<K>;
+  readonly selection: KeySelection<K>;
+  readonly revision: number;
+  readonly length: number;
+}
+interface Write<V, K> extends Entry<V, K> {
+  readonly operation: Op<Uint8Array, K>;
+}
+
+/** Programs rely on `stm` storing a value that its key's schema rejects, so that is no error. */
+function readBack<V, K>(coding: Coding<V, K>, key: KeyInput<K>, stored: Uint8Array): V {
+  try {
+    return coding.valueAt(key, stored);
+  } catch {
+    const unchecked = coding.valueOf(stored);
+    warnOnce(
+      "HOLDFAST_UNDECODABLE",
+      `stm writes a value that does not match the schema of the key ${JSON.stringify(key)}; reading it will fail`,
+    );
+    return unchecked;
+  }
+}
+
+function decodedValue<V, K>(coding: Coding<V, K>, entry: Entry<V, K>): V | undefined {
+  if (entry.stored === undefined) return undefined;
+  if (entry.decoded?.codec !== coding.values) entry.decoded = { codec: coding.values, value: coding.valueAt(entry.key, entry.stored) };
+  return entry.decoded.value;
+}
+
+export class Attempt<V, K> {
+  readonly #writer: EtcdClient<V, K>;
+  /** Values are bytes here, because each read and write can have its own codec. */
+  readonly #client: EtcdClient<Uint8Array, K>;
+  readonly #coding: Coding<V, K>;
+  readonly #isolation: Isolation;
+  readonly #signal: AbortSignal;
+  readonly #reads = new Map<KeyString, Read<V, K>>();
+  readonly #writes = new Map<KeyString, Write<V, K>>();
+  readonly #ranges: ReadRange<K>[] = [];
+  readonly #extraOps: Op<never, never>[] = [];
+  /** The revision of the first read, for the isolation levels that read at one revision. */
+  #revision = 0;
+  #first: Promise<unknown> | undefined;
+  #over = false;
+
+  constructor(client: EtcdClient<V, K>, isolation: Isolation, signal: AbortSignal) {
+    this.#writer = client;
+    this.#client = client.withValues(bytes);
+    this.#coding = client.coding;
+    this.#isolation = isolation;
+    this.#signal = signal;
+  }
+
+  /** Whether reads are pinned to a revision. */
+  get pinned(): boolean {
+    return this.#revision > 0;
+  }
+
+  /** The function's argument. Its methods are own properties, so that a copy of it has them. */
+  transaction(): Transaction<V, K> & RangeTransaction<V, K> {
+    return {
+      get: this.get.bind(this),
+      range: this.range.bind(this),
+      revision: this.revision.bind(this),
+      put: this.put.bind(this),
+      delete: this.delete.bind(this),
+      do: this.do.bind(this),
+    };
+  }
+
+  /** Makes any further use of the transaction throw. */
+  end(): void {
+    this.#over = true;
+  }
+
+  #throwIfOver(): void {
+    if (this.#over) throw new InvalidUseError("the transaction cannot be used after its function has returned");
+  }
+
+  /** The starts of the ranges that the transaction read, the keys that it read, and those that it wrote. */
+  get keys(): readonly string[] {
+    const starts = this.#ranges.map(({ key, selection }) => keyStringOf(this.#coding.range(key, selection).key));
+    return [...starts, ...this.#reads.keys(), ...this.#writes.keys()];
+  }
+
+  get writtenKeys(): readonly string[] {
+    return [...this.#writes.keys()];
+  }
+
+  async get(key: KeyInput<K>, options?: object): Promise<V | undefined> {
+    this.#throwIfOver();
+    const name = keyStringOf(this.#client.encodeKey(key));
+    const coding = this.#coding.forOperation(options);
+    return decodedValue(coding, this.#writes.get(name) ?? (await this.#read(name, key)));
+  }
+
+  async range(key: KeyInput<K>, options: KeySelection<K> = {}): Promise<RangeEntry<V, K>[]> {
+    this.#throwIfOver();
+    RANGE_OPTIONS.check("range", options);
+    const coding = this.#coding.forOperation(options);
+    const { end, fromKey, prefix = end === undefined && fromKey !== true } = options;
+    const selection = { prefix, end, fromKey };
+    const bounds = coding.range(key, selection);
+    const { kvs, more, count, revision } = await this.#readRange(key, { ...selection, limit: RANGE_KEYS_MAX });
+    if (more) throw new InvalidUseError(`the range ${coding.nameOf(bounds.key)} has ${count} keys, which is too many for stm; ${REMEDY}`);
+    this.#ranges.push({ key, selection, revision, length: kvs.length });
+    const entries = new Map<KeyString, Entry<V, K>>();
+    for (const kv of kvs) {
+      const name = keyStringOf(coding.key(kv.key));
+      const read = { key: kv.key, stored: kv.value, modRevision: kv.modRevision };
+      if (this.#isolation === "read-committed") entries.set(name, read);
+      else if (!this.#reads.has(name)) this.#reads.set(name, read);
+    }
+    const [from, to] = [keyStringOf(bounds.key), keyStringOf(bounds.rangeEnd)];
+    const isInside = (name: KeyString): boolean => (to === "" ? name === from : name >= from && (to === "\0" || name < to));
+    for (const known of this.#isolation === "read-committed" ? [this.#writes] : [this.#reads, this.#writes])
+      for (const [name, entry] of known) if (isInside(name)) entries.set(name, entry);
+    return [...entries]
+      .filter(([, { stored }]) => stored !== undefined)
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([, entry]) => ({ key: coding.keyOf(coding.key(entry.key)), value: decodedValue(coding, entry) as V }));
+  }
+
+  async revision(key: KeyInput<K>): Promise<number> {
+    this.#throwIfOver();
+    return (await this.#read(keyStringOf(this.#client.encodeKey(key)), key)).modRevision;
+  }
+
+  async #read(name: KeyString, key: KeyInput<K>): Promise<Read<V, K>> {
+    const known = this.#reads.get(name);
+    if (known !== undefined && this.#isolation !== "read-committed") return known;
+    const kv = (await this.#readRange(key, { prefix: false })).kvs[0];
+    // For concurrent reads of one key, the first response applies to both.
+    const again = this.#reads.get(name);
+    if (again !== undefined && this.#isolation !== "read-committed") return again;
+    const read = { key, stored: kv?.value, modRevision: kv?.modRevision ?? 0 };
+    this.#reads.set(name, read);
+    return read;
+  }
+
+  /** The first read pins the revision, and concurrent ones wait for it. `revision` is the one read. */
+  async #readRange(key: KeyInput<K>, options: RangeOptions<K>): Promise<RangeResult<Uint8Array, K>> {
+    const read = (revision: number) => this.#client.range(key, { ...options, signal: this.#signal, revision });
+    if (!this.#atOneRevision) return read(0);
+    if (this.#revision === 0 && this.#first !== undefined) await this.#first;
+    if (this.#revision > 0) return { ...(await read(this.#revision)), revision: this.#revision };
+    const reading = read(0);
+    this.#first = reading;
+    const result = await reading;
+    this.#revision = result.revision;
+    return result;
+  }
+
+  put(key: KeyInput<K>, value: ValueInput<V>, options?: WriteOptions): void {
+    this.#throwIfOver();
+    // Encode now: the caller may mutate the value later, and reads must see what will be stored.
+    const coding = this.#coding.forOperation(options);
+    const name = keyStringOf(coding.key(key));
+    const stored = coding.value(value);
+    const decoded = { codec: coding.values, value: readBack(coding, key, stored) };
+    this.#writes.set(name, { key, stored, decoded, operation: op.put(key, stored, { ...options, codec: bytes }) });
+  }
+
+  delete(key: KeyInput<K>): void {
+    this.#throwIfOver();
+    this.#writes.set(keyStringOf(this.#client.encodeKey(key)), { key, operation: op.delete(key), stored: undefined });
+  }
+
+  do(...ops: readonly Op<never, never>[]): void {
+    this.#throwIfOver();
+    this.#extraOps.push(...ops);
+  }
+
+  /** Returns undefined on a conflict. */
+  async commit(): Promise<{ revision: number } | undefined> {
+    const ops = [...Array.from(this.#writes.values(), ({ operation }) => operation), ...this.#extraOps] as Op<V, K>[];
+    // A read-only transaction at a single revision is already consistent and needs no validation.
+    if (ops.length === 0 && this.#atOneRevision) return { revision: this.#revision };
+    const conditions = this.#conditions();
+    const [first] = conditions;
+    if (first === undefined && ops.length === 0) return { revision: this.#revision };
+    // A transaction with only conditions would be evaluated by one member without a quorum. Adding
+    // a read makes it linearizable.
+    const proof = ops.length === 0 && first !== undefined ? [op.range(first.key, { ...first.selection, countOnly: true }) as Op<V, K>] : [];
+    const txn = this.#writer.txn().if(...conditions);
+    try {
+      const { succeeded, revision } = await txn
+        .do(...ops, ...proof)
+        .else(...proof)
+        .commit({ signal: this.#signal });
+      return succeeded ? { revision } : undefined;
+    } catch (error) {
+      const keys = this.#ranges.reduce((sum, { length }) => sum + length, 0);
+      if (!isRpcError(error, "too-many-ops") || keys === 0 || conditions.length < ops.length) throw error;
+      const problem = `stm has read ${keys} keys in ranges, and the server cannot check so many for conflicts (--max-txn-ops, 128 by default)`;
+      throw new InvalidUseError(`${problem}; ${REMEDY}`);
+    }
+  }
+
+  get #atOneRevision(): boolean {
+    return this.#isolation === "serializable-snapshot" || this.#isolation === "serializable";
+  }
+
+  #conditions(): Compare<never, K>[] {
+    if (this.#isolation === "read-committed") return [];
+    const conditions: Compare<never, K>[] = [];
+    for (const { key, modRevision } of this.#reads.values()) conditions.push(compare.modRevision(key, "=", modRevision));
+    for (const { key, selection, revision } of this.#ranges) conditions.push(compare.modRevision(key, "<", revision + 1, selection));
+    if (this.#isolation === "serializable-snapshot" && this.#revision > 0) {
+      for (const [name, { key }] of this.#writes) {
+        if (!this.#reads.has(name)) conditions.push(compare.modRevision(key, "<", this.#revision + 1));
+      }
+    }
+    return conditions;
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * Builds keys from parts, so that they sort by those parts. This is a stored format, which
+ * docs/internals/formats.md specifies.
+ */
+import { InvalidUseError } from "./errors.ts";
+import { describe } from "./ids.ts";
+
+export type KeyPart = string | number | bigint | Date;
+
+export interface KeyPath {
+  /** Builds a key. Keys sort by their first part, then by their second, and so on. */
+  (...parts: readonly KeyPart[]): string;
+  /** Builds the prefix of all keys that have these parts and at least one more. */
+  prefix(...parts: readonly KeyPart[]): string;
+  /**
+   * Returns a key's parts. An integer is a bigint only if it is too large for a number.
+   * @throws InvalidUseError if `keyPath` cannot have built the key
+   */
+  parse(key: string): KeyPart[];
+}
+
+/** A slash alone would sort "a-b/x" before "a/x", because "-" is the lower character. */
+const STRING_END = "$";
+/** The escape character and all below it, which include the markers. */
+const ESCAPED = /[\0-%]/g;
+const DIGITS_MAX = 26;
+const PART = /#([^/]*)(?:\/|$)|([^$]*)(?:\$\/|\$?$)/y;
+const INTEGER = /^[A-Za-z]\d+$/;
+
+export const keyPath: KeyPath = Object.assign(
+  (...parts: readonly KeyPart[]): string => {
+    if (parts.length === 0) throw new InvalidUseError("a key needs at least one part");
+    return prefixOf(parts.slice(0, -1)) + (encode(parts.at(-1)) || STRING_END);
+  },
+  { prefix: (...parts: readonly KeyPart[]): string => prefixOf(parts), parse },
+);
+
+function prefixOf(parts: readonly KeyPart[]): string {
+  let prefix = "";
+  for (const part of parts) prefix += typeof part === "string" ? `${encode(part)}${STRING_END}/` : `${encode(part)}/`;
+  return prefix;
+}
+
+function encode(part: unknown): string {
+  if (typeof part === "string") {
+    // UTF-8 cannot hold a lone surrogate, so two such strings could share a key.
+    if (!/\p{Surrogate}/u.test(part))
+      return part.replace(ESCAPED, (one) => `%${one.charCodeAt(0).toString(16).padStart(2, "0").toUpperCase()}`);
+  } else if (typeof part === "bigint" || Number.isSafeInteger(part)) {
+    const digits = String(part).replace("-", "");
+    if (digits.length > DIGITS_MAX) throw new InvalidUseError(`an integer in a key can have at most ${DIGITS_MAX} digits`);
+    if ((part as number) >= 0) return `#${String.fromCharCode(0x60 + digits.length)}${digits}`;
+    return `#${String.fromCharCode(0x5b - digits.length)}${complement(digits)}`;
+  } else if (Object.prototype.toString.call(part) === "[object Date]") {
+    const year = (part as Date).getUTCFullYear();
+    if (year >= 0 && year <= 9999) return `#${(part as Date).toISOString()}`;
+    throw new InvalidUseError("a date in a key must be valid, and in the years 0 to 9999");
+  }
+  throw new InvalidUseError(`a key's part must be a well-formed string, a safe integer, a bigint or a date, not ${describe(part)}`);
+}
+
+function complement(digits: string): string {
+  return digits.replace(/\d/g, (digit) => String(9 - Number(digit)));
+}
+
+function parse(key: string): KeyPart[] {
+  const parts: KeyPart[] = [];
+  try {
+    for (PART.lastIndex = 0; PART.lastIndex < key.length; ) {
+      const [, marked, text] = PART.exec(key) as RegExpExecArray;
+      parts.push(marked === undefined ? decodeURIComponent(text as string) : parseMarked(marked));
+    }
+    // Each list of parts has one encoding, so this rejects all that the pattern lets through.
+    if (keyPath(...parts) === key) return parts;
+  } catch {
+    // Reported below.
+  }
+  throw new InvalidUseError(`keyPath did not build the key ${describe(key)}`);
+}
+
+function parseMarked(text: string): KeyPart {
+  if (!INTEGER.test(text)) return new Date(text);
+  const integer = text < "a" ? -BigInt(complement(text.slice(1))) : BigInt(text.slice(1));
+  return Number.isSafeInteger(Number(integer)) ? Number(integer) : integer;
+}
