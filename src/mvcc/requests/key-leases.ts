@@ -23,7 +23,8 @@ export function knownLeases(
   store: { readonly revision: Revision },
   lessor: Pick<LeaseView, "leaseOf">,
 ): Rows["knownLease"] {
-  return (key, main) => (index.findAt(key, store.revision) && index.main === main ? lessor.leaseOf(key) : undefined);
+  return (key, main, isCurrent = false) =>
+    isCurrent || (index.findAt(key, store.revision) && index.main === main) ? lessor.leaseOf(key) : undefined;
 }
 
 /** The leases in the rows at these positions, which must be pinned. @throws RowCorruptError */

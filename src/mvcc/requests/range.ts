@@ -248,7 +248,8 @@ export class RangeRead {
     const kvs = new Array<KeyValue>(this.#length);
     for (let from = 0; from < kvs.length; from += LOAD_CHUNK_ROWS) {
       const unknown: number[] = [];
-      for (let n = from; n < Math.min(kvs.length, from + LOAD_CHUNK_ROWS); n += 1) {
+      const end = Math.min(kvs.length, from + LOAD_CHUNK_ROWS);
+      for (let n = from; n < end; n += 1) {
         const kv = this.#ready(n);
         if (kv === undefined) unknown.push(n);
         else kvs[n] = kv;
@@ -258,7 +259,7 @@ export class RangeRead {
         const leases = await loadLeases(this.#rows, mains, subs, slicer);
         for (const [i, n] of unknown.entries()) kvs[n] = this.#keyOnly(this.#at(n), leases[i] as bigint);
       }
-      if (from + LOAD_CHUNK_ROWS <= kvs.length && slicer.due) await slicer.pause();
+      if (end < kvs.length && slicer.due) await slicer.pause();
     }
     return this.#response(headerRevision, count, kvs);
   }

@@ -125,8 +125,9 @@ export class Stretch {
   }
 
   /** Finds the lease of key-value `i`, and returns the length of its field. */
-  #planLease(i: number, key: KeyString, main: number, sub: number): number {
-    const lease = this.#parts.rows.knownLease(key, main) ?? this.#range.leases?.get(cacheKey(main, sub));
+  #planLease(i: number, leaf: Leaf, slot: number, main: number, sub: number): number {
+    const isCurrent = leaf.columns[leaf.base + slot * QUAD + MAIN] === main;
+    const lease = this.#parts.rows.knownLease(keyAt(leaf, slot), main, isCurrent) ?? this.#range.leases?.get(cacheKey(main, sub));
     if (lease === undefined) {
       this.unknownLeases ??= { mains: [], subs: [] };
       this.unknownLeases.mains.push(main);
@@ -166,7 +167,7 @@ export class Stretch {
         let length = keysOnly
           ? keyOnlyBytes(endAt(leaf, slot) - beginAt(leaf, slot), Math.abs(create), main, version)
           : rows.bytesAt(undoubled(main), undoubled(sub));
-        if (create < 0 && keysOnly) length += this.#planLease(i, keyAt(leaf, slot), undoubled(main), undoubled(sub));
+        if (create < 0 && keysOnly) length += this.#planLease(i, leaf, slot, undoubled(main), undoubled(sub));
         this.#messageBytes[i] = length;
         this.#subs[i] = sub;
         this.#creates[i] = create;

@@ -15,7 +15,20 @@ describe("row values", () => {
   it("are the message that the API's codec writes, and come back the same", () => {
     const random = seededRandom(3);
     const numbers = [1, 127, 128, 16_383, 16_384, 2 ** 28 - 1, 2 ** 28, 2 ** 31, 2 ** 32 + 5, 2 ** 35, 2 ** 53 - 1];
-    const leases = [0n, 1n, -1n, 127n, 128n, 2n ** 63n - 1n, -(2n ** 63n), 7587862094236862466n];
+    const leases = [
+      0n,
+      1n,
+      -1n,
+      127n,
+      128n,
+      2n ** 31n,
+      2n ** 32n,
+      2n ** 35n - 1n,
+      2n ** 35n,
+      2n ** 63n - 1n,
+      -(2n ** 63n),
+      7587862094236862466n,
+    ];
     for (let i = 0; i < amount(2000); i += 1) {
       const main = numbers[random.below(numbers.length)] ?? 1;
       const create = Math.min(main, numbers[random.below(numbers.length)] ?? 1);

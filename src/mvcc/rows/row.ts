@@ -57,25 +57,32 @@ function writeNumber(bytes: Uint8Array, at: number, value: number): number {
   return to + 1;
 }
 
+/** Splits a lease ID into two 32-bit halves, because every step of bigint arithmetic allocates. */
+const leaseHalves = new DataView(new ArrayBuffer(8));
+
 /** The length of a KeyValue's last field. */
 export function leaseFieldBytes(lease: bigint): number {
   if (lease === NO_LEASE) return 0;
-  let size = 2;
-  for (let rest = BigInt.asUintN(64, lease); rest >= 128n; rest >>= 7n) size += 1;
-  return size;
+  leaseHalves.setBigInt64(0, lease);
+  const high = leaseHalves.getInt32(0);
+  const bits = high === 0 ? 32 - Math.clz32(leaseHalves.getInt32(4)) : 64 - Math.clz32(high);
+  return 1 + Math.ceil(bits / 7);
 }
 
 /** Writes a KeyValue's last field, and returns where it ends. */
 export function writeLeaseField(bytes: Uint8Array, at: number, lease: bigint): number {
   if (lease === NO_LEASE) return at;
+  leaseHalves.setBigInt64(0, lease);
+  let high = leaseHalves.getInt32(0);
+  let low = leaseHalves.getInt32(4);
   bytes[at] = TAG_LEASE;
   let to = at + 1;
-  let rest = BigInt.asUintN(64, lease);
-  for (; rest >= 128n; rest >>= 7n) {
-    bytes[to] = Number(rest & 127n) | 0x80;
-    to += 1;
+  for (; high !== 0 || low >>> 7 !== 0; to += 1) {
+    bytes[to] = low | 0x80;
+    low = (low >>> 7) | (high << 25);
+    high >>>= 7;
   }
-  bytes[to] = Number(rest);
+  bytes[to] = low;
   return to + 1;
 }
 

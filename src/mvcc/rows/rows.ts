@@ -72,8 +72,11 @@ export class Rows {
   openMain = 0;
   /** True once a watcher has requested `prev_kv`. */
   keepsPrevious = false;
-  /** The lease of the key's put at `main`. Undefined if only its row has it (`key-leases.ts`). */
-  knownLease: (key: KeyString, main: number) => bigint | undefined = () => undefined;
+  /**
+   * The lease of the key's put at `main`. Undefined if only its row has it (`key-leases.ts`).
+   * `isCurrent` saves a lookup, if the caller knows that the store's revision sees that put.
+   */
+  knownLease: (key: KeyString, main: number, isCurrent?: boolean) => bigint | undefined = () => undefined;
   readonly #index: TreeIndex;
   readonly #onBlockingRead: (() => void) | undefined;
   /** The rows that the `Prefetcher` holds. */

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { CompareResult, CompareTarget, type RequestOp, TxnRequest } from "../../../src/api/index.ts";
 import { type KeyString, latin1Bytes } from "../../../src/base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
+import type { LeaseId } from "../../../src/base/ids.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import {
   checkDeleteRange,
@@ -444,6 +445,24 @@ describe("edge cases that clients can see", () => {
     expect(pairs(await h.range("a", "", { keysOnly: true, sortTarget: 4 }))).toEqual(["a 2 2 1  lease 7"]);
     expect(pairs(await h.range("a", "z", { keysOnly: true, sortTarget: 4 }))).toEqual(["a 2 2 1  lease 7"]);
     expect(pairs(await h.range("a", "z"))).toEqual(["a 2 2 1 1 lease 7"]);
+  });
+
+  it("a keys-only read loads a row only for a lease that is no longer current", async () => {
+    const h = await MvccHarness.open({ leases: [7n], cacheBytesMax: 0 });
+    for (const key of ["a", "b"]) h.put(key, "1", { lease: 7n });
+    h.put("c", "1");
+    for (const key of ["b", "c"]) h.put(key, "2");
+    await h.restart();
+    h.store.useLessor({ leaseOf: (key) => (key === "a" ? 7n : 0n) as LeaseId });
+    const getMany = h.backend.getMany.bind(h.backend);
+    let rows = 0;
+    h.backend.getMany = (keys) => {
+      rows += keys.length;
+      return getMany(keys);
+    };
+    const read = async (revision: number) => pairs(await h.store.reads.range(rangeOf("a", "z", { keysOnly: true, revision })));
+    expect([await read(0), rows]).toEqual([["a 2 2 1  lease 7", "b 3 5 2 ", "c 4 6 2 "], 0]);
+    expect([await read(4), rows]).toEqual([["a 2 2 1  lease 7", "b 3 3 1  lease 7", "c 4 4 1 "], 1]);
   });
 
   it("the count ignores filters and limits", async () => {
