@@ -282,3 +282,11 @@ test("the newest changes are the same while they are in memory as when only the 
   await own.restart();
   expect(await changes()).toEqual(inMemory);
 });
+
+test("the changes of a key with a lease have its create revision", async () => {
+  const h = await MvccHarness.open({ leases: [7n] });
+  for (const value of ["1", "2"]) h.put("a", value, { lease: 7n });
+  const browser = h.store.browse(0, async () => undefined);
+  expect(browser.history("a" as KeyString).map(({ create }) => create)).toEqual([2, 2]);
+  browser.close();
+});
