@@ -64,6 +64,12 @@ function complement(digits: string): string {
 }
 
 function parse(key: string): KeyPart[] {
+  const parts = partsOf(key);
+  if (parts === undefined) throw new InvalidUseError(`keyPath did not build the key ${describe(key)}`);
+  return parts;
+}
+
+function partsOf(key: string): KeyPart[] | undefined {
   const parts: KeyPart[] = [];
   try {
     for (PART.lastIndex = 0; PART.lastIndex < key.length; ) {
@@ -71,11 +77,10 @@ function parse(key: string): KeyPart[] {
       parts.push(marked === undefined ? decodeURIComponent(text as string) : parseMarked(marked));
     }
     // Each list of parts has one encoding, so this rejects all that the pattern lets through.
-    if (keyPath(...parts) === key) return parts;
+    return keyPath(...parts) === key ? parts : undefined;
   } catch {
-    // Reported below.
+    return undefined;
   }
-  throw new InvalidUseError(`keyPath did not build the key ${describe(key)}`);
 }
 
 function parseMarked(text: string): KeyPart {
