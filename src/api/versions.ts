@@ -1,5 +1,6 @@
 /**
- * The versions reported to clients: those of the etcd release whose behaviour holdfast implements.
+ * The versions reported to clients. holdfast follows later patch releases of etcd 3.7, but keeps
+ * this patch number, because programs written for its earlier releases compare it.
  */
 export const SERVER_VERSION = "3.7.1";
 export const CLUSTER_VERSION = "3.7.0";

@@ -1,5 +1,5 @@
 /**
- * The same script by etcd's tool and by ours. What etcdctl 3.7.1 said to etcd 3.7.1 is kept in
+ * The same script by etcd's tool and by ours. What etcdctl 3.7.5 said to etcd 3.7.5 is kept in
  * test/golden/ctl (recorded by UPDATE=1 with HOLDFAST_ORACLE_ETCD and HOLDFAST_ORACLE_ETCDCTL
  * naming the programs); everywhere, our tool must say the same to our server. With the programs at
  * hand, their answers are checked again, and ours to their server.
@@ -18,7 +18,7 @@ import { type Answer, answersOf, ourTool, programTool, type ToolRun } from "./an
 const ORACLE_CTL = process.env.HOLDFAST_ORACLE_ETCDCTL;
 const CTL_MISSING = "HOLDFAST_ORACLE_ETCDCTL does not name an etcdctl binary";
 const GOLDEN = new URL("../../../golden/ctl/answers.jsonl", import.meta.url);
-/** What Debian's package etcd-client, of a version of its own, says to etcd 3.7.1. */
+/** What Debian's package etcd-client, of a version of its own, says to etcd 3.7.5. */
 const DEBIAN_GOLDEN = new URL("../../../golden/ctl/debian-answers.jsonl", import.meta.url);
 const DEBIAN_VERSION = "3.4.23";
 const VERSIONS = process.env.HOLDFAST_ETCD_VERSIONS;

@@ -1,5 +1,5 @@
 /**
- * The tool for files and etcd's, on the same files. What etcdutl 3.7.1 said is kept in
+ * The tool for files and etcd's, on the same files. What etcdutl 3.7.5 said is kept in
  * test/golden/utl (recorded by UPDATE=1 with HOLDFAST_ORACLE_ETCDUTL naming the program);
  * everywhere ours must say the same. The files are backups that etcd made.
  */
@@ -129,6 +129,7 @@ function normalised(text: string, place: string): string {
       .replace(/^\d{4}-\d\d-\d\dT[\d:.]+Z\t[^\n]*\n/gm, "")
       .replaceAll("holdfastutl", "<tool>")
       .replaceAll("etcdutl", "<tool>")
+      .replace(/(?<=^<tool> version: 3\.7\.)\d+/, "x")
       // Descriptions are in our own words, and etcd's tool has none above its usages; the second
       // telling of what is wrong stays.
       .replace(/^[A-Z][^:]*\n\n(?=Usage:)/, "")

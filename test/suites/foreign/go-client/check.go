@@ -1097,7 +1097,7 @@ func maintenance(env *environment) error {
 	}
 	_, transferee := env.client.MoveLeader(ctx, 12345)
 	return first(
-		want("version", state.Version, "3.7.1"), want("leader", state.Leader != 0, true), want("size", state.DbSize > 0, true),
+		want("version is 3.7", strings.HasPrefix(state.Version, "3.7."), true), want("leader", state.Leader != 0, true), want("size", state.DbSize > 0, true),
 		want("hash", again.Hash, hash.Hash), want("alarms", len(alarms.Alarms), 0),
 		wantError("transferee", transferee, rpctypes.ErrBadLeaderTransferee),
 	)
