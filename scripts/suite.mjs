@@ -58,6 +58,10 @@ const { args, options, isolated, asShipped } = chooseProgram("suite", {
     about: "runs etcd's Go client and npm's etcd3 against holdfast",
     args: typescript("test/suites/foreign/run.ts", ...server),
   },
+  upstream: {
+    about: "runs etcd's tests/common and Kubernetes' storage tests against holdfast; needs Go",
+    args: typescript("test/suites/upstream/main.ts", ...server),
+  },
   diff: {
     about: "compares the responses of holdfast and etcd to random requests",
     args: typescript("test/suites/diff/run.ts"),

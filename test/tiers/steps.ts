@@ -28,6 +28,8 @@ const SIMULATED = { excusedPercentMax: 2 };
 const AGED = { excusedPercentMax: 15, needs: ["etcd 3.5 to 3.7"] } as const;
 /** compatibility/exceptions.ts names each test that is excused. */
 const RELEASED = { excusedPercentMax: 15, countsAsOne: true };
+/** suites/upstream/main.ts gives the reason for each skip. */
+const UPSTREAM = { excusedPercentMax: 10 };
 const FAST_TESTS = { env: { HOLDFAST_TESTS: "fast" }, countsAsOne: true };
 const WITH_THREAD = { env: { ETCD_THREADS: "1" }, countsAsOne: true };
 const FROM_0_6 = { env: { HOLDFAST_RELEASED: "$HOLDFAST_RELEASED_0_6" } };
@@ -164,6 +166,7 @@ const EXTENDED: Steps = {
   ...stepForEach("kernel", ["tiny-keys", "leased-keys", "text-values", "hot-key", "leases", "watchers", "users"], underKernel(1200)),
   backup: { run: "suite backup", seconds: 300 },
   foreign: { run: "suite foreign", seconds: 600 },
+  upstream: { run: `suite upstream ${EXECUTABLE}`, seconds: 900, ...UPSTREAM },
   histories: { run: "suite histories --fresh --count 50", seconds: 900, ...AGED },
 };
 
