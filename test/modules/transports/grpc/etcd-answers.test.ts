@@ -1,5 +1,5 @@
 /**
- * The answers of a whole member to requests of every kind of right and wrong, beside those recorded from etcd 3.7.1. With HOLDFAST_ORACLE_ETCD naming an etcd
+ * The answers of a whole member to requests of every kind of right and wrong, beside those recorded from etcd 3.7.5. With HOLDFAST_ORACLE_ETCD naming an etcd
  * the record itself is checked; with UPDATE=1 it is then written anew.
  */
 import { readFileSync, writeFileSync } from "node:fs";
@@ -61,6 +61,12 @@ function recorded(): Map<string, Outcome> {
 }
 
 const malformed: Outcome = { reset: 1 };
+const served: Outcome = {
+  headers: { ":status": "200", "content-type": "application/grpc" },
+  trailersOnly: false,
+  messages: [0],
+  trailers: { "grpc-status": "0", "grpc-message": "" },
+};
 
 /** Where we answer otherwise, and why. */
 const DIFFERENT: Readonly<Record<string, { readonly why: string; readonly ours: Outcome }>> = {
@@ -69,15 +75,8 @@ const DIFFERENT: Readonly<Record<string, { readonly why: string; readonly ours: 
   "no path": { why: "RFC 9113 8.3.1: malformed", ours: malformed },
   "no method": { why: "RFC 9113 8.3.1: malformed", ours: malformed },
   "a content length that is wrong": { why: "RFC 9113 8.1.1: malformed", ours: malformed },
-  "binary metadata that is not base64": {
-    why: "metadata that nobody reads is not looked at",
-    ours: {
-      headers: { ":status": "200", "content-type": "application/grpc" },
-      trailersOnly: false,
-      messages: [0],
-      trailers: { "grpc-status": "0", "grpc-message": "" },
-    },
-  },
+  "binary metadata that is not base64": { why: "metadata that nobody reads is not looked at", ours: served },
+  "no authority": { why: "etcd 3.7.1 and earlier releases of holdfast serve it", ours: served },
   "gzip, more behind it": {
     why: "words of another library",
     ours: {
