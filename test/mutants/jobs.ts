@@ -29,6 +29,11 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     edits: [{ file: `${JOBS}/unsorted-jobs.ts`, from: "Math.min(this.#revision, oldest - 1)", to: "this.#revision" }],
   },
   {
+    name: "outdated-read-chooses-head",
+    breaks: "an ordered job waits for an earlier one that was sorted during the read of its line",
+    edits: [{ file: `${JOBS}/line-heads.ts`, from: "if (added > sortedUpTo) {", to: "if (added > this.#host.sortedUpTo(line)) {" }],
+  },
+  {
     name: "restored-job-frees-ordered-line",
     breaks: "later ordered jobs wait for a restored dead one",
     edits: [{ file: "src/base/undo-rule.ts", from: "job?.folder === FOLDERS.deadOrdered", to: "false" }],
