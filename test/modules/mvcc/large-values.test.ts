@@ -29,7 +29,7 @@ async function filled(): Promise<{ store: MvccStore; rowsRead(): number }> {
   await backend.write(batch);
   store.written(batch);
   const getMany = vi.spyOn(backend, "getMany");
-  return { store, rowsRead: () => getMany.mock.calls.flat(2).length };
+  return { store, rowsRead: () => getMany.mock.calls.flatMap(([keys]) => keys).length };
 }
 
 test("a write is weighed by the values that it returns", async () => {
