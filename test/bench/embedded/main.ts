@@ -4,6 +4,8 @@
  * disk, in turns, and are measured after as much time under the same load, since JavaScript is
  * compiled while it runs; ratios are of medians. `--directory` chooses the disk: one in memory
  * leaves the waiting for disks out.
+ *
+ * `--deno-kv DIR` runs the comparison with Deno KV instead. DIR is a project with `@deno/kv`.
  */
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,13 +19,15 @@ import { ProcessCluster } from "../../support/process-cluster.ts";
 import { etcdKind, processorMs, threadMs } from "../../support/server-process.ts";
 import { inFlight } from "../in-flight.ts";
 import { recordFigure } from "../series/figures.ts";
+import { compareWithDenoKv } from "./deno-kv.ts";
 
 const { values: options } = parseArgs({
   options: {
     module: { type: "string" },
     against: { type: "string" },
+    "deno-kv": { type: "string" },
     rounds: { type: "string", default: "3" },
-    seconds: { type: "string", default: "3" },
+    seconds: { type: "string" },
     port: { type: "string", default: "23300" },
     directory: { type: "string", default: tmpdir() },
     callers: { type: "string", default: "500" },
@@ -31,7 +35,9 @@ const { values: options } = parseArgs({
   },
 });
 const rounds = Number(options.rounds);
-const durationMs = Number(options.seconds) * 1000;
+const denoKv = options["deno-kv"];
+const seconds = options.seconds ?? (denoKv === undefined ? "3" : "1");
+const durationMs = Number(seconds) * 1000;
 const callers = Number(options.callers);
 const numbersEach = Number(options.numbers);
 const VALUE = "v".repeat(256);
@@ -249,27 +255,13 @@ function built(name: "go-client" | "go-node"): string {
 }
 
 async function goPuts(endpoint: string, pid: number): Promise<void> {
-  const words = [
-    "bench",
-    "-op",
-    "put",
-    "-clients",
-    "1000",
-    "-conns",
-    "100",
-    "-warm",
-    options.seconds,
-    "-seconds",
-    options.seconds,
-    "-endpoints",
-    endpoint,
-  ];
+  const words = ["bench", "-op", "put", "-clients", "1000", "-conns", "100", "-warm", seconds, "-seconds", seconds, "-endpoints", endpoint];
   const beforeMs = processorMs(pid);
   const { lines } = await runGo(built("go-client"), words).ended;
   const perSecond = Number(/: (\d+)\/s/.exec(lines.join("\n"))?.[1]);
   note("puts, Go client, etcd, 1000 clients", "/s", perSecond);
   // It puts while it warms up, too.
-  notePrice("a put, etcd, the server alone", processorMs(pid) - beforeMs, perSecond * 2 * Number(options.seconds));
+  notePrice("a put, etcd, the server alone", processorMs(pid) - beforeMs, perSecond * 2 * Number(seconds));
 }
 
 async function goSequence(endpoint: string, pid: number): Promise<void> {
@@ -280,6 +272,11 @@ async function goSequence(endpoint: string, pid: number): Promise<void> {
   if (Number(drawn) !== callers * numbersEach) throw new Error(`Go drew other numbers: ${lines.join("; ")}`);
   note(`${drawn} numbers by Mutex, Go client, etcd, a session per caller`, "ms", Number(ms));
   notePrice("a number by Mutex, etcd, the server alone", processorMs(pid) - beforeMs, Number(drawn));
+}
+
+if (denoKv !== undefined) {
+  await compareWithDenoKv({ dist, project: denoKv, directory: options.directory, rounds, durationMs });
+  process.exit();
 }
 
 for (let round = 1; round <= rounds; round += 1) {
