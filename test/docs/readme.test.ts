@@ -201,7 +201,20 @@ describe("the package", () => {
       encoding: "utf8",
     });
     // The errors, the functions, and the helpers that users of `server.client` need.
-    const names = ["ConfigError", "EtcdError", "GrpcCode", "attach", "compare", "joinCluster", "mayHaveHappened", "op", "startEtcd"];
+    const names = [
+      "ConfigError",
+      "EtcdError",
+      "GrpcCode",
+      "InvalidCursorError",
+      "attach",
+      "compare",
+      "joinCluster",
+      "json",
+      "keyPath",
+      "mayHaveHappened",
+      "op",
+      "startEtcd",
+    ];
     expect([status, JSON.parse(stdout || "null")]).toEqual([0, names]);
   });
 });
