@@ -101,3 +101,33 @@ it("lets an attempt commit that completes first, and leaves no key of the abort"
     const count = (folder: string) => client.count(`holdfast/queues/q/${folder}/`, { prefix: true });
     expect([await queue.get("a"), await count("stop"), await count("due")]).toEqual([undefined, 1, 0]);
   }));
+
+it("does not abort a successor that has the same generated ID", () =>
+  simulated(async (run) => {
+    const client = run.client();
+    const queue = new WorkQueue(client, "q", { ...quiet, backoffMs: 10 });
+    const tick = queue.addOp("tick");
+    await client.txn().do(tick).commit();
+    let runs = 0;
+    queue.work(async (job) => {
+      runs += 1;
+      if (runs === 2) throw new Error("once");
+      if (runs > 2) return;
+      // The worker has not seen this abort when the job completes.
+      await job.finish(op.put(`holdfast/queues/q/due/${job.id}`, "abort"));
+      await client.txn().do(tick).commit();
+    });
+    await run.sleep(1000);
+    expect([runs, await listed(queue)]).toEqual([3, []]);
+  }));
+
+it("ignores the abort of an earlier job with the same ID in get, list and reschedule", () =>
+  simulated(async (run) => {
+    const client = run.client();
+    const queue = new WorkQueue(client, "q");
+    await queue.add("", { id: "a" });
+    // A long transaction leaves out the hint that would replace this key.
+    await client.put("holdfast/queues/q/due/a", "abort");
+    for (const job of [await queue.get("a"), ...(await listed(queue))]) expect(job).not.toHaveProperty("aborting");
+    expect(await queue.reschedule("a", { delayMs: 1000 })).toBe(true);
+  }));

@@ -96,9 +96,12 @@ const ABORT = utf8Bytes("abort");
 const PLACE = /^[0-9a-z-]{1,64}$/;
 const POSITION_IN_ID = /-([0-9a-z]{1,10})-([0-9a-z]{1,4})$/;
 
-/** Whether the value of a `due` key is an abort. */
-export function isAbort(due: Uint8Array | undefined): boolean {
-  return due !== undefined && equalBytes(due, ABORT);
+/**
+ * Whether the job with this record and this value of its `due` key is aborted. Only the record of a
+ * claim can be. Beside any other, the abort was left by an earlier job with the same ID.
+ */
+export function isAbort(due: Uint8Array | undefined, record: Uint8Array): boolean {
+  return due !== undefined && equalBytes(due, ABORT) && jobRecord<ActiveRecord>(record).from !== undefined;
 }
 
 export function sortableOrder(order: number): string {

@@ -56,7 +56,8 @@ export async function* listJobs(
       const id = layout.idOf(key);
       const txn = client.txn().do(...[key, layout.jobs + id, layout.due + id].map((one) => op.get(one, { revision })));
       const [entry, payload, due] = (await txn.commit(options)).results;
-      if (entry !== undefined && payload !== undefined) yield { entry, payload: payload.value, isAborted: isAbort(due?.value) };
+      if (entry !== undefined && payload !== undefined)
+        yield { entry, payload: payload.value, isAborted: isAbort(due?.value, entry.value) };
     }
   }
 }

@@ -40,7 +40,7 @@ export class JobLookup {
     if (payload === undefined) return undefined;
     const at = { ...options, revision };
     const found = (folder: FoundJob["folder"], entry: Entry | undefined): FoundJob | undefined =>
-      entry && { folder, entry, payload: payload.value, isAborted: isAbort(hint?.value) };
+      entry && { folder, entry, payload: payload.value, isAborted: isAbort(hint?.value, entry.value) };
     const added = payload.modRevision;
     return (
       found("dead", letter) ??

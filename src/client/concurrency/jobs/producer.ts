@@ -73,8 +73,11 @@ export class Producer {
     });
   }
 
-  /** Jobs without a delay sort in the order of the calls, as do jobs for the same date. */
-  job(payload: Uint8Array, input: JobInput): NewJob {
+  /**
+   * Jobs without a delay sort in the order of the calls, as do jobs for the same date.
+   * @param mayRepeatId the job gets a hint, which replaces the abort of an earlier job with its ID
+   */
+  job(payload: Uint8Array, input: JobInput, mayRepeatId = input.id !== undefined): NewJob {
     const nowMs = Math.floor(this.#client.clock.wallMs());
     const dueAt = dueTime(input, nowMs);
     const isDelayed = dueAt > nowMs;
@@ -83,7 +86,7 @@ export class Producer {
     const readyKey =
       input.line === undefined ? this.#keyWithoutLine(input, dueAt, nowMs) : this.#keyInLine(input, input.line, dueAt, isDelayed);
     // Release 0.4.0 also looks a delayed job up by its hint.
-    const isHinted = input.id !== undefined || input.line !== undefined || isDelayed;
+    const isHinted = mayRepeatId || input.line !== undefined || isDelayed;
     const record: ReadyRecord = { attempt: 0, failures: 0, createdAt: nowMs, metadata: input.metadata };
     return { id: this.#layout.idOf(readyKey), operation: this.#layout.add(payload, readyKey, record, isHinted), bytes: payload.length };
   }

@@ -127,11 +127,11 @@ export class WorkQueue<V = string, K = string> {
    */
   addOp(value: ValueInput<V>, options: JobOptions = {}): Op<never, never> {
     JOB_OPTIONS.check("addOp", options);
-    const { operation } = this.#job(verbatim(copyBytes(this.#client.encodeValue(value))), options);
-    // The hint only speeds a lookup up, so it must not make the caller's transaction too long.
+    // The caller may commit the operation more than once.
+    const { operation } = this.#producer.job(verbatim(copyBytes(this.#client.encodeValue(value))), jobInput(options), true);
+    // The hint must not make the caller's transaction too long. Without it, the claim clears an abort.
     const [payload, ready, hint] = operation.do as Op[];
-    const ops = hint === undefined ? operation.do : [payload, ready, { ...hint, isOptional: true }];
-    return { ...operation, do: ops, checkNamespace: this.#checkNamespace };
+    return { ...operation, do: [payload, ready, { ...hint, isOptional: true }], checkNamespace: this.#checkNamespace };
   }
 
   /**

@@ -208,7 +208,7 @@ export class QueueView {
         ...recordIn(value),
         line: line && encoded(plainId(line)),
         isOrdered: this.layout.isOrdered(key),
-        ...(due !== undefined && isAbort(await this.valueOf(due)) && { isAborting: true }),
+        ...(due !== undefined && value !== undefined && isAbort(await this.valueOf(due), value) && { isAborting: true }),
         blockedJobs: line !== undefined && this.layout.blocksLine(key) ? this.#waitingIn(line) : undefined,
         dueAt: state === "waiting" || state === "delayed" ? numberIn(this.layout.dueAtOf(key)) : undefined,
         payload: payload && (await rowsOf(this.browser, this.budget, [payload], PAYLOAD_BYTES))[0],
