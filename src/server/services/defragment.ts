@@ -91,6 +91,7 @@ export function createDefragment(core: DefragmentCore, deps: DefragmentDependenc
         if (core.leader !== NO_MEMBER) throw error;
       });
     }
+    if (core.leader === NO_MEMBER) logger.warn({}, "defragmenting without a leader; data that other members have removed may remain");
     next ??= last.then(run);
     const result = next;
     last = Promise.allSettled([result]);
