@@ -148,9 +148,8 @@ export class Coding<V, K> {
     return this.#decodeValue(value);
   }
 
-  /** Like {@link valueOf}, with the key's schema in a typed namespace. */
-  valueAt(key: KeyInput<K>, value: Uint8Array): V {
-    const stored = this.key(key);
+  /** Like {@link valueOf}, with the schema of the stored key in a typed namespace. */
+  valueAt(stored: Uint8Array, value: Uint8Array): V {
     return this.values instanceof CodecByKey ? this.#valueFor(this.values, this.keyOf(stored), value) : this.#valueIn(stored, value);
   }
 

@@ -11,6 +11,7 @@ import { base64BytesLenient, base64Text, compareBytes, concatBytes, crc32 } from
 import type { Coding, KeyInput, KeySelection, KeyValue } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
 import { InvalidCursorError, InvalidUseError } from "./errors.ts";
+import { describe } from "./ids.ts";
 import { counter, rangeRequest } from "./requests.ts";
 import { headerOf } from "./results.ts";
 import type { Caller } from "./retrying-caller.ts";
@@ -53,8 +54,10 @@ export async function readPage<V, K>(
   key: KeyInput<K>,
   options: CursorOptions<K>,
 ): Promise<Page<V, K>> {
-  const { limit = LIMIT, descending = false, end, fromKey, serializable } = options;
+  const { limit = LIMIT, end, fromKey, serializable } = options;
   if (counter(limit, "limit") === 0) throw new InvalidUseError("limit must be at least 1");
+  const descending = options.descending ?? false;
+  if (typeof descending !== "boolean") throw new InvalidUseError(`descending must be true or false, not ${describe(descending)}`);
   const { prefix = end === undefined && fromKey !== true } = options;
   const request = rangeRequest(coding, key, { prefix, end, fromKey, limit, serializable });
   if (request.rangeEnd.length === 0) throw new InvalidUseError("a page needs one of prefix, end and fromKey");

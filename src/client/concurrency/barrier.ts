@@ -37,7 +37,7 @@ export class Barrier {
 
   /** Releases the barrier and unblocks all waiters. */
   async release(options?: CallOptions): Promise<void> {
-    await this.#client.delete(this.name, { retry: "always", ...options });
+    await this.#client.delete(this.name, { prefix: false, retry: "always", ...options });
   }
 
   /**
@@ -50,7 +50,9 @@ export class Barrier {
     const { signal } = deadline;
     try {
       for (;;) {
-        const { kvs, revision } = await despiteOutages(this.#client.clock, signal, () => this.#client.range(this.name, { signal }));
+        const { kvs, revision } = await despiteOutages(this.#client.clock, signal, () =>
+          this.#client.range(this.name, { prefix: false, signal }),
+        );
         if (kvs.length === 0) return;
         await untilDeleted({ raw: this.#client }, this.name, revision + 1, signal);
       }

@@ -501,7 +501,7 @@ export async function untilDeleted<V, K>(
   fromRevision: number,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const watch = session.raw.watch(key, { fromRevision, only: "deletes", signal });
+  const watch = session.raw.watch(key, { prefix: false, fromRevision, only: "deletes", signal });
   try {
     await watch.next();
   } catch (error) {

@@ -184,7 +184,7 @@ export class Registration {
       this.#announced = metadata === this.#metadata;
       this.#settle?.resolve();
     } else {
-      await this.#client.delete(this.#key, { retry: "always", signal });
+      await this.#client.delete(this.#key, { prefix: false, retry: "always", signal });
       this.#announced = false;
     }
   }

@@ -6,7 +6,7 @@
  * and changed keys. It cannot see a deleted key, so each key that was read has its own comparison.
  */
 import { isRpcError } from "../../api/index.ts";
-import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
+import { bytesOfKey, concatBytes, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { SELECTION_NAMES } from "../call-options.ts";
 import type { EtcdClient } from "../client.ts";
 import { bytes, type Codec } from "../codec.ts";
@@ -22,7 +22,7 @@ import type { Isolation, RangeEntry, RangeTransaction, Transaction, WriteOptions
 const RANGE_OPTIONS = new OptionNames<KeySelection & { codec: unknown }>({ ...SELECTION_NAMES, codec: true });
 /** The server's limit on comparisons is usually much lower, but only a commit can find it. */
 const RANGE_KEYS_MAX = 10_000;
-const REMEDY = "read a smaller range, or keep a count in one key";
+const REMEDY = "read fewer keys, or keep a count in one key";
 
 interface Entry<V, K> {
   readonly key: KeyInput<K>;
@@ -47,7 +47,7 @@ interface Write<V, K> extends Entry<V, K> {
 /** Programs rely on `stm` storing a value that its key's schema rejects, so that is no error. */
 function readBack<V, K>(coding: Coding<V, K>, key: KeyInput<K>, stored: Uint8Array): V {
   try {
-    return coding.valueAt(key, stored);
+    return coding.valueAt(coding.key(key), stored);
   } catch {
     const unchecked = coding.valueOf(stored);
     warnOnce(
@@ -58,16 +58,17 @@ function readBack<V, K>(coding: Coding<V, K>, key: KeyInput<K>, stored: Uint8Arr
   }
 }
 
-function decodedValue<V, K>(coding: Coding<V, K>, entry: Entry<V, K>): V | undefined {
+function decodedValue<V, K>(coding: Coding<V, K>, name: KeyString, entry: Entry<V, K>): V | undefined {
   if (entry.stored === undefined) return undefined;
-  if (entry.decoded?.codec !== coding.values) entry.decoded = { codec: coding.values, value: coding.valueAt(entry.key, entry.stored) };
+  if (entry.decoded?.codec !== coding.values)
+    entry.decoded = { codec: coding.values, value: coding.valueAt(bytesOfKey(name), entry.stored) };
   return entry.decoded.value;
 }
 
 export class Attempt<V, K> {
   readonly #writer: EtcdClient<V, K>;
-  /** Values are bytes here, because each read and write can have its own codec. */
-  readonly #client: EtcdClient<Uint8Array, K>;
+  /** It returns bytes: each call can have its own codec, and a decoded key need not encode the same. */
+  readonly #client: EtcdClient<Uint8Array, K | Uint8Array>;
   readonly #coding: Coding<V, K>;
   readonly #isolation: Isolation;
   readonly #signal: AbortSignal;
@@ -82,7 +83,8 @@ export class Attempt<V, K> {
 
   constructor(client: EtcdClient<V, K>, isolation: Isolation, signal: AbortSignal) {
     this.#writer = client;
-    this.#client = client.withValues(bytes);
+    const { keys } = client.coding;
+    this.#client = client.withValues(bytes).withKeys<K | Uint8Array>({ encode: (key) => keys.encode(key as K), decode: bytes.decode });
     this.#coding = client.coding;
     this.#isolation = isolation;
     this.#signal = signal;
@@ -128,7 +130,7 @@ export class Attempt<V, K> {
     this.#throwIfOver();
     const name = keyStringOf(this.#client.encodeKey(key));
     const coding = this.#coding.forOperation(options);
-    return decodedValue(coding, this.#writes.get(name) ?? (await this.#read(name, key)));
+    return decodedValue(coding, name, this.#writes.get(name) ?? (await this.#read(name, key)));
   }
 
   async range(key: KeyInput<K>, options: KeySelection<K> = {}): Promise<RangeEntry<V, K>[]> {
@@ -143,7 +145,7 @@ export class Attempt<V, K> {
     this.#ranges.push({ key, selection, revision, length: kvs.length });
     const entries = new Map<KeyString, Entry<V, K>>();
     for (const kv of kvs) {
-      const name = keyStringOf(coding.key(kv.key));
+      const name = keyStringOf(concatBytes([coding.prefix, kv.key as Uint8Array]));
       const read = { key: kv.key, stored: kv.value, modRevision: kv.modRevision };
       if (this.#isolation === "read-committed") entries.set(name, read);
       else if (!this.#reads.has(name)) this.#reads.set(name, read);
@@ -155,7 +157,7 @@ export class Attempt<V, K> {
     return [...entries]
       .filter(([, { stored }]) => stored !== undefined)
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([, entry]) => ({ key: coding.keyOf(coding.key(entry.key)), value: decodedValue(coding, entry) as V }));
+      .map(([name, entry]) => ({ key: coding.keyOf(bytesOfKey(name)), value: decodedValue(coding, name, entry) as V }));
   }
 
   async revision(key: KeyInput<K>): Promise<number> {
@@ -176,7 +178,7 @@ export class Attempt<V, K> {
   }
 
   /** The first read pins the revision, and concurrent ones wait for it. `revision` is the one read. */
-  async #readRange(key: KeyInput<K>, options: RangeOptions<K>): Promise<RangeResult<Uint8Array, K>> {
+  async #readRange(key: KeyInput<K>, options: RangeOptions<K>): Promise<RangeResult<Uint8Array, K | Uint8Array>> {
     const read = (revision: number) => this.#client.range(key, { ...options, signal: this.#signal, revision });
     if (!this.#atOneRevision) return read(0);
     if (this.#revision === 0 && this.#first !== undefined) await this.#first;
@@ -205,6 +207,8 @@ export class Attempt<V, K> {
 
   do(...ops: readonly Op<never, never>[]): void {
     this.#throwIfOver();
+    if (!ops.every((one) => typeof one?.op === "string"))
+      throw new InvalidUseError("do takes operations; for a job, pass queue.addOp(value)");
     this.#extraOps.push(...ops);
   }
 
@@ -229,7 +233,8 @@ export class Attempt<V, K> {
     } catch (error) {
       const keys = this.#ranges.reduce((sum, { length }) => sum + length, 0);
       if (!isRpcError(error, "too-many-ops") || keys === 0 || conditions.length < ops.length) throw error;
-      const problem = `stm has read ${keys} keys in ranges, and the server cannot check so many for conflicts (--max-txn-ops, 128 by default)`;
+      const needed = `stm needs ${conditions.length} conflict checks, of which ${keys} are keys of ranges`;
+      const problem = `${needed}, and the server allows fewer (--max-txn-ops, 128 by default)`;
       throw new InvalidUseError(`${problem}; ${REMEDY}`);
     }
   }
@@ -241,7 +246,10 @@ export class Attempt<V, K> {
   #conditions(): Compare<never, K>[] {
     if (this.#isolation === "read-committed") return [];
     const conditions: Compare<never, K>[] = [];
-    for (const { key, modRevision } of this.#reads.values()) conditions.push(compare.modRevision(key, "=", modRevision));
+    for (const [name, { key, modRevision }] of this.#reads) {
+      // Only a range can address the key that equals the namespace.
+      conditions.push(compare.modRevision(key, "=", modRevision, name.length === this.#coding.prefix.length ? { end: "\0" } : undefined));
+    }
     for (const { key, selection, revision } of this.#ranges) conditions.push(compare.modRevision(key, "<", revision + 1, selection));
     if (this.#isolation === "serializable-snapshot" && this.#revision > 0) {
       for (const [name, { key }] of this.#writes) {

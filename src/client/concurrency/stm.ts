@@ -131,10 +131,10 @@ export function stm<S extends Schemas, T>(
   fn: (transaction: TypedKeysTransaction<S> & RangeTransaction<OutputOf<S[keyof S & string]>>) => Promise<T> | T,
   options?: StmOptions,
 ): Promise<StmResult<T>>;
-// Repeated, because an argument of type `any` selects the first overload and `Parameters` the last.
+// An argument of type `any` selects the first overload. `Parameters` selects this one, as mocks expect.
 export function stm<V, K, T>(
   client: EtcdClient<V, K>,
-  fn: (transaction: CodecTransaction<V, K> & RangeTransaction<V, K>) => Promise<T> | T,
+  fn: (transaction: CodecTransaction<V, K>) => Promise<T> | T,
   options?: StmOptions,
 ): Promise<StmResult<T>>;
 export function stm(client: unknown, fn: (transaction: never) => unknown, options?: StmOptions): Promise<StmResult<unknown>> {

@@ -1,8 +1,8 @@
 /** Cursors, `getMany`, ranges in `stm`, TTL extensions and errors that name their key, over every transport. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
-import { stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
-import { type EtcdClient, EtcdError, InvalidCursorError, json, op, type Page } from "../../../src/client/index.ts";
+import { Barrier, stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { type EtcdClient, EtcdError, InvalidCursorError, json, op, type Page, utf8 } from "../../../src/client/index.ts";
 import { faultRun, startTestEtcd, type TestEtcd } from "../../../src/testing/index.ts";
 import { seeds } from "../../support/amounts.ts";
 import { failureOf, faultyClient, WAYS, warningsOf } from "./support.ts";
@@ -105,7 +105,7 @@ describe.each(WAYS)("$name", (way) => {
       { key: "s/2", value: 2 },
     ]);
     const failure = await failureOf(stm(client, async (tx) => tx.put("count", String((await tx.range("n/")).length))));
-    expect(failure).toMatchObject({ reason: "invalid-use", message: expect.stringContaining("200 keys in ranges") as string });
+    expect(failure).toMatchObject({ reason: "invalid-use", message: expect.stringContaining("of which 200 are keys of ranges") as string });
   });
 
   test("errors name the key or the type that is wrong", async () => {
@@ -196,12 +196,39 @@ test("touch extends the TTL of one key, and does not bring an expired one back",
   expect(await client.getMany(["a", "b"])).toEqual([undefined, undefined]);
 });
 
+test("a range in stm works with keys that do not encode to the same bytes again, and with the namespace's own key", async () => {
+  await fill(etcd.client, ["codec/", "codec/007", "codec/8"]);
+  const client = etcd.client
+    .namespace("codec/")
+    .withKeys({ encode: (key: number) => utf8.encode(String(key)), decode: (key) => Number(utf8.decode(key)) });
+  const work = stm(
+    client,
+    async (tx) => {
+      tx.put(9, "");
+      return (await tx.range("")).map(({ key }) => key);
+    },
+    { attemptsMax: 1 },
+  );
+  expect((await work).value).toEqual([0, 7, 8, 9]);
+});
+
+test("arguments of the wrong type are rejected", async () => {
+  const { client } = etcd;
+  expect((await failureOf(client.page("", { descending: "false" as never }))).message).toBe(
+    'descending must be true or false, not "false"',
+  );
+  expect((await failureOf(stm(client, (tx) => tx.do(Promise.resolve() as never)))).message).toContain("addOp");
+});
+
 test("a call that lacks the prefix option warns once", async () => {
   const warnings = warningsOf("HOLDFAST_SINGLE_KEY");
   const { client } = etcd;
   await stm(client, (tx) => tx.get("a/"));
   await client.range("a/", { prefix: false });
   await client.count("a");
+  const barrier = new Barrier(client, "gate/");
+  await barrier.hold();
+  await Promise.all([barrier.wait(), barrier.release()]);
   for (let n = 0; n < 2; n += 1) for await (const _ of client.entries("a/"));
   await expect.poll(() => warnings).toEqual([expect.stringMatching(/^entries selects only the key itself; pass \{ prefix: true \}/)]);
 });
