@@ -96,14 +96,6 @@ const ABORT = utf8Bytes("abort");
 const PLACE = /^[0-9a-z-]{1,64}$/;
 const POSITION_IN_ID = /-([0-9a-z]{1,10})-([0-9a-z]{1,4})$/;
 
-/**
- * Whether the job with this record and this value of its `due` key is aborted. Only the record of a
- * claim can be. Beside any other, the abort was left by an earlier job with the same ID.
- */
-export function isAbort(due: Uint8Array | undefined, record: Uint8Array): boolean {
-  return due !== undefined && equalBytes(due, ABORT) && jobRecord<ActiveRecord>(record).from !== undefined;
-}
-
 export function sortableOrder(order: number): string {
   return order.toString(36).padStart(ORDER_DIGITS, "0");
 }
@@ -354,6 +346,16 @@ export class QueueLayout {
     const lease = /^[0-9a-f]{1,16}$/.test(worker) ? BigInt.asIntN(64, BigInt(`0x${worker}`)) : 0n;
     const notice = op.put(this.stop + worker, verbatim(encodeRecord({ id, revision } satisfies AbortRecord)), { lease });
     return [op.put(this.due + id, verbatim(ABORT)), op.txn({ if: [compare.exists(this.workers + worker)], do: [notice] })];
+  }
+
+  /**
+   * Whether the job with this key and record is aborted, given the value of its `due` key. Only an
+   * active job can be, or one that a restore has returned with the record of its claim. Beside any
+   * other, the abort was left by an earlier job with the same ID.
+   */
+  hasAbort(key: string, record: Uint8Array, due: Uint8Array | undefined): boolean {
+    if (due === undefined || !equalBytes(due, ABORT)) return false;
+    return this.folderOf(key)?.state === "active" || jobRecord<ActiveRecord>(record).from !== undefined;
   }
 
   isAborted(id: string): Compare<never, never> {

@@ -7,7 +7,7 @@ import { op } from "../../txn.ts";
 import type { RecordClient } from "../records.ts";
 import { warnIfHidden } from "./counts.ts";
 import { type DeadRecord, jobRecord } from "./job-record.ts";
-import { isAbort, type QueueLayout } from "./layout.ts";
+import type { QueueLayout } from "./layout.ts";
 import type { FoundJob } from "./lookup.ts";
 import { endOf, STATES, type StateRange, stateRanges } from "./states.ts";
 
@@ -57,7 +57,7 @@ export async function* listJobs(
       const txn = client.txn().do(...[key, layout.jobs + id, layout.due + id].map((one) => op.get(one, { revision })));
       const [entry, payload, due] = (await txn.commit(options)).results;
       if (entry !== undefined && payload !== undefined)
-        yield { entry, payload: payload.value, isAborted: isAbort(due?.value, entry.value) };
+        yield { entry, payload: payload.value, isAborted: layout.hasAbort(key, entry.value, due?.value) };
     }
   }
 }

@@ -5,7 +5,7 @@ import type { CallOptions } from "../../deadline.ts";
 import { compare, op } from "../../txn.ts";
 import type { RecordClient } from "../records.ts";
 import { ignoreDenied } from "./denied.ts";
-import { isAbort, type QueueLayout, type Writes } from "./layout.ts";
+import type { QueueLayout, Writes } from "./layout.ts";
 
 const PAGE_SIZE = 10_000;
 
@@ -40,7 +40,7 @@ export class JobLookup {
     if (payload === undefined) return undefined;
     const at = { ...options, revision };
     const found = (folder: FoundJob["folder"], entry: Entry | undefined): FoundJob | undefined =>
-      entry && { folder, entry, payload: payload.value, isAborted: isAbort(hint?.value, entry.value) };
+      entry && { folder, entry, payload: payload.value, isAborted: this.#layout.hasAbort(entry.key, entry.value, hint?.value) };
     const added = payload.modRevision;
     return (
       found("dead", letter) ??

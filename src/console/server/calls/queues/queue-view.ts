@@ -2,7 +2,7 @@
 import { EMPTY_BYTES, type KeyString, utf8Text } from "../../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../../base/bytes/range-end.ts";
 import { type DeadRecord, jobRecord } from "../../../../client/concurrency/jobs/job-record.ts";
-import { isAbort, QueueLayout } from "../../../../client/concurrency/jobs/layout.ts";
+import { QueueLayout } from "../../../../client/concurrency/jobs/layout.ts";
 import { stateOf, stateRanges } from "../../../../client/concurrency/jobs/states.ts";
 import type { KnownChange, StoreBrowser } from "../../../../mvcc/index.ts";
 import type { JobListName, JobRow, JobState, QueueStatus } from "../../../ui/contract.ts";
@@ -208,7 +208,7 @@ export class QueueView {
         ...recordIn(value),
         line: line && encoded(plainId(line)),
         isOrdered: this.layout.isOrdered(key),
-        ...(due !== undefined && value !== undefined && isAbort(await this.valueOf(due), value) && { isAborting: true }),
+        ...(due !== undefined && value !== undefined && this.layout.hasAbort(key, value, await this.valueOf(due)) && { isAborting: true }),
         blockedJobs: line !== undefined && this.layout.blocksLine(key) ? this.#waitingIn(line) : undefined,
         dueAt: state === "waiting" || state === "delayed" ? numberIn(this.layout.dueAtOf(key)) : undefined,
         payload: payload && (await rowsOf(this.browser, this.budget, [payload], PAYLOAD_BYTES))[0],
