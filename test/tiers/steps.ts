@@ -62,7 +62,7 @@ const CI: Steps = {
   sim: { run: "sim --seeds 20", seconds: 39, ...SIMULATED },
   deploy: { run: "suite deploy --seeds 2", seconds: 66 },
   "damaged-files": { run: "sweep --files 5", seconds: 10, countsAsOne: true },
-  chaos: { run: "chaos --only leader-killed-snapshot,all-killed,leader-paused,partitions,disk-full,slow-reads --seed 1", seconds: 135 },
+  chaos: { run: "chaos --only leader-killed-snapshot,all-killed,leader-paused,partitions,disk-full,slow-reads --seed 1", seconds: 124 },
   "rolling-upgrade": { run: "chaos --only rolling-upgrade --seed 2", seconds: 110, needs: ["the last release"] },
   "rolling-conversion": { run: "chaos --only rolling-conversion --seed 2", seconds: 70, needs: ["release 0.6.0"] },
   backup: { run: "suite backup --seconds 10 --points 5", seconds: 15 },
