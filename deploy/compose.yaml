@@ -5,7 +5,7 @@ x-secret: &secret
   ETCD_CLUSTER_SECRET:
 
 x-member: &member
-  image: ${HOLDFAST_IMAGE:-holdfast:0.7.0}
+  image: ${HOLDFAST_IMAGE:-holdfast:0.8.0}
   entrypoint:
     - /usr/local/bin/etcd
     - join

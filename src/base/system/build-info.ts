@@ -2,7 +2,7 @@
 import { installedFile } from "./installed.ts";
 
 /** As in package.json. It is not read from there: in a user's bundle that file is the user's. */
-export const HOLDFAST_VERSION = "0.7.0";
+export const HOLDFAST_VERSION = "0.8.0";
 
 /** Only release builds know their commit. */
 export function buildCommit(): string | undefined {
