@@ -273,6 +273,19 @@ describe("a majority of another history", () => {
     expect(isStoppedAt(10_000)).toBe(isStopped);
   });
 
+  const MADE_UP: HistoryIdentity = { origin: "ab", first: { index: 0, term: 0, nonce: "ab" }, settled: true };
+
+  test.each([
+    { theirs: "made up", history: MADE_UP, reportsRemoval: true, isStopped: false },
+    { theirs: "made up", history: MADE_UP, reportsRemoval: false, isStopped: true },
+    { theirs: "founded again", history: OTHER, reportsRemoval: true, isStopped: true },
+  ])("is a mismatch: $isStopped ($theirs, reports the removal: $reportsRemoval)", ({ history, reportsRemoval, isStopped }) => {
+    const { guard, admit, isStoppedAt } = outnumbered();
+    admit(heartbeat(2, 0), { history });
+    if (reportsRemoval) guard.admitsRemoval(PEER, JSON.stringify({ history }));
+    expect(isStoppedAt(3000)).toBe(isStopped);
+  });
+
   test("stops a member only after it has applied the committed entries", () => {
     const { state, isStoppedAt } = outnumbered();
     state.appliedIndex = 1;

@@ -245,15 +245,23 @@ export class HistoryGuard {
     }
     const foreign: MemberId[] = [];
     for (const [id, peer] of this.#peers) {
-      if (state().membership.isRemoved(id)) continue;
+      if (state().membership.isRemoved(id) || this.#mayHaveRemovedThisMember(id, peer)) continue;
       // A peer without any data heals or stops by itself.
       if (this.#relationTo(id, peer) === "other" && !isBlank(peer.stamp?.history)) foreign.push(id);
     }
     if (this.#mayLearnNewerVoters(foreign)) this.#learningMs = this.#options.clock.monotonicMs();
-    // After this member's removal, the others make up a new identity if none of them has one. Only
-    // its own log proves the removal, because a peer of another history can report one too.
+    // After this member's removal, the others make up a new identity if none of them has one. A
+    // report does not prove the removal here, because a peer of another history can send one too.
     if (this.#options.isLeaving() && state().membership.isRemoved(memberId)) return;
     if (foreign.length > 0) this.#onOtherHistories(foreign);
+  }
+
+  /**
+   * The peer reports this member's removal, and may have made its identity from this member's
+   * history since. That is no mismatch: {@link admitsRemoval} decides whether this member exits.
+   */
+  #mayHaveRemovedThisMember(id: MemberId, peer: Peer): boolean {
+    return this.#removalVerdicts.has(id) && isForcedFrom(this.#own.current, peer.stamp?.history) !== false;
   }
 
   #note(from: MemberId, text: string | undefined): Peer | undefined {
