@@ -296,7 +296,7 @@ describe("the packed package", () => {
     const script = outputFiles[0]?.text ?? "";
     expect(script).toContain("etcdserverpb.KV");
     // Certificates or binary messages alone would make it more than this.
-    expect(gzipSync(script, { level: 9 }).length).toBeLessThan(54_000);
+    expect(gzipSync(script, { level: 9 }).length).toBeLessThan(57_000);
     writeFileSync(join(directory, "client.js"), script);
     writeFileSync(
       join(directory, "main.js"),

@@ -18,7 +18,6 @@ import type { Flow } from "../../base/scheduler/flow.ts";
  */
 export type ResponseForm = "lazy" | "wire" | "pieces";
 
-/** @internal */
 export function takesWire({ form }: Pick<CallContext, "form">): boolean {
   return form === "wire" || form === "pieces";
 }
