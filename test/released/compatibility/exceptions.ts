@@ -106,12 +106,15 @@ export const EXCEPTIONS: readonly Exception[] = [
     failures: { "5de6f9a": ["cli/service.test.ts:38"] },
   },
   {
-    reason: "The test lists all exports, to which later releases added joinCluster and attach.",
+    reason: "The test lists all exports, to which later releases added joinCluster, attach, json and keyPath.",
     failures: {
       "0bc424f": ["readme.test.ts:98"],
       "5de6f9a": ["readme.test.ts:101"],
       "8cbfb4d1": ["docs/readme.test.ts:102"],
       e1b1365a: ["docs/readme.test.ts:128"],
+      fc63867c: ["docs/readme.test.ts:149"],
+      f2ac547e: ["docs/readme.test.ts:161"],
+      "886ff241": ["docs/readme.test.ts:178"],
     },
   },
   {
