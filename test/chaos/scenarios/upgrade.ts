@@ -22,6 +22,7 @@ const DEADLINE_MS = 60_000;
 /** Enough for a segment's dictionary. */
 const DOCUMENTS = { count: 60, bytes: 8000 };
 const CONVERTED = "converted the store to format 3";
+const NOTHING_TO_CONVERT = '"the store has format 3","unconverted-bytes":0}';
 
 export function releasedKind(release: Checkout): ServerKind {
   const checkout = checkoutOf(release);
@@ -154,6 +155,11 @@ class MixedCluster {
   }
 }
 
+/** A member that lags may instead receive a snapshot, which it stores in format 3. */
+function isConverted(log: string): boolean {
+  return log.includes(CONVERTED) || (log.includes(RECEIVED_SNAPSHOT) && log.includes(NOTHING_TO_CONVERT));
+}
+
 export const UPGRADE_SCENARIOS: readonly Scenario[] = [
   {
     name: "rolling-upgrade",
@@ -187,7 +193,7 @@ export const UPGRADE_SCENARIOS: readonly Scenario[] = [
       for (const member of cluster.list) await mixed.switchVersion(member, stage.kind);
       await mixed.switchVersion(cluster.first, stage.kind, ["--upgrade-store"]);
       for (const { name, process } of cluster.list) {
-        await eventually(`${name} converts its store`, () => process?.output().includes(CONVERTED), DEADLINE_MS);
+        await eventually(`${name} converts its store`, () => isConverted(process?.output() ?? ""), DEADLINE_MS);
       }
       for (const member of cluster.list) await mixed.switchVersion(member, stage.kind);
       await mixed.judge();
