@@ -73,6 +73,10 @@ describe("passwords", () => {
     for (const none of ["", "garbage", "x".repeat(60), impossibleHash(4), `$2a$03$${".".repeat(53)}`])
       expect(await hasher.verify("p", none)).toBe(false);
   });
+
+  it("of unknown users are compared with a well-formed hash, because bcrypt skips the work for others", () => {
+    expect(impossibleHash(9)).toMatch(/^\$2a\$09\$[./A-Za-z0-9]{53}$/);
+  });
 });
 
 describe("the worker", () => {
