@@ -3,7 +3,7 @@ import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { PeerUnavailableError } from "../../net/peer/index.ts";
-import { createClusterService } from "./cluster.ts";
+import { createClusterService, MEMBER_PROMOTE } from "./cluster.ts";
 import type { ServiceCore } from "./core.ts";
 
 const LEADER = 2n as MemberId;
@@ -43,4 +43,29 @@ test("a promotion whose response was lost is not rejected because it has been do
     const refused = createClusterService(followerOf([...earlier, rpcError("member-not-learner")])).memberPromote(request, {});
     await expect(refused).rejects.toMatchObject({ reason: "member-not-learner" });
   }
+});
+
+test("a promotion waits until the promoted member has applied it", async () => {
+  const isLearner = [true, true, false];
+  const member = { id: LEARNER, name: "c", peerUrls: [], clientUrls: [], isLearner: false };
+  const leader = {
+    ...followerOf([]),
+    // The deadline never ends, and each pause ends immediately.
+    clock: {
+      monotonicMs: () => 0,
+      timer(ms: number, fn: () => void) {
+        if (ms < 1000) setImmediate(fn);
+        return { cancel: () => undefined };
+      },
+    },
+    isLeader: true,
+    config: {},
+    state: { membership: { get: () => member, voters: () => [] } },
+    raftStatus: () => ({ progress: [] }),
+    proposeMemberChange: async () => [member],
+    onPromotion: () => undefined,
+    requestPeer: async () => api.StatusResponse.encode(api.StatusResponse.create({ isLearner: isLearner.shift() === true })),
+  } as unknown as ServiceCore;
+  await MEMBER_PROMOTE.handle(leader, { id: LEARNER }, { signal: new AbortController().signal });
+  expect(isLearner).toEqual([]);
 });
