@@ -248,6 +248,22 @@ describe("a store of segments", () => {
     expect(await contentsOf(backend)).toEqual(history.states.at(-1));
   });
 
+  it("reports a failed read of rows that are not in the page cache", async () => {
+    let isFailing = false;
+    const onEvent = ({ kind }: DiskEvent): void => {
+      if (kind === "read" && isFailing) throw Object.assign(new DiskError("EIO", "read"), { syscall: "read" });
+    };
+    const machine = new Machine(new ModelDisk({ onEvent }));
+    const backend = await machine.open();
+    const batch = createBatch();
+    batch.put(revision(1), Uint8Array.of(7));
+    await backend.write(batch);
+    machine.disk.faults.coldReads = true;
+    expect(await backend.getMany([revision(1)])).toEqual([Uint8Array.of(7)]);
+    isFailing = true;
+    await expect(backend.getMany([revision(1)])).rejects.toThrow(BackendReadError);
+  });
+
   it("stops after a failed read, reports no damage, and opens whole afterwards", async () => {
     const fault = Object.assign(new DiskError("EIO", "read"), { syscall: "read" });
     let isFailing = false;
