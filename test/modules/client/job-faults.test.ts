@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it, vi } from "vitest";
 import type { Clock } from "../../../src/base/clock.ts";
 import { type Job, QueueFullError, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { StallLimit } from "../../../src/client/concurrency/jobs/stall-limit.ts";
-import type { EtcdClient } from "../../../src/client/index.ts";
+import { type EtcdClient, op } from "../../../src/client/index.ts";
 import { type FaultRun, faultRun, startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 
@@ -168,6 +168,20 @@ describe("a job that crashes its process", { timeout: 60_000 }, () => {
     }),
   );
 
+  it("lets a short running job end before it starts a suspected one", () =>
+    simulated(async (run) => {
+      const client = run.client();
+      const queue = new WorkQueue(client, "q");
+      const log: string[] = [];
+      queue.work(({ id }) => log.push(id) && run.sleep(3000).then(() => log.push(`${id} ends`)), { concurrency: 2 });
+      await queue.add("", { id: "ordinary" });
+      await run.sleep(1000);
+      await client.put("holdfast/queues/q/jobs/suspect", "");
+      await client.put(`holdfast/queues/q/ready/${"0".repeat(15)}-0000/suspect`, JSON.stringify({ attempt: 2 }));
+      await run.sleep(10_000);
+      expect(log).toEqual(["ordinary", "ordinary ends", "suspect", "suspect ends"]);
+    }));
+
   it.each([
     ["crashed once", { attempt: 1 }, 1, 0],
     ["was closed three times", { attempt: 3, returns: 3 }, 1, 0],
@@ -206,6 +220,13 @@ it("rejects concurrent producers before the quota, and accepts them again after 
   await using _worker = queue.work((job) => (job.value === value ? job.finish(queue.addOp("successor")) : undefined));
   await eventually("the queue is drained", async () => (await stored(client)) === 0);
   await eventually("a job is accepted", () => queue.add(value));
+});
+
+it("raises the NOSPACE alarm for a transaction that exceeds the quota and adds no job", async () => {
+  await using etcd = await startTestEtcd({ config: { quotaBackendBytes: 1 << 20 } });
+  const txn = etcd.client.txn().do(op.put("large", "x".repeat(1_100_000)));
+  await expect(txn.commit()).rejects.toMatchObject({ reason: "no-space" });
+  await eventually("the alarm is raised", async () => (await etcd.client.maintenance.alarms()).length === 1);
 });
 
 describe("a store whose other data takes 88 % of the quota", { timeout: 90_000 }, () => {

@@ -93,6 +93,16 @@ describe("jobs with a key", { timeout: 120_000 }, () => {
     expect(seen.indexOf("other")).toBeLessThan(50);
   });
 
+  it("alternate with jobs without a key", () =>
+    simulated(async (run) => {
+      const queue = new WorkQueue(run.client(), "q");
+      for (const one of "abcd") await Promise.all([queue.add("k", { key: one }), queue.add("-")]);
+      let log = "";
+      queue.work(({ value }) => run.sleep(500).then(() => (log += value)));
+      await run.sleep(10_000);
+      expect(log).toMatch(/^(?:(?:k-){4}|(?:-k){4})$/);
+    }));
+
   it("run and are counted with a low limit of operations", async () => {
     await using etcd = await startTestEtcd({ config: { maxTxnOps: 6 } });
     const queue = new WorkQueue(etcd.client, "q");

@@ -104,6 +104,9 @@ describe("tryAdd", { timeout: 60_000 }, () => {
     const calls = ["a", "old", "b", "a"].map((id, at) => queue.tryAdd(`${at}`, { id }));
     expect(await Promise.all([queue.add("", { id: "c" }), ...calls])).toEqual(["c", true, false, true, false]);
     expect([(await queue.get("old"))?.value, (await queue.get("a"))?.value]).toEqual(["first", "0"]);
+    // The receipts, and their notes of duplicates, must expire.
+    const receipts = await etcd.client.range(`${PREFIX}added/`, { prefix: true });
+    expect(new Set(receipts.kvs.map(({ lease }) => Boolean(lease)))).toEqual(new Set([true]));
     await expect(queue.tryAdd("", {} as never)).rejects.toThrow("tryAdd needs the option id");
   });
 
@@ -115,5 +118,23 @@ describe("tryAdd", { timeout: 60_000 }, () => {
     expect(await queue.tryAdd("", { id: "a" })).toBe(true);
     expect(await Promise.all(["b", "a"].map((id) => queue.tryAdd("", { id })))).toEqual([true, false]);
     expect(calls).toBe(4);
+  });
+
+  it("fails, and reports no duplicate, if the response is lost and the receipt expires", async () => {
+    await using etcd = await startTestEtcd();
+    let state: "first" | "offline" | "online" = "first";
+    await using client = faultyClient(etcd, {
+      loseAnswer(path) {
+        if (state !== "first" || !path.endsWith("/Txn")) return false;
+        state = "offline";
+        return true;
+      },
+      refuse: () => state === "offline",
+    });
+    const outcome = new WorkQueue(client, "q").tryAdd("", { id: "a" }).catch((error: unknown) => error);
+    await eventually("the response is lost", () => state === "offline");
+    for (const id of await etcd.client.leases.list()) await etcd.client.leases.revoke(id);
+    state = "online";
+    expect(await outcome).toMatchObject({ reason: "canceled" });
   });
 });

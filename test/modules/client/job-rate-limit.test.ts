@@ -4,6 +4,7 @@ import { type QueueRateLimit, WorkQueue } from "../../../src/client/concurrency/
 import { InvalidUseError } from "../../../src/client/index.ts";
 import type { FaultRun } from "../../../src/testing/index.ts";
 import { quiet, simulated } from "./job-support.ts";
+import { warningsOf } from "./support.ts";
 
 /** Starts workers, and returns the times at which they start jobs. */
 function work(run: FaultRun, workers: number, rateLimit: QueueRateLimit): number[] {
@@ -70,6 +71,16 @@ it("does not wait for the long window of an earlier setting", () =>
     await run.sleep(5000);
     expect(starts).toHaveLength(2);
   }));
+
+it("does not warn of outdated workers if all are of this release", async () => {
+  const warnings = warningsOf("HOLDFAST_OUTDATED_WORKER");
+  await simulated(async (run) => {
+    // The warning is emitted once for each queue name.
+    for (const _ of "12") new WorkQueue(run.client(), "current", { rateLimit: { limit: 1, windowMs: 1000 } }).work(() => undefined);
+    await run.sleep(1000);
+  });
+  expect(warnings).toEqual([]);
+});
 
 it("rejects an invalid limit", () =>
   simulated(async (run) => {

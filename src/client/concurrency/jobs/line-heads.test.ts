@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { importFaulty } from "../../../../test/support/faulty-code.ts";
+import type { WatchEvent } from "../../watch.ts";
 import { encodeRecord } from "../records.ts";
 import { NEW } from "./job-record.ts";
 import { QueueLayout } from "./layout.ts";
@@ -38,4 +39,27 @@ test("a read that began before an earlier job was sorted does not choose the hea
   expect(await firstToRun(real)).toBe("first");
   const faulty = await importFaulty<typeof real>(["outdated-read-chooses-head"], "src/client/concurrency/jobs/line-heads.ts");
   expect(await firstToRun(faulty)).toBe("second");
+});
+
+test("a job that is canceled during the read of its line does not become the head", async () => {
+  const layout = new QueueLayout("q/");
+  const [canceled, next] = ["canceled", "next"].map((id, at) => ({
+    key: layout.waitingKey(layout.unsortedKey(id, 0, 0, "line"), 10 + at),
+    value: encodeRecord(NEW),
+    modRevision: 20,
+  }));
+  const line = [canceled, next];
+  const read: real.LineHost["read"] = async (ops) => {
+    const results = ops.map(({ op, key }: { op: string; key?: unknown }) =>
+      op === "get" ? undefined : { kvs: String(key).startsWith(layout.waitingOrdered) ? [...line] : [], more: false },
+    );
+    if (ops.length > 1 && line[0] === canceled) heads.apply({ type: "delete", key: line.shift()?.key } as WatchEvent<Uint8Array>);
+    return { results, revision: 20 };
+  };
+  const host = { layout, read, probationOf: () => 0, sortedUpTo: () => 20, onChanged: () => undefined, onError: () => undefined };
+  const heads = new real.LineHeads(host, layout.waitingOrdered);
+  const chosen = () => heads.choose(DEMAND).jobs[0]?.id;
+  heads.refresh();
+  await expect.poll(chosen).toBeDefined();
+  expect(chosen()).toBe("next");
 });
