@@ -18,7 +18,8 @@ import type { Flow } from "../../base/scheduler/flow.ts";
  */
 export type ResponseForm = "lazy" | "wire" | "pieces";
 
-export function takesWire({ form }: Pick<CallContext, "form">): boolean {
+export function takesWire(context: CallContext): boolean {
+  const { form } = context;
   return form === "wire" || form === "pieces";
 }
 
