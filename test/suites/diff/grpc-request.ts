@@ -33,6 +33,8 @@ const ALTERABLE = new Set([
 ]);
 /** Orders that have ties. */
 const TIES = /"sort_target":"(VERSION|CREATE|VALUE)"/;
+/** HashKV returns a negative revision as it was decoded, and ours saturate here. */
+const SATURATED = `"${Number.MIN_SAFE_INTEGER}"`;
 
 export function grpcStep(step: Step & { kind: "call" }, random: Random): GrpcStep {
   const method = METHODS.get(step.path);
@@ -51,7 +53,8 @@ export function grpcStep(step: Step & { kind: "call" }, random: Random): GrpcSte
   }
   if (ALTERABLE.has(method.name) && random.chance({ of: 1, outOf: 12 })) {
     const altered = alter(message, random);
-    if (!TIES.test(jsonOf(method, altered) ?? "")) {
+    const json = jsonOf(method, altered) ?? "";
+    if (!TIES.test(json) && !(method.name === "HashKV" && json.includes(SATURATED))) {
       message = altered;
       body = undefined;
     }
