@@ -8,7 +8,10 @@ import * as real from "./line-heads.ts";
 
 const DEMAND = { count: 1, capacity: 1, rank: 0, workers: 1, held: new Set<string>(), writeMs: 0, wallMs: 0, monotonicMs: 0 };
 
-/** The second job is sorted first. The first is sorted after a read has missed it, before its event arrives. */
+/**
+ * The second job is sorted first. The first is sorted after a read has missed it, before its event
+ * arrives.
+ */
 async function firstToRun({ LineHeads }: typeof real): Promise<string | undefined> {
   const layout = new QueueLayout("q/");
   const jobAt = (id: string, revision: number) => ({
