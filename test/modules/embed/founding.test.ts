@@ -1,10 +1,10 @@
 /** When replicas create a cluster, which cluster they join, and what happens to data that they bring. */
 import { execFileSync } from "node:child_process";
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { type EtcdConfig, type EtcdServer, startEtcd } from "../../../src/index.ts";
+import { type EtcdConfig, type EtcdServer, type Replica, startEtcd } from "../../../src/index.ts";
 import { prepareBuild, ROOT } from "../../support/built.ts";
 import { eventually } from "../../support/waiting.ts";
 import { Deployment, LONG, read } from "./deployment.ts";
@@ -67,6 +67,42 @@ it("replicas that are restored from one backup form one cluster with its data", 
 
   await restore(deployment, "other", [3]);
   await expect(deployment.start(3, PEERS)).rejects.toThrow("a cluster of its service runs with other data");
+});
+
+it("a restored replica keeps its data when old disks return on which its id is removed", LONG, async () => {
+  const deployment = await Deployment.create();
+  const warnings: string[] = [];
+  const start = (at: number): Promise<Replica> =>
+    deployment.start(at, PEERS, { shrinkOnClose: false }, { onWarning: (code) => warnings.push(`${at} ${code}`) });
+  // Each restore gives the founder the same member id and cluster id.
+  await restore(deployment, "old", [0]);
+  const [removed, ...stale] = await Promise.all([start(0), start(1), start(2)]);
+  await deployment.untilVoters(removed, PEERS);
+  const ids = [removed.id, removed.clusterId];
+  expect(await removed.leave()).toBe(true);
+  await Promise.all([removed, ...stale].map((replica) => replica.close()));
+  for (const at of PEERS) renameSync(deployment.dataDir(at), `${deployment.dataDir(at)}.old`);
+
+  await restore(deployment, "restored", [0]);
+  const [restored, ...others] = await Promise.all([start(0), start(1), start(2)]);
+  await deployment.untilVoters(restored, PEERS);
+  expect([restored.id, restored.clusterId]).toEqual(ids);
+  await Promise.all(others.map((replica) => replica.close()));
+
+  const swap = (at: number, from: string, to: string): void => {
+    renameSync(deployment.dataDir(at), `${deployment.dataDir(at)}.${to}`);
+    renameSync(`${deployment.dataDir(at)}.${from}`, deployment.dataDir(at));
+  };
+  for (const at of [1, 2]) swap(at, "old", "new");
+  const returned = await Promise.all([start(1), start(2)]);
+  expect(await read(returned[0], "a")).toBe("old");
+  await eventually("the restored replica reports them", () => warnings.includes("0 HOLDFAST_TWO_CLUSTERS"));
+  await Promise.all(returned.map((replica) => replica.close()));
+
+  for (const at of [1, 2]) swap(at, "new", "old");
+  await Promise.all([start(1), start(2)]);
+  expect(await eventually(() => read(restored, "a"))).toBe("restored");
+  expect(restored.id).toBe(ids[0]);
 });
 
 it("replicas that are restored from different backups wait", LONG, async () => {
