@@ -25,6 +25,11 @@ const REQUESTS_PER_COMPACTION = 1000;
 const RESTARTS = options.short ? 3 : 60;
 if (!Number.isInteger(COMPACTIONS) || COMPACTIONS < RESTARTS)
   throw new Error(`--compactions must be a whole number of at least ${RESTARTS}`);
+/**
+ * The young generation grows only under an uninterrupted load (gc-tuning.ts). These rounds have no
+ * restarts, so that it has its full size before the judged thirds.
+ */
+const WARM_UP = COMPACTIONS / 6;
 const GROWTH_MAX = 1.1;
 /** The short form ends before the WAL has its full size, and has too few restarts to time them. */
 const FULL_ONLY = /^(data directory|restart)/;
@@ -95,7 +100,7 @@ async function soak(cluster: ProcessCluster): Promise<void> {
       "data directory, MB": megabytesIn(dataDir),
       descriptors: readdirSync(`/proc/${pid}/fd`).length,
     });
-    if (round % Math.floor(COMPACTIONS / RESTARTS) === 0) await sampleRestart(cluster, round);
+    if (round > WARM_UP && round % Math.floor(COMPACTIONS / RESTARTS) === 0) await sampleRestart(cluster, round);
     if (round % (COMPACTIONS / 10) === 0) console.log(`${load.requests} requests, ${round} compactions`);
   }
   await load.verify();
