@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { chosenHeapBytes, largerHeapMiB, smallerHeapOptions } from "./heap-size.ts";
+import { chosenHeapBytes, clientThreadYoungMiB, largerHeapMiB, smallerHeapOptions } from "./heap-size.ts";
 
 const GIB = 1024 ** 3;
 
@@ -30,4 +30,8 @@ it("requests a smaller heap only for a limit that Node has not seen", () => {
   // The process that has started again must not do so a second time.
   vi.stubEnv("NODE_OPTIONS", "--max-old-space-size=256");
   expect(smallerHeapOptions(GIB / 8, 16 * GIB)).toBeUndefined();
+});
+
+it("gives a client thread a smaller young generation in a small container", () => {
+  expect([GIB / 8, GIB, 2 * GIB, 64 * GIB].map((memory) => clientThreadYoungMiB(memory))).toEqual([3, 12, 24, 24]);
 });

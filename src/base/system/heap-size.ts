@@ -1,4 +1,4 @@
-/** The size of V8's old generation, which is the part of the heap that can run out. */
+/** Chooses the sizes of V8's generations. The old one is the part of the heap that can run out. */
 import { lateBuiltin } from "./builtin.ts";
 import { memoryBytes, memoryKnownToNode } from "./memory.ts";
 
@@ -6,6 +6,7 @@ const MIB = 1024 ** 2;
 /** Node's own choice is close enough up to here, which includes the default quota. */
 const SMALL_HEAP_BYTES = 3 * 1024 * MIB;
 const GAIN_MIN = 1.25;
+const CLIENT_SEMI_SPACE_MIB_MAX = 8;
 
 /** The size that `--max-old-space-size` sets, or undefined. The command line has precedence. */
 export function chosenHeapBytes(nodeOptions = process.env.NODE_OPTIONS ?? "", execArgv = process.execArgv): number | undefined {
@@ -38,6 +39,20 @@ export function largerHeapMiB(quotaBackendBytes: number, memory = memoryBytes(),
  */
 export function smallerHeapOptions(memory = memoryBytes(), known = memoryKnownToNode()): string | undefined {
   if (memory * GAIN_MIN >= known || memory / 2 > SMALL_HEAP_BYTES || chosenHeapBytes() !== undefined) return undefined;
+  const { old, semiSpace } = containerHeapMiB(memory);
+  return `--max-old-space-size=${old} --max-semi-space-size=${semiSpace}`;
+}
+
+/**
+ * The limit of a client thread's young generation, which V8 counts as three semi-spaces. Without it,
+ * Node 24 keeps doubling them over minutes of steady load, although the thread's objects live only
+ * for one call. `--max-semi-space-size` overrides it.
+ */
+export function clientThreadYoungMiB(memory = memoryBytes()): number {
+  return 3 * Math.min(CLIENT_SEMI_SPACE_MIB_MAX, containerHeapMiB(memory).semiSpace);
+}
+
+function containerHeapMiB(memory: number): { old: number; semiSpace: number } {
   const old = Math.max(256, Math.floor(memory / 2 / MIB));
-  return `--max-old-space-size=${old} --max-semi-space-size=${old === 256 ? 1 : Math.min(16, Math.floor(old / 128))}`;
+  return { old, semiSpace: old === 256 ? 1 : Math.min(16, Math.floor(old / 128)) };
 }

@@ -3,14 +3,13 @@
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { Worker } from "node:worker_threads";
+import { type ResourceLimits, Worker } from "node:worker_threads";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { HERE } from "../../base/system/require.ts";
 import { rejectOn } from "../../base/system/runtime.ts";
 
-export function startThread(workerData: object, heapMiB?: number): Worker {
+export function startThread(workerData: object, resourceLimits: ResourceLimits): Worker {
   rejectOn(["deno"], "a worker thread");
-  const resourceLimits = heapMiB === undefined ? {} : { maxOldGenerationSizeMb: heapMiB };
   return new Worker(entryPointOf(programOfThread()), { workerData, resourceLimits });
 }
 

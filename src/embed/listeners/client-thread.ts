@@ -4,6 +4,7 @@ import { settlesWithin } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Scheduler } from "../../base/scheduler/scheduler.ts";
+import { clientThreadYoungMiB } from "../../base/system/heap-size.ts";
 import type { ServedCounts } from "../../observability/metrics/index.ts";
 import type { Services } from "../../server/index.ts";
 import { type GracePeriod, type HttpApp, relayedConnection } from "../../transports/index.ts";
@@ -45,7 +46,7 @@ export class ClientThread {
     this.#clock = clock;
     const memory = linkMemory();
     const start: ClientThreadStart = { serves: "clients", memory, ...rest };
-    const worker = startThread(start);
+    const worker = startThread(start, { maxYoungGenerationSizeMb: clientThreadYoungMiB() });
     this.#worker = worker;
     const link = new Link(
       "member",

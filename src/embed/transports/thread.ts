@@ -82,7 +82,7 @@ export class ThreadTransport implements MemberTransport {
   }
 
   async start(): Promise<void> {
-    const worker = startThread(this.#threadStart, this.#heapMiB);
+    const worker = startThread(this.#threadStart, this.#heapMiB === undefined ? {} : { maxOldGenerationSizeMb: this.#heapMiB });
     this.#worker = worker;
     worker.on("message", (message: FromThread) => this.#onMessage(message));
     // An uncaught error terminates the thread.

@@ -90,6 +90,10 @@ describe("threads: 1", () => {
     expect((await watch.next()).value?.events[0]?.key).toBe("json");
   });
 
+  it("has a young generation that a steady load cannot keep enlarging", () => {
+    expect(workers[0]?.resourceLimits?.maxYoungGenerationSizeMb).toBeLessThanOrEqual(24);
+  });
+
   it("is replaced when it dies: its callers are notified, and the next ones served", async () => {
     const watch = client.watch("after");
     await watch.ready;
