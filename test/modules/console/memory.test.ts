@@ -10,17 +10,30 @@ import { SimClock } from "../../../src/testing/simulation/sim-clock.ts";
 import { eventually } from "../../support/waiting.ts";
 import { b64, consoleOf } from "./support.ts";
 
-test("the revision at the start is noted immediately", async () => {
-  const member = () => ({ store: { revision: 7 } }) as Server;
-  const memory = await ConsoleRecorder.open({
+/** Its clock stands still, so it takes no periodic sample. */
+function recorderOf(store: { revision: number }): Promise<ConsoleRecorder> {
+  return ConsoleRecorder.open({
     clock: new SimClock(),
     startedMs: 0,
     logger: silentLogger,
     metrics: new ServerMetrics(),
-    member,
+    member: () => ({ store }) as Server,
     file: undefined,
   });
+}
+
+test("the revision at the start is noted immediately", async () => {
+  const memory = await recorderOf({ revision: 7 });
   expect(memory.newest?.revision).toBe(7);
+  await memory.close();
+});
+
+test("a revision has a time before the next sample, but not before it is written", async () => {
+  const store = { revision: 7 };
+  const memory = await recorderOf(store);
+  store.revision = 9;
+  const now = memory.newest?.time;
+  expect([8, 9, 10].map((revision) => memory.timeOf(revision))).toEqual([now, now, undefined]);
   await memory.close();
 });
 

@@ -371,6 +371,61 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
+  /** Loads `place` again. Its requests for the member's status wait until the result is called. */
+  async function withoutStatus({ page }: ConsolePage, place: string): Promise<() => void> {
+    let release = (): void => undefined;
+    const released = new Promise<void>((resolve) => {
+      release = resolve;
+    });
+    await page.routeWebSocket(/live/, (socket) => socket.close());
+    await page.route("**/api/about", (route) => released.then(() => route.continue()));
+    await page.goto(new URL(place, page.url()).href);
+    await page.reload();
+    return release;
+  }
+
+  it("steps through every change while the page's status is outdated", async () => {
+    const revisions: number[] = [];
+    for (const value of ["first form", "second form", "third form"]) revisions.push((await client.put("steps/a", value)).revision);
+    await use("", async (opened) => {
+      const { page } = opened;
+      await withoutStatus(opened, `#/keys/steps/?key=steps/a&at=${revisions[0]}`);
+      for (const [key, at] of [
+        ["ArrowRight", revisions[1]],
+        ["ArrowLeft", revisions[0]],
+      ] as const) {
+        const before = page.url();
+        await page.getByRole("slider").press(key);
+        await eventually("the page has moved", () => page.url() !== before);
+        expect(page.url()).toContain(`at=${at}`);
+      }
+    });
+  });
+
+  it("steps forward from a compacted revision to the first remaining change", async () => {
+    await using own = await member();
+    for (let n = 0; n < 100; n++) await own.client.put("other", "");
+    await own.client.compact(await own.client.revision());
+    const { revision } = await own.client.put("a", "1");
+    await own.client.put("a", "2");
+    await use(`${consoleOf(own)}#/keys/?at=2`, async ({ page }) => {
+      await page.getByRole("slider").press("ArrowRight");
+      await eventually("the page shows that change", () => page.url().endsWith(`at=${revision}`), 30_000);
+    });
+  });
+
+  it("compares up to the current revision when a link opens before the page's status", async () => {
+    await using own = await member();
+    const { revision } = await own.client.put("a", "");
+    await use(consoleOf(own), async (page) => {
+      const release = await withoutStatus(page, "#/changes/?view=compare");
+      await page.sees(page.page.getByRole("button", { name: "Compare revisions" }));
+      release();
+      await page.sees("n1");
+      expect(await page.page.getByRole("spinbutton", { name: "To revision" }).inputValue()).toBe(String(revision));
+    });
+  });
+
   it("shows changes as they happen", async () => {
     await client.put("live/a", "1");
     await use("#/keys/live/?key=live/a", async (page) => {
@@ -415,6 +470,25 @@ describe("the console's page", { timeout: 300_000 }, () => {
         await page.sees("Lock history");
         await page.sees("still waiting");
       });
+    });
+  });
+
+  it("does not show a waiter as the holder when the holder's request is compacted", async () => {
+    await using own = await member();
+    const claim = async (who: string): Promise<string> => {
+      const { id } = await own.client.lease({ ttlSeconds: 600 });
+      await own.client.put(`old/${id.toString(16)}`, who, { lease: id });
+      return `old/${id.toString(16)}`;
+    };
+    const [first, second] = [await claim("first"), await claim("second")];
+    await own.client.compact((await own.client.put("other", "")).revision);
+    await own.client.delete(first);
+    await claim("third");
+    await use(`${consoleOf(own)}#/locks/old`, async (page) => {
+      const row = page.page.getByRole("region", { name: "Lock history" }).getByRole("row", { name: /^third/ });
+      await page.sees(row.filter({ hasText: "still waiting" }));
+      await own.client.delete(second);
+      await page.sees(row.filter({ hasNotText: "still waiting" }));
     });
   });
 

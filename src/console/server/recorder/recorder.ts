@@ -67,7 +67,12 @@ export class ConsoleRecorder implements ConsoleMemory {
   }
 
   timeOf(revision: number): number | undefined {
-    return this.#times.timeOf(revision, this.#options.clock.wallMs());
+    const { clock, member } = this.#options;
+    const nowMs = clock.wallMs();
+    // A page fetches a change only once, so it needs the time before the next tick.
+    const current = revision > (this.#times.newest?.revision ?? 0) ? member()?.store.revision : undefined;
+    if (current !== undefined) this.#times.note(current, nowMs);
+    return this.#times.timeOf(revision, nowMs);
   }
 
   revisionAt(time: number): number | undefined {

@@ -56,7 +56,7 @@ export class RevisionTimes {
     return this.#at(this.#revisions.length - 1);
   }
 
-  /** Records the current revision. Call this once a second. */
+  /** Records the current revision. Call this at least once a second. */
   note(revision: number, nowMs: number): void {
     const last = this.newest;
     // The store was replaced or the clock went backward, so start over.

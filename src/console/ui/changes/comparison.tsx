@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64 } from "../bytes/byte-text.ts";
-import { about } from "../member/about.ts";
+import type { AboutResponse } from "../contract.ts";
 import { addressOf } from "../member/address.ts";
 import { type CallError, call } from "../member/calls.ts";
 import { download } from "../parts/download.ts";
@@ -24,9 +24,9 @@ interface Result {
   readonly isCut: boolean;
 }
 
-export function Comparison({ prefix }: { readonly prefix: ByteText }) {
-  const newest = about.value?.revision ?? "1";
-  const oldest = String(Math.max(1, Number(about.value?.compactRevision ?? 1)));
+export function Comparison({ prefix, status }: { readonly prefix: ByteText; readonly status: AboutResponse }) {
+  const newest = status.revision;
+  const oldest = String(Math.max(1, Number(status.compactRevision)));
   const [after, setAfter] = useState(oldest);
   const [upTo, setUpTo] = useState(newest);
   const [result, setResult] = useState<Result | undefined>(undefined);

@@ -89,7 +89,7 @@ export function ChangesPage() {
       </section>
       <div class="panel detail">
         {isComparing ? (
-          <Comparison key={toBase64(prefix)} prefix={prefix} />
+          about.value !== undefined && <Comparison key={toBase64(prefix)} prefix={prefix} status={about.value} />
         ) : isOpen ? (
           <ChangeView key={`${view} ${key}`} bytes={key} revision={view} />
         ) : (

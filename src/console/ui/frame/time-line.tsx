@@ -65,8 +65,9 @@ function Slider({ at, time }: { readonly at: string | undefined; readonly time: 
     return () => clearTimeout(timer);
   }, [moving, newest]);
   const step = async (forward: boolean): Promise<void> => {
-    const found = await nextChange(toBase64(prefix), value, newest, forward);
-    if (found !== undefined) go({ at: found >= newest ? undefined : String(found) }, { replace: true });
+    if (forward && at === undefined) return;
+    const found = await (forward ? nextChange : previousChange)(toBase64(prefix), value);
+    if (forward || found !== undefined) go({ at: found }, { replace: true });
   };
   const pressed = (event: KeyboardEvent): void => {
     const forward = { ArrowRight: true, ArrowUp: true, ArrowLeft: false, ArrowDown: false }[event.key];
@@ -107,18 +108,26 @@ function Slider({ at, time }: { readonly at: string | undefined; readonly time: 
   );
 }
 
-/** Finds the nearest revision that changed a key under the prefix. */
-async function nextChange(prefix: string, from: number, newest: number, forward: boolean): Promise<number | undefined> {
-  if (!forward) {
-    const { groups } = await fullPage("changes", { prefix, upTo: String(from - 1), limit: 1 });
-    return groups[0] === undefined ? undefined : Number(groups[0].revision);
-  }
-  // `newest` is from the last status, which can be older than a revision in a link.
-  if (from >= newest) return newest;
-  // Changes are returned newest first. Grow a window to find the nearest without reading them all.
+/** The last revision before `from` that changed a key under the prefix. */
+async function previousChange(prefix: string, from: number): Promise<string | undefined> {
+  const { groups } = await fullPage("changes", { prefix, upTo: String(from - 1), limit: 1 });
+  return groups[0]?.revision;
+}
+
+/** The first revision after `from` that changed a key under the prefix. Undefined for the present. */
+async function nextChange(prefix: string, from: number): Promise<string | undefined> {
+  // The page's status can be missing, or older than a revision in a link.
+  const { groups, revision, compactRevision } = await fullPage("changes", { prefix, after: String(from), limit: 1 });
+  if (groups[0] === undefined) return undefined;
+  const found = await firstChange(prefix, Math.max(from, Number(compactRevision), 1), Number(groups[0].revision));
+  return found >= Number(revision) ? undefined : String(found);
+}
+
+/** Changes are returned newest first. A growing window finds the first without reading them all. */
+async function firstChange(prefix: string, from: number, last: number): Promise<number> {
   for (let width = 64; ; width *= 8) {
-    const upTo = Math.min(newest, from + width);
-    const bars = await call("activity", { prefix, after: String(from), upTo: String(upTo), bars: Math.min(1000, upTo - from || 1) });
+    const upTo = Math.min(last, from + width);
+    const bars = await call("activity", { prefix, after: String(from), upTo: String(upTo), bars: Math.min(1000, upTo - from) });
     const place = bars.bars.findIndex((bar) => bar > 0);
     if (place >= 0) {
       if (bars.width === 1) return from + place + 1;
@@ -128,8 +137,8 @@ async function nextChange(prefix: string, from: number, newest: number, forward:
         upTo: String(from + (place + 1) * bars.width),
         limit: 1000,
       });
-      return Number(groups.at(-1)?.revision ?? newest);
+      return Number(groups.at(-1)?.revision ?? last);
     }
-    if (upTo >= newest) return newest;
+    if (upTo >= last) return last;
   }
 }

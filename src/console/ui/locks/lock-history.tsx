@@ -4,7 +4,7 @@
  */
 import { duration, hexId, moment } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
-import type { ChangeGroup, Claim } from "../contract.ts";
+import type { ChangeGroup, Claim, KeyChange } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
@@ -14,6 +14,7 @@ import { holderName } from "./holder-name.ts";
 const CHANGES = 400;
 const BARS = 30;
 
+/** A time is NaN if the member has not recorded it. */
 interface Tenure {
   readonly key: string;
   readonly who: string;
@@ -36,7 +37,7 @@ export function LockHistory({ name, claims }: { readonly name: ByteText; readonl
   for (const change of records.value?.groups.flatMap((group) => group.changes) ?? [])
     if (change.type === "put") identities.set(change.lease, fromBase64(change.key).slice(candidates.length));
   for (const { lease, identity } of claims) if (identity !== undefined) identities.set(lease, fromBase64(identity));
-  const tenures = tenuresOf(changes.value?.groups ?? [], identities);
+  const tenures = tenuresOf(changes.value?.groups ?? [], claims, identities);
   const now = memberNow.value;
   const from = Math.min(...tenures.map(({ requested }) => requested), now - 1000);
   const place = (time: number): string => `${(((time - from) / (now - from)) * 100).toFixed(2)}%`;
@@ -91,33 +92,45 @@ function heldFor({ held, ended }: Tenure, now: number): string {
 }
 
 /**
- * Returns the claims, newest first. The oldest existing claim holds the lock. Changes without a
- * timestamp are skipped.
+ * Returns the claims, newest first. The oldest existing claim holds the lock. A claim with an unknown
+ * time is not returned, but it keeps its place in the queue.
  */
-function tenuresOf(groups: readonly ChangeGroup[], identities: ReadonlyMap<string | undefined, ByteText>): Tenure[] {
+function tenuresOf(
+  groups: readonly ChangeGroup[],
+  claims: readonly Claim[],
+  identities: ReadonlyMap<string | undefined, ByteText>,
+): Tenure[] {
+  const changes = [...groups].reverse().flatMap((group) => group.changes);
   const all: Tenure[] = [];
-  const queue = new Map<string, Tenure>();
-  for (const group of [...groups].reverse()) {
-    for (const change of group.changes) {
-      const time = change.time ?? group.time;
-      if (time === undefined) continue;
-      if (change.type === "delete") {
-        const one = queue.get(change.key);
-        if (one !== undefined) one.ended = time;
-        queue.delete(change.key);
-      } else if (!queue.has(change.key)) {
-        const value = holderName(identities.get(change.lease) ?? fromBase64(change.value ?? ""));
-        const one: Tenure = {
-          key: `${change.key} ${change.modRevision}`,
-          who: value || texts.leaseNamed(`…${hexId(change.lease ?? "0").slice(-6)}`),
-          requested: time,
-        };
-        queue.set(change.key, one);
-        all.push(one);
-      }
-      const first = queue.values().next().value;
-      if (first !== undefined) first.held ??= time;
+  const queue = new Map<string, Tenure | undefined>(earlierClaims(changes, claims).map((key) => [key, undefined]));
+  for (const change of changes) {
+    const time = change.time ?? Number.NaN;
+    if (change.type === "delete") {
+      const one = queue.get(change.key);
+      if (one !== undefined) one.ended = time;
+      queue.delete(change.key);
+    } else if (!queue.has(change.key)) {
+      const value = holderName(identities.get(change.lease) ?? fromBase64(change.value ?? ""));
+      const one: Tenure = {
+        key: `${change.key} ${change.modRevision}`,
+        who: value || texts.leaseNamed(`…${hexId(change.lease ?? "0").slice(-6)}`),
+        requested: time,
+      };
+      queue.set(change.key, one);
+      all.push(one);
     }
+    const first = queue.values().next().value;
+    if (first !== undefined) first.held ??= time;
   }
-  return all.reverse();
+  return all.filter(({ requested, held, ended }) => ![requested, held, ended].some(Number.isNaN)).reverse();
+}
+
+/** The keys that existed before the first of `changes`, which are oldest first. */
+function earlierClaims(changes: readonly KeyChange[], claims: readonly Claim[]): string[] {
+  const begin = Number(changes[0]?.modRevision ?? 0);
+  const firstOf = new Map([...changes].reverse().map((change) => [change.key, change]));
+  return [
+    ...claims.filter(({ createRevision }) => Number(createRevision) < begin),
+    ...[...firstOf.values()].filter((change) => change.type === "delete" || change.version !== "1"),
+  ].map(({ key }) => key);
 }
