@@ -402,7 +402,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  it("steps forward from a compacted revision to the first remaining change", async () => {
+  it("steps from a compacted revision to the first remaining change, and back to the oldest revision", async () => {
     await using own = await member();
     for (let n = 0; n < 100; n++) await own.client.put("other", "");
     await own.client.compact(await own.client.revision());
@@ -411,6 +411,8 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await use(`${consoleOf(own)}#/keys/?at=2`, async ({ page }) => {
       await page.getByRole("slider").press("ArrowRight");
       await eventually("the page shows that change", () => page.url().endsWith(`at=${revision}`), 30_000);
+      await page.getByRole("slider").press("ArrowLeft");
+      await eventually("the page shows the oldest revision", () => page.url().endsWith(`at=${revision - 1}`), 30_000);
     });
   });
 
@@ -489,6 +491,24 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.sees(row.filter({ hasText: "still waiting" }));
       await own.client.delete(second);
       await page.sees(row.filter({ hasNotText: "still waiting" }));
+    });
+  });
+
+  it("counts neither a nested lock nor a waiter that is deleted with the holder as a past holder", async () => {
+    await using own = await member();
+    for (const [name, who] of [
+      ["outer/inner", "nested"],
+      ["outer", "first"],
+      ["outer", "second"],
+    ] as const) {
+      const { id } = await own.client.lease({ ttlSeconds: 600 });
+      await own.client.put(`${name}/${id.toString(16)}`, who, { lease: id });
+    }
+    await own.client.delete("outer/", { prefix: true });
+    await use(`${consoleOf(own)}#/locks/outer`, async (page) => {
+      const rows = page.page.getByRole("region", { name: "Lock history" }).locator("tbody tr");
+      await page.sees(rows);
+      expect(await rows.allTextContents()).toEqual(["secondnot acquired", expect.stringMatching(/^first\d/)]);
     });
   });
 

@@ -65,9 +65,9 @@ function Slider({ at, time }: { readonly at: string | undefined; readonly time: 
     return () => clearTimeout(timer);
   }, [moving, newest]);
   const step = async (forward: boolean): Promise<void> => {
-    if (forward && at === undefined) return;
+    if (at === undefined && (forward || about.value === undefined)) return;
     const found = await (forward ? nextChange : previousChange)(toBase64(prefix), value);
-    if (forward || found !== undefined) go({ at: found }, { replace: true });
+    go({ at: found }, { replace: true });
   };
   const pressed = (event: KeyboardEvent): void => {
     const forward = { ArrowRight: true, ArrowUp: true, ArrowLeft: false, ArrowDown: false }[event.key];
@@ -108,13 +108,13 @@ function Slider({ at, time }: { readonly at: string | undefined; readonly time: 
   );
 }
 
-/** The last revision before `from` that changed a key under the prefix. */
-async function previousChange(prefix: string, from: number): Promise<string | undefined> {
-  const { groups } = await fullPage("changes", { prefix, upTo: String(from - 1), limit: 1 });
-  return groups[0]?.revision;
+/** The last revision before `from` that changed a key under the prefix, or else the oldest one. */
+async function previousChange(prefix: string, from: number): Promise<string> {
+  const { groups, compactRevision } = await fullPage("changes", { prefix, upTo: String(from - 1), limit: 1 });
+  return groups[0]?.revision ?? String(Math.max(1, Number(compactRevision)));
 }
 
-/** The first revision after `from` that changed a key under the prefix. Undefined for the present. */
+/** The first revision after `from` that changed a key under the prefix, unless it is current. */
 async function nextChange(prefix: string, from: number): Promise<string | undefined> {
   // The page's status can be missing, or older than a revision in a link.
   const { groups, revision, compactRevision } = await fullPage("changes", { prefix, after: String(from), limit: 1 });

@@ -4,7 +4,7 @@
  */
 import { duration, hexId, moment } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
-import type { ChangeGroup, Claim, KeyChange } from "../contract.ts";
+import type { Claim, KeyChange } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
@@ -37,7 +37,12 @@ export function LockHistory({ name, claims }: { readonly name: ByteText; readonl
   for (const change of records.value?.groups.flatMap((group) => group.changes) ?? [])
     if (change.type === "put") identities.set(change.lease, fromBase64(change.key).slice(candidates.length));
   for (const { lease, identity } of claims) if (identity !== undefined) identities.set(lease, fromBase64(identity));
-  const tenures = tenuresOf(changes.value?.groups ?? [], claims, identities);
+  // Keys in deeper folders belong to other locks.
+  const own = [...(changes.value?.groups ?? [])]
+    .reverse()
+    .flatMap((group) => group.changes)
+    .filter(({ key }) => !fromBase64(key).includes("/", name.length + 1));
+  const tenures = tenuresOf(own, claims, identities);
   const now = memberNow.value;
   const from = Math.min(...tenures.map(({ requested }) => requested), now - 1000);
   const place = (time: number): string => `${(((time - from) / (now - from)) * 100).toFixed(2)}%`;
@@ -92,18 +97,17 @@ function heldFor({ held, ended }: Tenure, now: number): string {
 }
 
 /**
- * Returns the claims, newest first. The oldest existing claim holds the lock. A claim with an unknown
- * time is not returned, but it keeps its place in the queue.
+ * Returns the claims, newest first. The oldest existing claim holds the lock. A claim with an
+ * unknown time is not returned, but it keeps its place in the queue.
  */
 function tenuresOf(
-  groups: readonly ChangeGroup[],
+  changes: readonly KeyChange[],
   claims: readonly Claim[],
   identities: ReadonlyMap<string | undefined, ByteText>,
 ): Tenure[] {
-  const changes = [...groups].reverse().flatMap((group) => group.changes);
   const all: Tenure[] = [];
   const queue = new Map<string, Tenure | undefined>(earlierClaims(changes, claims).map((key) => [key, undefined]));
-  for (const change of changes) {
+  for (const [at, change] of changes.entries()) {
     const time = change.time ?? Number.NaN;
     if (change.type === "delete") {
       const one = queue.get(change.key);
@@ -119,6 +123,8 @@ function tenuresOf(
       queue.set(change.key, one);
       all.push(one);
     }
+    // The changes of one revision are atomic.
+    if (changes[at + 1]?.modRevision === change.modRevision) continue;
     const first = queue.values().next().value;
     if (first !== undefined) first.held ??= time;
   }
