@@ -24,7 +24,9 @@ export function fitHeap({ server, memory }: ResolvedConfig, configFile: string, 
   if (process.platform === "win32" || process.channel !== undefined) return option;
   if (!canStartAgain(configFile, config)) return option;
   try {
-    execute({ ...process.env, NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} ${option}`.trim() });
+    // The last of equal options counts, so a semi-space size that the operator has chosen stays.
+    const [old, semiSpace] = option.split(" ");
+    execute({ ...process.env, NODE_OPTIONS: [semiSpace, process.env.NODE_OPTIONS, old].join(" ").trim() });
   } catch {
     return option; // Node 20 without the optional package koffi.
   }

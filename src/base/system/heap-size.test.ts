@@ -7,6 +7,8 @@ it("reads the last --max-old-space-size", () => {
   expect(chosenHeapBytes("", ["--inspect"])).toBeUndefined();
   expect(chosenHeapBytes("--max-old-space-size=1024", [])).toBe(GIB);
   expect(chosenHeapBytes("--max-old-space-size=1024", ["--max_old_space_size=2048"])).toBe(2 * GIB);
+  // Otherwise the command would replace its process again and again.
+  expect(chosenHeapBytes("--max-old-space-size=1024", ["--max-old-space-size=0"])).toBe(GIB);
 });
 
 it("requests a larger heap only for a large quota on a large machine, unless a size was chosen", () => {

@@ -8,9 +8,9 @@ const SMALL_HEAP_BYTES = 3 * 1024 * MIB;
 const GAIN_MIN = 1.25;
 const CLIENT_SEMI_SPACE_MIB_MAX = 8;
 
-/** The size that `--max-old-space-size` sets, or undefined. The command line has precedence. */
+/** The size that `--max-old-space-size` sets, unless it is 0. The command line has precedence. */
 export function chosenHeapBytes(nodeOptions = process.env.NODE_OPTIONS ?? "", execArgv = process.execArgv): number | undefined {
-  const flags = [...[nodeOptions, ...execArgv].join(" ").matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)];
+  const flags = [...[nodeOptions, ...execArgv].join(" ").matchAll(/--max[-_]old[-_]space[-_]size=([1-9]\d*)/g)];
   return Number(flags.at(-1)?.[1] ?? 0) * MIB || undefined;
 }
 
@@ -44,9 +44,9 @@ export function smallerHeapOptions(memory = memoryBytes(), known = memoryKnownTo
 }
 
 /**
- * The limit of a client thread's young generation, which V8 counts as three semi-spaces. Without it,
- * Node 24 keeps doubling them over minutes of steady load, although the thread's objects live only
- * for one call. `--max-semi-space-size` overrides it.
+ * The limit of a client thread's young generation, which V8 counts as three semi-spaces. Without
+ * it, Node 24 keeps doubling them over minutes of steady load, although the thread's objects live
+ * only for one call. `--max-semi-space-size` overrides it, also that of `smallerHeapOptions`.
  */
 export function clientThreadYoungMiB(memory = memoryBytes()): number {
   return 3 * Math.min(CLIENT_SEMI_SPACE_MIB_MAX, containerHeapMiB(memory).semiSpace);

@@ -1,5 +1,5 @@
 /** The real command in real processes. */
-import { readdirSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
@@ -60,6 +60,16 @@ describe("the command", { timeout: 120_000 }, () => {
       expect(await member.ended).toEqual({ code: null, signal });
       expect(problems(member).filter((line) => (line as { level?: string }).level !== "warn")).toEqual([]);
     }
+  });
+
+  it.runIf(process.platform === "linux")("keeps the operator's semi-space size under a memory limit", async () => {
+    const preload = join(directory, "heap-limit.cjs");
+    writeFileSync(preload, 'require("node:fs").writeSync(1, require("node:v8").getHeapStatistics().heap_size_limit / 2 ** 20 + " ");');
+    const environment = { NODE_OPTIONS: `--max-semi-space-size=2 --require ${preload}` };
+    const member = run([...flags("young", 24_340), "--memory-limit-bytes", String(128 * 2 ** 20)], environment);
+    await ready(member);
+    // The second figure is from the replaced process: the old generation and three semi-spaces.
+    expect(member.stdout.split(" ")[1]).toBe(String(256 + 3 * 2));
   });
 
   it("stops although a client watches and another keeps its connection", async () => {
