@@ -62,7 +62,8 @@ describe("the command", { timeout: 120_000 }, () => {
     }
   });
 
-  it.runIf(process.platform === "linux")("keeps the operator's semi-space size under a memory limit", async () => {
+  it("keeps the operator's semi-space size under a memory limit", async ({ skip }) => {
+    skip(process.platform !== "linux", "the command replaces its process on every Node version only on Linux");
     const preload = join(directory, "heap-limit.cjs");
     writeFileSync(preload, 'require("node:fs").writeSync(1, require("node:v8").getHeapStatistics().heap_size_limit / 2 ** 20 + " ");');
     const environment = { NODE_OPTIONS: `--max-semi-space-size=2 --require ${preload}` };
