@@ -9,6 +9,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { snapshotStatus } from "../../../src/add-ons/offline/tools/store-tools.ts";
 import { runWhileLeader, schedule, WorkQueue, withLock } from "../../../src/client/concurrency/index.ts";
 import { createClient, type EtcdClient, op } from "../../../src/client/index.ts";
+import { CONSOLE_HEADER } from "../../../src/console/ui/contract.ts";
 import { holdfast } from "../../../src/fastify/index.ts";
 import { type EtcdServer, startEtcd } from "../../../src/index.ts";
 import { amount } from "../../support/amounts.ts";
@@ -52,6 +53,22 @@ async function member(name = "n1"): Promise<EtcdServer> {
 }
 
 const consoleOf = (one: EtcdServer): string => `${one.clientUrls[0]}/console/`;
+
+/** A member that gives each further write a time. It begins to record shortly after it is ready. */
+async function recordingMember(): Promise<EtcdServer> {
+  const started = await member();
+  const request = { method: "POST", headers: { "Content-Type": "application/json", [CONSOLE_HEADER]: "1" }, body: "{}" };
+  await eventually("it records", async () => "newest" in Object(await (await fetch(`${consoleOf(started)}api/times`, request)).json()));
+  return started;
+}
+
+/** Requests a lock, and returns the request's key. */
+async function claim({ client: own }: EtcdServer, name: string, who: string): Promise<string> {
+  const { id } = await own.lease({ ttlSeconds: 600 });
+  const key = `${name}/${id.toString(16)}`;
+  await own.put(key, who, { lease: id });
+  return key;
+}
 
 beforeAll(async () => {
   if (CHROMIUM === undefined) return;
@@ -476,16 +493,11 @@ describe("the console's page", { timeout: 300_000 }, () => {
   });
 
   it("does not show a waiter as the holder when the holder's request is compacted", async () => {
-    await using own = await member();
-    const claim = async (who: string): Promise<string> => {
-      const { id } = await own.client.lease({ ttlSeconds: 600 });
-      await own.client.put(`old/${id.toString(16)}`, who, { lease: id });
-      return `old/${id.toString(16)}`;
-    };
-    const [first, second] = [await claim("first"), await claim("second")];
+    await using own = await recordingMember();
+    const [first, second] = [await claim(own, "old", "first"), await claim(own, "old", "second")];
     await own.client.compact((await own.client.put("other", "")).revision);
     await own.client.delete(first);
-    await claim("third");
+    await claim(own, "old", "third");
     await use(`${consoleOf(own)}#/locks/old`, async (page) => {
       const row = page.page.getByRole("region", { name: "Lock history" }).getByRole("row", { name: /^third/ });
       await page.sees(row.filter({ hasText: "still waiting" }));
@@ -495,20 +507,41 @@ describe("the console's page", { timeout: 300_000 }, () => {
   });
 
   it("counts neither a nested lock nor a waiter that is deleted with the holder as a past holder", async () => {
-    await using own = await member();
-    for (const [name, who] of [
-      ["outer/inner", "nested"],
-      ["outer", "first"],
-      ["outer", "second"],
-    ] as const) {
-      const { id } = await own.client.lease({ ttlSeconds: 600 });
-      await own.client.put(`${name}/${id.toString(16)}`, who, { lease: id });
-    }
+    await using own = await recordingMember();
+    await claim(own, "outer/inner", "nested");
+    await claim(own, "outer", "first");
+    await claim(own, "outer", "second");
     await own.client.delete("outer/", { prefix: true });
     await use(`${consoleOf(own)}#/locks/outer`, async (page) => {
       const rows = page.page.getByRole("region", { name: "Lock history" }).locator("tbody tr");
       await page.sees(rows);
       expect(await rows.allTextContents()).toEqual(["secondnot acquired", expect.stringMatching(/^first\d/)]);
+    });
+  });
+
+  it("omits claims without a time, and does not show their waiter as a past holder", async () => {
+    await using own = await recordingMember();
+    const compacted = await claim(own, "gaps", "compacted");
+    await own.client.compact((await own.client.put("other", "")).revision);
+    await own.client.delete(await claim(own, "gaps", "impatient"));
+    await own.client.delete(compacted);
+    await claim(own, "gaps", "untimed");
+    await claim(own, "gaps", "last");
+    await use(consoleOf(own), async (opened) => {
+      const { page } = opened;
+      // The member has no time for a change that happened while it was down.
+      await page.routeWebSocket(/live/, (socket) => socket.close());
+      await page.route("**/api/changes", async (route) => {
+        const response = await route.fetch();
+        const withoutTime = (_: string, one: { value?: string }): unknown =>
+          one?.value === btoa("untimed") ? { ...one, time: undefined } : one;
+        await route.fulfill({ response, json: JSON.parse(await response.text(), withoutTime) });
+      });
+      await opened.go("#/locks/gaps");
+      await page.reload();
+      const rows = page.getByRole("region", { name: "Lock history" }).locator("tbody tr");
+      await opened.sees(rows);
+      expect(await rows.allTextContents()).toEqual(["laststill waiting", "impatientnot acquired"]);
     });
   });
 
