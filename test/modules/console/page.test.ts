@@ -9,7 +9,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { snapshotStatus } from "../../../src/add-ons/offline/tools/store-tools.ts";
 import { runWhileLeader, schedule, WorkQueue, withLock } from "../../../src/client/concurrency/index.ts";
 import { createClient, type EtcdClient, op } from "../../../src/client/index.ts";
-import { CONSOLE_HEADER } from "../../../src/console/ui/contract.ts";
+import { CONSOLE_HEADER, type ConsoleCall } from "../../../src/console/ui/contract.ts";
 import { holdfast } from "../../../src/fastify/index.ts";
 import { type EtcdServer, startEtcd } from "../../../src/index.ts";
 import { amount } from "../../support/amounts.ts";
@@ -388,14 +388,14 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  /** Loads `place` again. Its requests for the member's status wait until the result is called. */
-  async function withoutStatus({ page }: ConsolePage, place: string): Promise<() => void> {
+  /** Loads `place` again. Its calls of that name wait until the result is called. */
+  async function holdingBack({ page }: ConsolePage, name: ConsoleCall, place: string): Promise<() => void> {
     let release = (): void => undefined;
     const released = new Promise<void>((resolve) => {
       release = resolve;
     });
     await page.routeWebSocket(/live/, (socket) => socket.close());
-    await page.route("**/api/about", (route) => released.then(() => route.continue()));
+    await page.route(`**/api/${name}`, (route) => released.then(() => route.continue()));
     await page.goto(new URL(place, page.url()).href);
     await page.reload();
     return release;
@@ -406,7 +406,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     for (const value of ["first form", "second form", "third form"]) revisions.push((await client.put("steps/a", value)).revision);
     await use("", async (opened) => {
       const { page } = opened;
-      await withoutStatus(opened, `#/keys/steps/?key=steps/a&at=${revisions[0]}`);
+      await holdingBack(opened, "about", `#/keys/steps/?key=steps/a&at=${revisions[0]}`);
       for (const [key, at] of [
         ["ArrowRight", revisions[1]],
         ["ArrowLeft", revisions[0]],
@@ -416,6 +416,45 @@ describe("the console's page", { timeout: 300_000 }, () => {
         await eventually("the page has moved", () => page.url() !== before);
         expect(page.url()).toContain(`at=${at}`);
       }
+    });
+  });
+
+  it("takes a step for each arrow key that is pressed while a step loads", async () => {
+    await using own = await member();
+    for (let n = 2; n <= 9; n++) await own.client.put("a", String(n));
+    await use(consoleOf(own), async (opened) => {
+      const { page } = opened;
+      const release = await holdingBack(opened, "changes", "#/keys/?at=8");
+      await page.getByRole("slider").focus();
+      await opened.press("ArrowLeft", "ArrowLeft");
+      // The second and third are the repeats of a held key.
+      for (let n = 0; n < 3; n++) await page.keyboard.down("ArrowRight");
+      await page.keyboard.up("ArrowRight");
+      await opened.press("ArrowLeft", "ArrowLeft");
+      release();
+      await eventually("the page has gone back three changes", () => page.url().endsWith("at=5"), 30_000);
+    });
+  });
+
+  it.for([
+    ["Back to now", "#/keys/?at=3"],
+    ["Now", "#/keys/"],
+  ] as const)("stays in the present if a step arrives after a click on %s", async ([name, place]) => {
+    await using own = await member();
+    for (const key of ["first", "second", "third"]) await own.client.put(key, "");
+    await use(consoleOf(own), async (opened) => {
+      const { page } = opened;
+      const release = await holdingBack(opened, "changes", place);
+      const clock = page.getByRole("button", { name, exact: true });
+      await opened.sees("n1");
+      if (name === "Now") await clock.click();
+      await page.getByRole("slider").press("ArrowLeft");
+      await clock.click();
+      const step = page.waitForResponse("**/api/changes");
+      release();
+      await (await step).finished();
+      await page.waitForResponse("**/api/about");
+      expect(page.url()).not.toContain("at=");
     });
   });
 
@@ -437,7 +476,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await using own = await member();
     const { revision } = await own.client.put("a", "");
     await use(consoleOf(own), async (page) => {
-      const release = await withoutStatus(page, "#/changes/?view=compare");
+      const release = await holdingBack(page, "about", "#/changes/?view=compare");
       await page.sees(page.page.getByRole("button", { name: "Compare revisions" }));
       release();
       await page.sees("n1");

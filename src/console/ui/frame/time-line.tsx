@@ -2,7 +2,7 @@
  * Selects the revision that all pages show: the current one or any that is not compacted. A
  * histogram shows how many changes happened when.
  */
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { count, moment } from "../bytes/amounts.ts";
 import { toBase64 } from "../bytes/byte-text.ts";
 import { about, memberNow } from "../member/about.ts";
@@ -15,6 +15,7 @@ import { texts } from "../texts.ts";
 const BARS = 160;
 /** The debounce delay between moving the slider and updating the page. */
 const PAUSE_MS = 80;
+const QUEUED_STEPS_MAX = 32;
 
 export function TimeLine() {
   const [isOpen, setOpen] = useState(past.value !== undefined);
@@ -64,16 +65,12 @@ function Slider({ at, time }: { readonly at: string | undefined; readonly time: 
     }, PAUSE_MS);
     return () => clearTimeout(timer);
   }, [moving, newest]);
-  const step = async (forward: boolean): Promise<void> => {
-    if (at === undefined && (forward || about.value === undefined)) return;
-    const found = await (forward ? nextChange : previousChange)(toBase64(prefix), value);
-    go({ at: found }, { replace: true });
-  };
+  const step = useSteps();
   const pressed = (event: KeyboardEvent): void => {
     const forward = { ArrowRight: true, ArrowUp: true, ArrowLeft: false, ArrowDown: false }[event.key];
     if (forward === undefined) return;
     event.preventDefault();
-    void step(forward);
+    void step(forward, event.repeat);
   };
   const bars = activity.value?.bars ?? [];
   const highest = Math.max(1, ...bars);
@@ -106,6 +103,33 @@ function Slider({ at, time }: { readonly at: string | undefined; readonly time: 
       <output>{words}</output>
     </div>
   );
+}
+
+/**
+ * Takes the steps of the arrow keys in order, each from the result of the previous one. A held key
+ * queues no steps, so the page stops when the key is released. Selecting another revision or
+ * closing the slider cancels the steps.
+ */
+function useSteps(): (forward: boolean, isHeld: boolean) => Promise<void> {
+  const queue = useRef<boolean[]>([]).current;
+  useLayoutEffect(() => () => queue.splice(0), [queue]);
+  return async (forward, isHeld) => {
+    if (queue.length >= (isHeld ? 1 : QUEUED_STEPS_MAX)) return;
+    queue.push(forward);
+    if (queue.length > 1) return;
+    try {
+      for (; queue.length > 0; queue.shift()) {
+        const { at, prefix } = route.peek();
+        const from = at ?? (queue[0] ? undefined : about.peek()?.revision);
+        if (from === undefined) continue;
+        const found = await (queue[0] ? nextChange : previousChange)(toBase64(prefix), Number(from));
+        if (queue.length === 0 || past.peek() !== at) return;
+        go({ at: found }, { replace: true });
+      }
+    } finally {
+      queue.length = 0;
+    }
+  };
 }
 
 /** The last revision before `from` that changed a key under the prefix, or else the oldest one. */
