@@ -65,7 +65,17 @@ export function merge(views: readonly ClusterReport[]): ClusterReport {
     return { ...best, name, peerUrls, clientUrls, isLearner, isThis, vitals, runs: best.runs ?? rows.find(({ runs }) => runs)?.runs };
   });
   const separatePeers = views.flatMap((view) => view.separatePeers ?? []);
-  return { ...main, members, separatePeers, isRestricted: views.some(({ isRestricted }) => isRestricted) };
+  const isRestricted = views.some((view) => view.isRestricted);
+  // The most current view may be that of etcd or an earlier release, which do not report these.
+  const migration = migrationIn(ordered);
+  const conflictingRoles = ordered.find((view) => view.conflictingRoles !== undefined)?.conflictingRoles;
+  return { ...main, members, separatePeers, isRestricted, migration, conflictingRoles };
+}
+
+/** According to the first view whose member has the format level to know of a migration's end. */
+function migrationIn(views: readonly ClusterReport[]): ClusterReport["migration"] {
+  const reported = views.find(({ migration }) => migration !== undefined)?.migration;
+  return reported && views.find((view) => (ownRow(view)?.vitals?.formatLevel ?? 0) >= reported.formatLevel)?.migration;
 }
 
 function detailOf({ isUp, status, vitals, problem }: MemberReport): number {
