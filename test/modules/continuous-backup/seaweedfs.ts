@@ -46,11 +46,9 @@ export async function startSeaweedfs(program: string, directory: string): Promis
   });
   try {
     await eventually("the bucket exists", () => client.send(new CreateBucketCommand({ Bucket: "backups" })), 120_000);
-    await eventually(
-      "the bucket is writable",
-      () => client.send(new PutObjectCommand({ Bucket: "backups", Key: "probe", Body: "probe" })),
-      120_000,
-    );
+    const write = (): Promise<unknown> => client.send(new PutObjectCommand({ Bucket: "backups", Key: "probe", Body: "probe" }));
+    // After its first write, SeaweedFS 4.18 blocks all others for about 19 s (seaweedfs#8777).
+    await eventually("the bucket is writable", () => write().then(write), 120_000);
   } catch (error) {
     await process.kill();
     throw new Error(`SeaweedFS does not start:\n${process.output().slice(-2000)}`, { cause: error });
