@@ -118,7 +118,8 @@ export class Recovery {
 
   sent(message: Message, from: Machine, to: Machine): void {
     if (message.type === "append-request") this.#voteMoves.sent(message.entries);
-    if (this.#losses.size === 0) return;
+    // A member that heals after a flipped bit has no loss, but must join its leader's history too.
+    if (this.#losses.size === 0 && this.#histories.size === 0) return;
     const breach = from.server === undefined ? undefined : this.#losses.get(from)?.promises?.breachIn(message, from.server);
     if (breach !== undefined) this.#excuse(message.from, breach, !message.type.startsWith("vote-"));
     // The first entries name the founders, and are equal in all histories with the same flags.
