@@ -64,11 +64,11 @@ export const texts = {
   whyToSignIn: "Authentication is enabled on this cluster. Sign in with the same user and password as for any other client.",
 
   // Errors. The server's own message follows each of these.
-  unreachable: "Connection failed. Retrying.",
+  unreachable: "Connection failed.",
   readOnly: "The console is read-only on this member:",
   notAllowed: "Your roles do not permit this request:",
   signInFirst: "Sign-in required:",
-  noLeader: "Cluster unavailable. Retrying.",
+  noLeader: "Cluster unavailable.",
   requestFailed: "Request failed:",
   loginExpired: "Your login has expired or does not permit this request. Reload the page to sign in again.",
   tooLargeForApp:
