@@ -401,6 +401,14 @@ describe("the console's page", { timeout: 300_000 }, () => {
     return release;
   }
 
+  /** Releases a step's call. By the next status, the page has handled the response. */
+  async function finishStep({ page }: ConsolePage, release: () => void): Promise<void> {
+    const step = page.waitForResponse("**/api/changes");
+    release();
+    await (await step).finished();
+    await page.waitForResponse("**/api/about");
+  }
+
   it("steps through every change while the page's status is outdated", async () => {
     const revisions: number[] = [];
     for (const value of ["first form", "second form", "third form"]) revisions.push((await client.put("steps/a", value)).revision);
@@ -450,11 +458,63 @@ describe("the console's page", { timeout: 300_000 }, () => {
       if (name === "Now") await clock.click();
       await page.getByRole("slider").press("ArrowLeft");
       await clock.click();
-      const step = page.waitForResponse("**/api/changes");
-      release();
-      await (await step).finished();
-      await page.waitForResponse("**/api/about");
+      await finishStep(opened, release);
       expect(page.url()).not.toContain("at=");
+    });
+  });
+
+  it("steps from a newly selected revision while an earlier step still loads", async () => {
+    await using own = await member();
+    for (let n = 2; n <= 9; n++) await own.client.put("a", String(n));
+    await use(consoleOf(own), async (opened) => {
+      const release = await holdingBack(opened, "changes", "#/keys/?at=6");
+      await opened.sees("n1");
+      await opened.page.getByRole("slider").focus();
+      await opened.press("ArrowRight", "Home", "ArrowRight");
+      await eventually("the page shows the oldest revision", () => opened.page.url().endsWith("at=1"), 30_000);
+      release();
+      await eventually("the page shows the first change", () => opened.page.url().endsWith("at=2"), 30_000);
+    });
+  });
+
+  it("cancels a step when another folder is opened", async () => {
+    await using own = await member();
+    for (const key of ["a/1", "b/1", "b/2"]) await own.client.put(key, "");
+    await use(consoleOf(own), async (opened) => {
+      const { page } = opened;
+      const release = await holdingBack(opened, "changes", "#/keys/a/?at=3");
+      await page.getByRole("slider").press("ArrowLeft");
+      await opened.go("#/keys/b/?at=3");
+      await finishStep(opened, release);
+      expect(page.url()).toContain("#/keys/b/?at=3");
+    });
+  });
+
+  it("keeps the timeline open when a step from a link reaches the present", async () => {
+    await using own = await member();
+    for (const value of ["2", "3", "4"]) await own.client.put("a", value);
+    await use(consoleOf(own), async (opened) => {
+      await opened.sees("n1");
+      await opened.go("#/keys/?at=3");
+      await opened.page.getByRole("slider").press("ArrowRight");
+      await opened.sees(opened.page.getByRole("button", { name: "Now", exact: true }));
+      expect(await opened.page.getByRole("slider").count()).toBe(1);
+    });
+  });
+
+  it("reports a failed step until the next one", async () => {
+    await using own = await member();
+    for (const value of ["2", "3", "4"]) await own.client.put("a", value);
+    await use(consoleOf(own), async (opened) => {
+      const { page } = opened;
+      (await holdingBack(opened, "changes", "#/keys/?at=3"))();
+      await page.route("**/api/changes", (route) => route.abort(), { times: 1 });
+      await page.getByRole("slider").press("ArrowLeft");
+      const message = page.getByText("this member cannot be reached");
+      await message.waitFor({ timeout: 30_000 });
+      await opened.press("ArrowLeft");
+      await eventually("the page has moved", () => page.url().endsWith("at=2"), 30_000);
+      await message.waitFor({ state: "detached", timeout: 30_000 });
     });
   });
 

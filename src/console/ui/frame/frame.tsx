@@ -14,7 +14,6 @@ import { ErrorMessage } from "../parts/error-message.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
 import { SIGNS } from "../parts/tones.ts";
 import { UnlockDialog, WriteLock } from "../parts/write-lock.tsx";
-import { StoragePage } from "../storage/page.tsx";
 import { texts } from "../texts.ts";
 import { Help } from "./help.tsx";
 import { lazyPage } from "./lazy-page.tsx";
@@ -34,7 +33,7 @@ const PAGE_OF: Readonly<Record<PageName, FunctionComponent>> = {
   locks: LocksPage,
   jobs: lazyPage(async () => (await import("../jobs/page.tsx")).JobsPage),
   cluster: ClusterPage,
-  storage: StoragePage,
+  storage: lazyPage(async () => (await import("../storage/page.tsx")).StoragePage),
   access: lazyPage(async () => (await import("../access/page.tsx")).AccessPage),
 };
 

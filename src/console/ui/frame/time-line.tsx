@@ -2,20 +2,19 @@
  * Selects the revision that all pages show: the current one or any that is not compacted. A
  * histogram shows how many changes happened when.
  */
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { count, moment } from "../bytes/amounts.ts";
 import { toBase64 } from "../bytes/byte-text.ts";
 import { about, memberNow } from "../member/about.ts";
-import { call } from "../member/calls.ts";
-import { fullPage } from "../member/full-pages.ts";
 import { useResponse } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
+import { useSteps } from "./time-steps.ts";
 
 const BARS = 160;
 /** The debounce delay between moving the slider and updating the page. */
 const PAUSE_MS = 80;
-const QUEUED_STEPS_MAX = 32;
 
 export function TimeLine() {
   const [isOpen, setOpen] = useState(past.value !== undefined);
@@ -41,12 +40,19 @@ export function TimeLine() {
         </svg>{" "}
         {at === undefined ? texts.now : texts.backToNow}
       </button>
-      {show && <Slider at={at} time={time ?? undefined} />}
+      {show && <Slider at={at} time={time ?? undefined} keepOpen={() => setOpen(true)} />}
     </>
   );
 }
 
-function Slider({ at, time }: { readonly at: string | undefined; readonly time: number | undefined }) {
+interface SliderProps {
+  readonly at: string | undefined;
+  readonly time: number | undefined;
+  /** Otherwise a slider that a link has opened would close when the user moves it to the present. */
+  readonly keepOpen: () => void;
+}
+
+function Slider({ at, time, keepOpen }: SliderProps) {
   const { prefix } = route.value;
   const newest = Number(about.value?.revision ?? 1);
   const oldest = Math.max(1, Number(about.value?.compactRevision ?? 1));
@@ -57,20 +63,23 @@ function Slider({ at, time }: { readonly at: string | undefined; readonly time: 
   );
   const value = Number(at ?? newest);
   const [moving, setMoving] = useState<number | undefined>(undefined);
+  const finishMove = (): void => {
+    if (moving === undefined) return;
+    go({ at: moving >= newest ? undefined : String(moving) }, { replace: true });
+    setMoving(undefined);
+  };
   useEffect(() => {
     if (moving === undefined) return undefined;
-    const timer = setTimeout(() => {
-      go({ at: moving >= newest ? undefined : String(moving) }, { replace: true });
-      setMoving(undefined);
-    }, PAUSE_MS);
+    const timer = setTimeout(finishMove, PAUSE_MS);
     return () => clearTimeout(timer);
   }, [moving, newest]);
-  const step = useSteps();
+  const { step, error } = useSteps();
   const pressed = (event: KeyboardEvent): void => {
     const forward = { ArrowRight: true, ArrowUp: true, ArrowLeft: false, ArrowDown: false }[event.key];
     if (forward === undefined) return;
     event.preventDefault();
-    void step(forward, event.repeat);
+    finishMove();
+    step(forward, event.repeat);
   };
   const bars = activity.value?.bars ?? [];
   const highest = Math.max(1, ...bars);
@@ -96,73 +105,13 @@ function Slider({ at, time }: { readonly at: string | undefined; readonly time: 
           value={shown}
           aria-label={texts.timeTravel}
           aria-valuetext={words}
+          onFocus={keepOpen}
           onKeyDown={pressed}
           onInput={(event) => setMoving(Number(event.currentTarget.value))}
         />
       </div>
       <output>{words}</output>
+      <ErrorMessage error={error} />
     </div>
   );
-}
-
-/**
- * Takes the steps of the arrow keys in order, each from the result of the previous one. A held key
- * queues no steps, so the page stops when the key is released. Selecting another revision or
- * closing the slider cancels the steps.
- */
-function useSteps(): (forward: boolean, isHeld: boolean) => Promise<void> {
-  const queue = useRef<boolean[]>([]).current;
-  useLayoutEffect(() => () => queue.splice(0), [queue]);
-  return async (forward, isHeld) => {
-    if (queue.length >= (isHeld ? 1 : QUEUED_STEPS_MAX)) return;
-    queue.push(forward);
-    if (queue.length > 1) return;
-    try {
-      for (; queue.length > 0; queue.shift()) {
-        const { at, prefix } = route.peek();
-        const from = at ?? (queue[0] ? undefined : about.peek()?.revision);
-        if (from === undefined) continue;
-        const found = await (queue[0] ? nextChange : previousChange)(toBase64(prefix), Number(from));
-        if (queue.length === 0 || past.peek() !== at) return;
-        go({ at: found }, { replace: true });
-      }
-    } finally {
-      queue.length = 0;
-    }
-  };
-}
-
-/** The last revision before `from` that changed a key under the prefix, or else the oldest one. */
-async function previousChange(prefix: string, from: number): Promise<string> {
-  const { groups, compactRevision } = await fullPage("changes", { prefix, upTo: String(from - 1), limit: 1 });
-  return groups[0]?.revision ?? String(Math.max(1, Number(compactRevision)));
-}
-
-/** The first revision after `from` that changed a key under the prefix, unless it is current. */
-async function nextChange(prefix: string, from: number): Promise<string | undefined> {
-  // The page's status can be missing, or older than a revision in a link.
-  const { groups, revision, compactRevision } = await fullPage("changes", { prefix, after: String(from), limit: 1 });
-  if (groups[0] === undefined) return undefined;
-  const found = await firstChange(prefix, Math.max(from, Number(compactRevision), 1), Number(groups[0].revision));
-  return found >= Number(revision) ? undefined : String(found);
-}
-
-/** Changes are returned newest first. A growing window finds the first without reading them all. */
-async function firstChange(prefix: string, from: number, last: number): Promise<number> {
-  for (let width = 64; ; width *= 8) {
-    const upTo = Math.min(last, from + width);
-    const bars = await call("activity", { prefix, after: String(from), upTo: String(upTo), bars: Math.min(1000, upTo - from) });
-    const place = bars.bars.findIndex((bar) => bar > 0);
-    if (place >= 0) {
-      if (bars.width === 1) return from + place + 1;
-      const { groups } = await fullPage("changes", {
-        prefix,
-        after: String(from + place * bars.width),
-        upTo: String(from + (place + 1) * bars.width),
-        limit: 1000,
-      });
-      return Number(groups.at(-1)?.revision ?? last);
-    }
-    if (upTo >= last) return last;
-  }
 }
