@@ -116,7 +116,11 @@ async function cleanStop(site: BackedService): Promise<void> {
   const { pods } = service;
   const spreadMs = world.dice.pick([1, 300, 10_000]);
   // A member that has just died may still hold a lease.
-  await site.until("a dead member is not removed", () => service.leader?.replica?.server.state.membership.size === pods.length);
+  // With `shrinkOnClose: false`, two replicas keep a third voter until a successor arrives.
+  const kept = service.config.shrinkOnClose === false && pods.length === 2 ? 1 : 0;
+  const dead = (): number => (service.leader?.replica?.server.state.membership.size ?? Infinity) - pods.length;
+  await site.until("a dead member is not removed", () => dead() <= kept);
+  if (dead() > 0) await world.sleep(LONG_MS);
   site.losesResponses = false;
   await Promise.all(pods.map((pod) => pod.terminate(world.dice.below(spreadMs))));
   site.losesResponses = true;
