@@ -4,7 +4,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { fastify } from "fastify";
-import type { Browser } from "playwright-core";
+import type { Browser, Request } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { snapshotStatus } from "../../../src/add-ons/offline/tools/store-tools.ts";
 import { runWhileLeader, schedule, WorkQueue, withLock } from "../../../src/client/concurrency/index.ts";
@@ -401,9 +401,12 @@ describe("the console's page", { timeout: 300_000 }, () => {
     return release;
   }
 
+  /** The Keys page requests changes too, but more than one. */
+  const isStep = (request: Request): boolean => request.url().endsWith("/api/changes") && request.postDataJSON().limit === 1;
+
   /** Releases a step's call. By the next status, the page has handled the response. */
   async function finishStep({ page }: ConsolePage, release: () => void): Promise<void> {
-    const step = page.waitForResponse("**/api/changes");
+    const step = page.waitForResponse((response) => isStep(response.request()));
     release();
     await (await step).finished();
     await page.waitForResponse("**/api/about");
@@ -477,6 +480,20 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
+  it("cancels a step from the present with the End key", async () => {
+    await using own = await member();
+    for (const value of ["2", "3", "4"]) await own.client.put("a", value);
+    await use(consoleOf(own), async (opened) => {
+      const release = await holdingBack(opened, "changes", "#/keys/");
+      await opened.sees("n1");
+      await opened.button(/^Now$/);
+      await opened.page.getByRole("slider").press("ArrowLeft");
+      await opened.press("End");
+      await finishStep(opened, release);
+      expect(opened.page.url()).not.toContain("at=");
+    });
+  });
+
   it("cancels a step when another folder is opened", async () => {
     await using own = await member();
     for (const key of ["a/1", "b/1", "b/2"]) await own.client.put(key, "");
@@ -502,19 +519,24 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  it("reports a failed step until the next one", async () => {
+  it("reports a failed step until the page moves", async () => {
     await using own = await member();
     for (const value of ["2", "3", "4"]) await own.client.put("a", value);
     await use(consoleOf(own), async (opened) => {
       const { page } = opened;
       (await holdingBack(opened, "changes", "#/keys/?at=3"))();
-      await page.route("**/api/changes", (route) => route.abort(), { times: 1 });
+      let steps = 0;
+      await page.route("**/api/changes", (route) => (isStep(route.request()) && steps++ === 0 ? route.abort() : route.continue()));
       await page.getByRole("slider").press("ArrowLeft");
       const message = page.getByText("this member cannot be reached");
       await message.waitFor({ timeout: 30_000 });
-      await opened.press("ArrowLeft");
-      await eventually("the page has moved", () => page.url().endsWith("at=2"), 30_000);
-      await message.waitFor({ state: "detached", timeout: 30_000 });
+      for (const at of [1, 3]) {
+        await opened.go(`#/keys/?at=${at}`);
+        await opened.sees(page.getByRole("status").filter({ hasText: `Revision ${at}` }));
+        await message.waitFor({ state: "detached", timeout: 30_000 });
+      }
+      await page.getByRole("slider").press("ArrowLeft");
+      await eventually("the next step works", () => page.url().endsWith("at=2"), 30_000);
     });
   });
 

@@ -73,8 +73,10 @@ function Slider({ at, time, keepOpen }: SliderProps) {
     const timer = setTimeout(finishMove, PAUSE_MS);
     return () => clearTimeout(timer);
   }, [moving, newest]);
-  const { step, error } = useSteps();
+  const { step, cancel, error } = useSteps();
   const pressed = (event: KeyboardEvent): void => {
+    // At either end, these keys do not move the slider, so nothing else would cancel the steps.
+    if (event.key === "Home" || event.key === "End") cancel();
     const forward = { ArrowRight: true, ArrowUp: true, ArrowLeft: false, ArrowDown: false }[event.key];
     if (forward === undefined) return;
     event.preventDefault();

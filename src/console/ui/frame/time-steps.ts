@@ -21,6 +21,7 @@ interface Queue {
 interface Steps {
   /** A held key queues no step, so that the page stops when the key is released. */
   readonly step: (forward: boolean, isHeld: boolean) => void;
+  readonly cancel: () => void;
   /** Why the last step from this position failed. */
   readonly error: CallError | undefined;
 }
@@ -28,17 +29,16 @@ interface Steps {
 /** Unmounting cancels the queued steps. */
 export function useSteps(): Steps {
   const latest = useRef<Queue | undefined>(undefined);
-  const [failure, setFailure] = useState<{ position: string; error: CallError } | undefined>(undefined);
-  useLayoutEffect(
-    () => () => {
-      latest.current = undefined;
-    },
-    [],
-  );
+  const [error, setError] = useState<CallError | undefined>(undefined);
+  const cancel = (): void => {
+    latest.current = undefined;
+  };
+  useLayoutEffect(() => cancel, []);
+  useLayoutEffect(() => setError(undefined), [position()]);
   const isActive = (queue: Queue): boolean => queue === latest.current && queue.position === position();
   const run = async (queue: Queue): Promise<void> => {
     latest.current = queue;
-    setFailure(undefined);
+    setError(undefined);
     try {
       for (; queue.steps.length > 0; queue.steps.shift()) {
         const at = await destination(queue.steps[0] === true);
@@ -46,10 +46,10 @@ export function useSteps(): Steps {
         go({ at }, { replace: true });
         queue.position = position();
       }
-    } catch (error) {
-      if (isActive(queue)) setFailure({ position: queue.position, error: error as CallError });
+    } catch (reason) {
+      if (isActive(queue)) setError(reason as CallError);
     } finally {
-      if (queue === latest.current) latest.current = undefined;
+      if (queue === latest.current) cancel();
     }
   };
   const step = (forward: boolean, isHeld: boolean): void => {
@@ -57,7 +57,7 @@ export function useSteps(): Steps {
     if (queue === undefined || !isActive(queue)) void run({ position: position(), steps: [forward] });
     else if (!isHeld && queue.steps.length < QUEUED_STEPS_MAX) queue.steps.push(forward);
   };
-  return { step, error: failure?.position === position() ? failure.error : undefined };
+  return { step, cancel, error };
 }
 
 function position(): string {
