@@ -119,7 +119,7 @@ async function cleanStop(site: BackedService): Promise<void> {
   // With `shrinkOnClose: false`, two replicas keep a third voter until a successor arrives.
   const kept = service.config.shrinkOnClose === false && pods.length === 2 ? 1 : 0;
   const dead = (): number => (service.leader?.replica?.server.state.membership.size ?? Infinity) - pods.length;
-  await site.until("a dead member is not removed", () => dead() <= kept);
+  await site.until("a dead member is not removed", () => [0, kept].includes(dead()));
   if (dead() > 0) await world.sleep(LONG_MS);
   site.losesResponses = false;
   await Promise.all(pods.map((pod) => pod.terminate(world.dice.below(spreadMs))));
