@@ -449,6 +449,9 @@ export class Liveness {
       if (hadSlowDisks && world.now < world.faultsEndedAt + SLOW_OPERATION_MS_MAX + 4 * this.#electionMs) {
         return (await this.#waitForLeader()) && this.#calm();
       }
+      // Slow reads last for their planned time, also after the faults have ended.
+      const readsSlowly = world.plan.faults.some((one) => one.kind === "slow-reads" && world.now < one.at + one.forMs + this.#electionMs);
+      if (readsSlowly) return (await this.#waitForLeader()) && this.#calm();
       // The operator's last transfer was still running when the calm began.
       if (world.now < world.transferDeadline) return (await this.#waitForLeader()) && this.#calm();
       // A learner outside the core was promoted, and the leader missed it before it joined the
