@@ -8,7 +8,7 @@ const DEADLINES = "src/server/background/lease-deadlines.ts";
 const COUNT_DURING_STALLS: Edit = { file: KEEPER, from: "lessor.stalled(ms);", to: "" };
 const NEVER_TRANSFER: Edit = {
   file: "src/server/consensus/disk-watchdog.ts",
-  from: "else if (driver.isLeader && (this.#wal.outrun || this.#store.outrun)) this.#transfer();",
+  from: "else if (driver.isLeader && (this.#wal.outrun || this.#store.outrun)) void this.#transfer();",
   to: "",
 };
 

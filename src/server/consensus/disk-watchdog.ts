@@ -1,7 +1,8 @@
 /**
  * Watches this member's disk. A member whose disk lags reports itself not ready, and a leader also
  * transfers leadership to a member that keeps up. Raft does not notice such a leader by itself,
- * because heartbeats do not touch the disk. See docs/internals/adr/0007-leases-and-slow-disks.md.
+ * because heartbeats do not touch the disk. A leader that shuts down chooses its successor here too.
+ * See docs/internals/adr/0007-leases-and-slow-disks.md.
  *
  * Safety never depends on this file: a leadership transfer is always allowed.
  */
@@ -22,9 +23,9 @@ export interface DiskWatchdogOptions {
   /** See `ServerDependencies.realMs`. */
   realMs(): number;
   readonly logger: Logger;
-  readonly driver: Pick<RaftDriver, "isLeader" | "commit" | "appendedIndex" | "durableIndex">;
+  readonly driver: Pick<RaftDriver, "isLeader" | "commit" | "appendedIndex" | "durableIndex" | "status">;
   readonly leadership: Pick<Leadership, "leader" | "successors" | "transfer">;
-  readonly transport: Pick<PeerTransport, "request">;
+  readonly transport: Pick<PeerTransport, "request" | "kindOf">;
   readonly heartbeatMs: number;
   readonly electionTicks: number;
   voterCount(): number;
@@ -42,6 +43,8 @@ const HUNG_DISK = `${SLOW_DISK}no WAL fsync has completed`;
 const HUNG_AFTER = 2;
 /** Election timeouts between two transfers. A transfer that fails blocks writes for one. */
 const TRANSFER_EVERY = 5;
+/** Heartbeat intervals for which a leader waits for the status of a possible successor. */
+const SUCCESSOR_STATUS_TICKS = 2;
 
 /** Whether an error in a member's status says that its disk hangs. */
 export function isHungDisk(problem: string | undefined): boolean {
@@ -60,6 +63,9 @@ export class DiskWatchdog {
   readonly #peersApplied = new Map<MemberId, LogIndex>();
   readonly #fetching = new Set<MemberId>();
   #tickedMs = Number.NEGATIVE_INFINITY;
+  #commitAtTick: LogIndex = 0;
+  /** The commit index one tick earlier. A follower that keeps up has applied it. */
+  #dueIndex: LogIndex = 0;
   readonly #backoff: TransferBackoff;
   /** The last leader other than this member, until this member has taken over. */
   #predecessor: MemberId = NO_MEMBER;
@@ -90,6 +96,7 @@ export class DiskWatchdog {
     this.#tickedMs = nowMs;
 
     const { appendedIndex, durableIndex, commit } = driver;
+    [this.#dueIndex, this.#commitAtTick] = [this.#commitAtTick, commit];
     // An entry that is committed but not durable here is durable on a quorum of the others.
     this.#wal.tick({ given: appendedIndex, done: durableIndex, doneByOthers: commit });
     this.#watchStore(Math.min(commit, durableIndex));
@@ -97,7 +104,36 @@ export class DiskWatchdog {
     this.#watchLeadership();
 
     if (this.#ticksUntilTransfer > 0) this.#ticksUntilTransfer -= 1;
-    else if (driver.isLeader && (this.#wal.outrun || this.#store.outrun)) this.#transfer();
+    else if (driver.isLeader && (this.#wal.outrun || this.#store.outrun)) void this.#transfer();
+  }
+
+  /**
+   * The voters that could take over, best first. Empty if this member does not lead. A leader serves
+   * keep-alives only after it has applied its log, so the voters with a backlog come last.
+   */
+  async rankSuccessors(): Promise<MemberId[]> {
+    const { driver, leadership } = this.#options;
+    if (!driver.isLeader) return [];
+    const candidates = leadership.successors();
+    if (candidates.length < 2) return candidates;
+    const backlogs = new Map(await Promise.all(candidates.map(async (id) => [id, await this.#backlogOf(id)] as const)));
+    const backlog = (id: MemberId): number => backlogs.get(id) ?? Number.MAX_SAFE_INTEGER;
+    return driver.isLeader ? leadership.successors().sort((a, b) => backlog(a) - backlog(b)) : [];
+  }
+
+  /** How many due entries a peer has not applied. Undefined if it is silent or reports a slow disk. */
+  async #backlogOf(id: MemberId): Promise<number | undefined> {
+    const dueIndex = this.#dueIndex;
+    const applied = await this.#appliedBy(id);
+    return applied === undefined ? undefined : Math.max(dueIndex - applied, 0);
+  }
+
+  async #appliedBy(id: MemberId): Promise<LogIndex | undefined> {
+    const { driver, transport } = this.#options;
+    // etcd reports no applied index. Its durable log is the best estimate.
+    if (transport.kindOf?.(id) === "etcd") return driver.status().progress.find((peer) => peer.id === id)?.match;
+    const status = await this.#statusOf(id, SUCCESSOR_STATUS_TICKS);
+    return status === undefined || reportsSlowDisk(status) ? undefined : status.raftAppliedIndex;
   }
 
   #watchLeadership(): void {
@@ -142,9 +178,9 @@ export class DiskWatchdog {
     this.#peersApplied.set(id, status === undefined || reportsSlowDisk(status) ? 0 : status.raftAppliedIndex);
   }
 
-  async #statusOf(id: MemberId): Promise<api.StatusResponse | undefined> {
-    const { clock, transport, heartbeatMs, electionTicks } = this.#options;
-    const deadline = new CallDeadline(clock, electionTicks * heartbeatMs, undefined);
+  async #statusOf(id: MemberId, withinTicks: number = this.#options.electionTicks): Promise<api.StatusResponse | undefined> {
+    const { clock, transport, heartbeatMs } = this.#options;
+    const deadline = new CallDeadline(clock, withinTicks * heartbeatMs, undefined);
     try {
       return api.StatusResponse.decode(await transport.request(id, "status", EMPTY_BYTES, { signal: deadline.signal }));
     } catch {
@@ -185,27 +221,30 @@ export class DiskWatchdog {
     return undefined;
   }
 
-  #transfer(): void {
+  async #transfer(): Promise<void> {
     const { leadership, logger, electionTicks } = this.#options;
     if (this.#isCheckingPredecessor || !this.#backoff.allows(Math.max(this.#wal.stuckTicks, this.#store.stuckTicks))) return;
     const needed = this.#wal.outrun ? 0 : this.#options.appliedIndex() + 1;
     const healthy = leadership.successors().filter((id) => (this.#peersApplied.get(id) ?? 0) >= needed);
     // The successor must win its election and commit without this member.
     if (healthy.length < this.#quorum) return;
-    const to = healthy.find((id) => id !== this.#failedTarget) ?? this.#failedTarget;
     this.#ticksUntilTransfer = TRANSFER_EVERY * electionTicks;
+    const ranked = (await this.rankSuccessors()).filter((id) => healthy.includes(id));
+    const to = ranked.find((id) => id !== this.#failedTarget);
+    if (to === undefined || ranked.length < this.#quorum) {
+      this.#ticksUntilTransfer = 0;
+      return;
+    }
     this.#failedTarget = NO_MEMBER;
     logger.warn({ transferee: hexId(to), reason: this.#problem }, "transferring leadership because of a slow disk");
     this.#handedOverMs = this.#options.realMs();
     this.#options.onTransfer();
-    leadership.transfer(to, { untilAborted: true }).then(
-      () => {
-        this.#ticksUntilTransfer = 0;
-      },
-      (error: unknown) => {
-        this.#failedTarget = to;
-        logger.warn({ error: String(error), transferee: hexId(to) }, "leadership transfer failed");
-      },
-    );
+    try {
+      await leadership.transfer(to, { untilAborted: true });
+      this.#ticksUntilTransfer = 0;
+    } catch (error) {
+      this.#failedTarget = to;
+      logger.warn({ error: String(error), transferee: hexId(to) }, "leadership transfer failed");
+    }
   }
 }

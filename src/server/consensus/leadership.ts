@@ -151,7 +151,7 @@ export class Leadership {
   }
 
   /**
-   * The connected voters that could take over from this leader, best first: by how much of the log
+   * The connected voters that could take over from this leader, sorted by how much of the log
    * they have fsynced, then by how long they have been connected.
    */
   successors(): MemberId[] {
@@ -164,11 +164,8 @@ export class Leadership {
   }
 
   /** Before a graceful shutdown. A failure only costs the other members an election timeout. */
-  async handOver(): Promise<void> {
-    const { driver, logger } = this.#options;
-    if (!driver.isLeader) return;
-    const [to] = this.successors();
-    if (to === undefined) return;
+  async handOver(to: MemberId): Promise<void> {
+    const { logger } = this.#options;
     try {
       await this.transfer(to, { untilAborted: true });
     } catch (error) {

@@ -39,7 +39,7 @@ export class Shutdown {
     consensus.barrier.rejectReaders(rpcError("server-stopped"));
     if (!consensus.driver.isLeader || consensus.leadership.successors().length === 0) return;
     await backup?.flush(true);
-    if (this.#stopped === undefined) await consensus.leadership.handOver();
+    if (this.#stopped === undefined) await this.#handOver();
   }
 
   /** `transfer`: a leader first transfers its leadership. Idempotent. */
@@ -82,6 +82,12 @@ export class Shutdown {
     this.#settleFailed(error);
   }
 
+  async #handOver(): Promise<void> {
+    const { watchdog, leadership } = this.#member().consensus;
+    const [to] = await watchdog.rankSuccessors();
+    if (to !== undefined && this.#stopped === undefined) await leadership.handOver(to);
+  }
+
   #stopForRepair(damage: EtcdError): void {
     const member = this.#member();
     const { logger } = member.deps;
@@ -102,7 +108,7 @@ export class Shutdown {
     const member = this.#member();
     const isGraceful = this.#stopped === undefined;
     if (isGraceful && member.backup !== undefined) await member.backup.flush(true);
-    if (transfer && this.#stopped === undefined) await member.consensus.leadership.handOver();
+    if (transfer && this.#stopped === undefined) await this.#handOver();
     this.#stop(rpcError("server-stopped"));
     member.consensus.driver.stop();
     if (isGraceful && member.manager?.onStopped !== undefined) await member.manager.onStopped();
