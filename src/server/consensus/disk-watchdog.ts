@@ -1,8 +1,7 @@
 /**
  * Watches this member's disk. A member whose disk lags reports itself not ready, and a leader also
  * transfers leadership to a member that keeps up. Raft does not notice such a leader by itself,
- * because heartbeats do not touch the disk. A leader that shuts down chooses its successor here too.
- * See docs/internals/adr/0007-leases-and-slow-disks.md.
+ * because heartbeats do not touch the disk. See docs/internals/adr/0007-leases-and-slow-disks.md.
  *
  * Safety never depends on this file: a leadership transfer is always allowed.
  */
@@ -16,6 +15,7 @@ import { CallDeadline } from "../calls/call-deadline.ts";
 import { DiskLag } from "./disk-lag.ts";
 import type { Leadership } from "./leadership.ts";
 import type { RaftDriver } from "./raft-driver.ts";
+import { chooseSuccessor } from "./successor-choice.ts";
 import { HELPED_AFTER, TransferBackoff } from "./transfer-backoff.ts";
 
 export interface DiskWatchdogOptions {
@@ -23,7 +23,7 @@ export interface DiskWatchdogOptions {
   /** See `ServerDependencies.realMs`. */
   realMs(): number;
   readonly logger: Logger;
-  readonly driver: Pick<RaftDriver, "isLeader" | "commit" | "appendedIndex" | "durableIndex" | "status">;
+  readonly driver: Pick<RaftDriver, "isLeader" | "commit" | "appendedIndex" | "durableIndex">;
   readonly leadership: Pick<Leadership, "leader" | "successors" | "transfer">;
   readonly transport: Pick<PeerTransport, "request" | "kindOf">;
   readonly heartbeatMs: number;
@@ -107,33 +107,18 @@ export class DiskWatchdog {
     else if (driver.isLeader && (this.#wal.outrun || this.#store.outrun)) void this.#transfer();
   }
 
-  /**
-   * The voters that could take over, best first. Empty if this member does not lead. A leader serves
-   * keep-alives only after it has applied its log, so the voters with a backlog come last.
-   */
-  async rankSuccessors(): Promise<MemberId[]> {
-    const { driver, leadership } = this.#options;
-    if (!driver.isLeader) return [];
-    const candidates = leadership.successors();
-    if (candidates.length < 2) return candidates;
-    const backlogs = new Map(await Promise.all(candidates.map(async (id) => [id, await this.#backlogOf(id)] as const)));
-    const backlog = (id: MemberId): number => backlogs.get(id) ?? Number.MAX_SAFE_INTEGER;
-    return driver.isLeader ? leadership.successors().sort((a, b) => backlog(a) - backlog(b)) : [];
-  }
-
-  /** How many due entries a peer has not applied. Undefined if it is silent or reports a slow disk. */
-  async #backlogOf(id: MemberId): Promise<number | undefined> {
-    const dueIndex = this.#dueIndex;
-    const applied = await this.#appliedBy(id);
-    return applied === undefined ? undefined : Math.max(dueIndex - applied, 0);
-  }
-
-  async #appliedBy(id: MemberId): Promise<LogIndex | undefined> {
-    const { driver, transport } = this.#options;
-    // etcd reports no applied index. Its durable log is the best estimate.
-    if (transport.kindOf?.(id) === "etcd") return driver.status().progress.find((peer) => peer.id === id)?.match;
-    const status = await this.#statusOf(id, SUCCESSOR_STATUS_TICKS);
-    return status === undefined || reportsSlowDisk(status) ? undefined : status.raftAppliedIndex;
+  /** The best voter to take over. Undefined if there is none, or if this member does not lead. */
+  chooseSuccessor(isEligible: (id: MemberId) => boolean = () => true): Promise<MemberId | undefined> {
+    const { driver, leadership, transport } = this.#options;
+    return chooseSuccessor({
+      candidates: () => (driver.isLeader ? leadership.successors().filter(({ id }) => isEligible(id)) : []),
+      dueIndex: () => this.#dueIndex,
+      reportOf: async (id) => {
+        if (transport.kindOf?.(id) === "etcd") return { appliedIndex: undefined, hasSlowDisk: false };
+        const status = await this.#statusOf(id, SUCCESSOR_STATUS_TICKS);
+        return status && { appliedIndex: status.raftAppliedIndex, hasSlowDisk: reportsSlowDisk(status) };
+      },
+    });
   }
 
   #watchLeadership(): void {
@@ -163,10 +148,10 @@ export class DiskWatchdog {
     const options = this.#options;
     const done = options.appliesLongRequest() ? applicable : options.appliedIndex();
     const peers = options.driver.isLeader && done < applicable ? options.leadership.successors() : [];
-    const applied = peers.map((id) => this.#peersApplied.get(id) ?? 0).sort((a, b) => b - a);
+    const applied = peers.map(({ id }) => this.#peersApplied.get(id) ?? 0).sort((a, b) => b - a);
     this.#store.tick({ given: applicable, done, doneByOthers: applied[this.#quorum - 1] ?? 0 });
     if (peers.length === 0) this.#peersApplied.clear();
-    for (const id of peers) void this.#fetchApplied(id);
+    for (const { id } of peers) void this.#fetchApplied(id);
   }
 
   async #fetchApplied(id: MemberId): Promise<void> {
@@ -225,13 +210,12 @@ export class DiskWatchdog {
     const { leadership, logger, electionTicks } = this.#options;
     if (this.#isCheckingPredecessor || !this.#backoff.allows(Math.max(this.#wal.stuckTicks, this.#store.stuckTicks))) return;
     const needed = this.#wal.outrun ? 0 : this.#options.appliedIndex() + 1;
-    const healthy = leadership.successors().filter((id) => (this.#peersApplied.get(id) ?? 0) >= needed);
+    const healthy = leadership.successors().flatMap(({ id }) => ((this.#peersApplied.get(id) ?? 0) >= needed ? [id] : []));
     // The successor must win its election and commit without this member.
     if (healthy.length < this.#quorum) return;
     this.#ticksUntilTransfer = TRANSFER_EVERY * electionTicks;
-    const ranked = (await this.rankSuccessors()).filter((id) => healthy.includes(id));
-    const to = ranked.find((id) => id !== this.#failedTarget);
-    if (to === undefined || ranked.length < this.#quorum) {
+    const to = await this.chooseSuccessor((id) => healthy.includes(id) && id !== this.#failedTarget);
+    if (to === undefined) {
       this.#ticksUntilTransfer = 0;
       return;
     }

@@ -10,6 +10,7 @@ import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { PeerTransport } from "../../net/peer/index.ts";
 import type { RaftDriver } from "./raft-driver.ts";
+import type { Candidate } from "./successor-choice.ts";
 
 export interface LeadershipOptions {
   readonly clock: Clock;
@@ -154,13 +155,13 @@ export class Leadership {
    * The connected voters that could take over from this leader, sorted by how much of the log
    * they have fsynced, then by how long they have been connected.
    */
-  successors(): MemberId[] {
+  successors(): Candidate[] {
     const { driver, transport, memberId } = this.#options;
     const candidates = driver.status().progress.flatMap(({ id, learner, match }) => {
       const since = id === memberId || learner ? undefined : transport.activeSince(id);
       return since === undefined ? [] : [{ id, match, since }];
     });
-    return candidates.sort((a, b) => b.match - a.match || a.since - b.since).map(({ id }) => id);
+    return candidates.sort((a, b) => b.match - a.match || a.since - b.since);
   }
 
   /** Before a graceful shutdown. A failure only costs the other members an election timeout. */

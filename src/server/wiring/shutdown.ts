@@ -84,8 +84,8 @@ export class Shutdown {
 
   async #handOver(): Promise<void> {
     const { watchdog, leadership } = this.#member().consensus;
-    const [to] = await watchdog.rankSuccessors();
-    if (to !== undefined && this.#stopped === undefined) await leadership.handOver(to);
+    const to = await watchdog.chooseSuccessor();
+    if (to !== undefined) await leadership.handOver(to);
   }
 
   #stopForRepair(damage: EtcdError): void {

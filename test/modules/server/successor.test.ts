@@ -39,7 +39,10 @@ async function start(size: number) {
   };
   const successor = async (): Promise<string> =>
     (await eventually("a follower leads", () => followers.find(({ isLeader }) => isLeader))).name;
-  return { leader, oldest, others, disks, write, successor };
+  const hangWal = ({ name }: EtcdServer): void => {
+    (disks.get(name) as FailingDisk).held = new Promise((resolve) => cleanUps.push(resolve));
+  };
+  return { network: cluster.network, leader, oldest, others, hangWal, write, successor };
 }
 
 function stopApplying(member: EtcdServer): () => void {
@@ -64,10 +67,10 @@ test("a leader that shuts down does not hand over to a follower whose store hang
 });
 
 test("a leader whose WAL hangs does not hand over to a follower whose store hangs", async () => {
-  const { leader, oldest, others, disks, write, successor } = await start(3);
+  const { leader, oldest, others, hangWal, write, successor } = await start(3);
   stopApplying(oldest);
   await write(leader);
-  (disks.get(leader.name) as FailingDisk).held = new Promise((resolve) => cleanUps.push(resolve));
+  hangWal(leader);
   await put(others[0], "k", "v");
   expect(await successor()).toBe(others[0].name);
 });
@@ -83,4 +86,15 @@ test("a leader whose store hangs does not hand over to a follower whose store hu
   await write(healthy);
   for (const resume of resumes) resume();
   expect(others.map(({ name }) => name)).toContain(await successor());
+});
+
+test("a leader that shuts down does not hand over to a follower that has stopped responding", async () => {
+  const { network, leader, oldest, others, write, successor } = await start(5);
+  await write(leader);
+  network.setRoute(({ to }) => (to === oldest.server.memberId ? [] : [0]));
+  const changes = leader.metrics.leaderChanges.value;
+  await leader.close();
+  expect(others.map(({ name }) => name)).toContain(await successor());
+  // After a failed transfer, the election would have followed the close.
+  expect(leader.metrics.leaderChanges.value).toBe(changes + 1);
 });
