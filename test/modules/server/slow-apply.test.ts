@@ -38,8 +38,16 @@ async function startLearner(name: string): Promise<EtcdServer> {
   return member;
 }
 
-function followerOf(leader: EtcdServer): EtcdServer {
-  return [...cluster.members.values()].find((member) => member !== leader) as EtcdServer;
+function otherThan(one: EtcdServer): EtcdServer {
+  return [...cluster.members.values()].find((member) => member !== one) as EtcdServer;
+}
+
+async function enableAuthUnseenBy(held: EtcdServer): Promise<void> {
+  const { auth } = otherThan(held).services;
+  await auth.userAdd(api.AuthUserAddRequest.create({ name: "root", password: "secret" }), {});
+  await auth.userGrantRole(api.AuthUserGrantRoleRequest.create({ user: "root", role: "root" }), {});
+  resume = holdApply(held);
+  await auth.authEnable(api.AuthEnableRequest.create(), {});
 }
 
 test("the only voter sees a write that its promoted learner has acknowledged", async () => {
@@ -77,7 +85,7 @@ test("the leader knows a learner whose addition a follower has acknowledged", as
   const leader = await cluster.leader();
   await put(leader, "x", "");
   resume = holdApply(leader);
-  const id = await addLearner(followerOf(leader), "d");
+  const id = await addLearner(otherThan(leader), "d");
   const promoted = leader.services.cluster.memberPromote(api.MemberPromoteRequest.create({ id }), {});
   await expect(whileHeld(promoted)).rejects.toMatchObject({ reason: "learner-not-ready" });
 });
@@ -85,7 +93,7 @@ test("the leader knows a learner whose addition a follower has acknowledged", as
 test("a backup from a follower has every acknowledged write", async () => {
   cluster = await startCluster(["a", "b"], CONFIG);
   const leader = await cluster.leader();
-  const follower = followerOf(leader);
+  const follower = otherThan(leader);
   resume = holdApply(follower);
   await put(leader, "x", "an acknowledged value");
   const backup = async (): Promise<Buffer> => {
@@ -99,12 +107,8 @@ test("a backup from a follower has every acknowledged write", async () => {
 test("a follower rejects anonymous administration once authentication is enabled anywhere", async () => {
   cluster = await startCluster(["a", "b"], CONFIG);
   const leader = await cluster.leader();
-  const follower = followerOf(leader);
-  const { auth } = leader.services;
-  await auth.userAdd(api.AuthUserAddRequest.create({ name: "root", password: "secret" }), {});
-  await auth.userGrantRole(api.AuthUserGrantRoleRequest.create({ user: "root", role: "root" }), {});
-  resume = holdApply(follower);
-  await auth.authEnable(api.AuthEnableRequest.create(), {});
+  const follower = otherThan(leader);
+  await enableAuthUnseenBy(follower);
   const { cluster: members, kv, maintenance } = follower.services;
   const id = leader.server.memberId;
   const calls = Promise.allSettled([
@@ -117,4 +121,25 @@ test("a follower rejects anonymous administration once authentication is enabled
   ]);
   const outcomes = (await whileHeld(calls)).map((one) => (one.status === "rejected" ? one.reason.reason : "accepted"));
   expect(outcomes).toEqual(Array(6).fill("user-empty"));
+});
+
+test("a leader rejects a transfer to a member whose removal a follower has acknowledged", async () => {
+  cluster = await startCluster(["a", "b", "c"], { ...CONFIG, heartbeatInterval: 200, electionTimeout: 2000 });
+  const leader = await cluster.leader();
+  const [follower, removed] = [...cluster.members.values()].filter((member) => member !== leader) as [EtcdServer, EtcdServer];
+  const { memberId } = removed.server;
+  await put(leader, "x", "");
+  resume = holdApply(leader);
+  await follower.services.cluster.memberRemove(api.MemberRemoveRequest.create({ id: memberId }), {});
+  const moved = leader.services.maintenance.moveLeader(api.MoveLeaderRequest.create({ targetId: memberId }), {});
+  await expect(whileHeld(moved)).rejects.toMatchObject({ reason: "bad-leader-transferee" });
+});
+
+test("a leader rejects an anonymous transfer once authentication is enabled anywhere", async () => {
+  cluster = await startCluster(["a", "b"], CONFIG);
+  const leader = await cluster.leader();
+  const follower = otherThan(leader);
+  await enableAuthUnseenBy(leader);
+  const moved = leader.services.maintenance.moveLeader(api.MoveLeaderRequest.create({ targetId: follower.server.memberId }), {});
+  await expect(whileHeld(moved)).rejects.toMatchObject({ reason: "user-empty" });
 });

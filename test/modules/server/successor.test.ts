@@ -1,12 +1,11 @@
-/** Which member takes over from a leader that shuts down or has a slow disk. */
+/** Leadership transfers while a disk is slow, and the choice of the successor. */
 import { afterEach, expect, test } from "vitest";
+import * as api from "../../../src/api/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { put, startCluster } from "../../support/cluster.ts";
 import { FailingDisk } from "../../support/failing-disk.ts";
 import { holdApply } from "../../support/held-apply.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
-
-const HEARTBEAT_MS = 100;
 
 /** Run in reverse order: a member cannot close while its disk hangs. */
 const cleanUps: (() => unknown)[] = [];
@@ -18,7 +17,7 @@ afterEach(async () => {
 async function start(size: number) {
   const names = ["a", "b", "c", "d", "e"].slice(0, size);
   const disks = new Map(names.map((name) => [name, new FailingDisk()]));
-  const cluster = await startCluster(names, { heartbeatInterval: HEARTBEAT_MS, electionTimeout: 1000 }, (name) => ({
+  const cluster = await startCluster(names, { heartbeatInterval: 100, electionTimeout: 1000 }, (name) => ({
     disk: disks.get(name),
   }));
   cleanUps.push(() => cluster.close());
@@ -28,6 +27,11 @@ async function start(size: number) {
   await sleep(2);
   cluster.network.partition([[leader.server.memberId], others.map(({ server }) => server.memberId)]);
   cluster.network.partition([]);
+  let heartbeats = 0;
+  cluster.network.setRoute((parcel) => {
+    if (parcel.type === "message" && parcel.message.type === "heartbeat" && parcel.to === oldest.server.memberId) heartbeats += 1;
+    return [0];
+  });
 
   /** Returns when every follower has the write in its log, and has had time to apply it. */
   const write = async (through: EtcdServer): Promise<void> => {
@@ -35,7 +39,8 @@ async function start(size: number) {
     await eventually("every follower has the write in its log", () =>
       leader.server.raftStatus().progress.every(({ id, match }) => id === leader.server.memberId || match >= through.server.appliedIndex),
     );
-    await sleep(3 * HEARTBEAT_MS);
+    const after = heartbeats + 4;
+    await eventually("the write is due", () => heartbeats >= after);
   };
   const successor = async (): Promise<string> =>
     (await eventually("a follower leads", () => followers.find(({ isLeader }) => isLeader))).name;
@@ -97,4 +102,13 @@ test("a leader that shuts down does not hand over to a follower that has stopped
   expect(others.map(({ name }) => name)).toContain(await successor());
   // After a failed transfer, the election would have followed the close.
   expect(leader.metrics.leaderChanges.value).toBe(changes + 1);
+});
+
+test("an operator can move leadership away from a member whose store hangs", async () => {
+  // With two voters, the leader does not transfer by itself.
+  const { leader, oldest, write } = await start(2);
+  stopApplying(leader);
+  await write(oldest);
+  await leader.services.maintenance.moveLeader(api.MoveLeaderRequest.create({ targetId: oldest.server.memberId }), {});
+  expect(oldest.isLeader).toBe(true);
 });
