@@ -6,7 +6,7 @@ const DUE_INDEX = 100;
 
 interface Voter {
   match: number;
-  readonly report: SuccessorReport | undefined | Promise<SuccessorReport | undefined>;
+  report: SuccessorReport | undefined | Promise<SuccessorReport | undefined>;
 }
 
 const applied = (appliedIndex: number, match = 110): Voter => ({ match, report: { appliedIndex, hasSlowDisk: false } });
@@ -59,6 +59,13 @@ test("a silent voter whose log falls behind during the wait is not chosen", asyn
   let dueIndex = DUE_INDEX;
   const chosen = choose([silent(), busy], () => dueIndex);
   [dueIndex, busy.match] = [200, 200];
+  expect(await chosen).toBe(1);
+});
+
+test("a voter that catches up during the wait for a silent one is chosen", async () => {
+  const busy = applied(99);
+  const chosen = choose([silent(), busy]);
+  busy.report = applied(110).report;
   expect(await chosen).toBe(1);
 });
 

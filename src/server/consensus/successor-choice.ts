@@ -38,10 +38,20 @@ export async function chooseSuccessor({ candidates, dueIndex, reportOf }: Succes
   const storeLag = ({ id }: Candidate): number => Math.max(dueAtRequest - (reports.get(id)?.appliedIndex ?? dueAtRequest), 0);
   const doubt = ({ id }: Candidate): number => (reports.get(id)?.hasSlowDisk === false ? 0 : 1);
 
-  for (const [candidate, report] of initial.map((one) => [one, reportOf(one.id)] as const)) {
-    reports.set(candidate.id, await report);
-    // The later candidates cannot be better, so a silent one among them must not delay the transfer.
-    if (storeLag(candidate) === 0 && doubt(candidate) === 0) break;
+  /** Returns whether one of them keeps up. */
+  const collectReports = async (from: readonly Candidate[]): Promise<boolean> => {
+    for (const [candidate, report] of from.map((one) => [one, reportOf(one.id)] as const)) {
+      reports.set(candidate.id, await report);
+      // The later candidates cannot be better, so a silent one among them must not delay the transfer.
+      if (storeLag(candidate) === 0 && doubt(candidate) === 0) return true;
+    }
+    return false;
+  };
+
+  if (!(await collectReports(initial))) {
+    // The wait for a silent voter has outdated the reports of the others.
+    const responsive = initial.filter(({ id }) => reports.get(id) !== undefined);
+    if (responsive.length < initial.length) await collectReports(responsive);
   }
   // Logs, connections and leadership may have changed during the wait.
   return [...candidates()].sort((a, b) => logLag(a) - logLag(b) || storeLag(a) - storeLag(b) || doubt(a) - doubt(b))[0]?.id;
