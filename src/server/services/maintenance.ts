@@ -1,12 +1,11 @@
 import * as api from "../../api/index.ts";
-import { isRpcError, rpcError } from "../../api/rpc-errors.ts";
+import { rpcError } from "../../api/rpc-errors.ts";
 import { SERVER_VERSION, storedVersion } from "../../api/versions.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import type { MemberId, Revision } from "../../base/ids.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
-import { CallDeadline } from "../calls/call-deadline.ts";
 import type { CallContext, MaintenanceService } from "../calls/services.contract.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import { QUOTA_DEFAULT_BYTES } from "../space/pressure.ts";
@@ -129,28 +128,12 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
   async function moveLeader(request: api.MoveLeaderRequest, context: CallContext): Promise<api.MoveLeaderResponse> {
     core.admit(context);
     await core.access.requireRoot(context);
-    if (core.isLeader) await awaitStateBeforeTransfer(context);
-    await core.access.requireRoot(context);
+    if (core.isLeader) await requireCurrentRoot(core, context);
     if (!core.isLeader) throw rpcError("not-leader");
     const target = core.state.membership.get(request.targetId as MemberId);
     if (target === undefined || target.isLearner) throw rpcError("bad-leader-transferee");
     if (target.id !== core.memberId) await core.transferLeader(target.id, context);
     return api.MoveLeaderResponse.create();
-  }
-
-  /**
-   * A transfer is the remedy for a leader that cannot apply its log, and Raft keeps it safe. So after
-   * an election timeout, the checks use the local state, as etcd's do.
-   */
-  async function awaitStateBeforeTransfer(context: CallContext): Promise<void> {
-    const deadline = new CallDeadline(core.clock, core.config.electionMs, endingOf(context));
-    try {
-      await core.linearizable(deadline.signal);
-    } catch (error) {
-      if (!isRpcError(error, "timeout") && !isRpcError(error, "leader-changed")) throw error;
-    } finally {
-      deadline.done();
-    }
   }
 
   async function downgrade(request: api.DowngradeRequest, context: CallContext): Promise<api.DowngradeResponse> {

@@ -19,9 +19,9 @@ afterEach(async () => {
 });
 
 /** Gives `call` the chance to respond from the stale state, then resumes the apply loop. */
-async function whileHeld<Result>(call: Promise<Result>): Promise<Result> {
+async function whileHeld<Result>(call: Promise<Result>, heldMs = 50): Promise<Result> {
   call.catch(() => undefined);
-  await sleep(50);
+  await sleep(heldMs);
   resume();
   return call;
 }
@@ -124,7 +124,7 @@ test("a follower rejects anonymous administration once authentication is enabled
 });
 
 test("a leader rejects a transfer to a member whose removal a follower has acknowledged", async () => {
-  cluster = await startCluster(["a", "b", "c"], { ...CONFIG, heartbeatInterval: 200, electionTimeout: 2000 });
+  cluster = await startCluster(["a", "b", "c"], CONFIG);
   const leader = await cluster.leader();
   const [follower, removed] = [...cluster.members.values()].filter((member) => member !== leader) as [EtcdServer, EtcdServer];
   const { memberId } = removed.server;
@@ -135,11 +135,11 @@ test("a leader rejects a transfer to a member whose removal a follower has ackno
   await expect(whileHeld(moved)).rejects.toMatchObject({ reason: "bad-leader-transferee" });
 });
 
-test("a leader rejects an anonymous transfer once authentication is enabled anywhere", async () => {
+test("a leader rejects an anonymous transfer once authentication is enabled anywhere, however long it lags", async () => {
   cluster = await startCluster(["a", "b"], CONFIG);
   const leader = await cluster.leader();
   const follower = otherThan(leader);
   await enableAuthUnseenBy(leader);
   const moved = leader.services.maintenance.moveLeader(api.MoveLeaderRequest.create({ targetId: follower.server.memberId }), {});
-  await expect(whileHeld(moved)).rejects.toMatchObject({ reason: "user-empty" });
+  await expect(whileHeld(moved, 2 * CONFIG.electionTimeout)).rejects.toMatchObject({ reason: "user-empty" });
 });

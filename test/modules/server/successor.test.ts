@@ -1,6 +1,5 @@
 /** Leadership transfers while a disk is slow, and the choice of the successor. */
 import { afterEach, expect, test } from "vitest";
-import * as api from "../../../src/api/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { put, startCluster } from "../../support/cluster.ts";
 import { FailingDisk } from "../../support/failing-disk.ts";
@@ -104,11 +103,16 @@ test("a leader that shuts down does not hand over to a follower that has stopped
   expect(leader.metrics.leaderChanges.value).toBe(changes + 1);
 });
 
-test("an operator can move leadership away from a member whose store hangs", async () => {
+test("a leader whose store hangs hands over when it shuts down, although a write waits for that store", async () => {
   // With two voters, the leader does not transfer by itself.
-  const { leader, oldest, write } = await start(2);
-  stopApplying(leader);
+  const { leader, oldest, write, successor } = await start(2);
+  const resume = stopApplying(leader);
+  put(leader, "waiting", "").catch(() => undefined);
   await write(oldest);
-  await leader.services.maintenance.moveLeader(api.MoveLeaderRequest.create({ targetId: oldest.server.memberId }), {});
-  expect(oldest.isLeader).toBe(true);
+  const changes = oldest.metrics.leaderChanges.value;
+  const closed = leader.close();
+  expect(await successor()).toBe(oldest.name);
+  expect(oldest.metrics.leaderChanges.value).toBe(changes + 1);
+  resume();
+  await closed;
 });
