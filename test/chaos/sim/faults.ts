@@ -1,6 +1,7 @@
 /** Carries out the faults of a plan. */
 
 import { keyStringOf } from "../../../src/base/bytes/bytes.ts";
+import { SWITCH_MARKER } from "../../../src/server/snapshots/swap.ts";
 import { TreeCursor } from "../../../src/storage/backend/memory-tree.ts";
 import type { CopyFault } from "./copy-room.ts";
 import { loseData } from "./data-loss-faults.ts";
@@ -335,11 +336,15 @@ function partition(world: World, fault: Fault & { kind: "partition" }): void {
 function flipBit(world: World, machine: Machine, fault: Fault & { kind: "bit-flip" }, dice: Dice): boolean {
   if (fault.where === "snapshot") {
     const files = machine.disk.filesBelow(SNAPSHOTS).filter((path) => /\.(part|tmp)$/.test(path));
-    return files.length > 0 && flipInFile(world, machine, dice.pick(files), dice);
+    if (files.length === 0) return false;
+    const path = dice.pick(files);
+    if (!path.endsWith(`/${SWITCH_MARKER}.tmp`)) return flipInFile(world, machine, path, dice);
+    // This file becomes the record of a store swap, so the member must be healed. etcd cannot heal it.
+    if (world.plan.etcd !== undefined || !mayFlipData(world, machine) || !flipInFile(world, machine, path, dice)) return false;
+    markDamaged(machine);
+    return true;
   }
-  if (!world.mayDamage(machine)) return false;
-  // The voters of replicas may shrink to three later: "voter-majority-lost" in exclusions.ts.
-  if (world.plan.joinFounders !== undefined && world.machines.some((one) => one !== machine && one.damaged)) return false;
+  if (!mayFlipData(world, machine)) return false;
   if (fault.where === "log") {
     const files = machine.disk.filesBelow(LOG).filter((path) => path.endsWith(".wal"));
     if (files.length === 0 || !flipInFile(world, machine, dice.pick(files), dice)) return false;
@@ -368,6 +373,12 @@ function flipBit(world: World, machine: Machine, fault: Fault & { kind: "bit-fli
   markDamaged(machine);
   world.trace(machine.name, `a bit of row ${JSON.stringify(key)} of the store is flipped`);
   return true;
+}
+
+function mayFlipData(world: World, machine: Machine): boolean {
+  if (!world.mayDamage(machine)) return false;
+  // The voters of replicas may shrink to three later: "voter-majority-lost" in exclusions.ts.
+  return world.plan.joinFounders === undefined || !world.machines.some((one) => one !== machine && one.damaged);
 }
 
 function markDamaged(machine: Machine): void {
