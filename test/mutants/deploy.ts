@@ -91,6 +91,11 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     edits: [{ file: "src/add-ons/recovery/member/fence.ts", from: "if (heartbeat.enforces) return NO_LEASE;", to: "" }],
   },
   {
+    name: "deploy-ready-on-ending-lease",
+    breaks: "without failover, a deploy while the bucket hangs fails no write",
+    edits: [{ file: "src/add-ons/recovery/member/recovering-member.ts", from: "if (mayCloseSoon)", to: "if (false)" }],
+  },
+  {
     name: "fence-serves-unchecked",
     breaks: "an old volume or a paused member checks for a successor before it serves",
     edits: [

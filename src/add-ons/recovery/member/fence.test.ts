@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { importFaulty } from "../../../../test/support/faulty-code.ts";
 import { ManualClock } from "../../../../test/support/manual-clock.ts";
+import { RECORD_TIMEOUT_MS } from "../replica/record-store.ts";
 import * as fence from "./fence.ts";
 import { CONFLICT } from "./heartbeat.ts";
 
@@ -13,6 +14,23 @@ async function whyClosedAfter(pauseMs: number, { Fence }: typeof fence = fence):
   Object.assign(member, { heartbeat: { lease: { isValid: false }, enforces: false } });
   await clock.advanceAsync(pauseMs);
   return member.whyClosed;
+}
+
+/** Runs the fence of a member with a leader for a second. Its heartbeat is due. */
+async function runFence(heartbeat: object): Promise<{ member: fence.Fence; clock: ManualClock }> {
+  const clock = new ManualClock();
+  const parts = {
+    deps: { clock },
+    booted: { fresh: true },
+    publisher: { published: true },
+    quarantine: {},
+    state: { membership: new Set() },
+  };
+  const member = new fence.Fence(...([{ local: { readRow: () => undefined } }, parts, { hasLeader: true }] as unknown as Parts));
+  Object.assign(member, { heartbeat: Object.assign(heartbeat, { intervalMs: 5000, isDue: true }) });
+  void member.run(new AbortController().signal);
+  await clock.advanceAsync(1000);
+  return { member, clock };
 }
 
 test("after a long pause, a member checks for a successor before it serves", async () => {
@@ -28,17 +46,19 @@ test.each([
   ["serves when the bucket is down", "503", undefined],
   ["keeps checking after a conflict, which may be a claim", CONFLICT, fence.CHECKING],
 ])("without failover and without a lease, a member %s", async (_, problem, whyClosed) => {
-  const clock = new ManualClock();
-  const parts = {
-    deps: { clock },
-    booted: { fresh: true },
-    publisher: { published: true },
-    quarantine: {},
-    state: { membership: new Set() },
-  };
-  const member = new fence.Fence(...([{ local: { readRow: () => undefined } }, parts, { hasLeader: true }] as unknown as Parts));
-  Object.assign(member, { heartbeat: { lease: { isValid: false }, intervalMs: 5000, isDue: true, problem, renew: async () => undefined } });
-  void member.run(new AbortController().signal);
-  await clock.advanceAsync(1000);
+  const { member } = await runFence({ lease: { isValid: false }, problem, renew: async () => undefined });
   expect(member.whyClosed).toBe(whyClosed);
+});
+
+test("a starting member with an overdue lease may close until its own attempt has failed", async () => {
+  const heartbeat = { lease: { isValid: true }, isOverdue: false, renew: () => new Promise(() => undefined) };
+  const { member, clock } = await runFence(heartbeat);
+  expect(member.mayCloseSoon).toBe(false);
+  heartbeat.isOverdue = true;
+  expect([member.whyClosed, member.mayCloseSoon]).toEqual([undefined, true]);
+
+  await clock.advanceAsync(RECORD_TIMEOUT_MS);
+  expect(member.mayCloseSoon).toBe(false);
+  heartbeat.lease.isValid = false;
+  expect(member.whyClosed).toBeUndefined();
 });

@@ -66,6 +66,16 @@ export class Fence {
     return this.#surveys > 0 || (this.#view.hasLeader && !this.#attempts.haveFailed) ? CHECKING : undefined;
   }
 
+  /**
+   * A starting member can get an almost expired lease from a peer while its own attempts still hang.
+   * It must not become ready then, or a deploy could leave all members closed when the lease ends.
+   */
+  get mayCloseSoon(): boolean {
+    const { heartbeat } = this;
+    if (heartbeat === undefined || heartbeat.isUnsupported || heartbeat.enforces || !heartbeat.lease.isValid) return false;
+    return heartbeat.isOverdue && (this.#surveys > 0 || !this.#attempts.haveFailed);
+  }
+
   /** To be called about once a second. */
   tick(): void {
     const wasPaused = this.#sinceTick.elapsedMs > PAUSE_MS;

@@ -111,6 +111,11 @@ export class Heartbeat {
     return this.lease.ageMs >= this.intervalMs || this.#awaitsUnlisted || this.#written !== this.#contents.urgentFacts(this.lease.beat?.id);
   }
 
+  /** The leader has missed a heartbeat, so every member tries to write one. */
+  get isOverdue(): boolean {
+    return this.lease.ageMs > WRITE_AFTER * this.intervalMs;
+  }
+
   get state(): Omit<RecoveryState, "generation"> {
     const { failoverMs, keyProblem, store } = this.#access;
     const { beat, isValid } = this.lease;
@@ -218,8 +223,7 @@ export class Heartbeat {
   /** A removal is urgent, and a slow bucket has no time for two requests. */
   async #read(): ReturnType<typeof readRecord> {
     const view = this.#ownView;
-    const isHurried =
-      this.lease.recordedIndex < (this.#member.state.inSync?.index ?? 0) || this.lease.ageMs > WRITE_AFTER * this.intervalMs;
+    const isHurried = this.lease.recordedIndex < (this.#member.state.inSync?.index ?? 0) || this.isOverdue;
     if (isHurried && view?.record?.leaseMs === this.#access.leaseMs) return { ...view, foreign: undefined };
     return this.failsOver ? this.#proof.read(this.#access) : readRecord(this.#context, this.#access);
   }

@@ -100,7 +100,8 @@ export class RecoveringMember implements MemberRecovery {
   }
 
   whyUnready(): string | undefined {
-    const { heartbeat } = this.#fence;
+    const { heartbeat, mayCloseSoon } = this.#fence;
+    if (mayCloseSoon) return "the heartbeat in the cluster record is overdue, and the bucket has not responded yet";
     if (heartbeat?.failsOver !== true || this.#member.state.membership.size === 1) return undefined;
     return this.#readiness?.whyUnready(heartbeat.lease);
   }

@@ -43,19 +43,25 @@ export async function loseAfterStall(site: BackedService): Promise<void> {
   world.violate("D26", [`losing ${lost.length} of ${pods.length} replicas is worse than losing all`, ...states].join("\n  "));
 }
 
+/** A late deploy begins so long before the lease ends, which is less than a bucket request's timeout. */
+const LEASE_LEFT_MS = 3000;
+
 /** D27. The bucket is down, or rejects the new pods' key. With failover, the deploy may stall. */
 export async function deployWithoutBucket(site: BackedService): Promise<void> {
   const { world, service } = site;
   const { dice } = world;
   const fault = site.pausesWithoutBucket ? "denied" : dice.pick<Outage>(["denied", "rejected", "hung"]);
+  const isLate = fault === "hung" && dice.percent(60);
   // Two replicas have no quorum while one restarts.
-  const restarts = service.pods.length > 2 && (service.hasStableNames || dice.percent(25));
+  const restarts = service.pods.length > 2 && (service.hasStableNames || isLate || dice.percent(25));
   if (service.hasStableNames && !restarts) return;
   const circumstance = `a deploy ${restarts ? "restarts" : "replaces"} the pods, and their requests to the bucket are ${fault}`;
+  const { nonce } = site.record;
+  if (isLate) await site.until("no heartbeat is written", () => site.record.nonce !== nonce);
   const old = new Set(service.pods);
   site.checks.forbidsClaim = "every replica stops gracefully";
   site.outage = (host) => (fault === "denied" && old.has(host as Pod) ? undefined : fault);
-  await world.sleep(dice.pick([0, 3000, 20_000]));
+  await world.sleep(isLate ? Math.max(0, (site.record.leaseMs ?? 0) - LEASE_LEFT_MS) : dice.pick([0, 3000, 20_000]));
 
   let unfinished: { readonly fresh: Pod; readonly replaced: Pod } | undefined;
   for (const pod of dice.shuffled(service.pods)) {
@@ -72,6 +78,11 @@ export async function deployWithoutBucket(site: BackedService): Promise<void> {
     if (!restarts) await pod.terminate(dice.below(1000));
   }
   const serving = service.pods.filter((pod) => pod !== unfinished?.fresh);
+  // A pause that is shorter than a write's timeout shows only in the readiness.
+  for (const endMs = world.now + LEASE_LEFT_MS; isLate && !site.hasFailover && world.now < endMs; await world.sleep(100)) {
+    const closed = serving.find((pod) => !pod.isReady);
+    if (closed !== undefined) world.violate("D27", `${closed.describe()}, after ${circumstance}`);
+  }
   await site.expectService(FAULT_MS, circumstance, serving, "D27");
   site.outage = () => undefined;
   await site.untilServing();
