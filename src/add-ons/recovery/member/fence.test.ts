@@ -62,3 +62,8 @@ test("a starting member with an overdue lease may close until its own attempt ha
   heartbeat.lease.isValid = false;
   expect(member.whyClosed).toBeUndefined();
 });
+
+test("a starting member does not wait for a slow bucket whose heartbeats are all overdue", async () => {
+  const { member } = await runFence({ lease: { isValid: true }, isOverdue: true, renew: async () => undefined });
+  expect(member.mayCloseSoon).toBe(false);
+});

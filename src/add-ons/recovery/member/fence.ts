@@ -41,6 +41,7 @@ export class Fence {
   readonly #view: MemberView;
   #sinceTick: Stopwatch;
   #surveys = 0;
+  #hasRenewed = false;
   /** A request has named a successor, which no response has confirmed yet. */
   #isSuspected = false;
   /** Replaced whenever earlier attempts stop counting. */
@@ -73,7 +74,7 @@ export class Fence {
   get mayCloseSoon(): boolean {
     const { heartbeat } = this;
     if (heartbeat === undefined || heartbeat.isUnsupported || heartbeat.enforces || !heartbeat.lease.isValid) return false;
-    return heartbeat.isOverdue && (this.#surveys > 0 || !this.#attempts.haveFailed);
+    return heartbeat.isOverdue && !this.#hasRenewed && (this.#surveys > 0 || !this.#attempts.haveFailed);
   }
 
   /** To be called about once a second. */
@@ -122,6 +123,7 @@ export class Fence {
     const renewing = heartbeat.renew(signal);
     if (!(await settlesWithin(this.#member.deps.clock, RECORD_TIMEOUT_MS, renewing))) attempts.haveFailed = true;
     await renewing;
+    this.#hasRenewed ||= heartbeat.problem === undefined;
     // After a conflict, the next read may show a successor.
     if (heartbeat.problem !== CONFLICT) attempts.haveFailed = heartbeat.problem !== undefined;
   }

@@ -101,9 +101,10 @@ export class RecoveringMember implements MemberRecovery {
 
   whyUnready(): string | undefined {
     const { heartbeat, mayCloseSoon } = this.#fence;
-    if (mayCloseSoon) return "the heartbeat in the cluster record is overdue, and the bucket has not responded yet";
-    if (heartbeat?.failsOver !== true || this.#member.state.membership.size === 1) return undefined;
-    return this.#readiness?.whyUnready(heartbeat.lease);
+    const needsBucket = heartbeat?.failsOver === true && this.#member.state.membership.size > 1;
+    const obstacle = needsBucket ? this.#readiness?.whyUnready(heartbeat.lease) : undefined;
+    if (mayCloseSoon) return obstacle ?? "the heartbeat is overdue, so this replica is checking the bucket and its peers";
+    return obstacle;
   }
 
   untilWritable(context: CallContext): Promise<boolean> | undefined {
