@@ -67,3 +67,11 @@ test("a starting member does not wait for a slow bucket whose heartbeats are all
   const { member } = await runFence({ lease: { isValid: true }, isOverdue: true, renew: async () => undefined });
   expect(member.mayCloseSoon).toBe(false);
 });
+
+test.each([
+  ["that must not serve without a lease", { lease: { isValid: true }, enforces: true }],
+  ["whose lease has ended", { lease: { isValid: false } }],
+])("a starting member %s does not wait for its first attempt too", async (_, heartbeat) => {
+  const { member } = await runFence({ ...heartbeat, isOverdue: true, renew: () => new Promise(() => undefined) });
+  expect(member.mayCloseSoon).toBe(false);
+});
