@@ -20,6 +20,8 @@ export interface KeptLease {
 export interface Clock {
   /** @internal True for the real clock of this process. */
   readonly isSystem?: boolean;
+  /** @internal True for the clients of `faultRun`, where the seed alone must determine the run. */
+  readonly isSeeded?: boolean | undefined;
   /**
    * Fractional milliseconds from an arbitrary start. It never decreases, and keeps running during
    * SIGSTOP and stalls.

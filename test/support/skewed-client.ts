@@ -3,6 +3,7 @@ import type { EtcdClient } from "../../src/client/index.ts";
 /** A client whose wall clock differs from the others'. */
 export function skewed(client: EtcdClient, offsetMs: () => number): EtcdClient {
   const clock: EtcdClient["clock"] = {
+    isSeeded: client.clock.isSeeded,
     monotonicMs: () => client.clock.monotonicMs(),
     wallMs: () => client.clock.wallMs() + offsetMs(),
     timer: (ms, fn) => client.clock.timer(ms, fn),

@@ -127,7 +127,7 @@ export class World {
     const client = createClient({
       endpoints: this.#seats.map((seat) => seat.name),
       transport: host.transport(this.#seats),
-      clock: gatedClock(this.clock, host.process),
+      clock: { ...gatedClock(this.clock, host.process), isSeeded: true },
     });
     this.#hosts.push({ host, client });
     return client;

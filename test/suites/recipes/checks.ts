@@ -31,12 +31,14 @@ export async function untilOver(run: FaultRun, step: () => Promise<void>): Promi
 export async function settle(run: FaultRun, what: string, holds: () => Promise<boolean>): Promise<void> {
   const endMs = run.clock.monotonicMs() + 60_000;
   for (;;) {
+    let failure = "";
     try {
       if (await holds()) return;
     } catch (error) {
       if (!isExpected(error)) throw error;
+      failure = ` (${error})`;
     }
-    check(run.clock.monotonicMs() < endMs, `not within a minute after all faults: ${what}`);
+    check(run.clock.monotonicMs() < endMs, `not within a minute after all faults: ${what}${failure}`);
     await run.sleep(500);
   }
 }

@@ -2,9 +2,10 @@
  * A little of what `npm run suite -- recipes` does at length, and what `faultRun` itself promises.
  */
 import { describe, expect, it } from "vitest";
-import { openSession, Queue, stm } from "../../../src/client/concurrency/index.ts";
+import { NonRetryableError, openSession, Queue, stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, op } from "../../../src/client/index.ts";
 import { type FaultRun, FaultRunError, faultRun } from "../../../src/testing/index.ts";
+import { quiet } from "../../modules/client/job-support.ts";
 import { IS_FULL } from "../../support/amounts.ts";
 import { sleep } from "../../support/waiting.ts";
 import { BODIES } from "./bodies.ts";
@@ -64,6 +65,17 @@ async function program(run: FaultRun): Promise<string> {
   return words.join(" ");
 }
 
+/** Fails enough jobs that long stack traces fill a WAL segment. Returns the stored traces. */
+async function failJobs(run: FaultRun, stack: string): Promise<Set<string | undefined>> {
+  const jobs = 500;
+  const queue = new WorkQueue(run.client(), "q", quiet);
+  await Promise.all(Array.from({ length: jobs }, () => queue.add("")));
+  const worker = queue.work(() => Promise.reject(Object.assign(new NonRetryableError("planned"), { stack })), { concurrency: 50 });
+  while ((await queue.counts()).dead < jobs) await run.sleep(100);
+  await worker.close();
+  return new Set((await queue.deadLetters({ limit: jobs })).map((letter) => letter.stack));
+}
+
 describe("a fault run", { timeout }, () => {
   it("is the same again with the same seed, and another one with another", async () => {
     const [first, again, other] = await Promise.all([7, 7, 8].map((seed) => faultRun({ seed, durationMs: 3500, body: program })));
@@ -71,6 +83,15 @@ describe("a fault run", { timeout }, () => {
     expect(first?.faults.length).toBeGreaterThan(0);
     expect(other?.fingerprint).not.toBe(first?.fingerprint);
     expect(other?.value).not.toBe(first?.value);
+  });
+
+  it("is the same in any directory, although failed jobs store stack traces with paths", async () => {
+    const stacks = ["/app", "C:\\Users\\José\\".repeat(12)].map(
+      (directory) => `NonRetryableError: planned${`\n    at handle (${directory}/jobs.js:1:1)`.repeat(10)}`,
+    );
+    const runs = await Promise.all(stacks.map((stack) => faultRun({ seed: 1, faults: [], body: (run) => failJobs(run, stack) })));
+    expect(runs.map(({ value }) => [...value])).toEqual(stacks.map((stack) => [stack]));
+    expect(runs[1]?.fingerprint).toBe(runs[0]?.fingerprint);
   });
 
   it("restores the real clock and randomness, also after a failure", async () => {

@@ -1,5 +1,5 @@
 /** An operator who aborts, imports, cancels and restores the ordered jobs of the queue `q`. */
-import { blockOf, ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
+import { blockOf, type LineBlock, ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
 import type { WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { compare, type EtcdClient, type Op, op } from "../../../src/client/index.ts";
 import type { FaultRun } from "../../../src/testing/index.ts";
@@ -60,16 +60,19 @@ export class QueueOperator {
     );
     const revision = ((await this.#surely(() => this.#client.get(deletion)))?.modRevision ?? 0) - 1;
     const ops: Op<string, string>[] = [];
+    const blockingJobs: Op<string, string>[][] = [];
     for (const [from, end] of LOST) {
       const { kvs } = await this.#surely(() => this.#client.range(QUEUE + from, { end: QUEUE + end, revision }));
       for (const { key, value, lease, modRevision } of kvs) {
         if (lease !== 0n || ownedAs(key, lease) !== undefined) continue;
-        ops.push(op.put(restoredKey(key, modRevision), value));
+        const put = op.put(restoredKey(key, modRevision), value);
         const block = blockOf(key, value);
-        if (block !== undefined) ops.push(op.put(block.taken, block.id));
+        if (block === undefined) ops.push(put);
+        else blockingJobs.push([put, blocking(block)]);
       }
     }
     while (ops.length > 0) await this.#once(mark(), ops.splice(0, KEYS_PER_TXN));
+    for (const job of blockingJobs) await this.#once(mark(), job);
     await this.#once(`resumed/${this.#steps++}`, [op.delete(`${QUEUE}suspended`)]);
   }
 
@@ -84,4 +87,8 @@ export class QueueOperator {
     await settle(this.#run, "the operator's request has succeeded", async () => results.push(await request()) > 0);
     return results[0] as T;
   }
+}
+
+function blocking({ taken, id, otherwise }: LineBlock): Op<string, string> {
+  return op.txn({ if: [compare.absent(taken)], do: [op.put(taken, id)], else: otherwise.map((key) => op.put(key, "")) });
 }

@@ -139,7 +139,7 @@ export class Attempt<V, K> {
     if (outcome.kind === "succeeded") outcome = this.#unfinished ?? outcome;
     if (outcome.kind === "failed" && outcome !== this.#verdict && !isPostponement(outcome.error)) policy.report(outcome.error, this.job);
     if (this.#finished) return undefined;
-    if (outcome.kind === "failed") return policy.failed(this.job, outcome.error, client.clock.wallMs());
+    if (outcome.kind === "failed") return policy.failed(this.job, outcome.error, client.clock);
     if (outcome.kind === "aborted") return policy.aborted(this.job, client.clock.wallMs());
     if (outcome.kind === "interrupted") return policy.interrupted(this.job, client.clock.wallMs(), "alive");
     // A handler that has seen its signal abort may have returned early.

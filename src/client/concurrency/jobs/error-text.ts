@@ -30,8 +30,20 @@ export function stackOf(error: unknown): string | undefined {
   // The longest parts shrink first, so that a huge message displaces neither frames nor causes.
   for (let length = STACK_BYTES_MAX; ; length = Math.floor(length * 0.8)) {
     const text = parts.map((part) => (part.length > length ? `${part.slice(0, length)}…` : part)).join("") + ending;
-    if (text.length <= STACK_BYTES_MAX && utf8Bytes(JSON.stringify(text)).length <= STACK_BYTES_MAX) return text;
+    if (text.length <= STACK_BYTES_MAX && storedBytes(text) <= STACK_BYTES_MAX) return text;
   }
+}
+
+/**
+ * Gives every stack trace the same stored size. Sizes decide when batches and WAL segments are
+ * full, so paths and line numbers would otherwise change the course of a seeded simulation.
+ */
+export function padded(stack: string | undefined): string | undefined {
+  return stack && stack + " ".repeat(STACK_BYTES_MAX - storedBytes(stack));
+}
+
+function storedBytes(text: string): number {
+  return utf8Bytes(JSON.stringify(text)).length;
 }
 
 /** Depth first, each error once, and at most one more than is stored. */
@@ -89,7 +101,7 @@ export function propertyOf(error: unknown, name: PropertyKey): unknown {
  * @param hidden further fields to treat like that, because earlier releases did not return them
  */
 export function withStack<T extends object>(failure: T, stack: unknown, ...hidden: (keyof T)[]): T & { readonly stack?: string } {
-  const fields: T = typeof stack === "string" ? { ...failure, stack } : failure;
+  const fields: T = typeof stack === "string" ? { ...failure, stack: stack.trimEnd() } : failure;
   const result = { ...fields };
   for (const name of ["stack", ...hidden]) if (name in result) Object.defineProperty(result, name, { enumerable: false });
   return Object.defineProperty(result, Symbol.for("nodejs.util.inspect.custom"), { value: () => fields });

@@ -1,9 +1,10 @@
 /** Decides where a job goes when an attempt ends. */
 import { backoffMs } from "../../../base/async/backoff.ts";
+import type { Clock } from "../../../base/clock.ts";
 import { type Op, op } from "../../txn.ts";
 import { warn } from "../../warning.ts";
 import { callback, integer, milliseconds } from "../recipe-input.ts";
-import { stackOf, summaryOf } from "./error-text.ts";
+import { padded, stackOf, summaryOf } from "./error-text.ts";
 import { decodeId } from "./job-input.ts";
 import { type DeadRecord, type JobRecord, originOf } from "./job-record.ts";
 import type { ActiveJob, QueueLayout } from "./layout.ts";
@@ -180,8 +181,9 @@ export class JobPolicy {
   }
 
   /** The handler has thrown `error`. */
-  failed(job: ActiveJob, error: unknown, nowMs: number): Ending {
+  failed(job: ActiveJob, error: unknown, clock: Clock): Ending {
     const { attempt, failures, returns } = job.record;
+    const nowMs = clock.wallMs();
     const dueAt = chosenRetry(error, nowMs) ?? nowMs + backoffMs(failures, this.#backoffMs, this.#backoffMaxMs);
     if (dueAt !== "never" && isPostponement(error)) return this.#delayed(job, dueAt, withoutAttempt(job), nowMs);
     const endingWith = (record: JobRecord & { readonly error: string }): Ending => {
@@ -189,8 +191,9 @@ export class JobPolicy {
       return record.failures >= this.#attempts ? this.#givenUp(job, record, nowMs, "attempts") : this.#delayed(job, dueAt, record, nowMs);
     };
     const lean = { attempt, failures: failures + 1, returns, error: summaryOf(error), ...originOf(job.record) };
+    const stack = clock.isSeeded === true ? padded(stackOf(error)) : stackOf(error);
     // The member's admission control recognizes `stack` only as the first field.
-    return { ...endingWith({ stack: stackOf(error), ...lean }), leanOps: endingWith(lean).ops, result: "failed" };
+    return { ...endingWith({ stack, ...lean }), leanOps: endingWith(lean).ops, result: "failed" };
   }
 
   /** The job keeps its due time, so it returns to the front of the queue. */
