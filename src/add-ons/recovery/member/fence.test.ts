@@ -16,17 +16,22 @@ async function whyClosedAfter(pauseMs: number, { Fence }: typeof fence = fence):
   return member.whyClosed;
 }
 
-/** Runs the fence of a member with a leader for a second. Its heartbeat is due. */
-async function runFence(heartbeat: object): Promise<{ member: fence.Fence; clock: ManualClock }> {
+/**
+ * Runs the fence of a member with a leader for a second. Its heartbeat is due. Unless it is `fresh`,
+ * it also surveys its peers, which never respond.
+ */
+async function runFence(heartbeat: object, booted = { fresh: true }): Promise<{ member: fence.Fence; clock: ManualClock }> {
   const clock = new ManualClock();
   const parts = {
     deps: { clock },
-    booted: { fresh: true },
+    booted,
     publisher: { published: true },
     quarantine: {},
     state: { membership: new Set() },
   };
-  const member = new fence.Fence(...([{ local: { readRow: () => undefined } }, parts, { hasLeader: true }] as unknown as Parts));
+  const client = { seeds: () => new Promise(() => undefined) };
+  const context = { local: { readRow: () => undefined }, replica: { dns: "peers.test" }, client };
+  const member = new fence.Fence(...([context, parts, { hasLeader: true }] as unknown as Parts));
   Object.assign(member, { heartbeat: Object.assign(heartbeat, { intervalMs: 5000, isDue: true }) });
   void member.run(new AbortController().signal);
   await clock.advanceAsync(1000);
@@ -61,6 +66,14 @@ test("a starting member with an overdue lease may close until its own attempt ha
   expect(member.mayCloseSoon).toBe(false);
   heartbeat.lease.isValid = false;
   expect(member.whyClosed).toBeUndefined();
+});
+
+test("a restarted member with an overdue lease may close until its survey of the peers has ended", async () => {
+  const heartbeat = { lease: { isValid: true }, isOverdue: true, problem: "503", renew: async () => undefined };
+  const { member, clock } = await runFence(heartbeat, { fresh: false });
+  expect(member.mayCloseSoon).toBe(true);
+  await clock.advanceAsync(RECORD_TIMEOUT_MS);
+  expect(member.mayCloseSoon).toBe(false);
 });
 
 test("a starting member does not wait for a slow bucket whose heartbeats are all overdue", async () => {
