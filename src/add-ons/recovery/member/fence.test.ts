@@ -32,7 +32,7 @@ async function runFence(heartbeat: object, booted = { fresh: true }): Promise<{ 
   const client = { seeds: () => new Promise(() => undefined) };
   const context = { local: { readRow: () => undefined }, replica: { dns: "peers.test" }, client };
   const member = new fence.Fence(...([context, parts, { hasLeader: true }] as unknown as Parts));
-  Object.assign(member, { heartbeat: Object.assign(heartbeat, { intervalMs: 5000, isDue: true }) });
+  Object.assign(member, { heartbeat: Object.assign(heartbeat, { intervalMs: 5000, isDue: true, ...heartbeat }) });
   void member.run(new AbortController().signal);
   await clock.advanceAsync(1000);
   return { member, clock };
@@ -52,6 +52,17 @@ test.each([
   ["keeps checking after a conflict, which may be a claim", CONFLICT, fence.CHECKING],
 ])("without failover and without a lease, a member %s", async (_, problem, whyClosed) => {
   const { member } = await runFence({ lease: { isValid: false }, problem, renew: async () => undefined });
+  expect(member.whyClosed).toBe(whyClosed);
+});
+
+test.each([
+  ["does not pause when a lease that is shorter than the bucket's timeout ends", true, undefined],
+  ["waits for the whole timeout if it had no lease when the attempt began", false, fence.CHECKING],
+])("while the bucket hangs, a member %s", async (_, isValid, whyClosed) => {
+  const heartbeat = { lease: { isValid }, intervalMs: 800, renew: () => new Promise(() => undefined) };
+  const { member, clock } = await runFence(heartbeat);
+  await clock.advanceAsync(2000);
+  heartbeat.lease.isValid = false;
   expect(member.whyClosed).toBe(whyClosed);
 });
 

@@ -26,6 +26,8 @@ const PAUSE_MS = 7000;
 const QUICK_SURVEY_MS = 250;
 /** If the bucket was down before a pause, the check ends well within a client's default timeout. */
 const RECHECK_MS = 1500;
+/** In intervals: when a hanging renewal counts as failed, so that even a short lease outlasts it. */
+const HUNG_AFTER = 3;
 const TICKS_PER_INTERVAL = 10;
 const TICK_MS_MAX = 500;
 /** With failover, the leader may have a removal to record. */
@@ -120,8 +122,10 @@ export class Fence {
   async #renew(heartbeat: Heartbeat, signal: AbortSignal): Promise<void> {
     const attempts = this.#attempts;
     await this.#context.local.readRow();
+    // An attempt that begins within the lease may give up early, because no successor exists yet.
+    const withinMs = Math.min(RECORD_TIMEOUT_MS, heartbeat.lease.isValid ? HUNG_AFTER * heartbeat.intervalMs : RECORD_TIMEOUT_MS);
     const renewing = heartbeat.renew(signal);
-    if (!(await settlesWithin(this.#member.deps.clock, RECORD_TIMEOUT_MS, renewing))) attempts.haveFailed = true;
+    if (!(await settlesWithin(this.#member.deps.clock, withinMs, renewing))) attempts.haveFailed = true;
     await renewing;
     this.#hasRenewed ||= heartbeat.problem === undefined;
     // After a conflict, the next read may show a successor.
