@@ -87,7 +87,7 @@ describe("a fault run", { timeout }, () => {
 
   it("is the same in any directory, although failed jobs store stack traces with paths", async () => {
     const stacks = ["/app", "C:\\Users\\José\\".repeat(12)].map(
-      (directory) => `NonRetryableError: planned${`\n    at handle (${directory}/jobs.js:1:1)`.repeat(10)}`,
+      (directory) => `NonRetryableError: planned${`\n    at handle (${directory}/jobs.js:1:1)`.repeat(10)} \n`,
     );
     const runs = await Promise.all(stacks.map((stack) => faultRun({ seed: 1, faults: [], body: (run) => failJobs(run, stack) })));
     expect(runs.map(({ value }) => [...value])).toEqual(stacks.map((stack) => [stack]));

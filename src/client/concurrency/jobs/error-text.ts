@@ -10,6 +10,9 @@ const STACK_BYTES_MAX = 3000;
 const ERRORS_MAX = 8;
 const NO_MESSAGE = "an object without a message";
 const FIRST_FRAME = /\n\s+at /;
+/** DEL takes one byte in JSON. A space would not do, because a message can end with one. */
+const PAD = "\x7f";
+const PADDING = /(?<!\x7f)\x7f+$/;
 
 /** `String(error)`, or the message of an object that has no text of its own. Never throws. */
 export function summaryOf(error: unknown): string {
@@ -39,7 +42,7 @@ export function stackOf(error: unknown): string | undefined {
  * full, so paths and line numbers would otherwise change the course of a seeded simulation.
  */
 export function padded(stack: string | undefined): string | undefined {
-  return stack && stack + " ".repeat(STACK_BYTES_MAX - storedBytes(stack));
+  return stack && stack + PAD.repeat(STACK_BYTES_MAX - storedBytes(stack));
 }
 
 function storedBytes(text: string): number {
@@ -101,7 +104,7 @@ export function propertyOf(error: unknown, name: PropertyKey): unknown {
  * @param hidden further fields to treat like that, because earlier releases did not return them
  */
 export function withStack<T extends object>(failure: T, stack: unknown, ...hidden: (keyof T)[]): T & { readonly stack?: string } {
-  const fields: T = typeof stack === "string" ? { ...failure, stack: stack.trimEnd() } : failure;
+  const fields: T = typeof stack === "string" ? { ...failure, stack: stack.replace(PADDING, "") } : failure;
   const result = { ...fields };
   for (const name of ["stack", ...hidden]) if (name in result) Object.defineProperty(result, name, { enumerable: false });
   return Object.defineProperty(result, Symbol.for("nodejs.util.inspect.custom"), { value: () => fields });
