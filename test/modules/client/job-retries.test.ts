@@ -80,6 +80,16 @@ it("rejects invalid times", async () => {
   expect(() => new RetryAfterError("", undefined as never)).toThrow(InvalidUseError);
 });
 
+it("stores a stack trace without padding outside a simulation", async () => {
+  await using etcd = await startTestEtcd();
+  const queue = new WorkQueue(etcd.client, "q", { ...quiet, attempts: 1 });
+  await queue.add("");
+  await using _worker = queue.work(() => Promise.reject(new Error("down")));
+  await eventually("the job has failed", async () => (await queue.counts()).dead === 1);
+  const { kvs } = await etcd.client.range("holdfast/queues/q/dead/", { prefix: true });
+  expect(kvs.map(({ value }) => JSON.parse(value).stack)).toEqual([(await queue.deadLetters())[0]?.stack]);
+});
+
 it("drops stack traces before they fill the store", { timeout: 90_000 }, async () => {
   await using etcd = await startTestEtcd({ config: { quotaBackendBytes: 1 << 20, autopilot: true } });
   await etcd.client.put("other", "x".repeat(750_000));

@@ -66,6 +66,15 @@ test.each([
   expect(member.whyClosed).toBe(whyClosed);
 });
 
+test("a member with a short lease gives the bucket the documented third of that lease", async () => {
+  const leaseMs = 4800;
+  const heartbeat = { lease: { isValid: true }, intervalMs: leaseMs / 6, renew: () => new Promise(() => undefined) };
+  const { member, clock } = await runFence(heartbeat);
+  await clock.advanceAsync(leaseMs / 3 - 1000);
+  heartbeat.lease.isValid = false;
+  expect(member.whyClosed).toBe(fence.CHECKING);
+});
+
 test("a starting member with an overdue lease may close until its own attempt has failed", async () => {
   const heartbeat = { lease: { isValid: true }, isOverdue: false, renew: () => new Promise(() => undefined) };
   const { member, clock } = await runFence(heartbeat);

@@ -123,7 +123,7 @@ export class Fence {
     const attempts = this.#attempts;
     await this.#context.local.readRow();
     // An attempt that begins within the lease may give up early, because no successor exists yet.
-    const withinMs = Math.min(RECORD_TIMEOUT_MS, heartbeat.lease.isValid ? HUNG_AFTER * heartbeat.intervalMs : RECORD_TIMEOUT_MS);
+    const withinMs = heartbeat.lease.isValid ? Math.min(RECORD_TIMEOUT_MS, HUNG_AFTER * heartbeat.intervalMs) : RECORD_TIMEOUT_MS;
     const renewing = heartbeat.renew(signal);
     if (!(await settlesWithin(this.#member.deps.clock, withinMs, renewing))) attempts.haveFailed = true;
     await renewing;

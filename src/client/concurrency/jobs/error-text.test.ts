@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { stackOf, summaryOf } from "./error-text.ts";
+import { padded, stackOf, summaryOf } from "./error-text.ts";
 
 it("keeps frames, causes and the members of an AggregateError, and no other property", () => {
   const secrets = { config: { token: "SECRET" }, errors: ["SECRET"] };
@@ -30,4 +30,9 @@ it("accepts any thrown value", () => {
   const texts = ["text", "undefined", "null", "Symbol(s)", "quota", "an object without a message", expect.stringContaining("cannot")];
   expect(thrown.map(summaryOf)).toEqual(texts);
   expect(thrown.flatMap((one) => stackOf(one) ?? [])).toEqual([]);
+});
+
+it("pads stack traces to one stored size, also with escaped and multi-byte characters", () => {
+  const stacks = ["at /app", "at C:\\Users\\José\n", stackOf(new Error("x".repeat(5000)))];
+  expect(stacks.map((stack) => Buffer.byteLength(JSON.stringify(padded(stack))))).toEqual([3000, 3000, 3000]);
 });
