@@ -1,8 +1,10 @@
 # Three members on one host: docker compose -f deploy/compose.yaml up -d
 # Clients on the host reach them at 127.0.0.1:2379, :22379 and :32379. A member whose volume was removed joins again by itself.
-# Set ETCD_CLUSTER_SECRET to the output of `holdfastutl secret generate`. Without it, the ports have no TLS.
+# Set ETCD_CLUSTER_SECRET to the output of `holdfastutl secret generate`, or ETCD_INSECURE=true for open ports without TLS.
+# Without either, the members exit, and their log says so.
 x-secret: &secret
   ETCD_CLUSTER_SECRET:
+  ETCD_INSECURE:
 
 x-member: &member
   image: ${HOLDFAST_IMAGE:-holdfast:0.8.0}

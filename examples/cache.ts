@@ -34,7 +34,7 @@ class Cache {
       return this.#values.get(key);
     }
     this.misses += 1;
-    const { kvs, revision } = await this.#client.range(this.#prefix + key);
+    const { kvs, revision } = await this.#client.range(this.#prefix + key, { prefix: false });
     const value = kvs[0]?.value;
     if (revision >= this.#revision) this.#values.set(key, value);
     return value;

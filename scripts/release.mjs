@@ -30,15 +30,15 @@ const folders = [];
 for (const arch of ["x64", "arm64"]) {
   const output = place(`holdfast-linux-${arch}`);
   folders.push(...(await makeExecutable({ arch, release, output })));
-  for (const make of [makeDebianPackage, makeArchive]) make({ executable: output, machine: arch, directory: FOLDER });
+  for (const make of [makeDebianPackage, makeArchive]) await make({ executable: output, machine: arch, directory: FOLDER });
 }
 
 const executable = place(`holdfast-linux-${process.arch}`);
 const licenses = licenseTexts(folders);
 writeFileSync(place("licenses.txt"), licenses);
-makeImage({ executable, version, licenses, output: place(`holdfast-${version}-oci.tar`) });
+await makeImage({ executable, version, licenses, output: place(`holdfast-${version}-oci.tar`) });
 writeFileSync(place(`holdfast-${version}.spdx.json`), spdxOf({ release, folders, libraries: [...librariesOf(executable), CERTIFICATES] }));
-makeChart(place(`holdfast-chart-${version}.tgz`));
+await makeChart(place(`holdfast-chart-${version}.tgz`));
 copyFileSync(join(ROOT, "deploy/kubeadm/etcd+strategic.yaml"), place("etcd+strategic.yaml"));
 
 const sums = readdirSync(FOLDER)

@@ -204,7 +204,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     transports: "all",
     "console/ui": ["src/console/ui/contract.ts"],
     client: [
-      ...["cancel-line", "control", "job-record", "layout", "states"].map((file) => `src/client/concurrency/jobs/${file}.ts`),
+      ...["cancel-line", "job-record", "layout", "states", "worker-level"].map((file) => `src/client/concurrency/jobs/${file}.ts`),
       "src/client/txn.ts",
     ],
   },
@@ -315,7 +315,7 @@ const PACKAGES: Readonly<Record<string, RegExp>> = {
   jose: /^auth\//,
   level: /^backend\/level\/(level|slice)\.ts$/,
   ws: /^((transports|console\/server)\/http|client)\//,
-  "prom-client": /^metrics\//,
+  "prom-client": /^metrics\/|^embed\/handle\/etcd-server\.ts$/,
   pino: /^cli\//,
   "msgpackr/pack": /^client\/msgpack\.ts$/,
   "msgpackr/unpack-no-eval": /^console\/ui\/jobs\/msgpack\.ts$/,
@@ -326,12 +326,15 @@ const PACKAGES: Readonly<Record<string, RegExp>> = {
   "preact/hooks": /^console\/ui\//,
   "@preact/signals": /^console\/ui\//,
   diff: /^console\/ui\//,
-  yaml: /^(config|cli)\//,
+  yaml: /^(config|cli|console\/ui\/kubernetes)\//,
+  "uint8array-extras": /^base\/bytes\/platform-browser\.ts$/,
+  tinyqueue: /^testing\/simulation\//,
+  "fastify-plugin": /^fastify\//,
 };
 
 const PURE_ROOTS = new Set(["raft", "mvcc", "lease", "watch"]);
 /** Files under `base` that touch the platform. */
-const PLATFORM_FILES = /^src\/base\/(bytes\/bytes|system\/[a-z0-9-]+)\.ts$/;
+const PLATFORM_FILES = /^src\/base\/(bytes\/platform|system\/[a-z0-9-]+)\.ts$/;
 
 function describeImport({ from, target }: Import): string {
   return `${from} imports ${target}`;

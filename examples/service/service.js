@@ -3,10 +3,10 @@
  * all four without Redis or a database. Every replica runs with the same settings:
  *
  *     node service.js                           # one machine, also with pm2 or node:cluster
- *     PEERS=app-0,app-1,app-2 node service.js   # a list of host names
+ *     PEERS=app-0,app-1,app-2 node service.js   # host names; retire one with `member remove`
  *     PEERS_DNS=app node service.js             # one name that resolves to all replicas
  *
- * With several machines, also set CLUSTER_SECRET to the output of `holdfastutl secret generate`.
+ * Several machines need CLUSTER_SECRET, the output of `holdfastutl secret generate`.
  * With BACKUP_URL, such as s3://bucket/app, the service also survives the loss of all machines.
  * With FAILOVER=true it survives the loss of any of them. Also set PAUSE_WITHOUT_BUCKET=false.
  * In a StatefulSet with volumes, set STATEFULSET=true, and allow the pods to get that object.

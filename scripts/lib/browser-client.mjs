@@ -12,6 +12,11 @@ const JSON_ONLY =
   'const jsonOnly = () => { throw new Error("the client for browsers has no binary messages: use holdfast/client for Node"); };\n';
 const NO_SECRET =
   'import { InvalidUseError } from "./errors.js";\nexport function withSecret() { throw new InvalidUseError("secret needs Node"); }\n';
+const NO_HTTPS = `import { InvalidUseError } from "./errors.js";
+export const hasHttps = () => false;
+export function fetchOver() { throw new InvalidUseError("the tls option is not supported in this runtime, which handles TLS itself"); }
+export const plaintextFetch = fetchOver;
+`;
 
 /** `built` is the compiler's output directory. */
 export function buildBrowserClient(bundle, built) {
@@ -31,12 +36,13 @@ export function buildBrowserClient(bundle, built) {
       writeFileSync(file, types === 0 ? text : JSON_ONLY + lean);
     }
     writeFileSync(join(parts, "client/with-secret.js"), NO_SECRET);
+    writeFileSync(join(parts, "client/https-fetch.js"), NO_HTTPS);
     writeFileSync(
       join(parts, "package.json"),
       JSON.stringify({
         type: "module",
         sideEffects: false,
-        browser: { "./net/tls/connect.js": false, "./net/tls/secret/client.js": false },
+        browser: { "./base/bytes/platform.js": "./base/bytes/platform-browser.js" },
       }),
     );
     bundle({

@@ -9,7 +9,7 @@ import { writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 
 /** These dependencies are published only as ES modules, so this build needs a converted copy. */
-const CONVERTED = ["@peculiar/asn1-schema", "@peculiar/asn1-x509", "age-encryption", "asn1js", "jose"];
+const CONVERTED = ["@peculiar/asn1-schema", "@peculiar/asn1-x509", "age-encryption", "asn1js", "jose", "tinyqueue"];
 
 /**
  * `built` is the compiler's output directory, and `entries` are paths in it without an extension.

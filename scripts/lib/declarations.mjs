@@ -1,21 +1,19 @@
 /**
- * Publishes the declaration files that the entry points reach, in `types`. That directory is marked
- * as CommonJS, which TypeScript lets both kinds of module import. Two copies would make the classes
- * of `require` and `import` incompatible types.
+ * Publishes the declarations that the entry points reach, in `types`. The compiler has already left
+ * out those tagged `@internal`. The directory is marked as CommonJS, which TypeScript lets both
+ * kinds of module import. Two copies would make the classes of `require` and `import` incompatible.
  */
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join, posix } from "node:path";
-
-const RELATIVE_IMPORT = /(?:from |import |import\()"(\.[^"]+)\.[jt]s"/g;
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, posix } from "node:path";
+import { reachedDeclarations } from "./reached-declarations.mjs";
 
 /** `built` is the compiler's output directory, and `entries` are paths in it without an extension. */
 export function publishDeclarations(built, entries) {
   const emitted = readdirSync(built, { recursive: true }).filter((file) => /\.d\.c?ts$/.test(file));
-  const reached = new Set(entries);
-  for (const name of reached) {
-    const file = join(built, `${name}.d.ts`);
-    for (const [, path] of readFileSync(file, "utf8").matchAll(RELATIVE_IMPORT)) reached.add(posix.join(posix.dirname(name), path));
-    cpSync(file, join(built, `types/${name}.d.ts`));
+  for (const [path, text] of reachedDeclarations(built, entries)) {
+    const file = join(built, `types/${path}.d.ts`);
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, text);
   }
   for (const file of emitted) rmSync(join(built, file));
   writeFileSync(join(built, "types/package.json"), '{ "type": "commonjs" }\n');

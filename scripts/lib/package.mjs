@@ -36,7 +36,7 @@ export function buildPackage(root, built) {
   buildBrowserClient(bundle, built);
   buildCommonJs(bundle, built, entries, Object.keys(dependencies));
   bundleCommands(bundle, built);
-  const kept = bundleMember(bundle, built, entries).map(normalize);
+  const kept = [...bundleMember(bundle, built, entries), chooseBytesByCondition(built)].map(normalize);
   for (const file of compiled) if (!kept.includes(file)) rmSync(join(built, file));
   cpSync(join(built, "commands"), join(built, "cli"), { recursive: true });
   rmSync(join(built, "commands"), { recursive: true });
@@ -65,6 +65,22 @@ function bundleAwsSdk(bundle, built) {
   });
 }
 
+/**
+ * Lets the runtime or the user's bundler choose the byte operations, by `#bytes` in package.json.
+ * The sources cannot import that name, because it points into `dist`. Returns the added file.
+ */
+function chooseBytesByCondition(built) {
+  const file = join(built, "base/bytes/bytes.js");
+  writeFileSync(file, readFileSync(file, "utf8").replaceAll('"./platform.js"', '"#bytes"'));
+  const added = "base/bytes/platform-browser.js";
+  writeFileSync(join(built, added), withoutSourceMap(readFileSync(join(built, added), "utf8")));
+  return added;
+}
+
+function withoutSourceMap(text) {
+  return text.replace(/\/\/# sourceMappingURL=.*$/, "");
+}
+
 function bundleCommands(bundle, built) {
   const settings = { ...OWN_CODE, outdir: join(built, "commands"), external: [join(built, AWS_SDK)] };
   const file = (name) => join(built, `cli/${name}.js`);
@@ -86,7 +102,7 @@ function bundleMember(bundle, built, entries) {
     for (const [, keyword, path] of text.matchAll(/(from |import |import\()"(\.[^"]+\.js)"/g)) {
       (keyword === "import(" ? onDemand : client).add(posix.join(posix.dirname(file), path));
     }
-    writeFileSync(join(built, file), text.replace(/\/\/# sourceMappingURL=.*$/, ""));
+    writeFileSync(join(built, file), withoutSourceMap(text));
   }
   const bundled = [...onDemand].filter((file) => !client.has(file));
   const nameOf = (file) => file.slice(0, -".js".length).replaceAll("/", "-");

@@ -6,7 +6,9 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { TIME } from "../release/tar.mjs";
+
+/** The timestamp of all release files, in seconds: 1 January 2020. It makes them reproducible. */
+export const TIME = 1_577_836_800;
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 

@@ -10,7 +10,7 @@ import { compressed, tarOf } from "./tar.mjs";
  * @param {{ executable: string, machine: "x64" | "arm64", directory: string, version?: string }}
  * options
  */
-export function makeArchive({ executable, machine, directory, version = VERSION }) {
+export async function makeArchive({ executable, machine, directory, version = VERSION }) {
   const program = readFileSync(executable);
   const files = installedFiles({ program, bin: "bin", lib: "lib", share: "share", zsh: "share/zsh/site-functions" });
   const unit = files["lib/systemd/system/holdfast.service"];
@@ -19,6 +19,6 @@ export function makeArchive({ executable, machine, directory, version = VERSION 
   files["share/doc/holdfast/default"] = { bytes: readFileSync(join(ROOT, "deploy/systemd/default")) };
   const name = `holdfast-${version}-linux-${machine}`;
   const path = join(directory, `${name}.tar.gz`);
-  writeFileSync(path, compressed(tarOf(files, { prefix: `${name}/` })));
+  writeFileSync(path, compressed(await tarOf(files, { prefix: `${name}/` })));
   return path;
 }

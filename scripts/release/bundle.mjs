@@ -14,10 +14,7 @@ const REPLACED = {
 
 /** fastify needs these only for schemas, `inject` and third-party plugins. They are half its size. */
 const UNUSED = ["@fastify/ajv-compiler", "@fastify/fast-json-stringify-compiler", "light-my-request", "semver"];
-const FASTIFY_ALIASES = {
-  ...Object.fromEntries(UNUSED.map((name) => [name, "./scripts/release/unused.cjs"])),
-  "find-my-way": "./scripts/release/router.cjs",
-};
+const FASTIFY_ALIASES = Object.fromEntries(UNUSED.map((name) => [name, "./scripts/release/unused.cjs"]));
 
 const inExecutable = {
   name: "in-executable",

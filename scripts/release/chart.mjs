@@ -7,8 +7,8 @@ import { compressed, tarOf } from "./tar.mjs";
 const CHART = join(ROOT, "deploy/helm/holdfast");
 
 /** @param {string} output */
-export function makeChart(output) {
+export async function makeChart(output) {
   const names = readdirSync(CHART, { recursive: true }).filter((name) => statSync(join(CHART, name)).isFile());
   const files = Object.fromEntries(names.map((name) => [name, { bytes: readFileSync(join(CHART, name)) }]));
-  writeFileSync(output, compressed(tarOf(files, { prefix: "holdfast/" })));
+  writeFileSync(output, compressed(await tarOf(files, { prefix: "holdfast/" })));
 }

@@ -5,9 +5,10 @@
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { TIME } from "../lib/parts.mjs";
 import { ROOT } from "../lib/setup.mjs";
 import { installedFiles, VERSION } from "./installed-files.mjs";
-import { compressed, TIME, tarOf } from "./tar.mjs";
+import { compressed, tarOf } from "./tar.mjs";
 
 const MACHINES = { x64: "amd64", arm64: "arm64" };
 
@@ -20,7 +21,7 @@ const LIBRARIES = { "libstdc++.so.6": "libstdc++6 (>= 8)", "libgcc_s.so.1": "lib
  * @param {{ executable: string, machine: "x64" | "arm64", directory: string, version?: string }}
  * options
  */
-export function makeDebianPackage({ executable, machine, directory, version = VERSION }) {
+export async function makeDebianPackage({ executable, machine, directory, version = VERSION }) {
   const program = readFileSync(executable);
   const files = installedFiles({ program, bin: "usr/bin", lib: "usr/lib", share: "usr/share", zsh: "usr/share/zsh/vendor-completions" });
   files["etc/default/holdfast"] = { bytes: readFileSync(join(ROOT, "deploy/systemd/default")), mode: 0o600 };
@@ -68,8 +69,8 @@ export function makeDebianPackage({ executable, machine, directory, version = VE
     Buffer.concat([
       Buffer.from("!<arch>\n"),
       member("debian-binary", Buffer.from("2.0\n")),
-      member("control.tar.gz", compressed(tarOf(about, { prefix: "./" }))),
-      member("data.tar.gz", compressed(tarOf(files, { prefix: "./" }))),
+      member("control.tar.gz", compressed(await tarOf(about, { prefix: "./" }))),
+      member("data.tar.gz", compressed(await tarOf(files, { prefix: "./" }))),
     ]),
   );
   return path;

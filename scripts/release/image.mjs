@@ -6,7 +6,8 @@ import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
-import { TIME, tarOf } from "./tar.mjs";
+import { TIME } from "../lib/parts.mjs";
+import { tarOf } from "./tar.mjs";
 
 /** As images without a shell have it. */
 const USER = 65_532;
@@ -15,7 +16,7 @@ const ARCHITECTURES = { x64: "amd64", arm64: "arm64" };
 const CREATED = new Date(TIME * 1000).toISOString().replace(".000", "");
 
 /** Libraries come from the machine that runs this, so `executable` has to be one for it. */
-export function makeImage({ executable, version, licenses, output }) {
+export async function makeImage({ executable, version, licenses, output }) {
   const files = {
     "usr/local/bin/holdfast": { bytes: readFileSync(executable), mode: 0o755 },
     ...Object.fromEntries(
@@ -34,8 +35,8 @@ export function makeImage({ executable, version, licenses, output }) {
     "var/etcd/": { mode: 0o700, owner: USER },
     "var/lib/etcd/": { mode: 0o700, owner: USER },
   };
-  const layer = tarOf(files);
-  writeFileSync(output, tarOf(layoutOf({ layer, packed: gzipSync(layer, { level: 9 }), version })));
+  const layer = await tarOf(files);
+  writeFileSync(output, await tarOf(layoutOf({ layer, packed: gzipSync(layer, { level: 9 }), version })));
 }
 
 /** What the system's loader would take. */

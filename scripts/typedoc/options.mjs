@@ -7,6 +7,11 @@ const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
 const entries = Object.entries(manifest.exports).filter(([, { types }]) => types !== undefined);
 const importNames = new Map(entries.map(([path, { types }]) => [join(ROOT, types.require), manifest.name + path.slice(1)]));
 
+const PROTOBUF_ENUMS = [
+  ...["AlarmAction", "AlarmType", "CompareResult", "CompareTarget", "DowngradeAction"],
+  ...["EventType", "FilterType", "PermissionType", "SortOrder", "SortTarget"],
+];
+
 function nameModules({ converter }) {
   converter.on("createDeclaration", (context, reflection) => {
     if (!reflection.parent?.isProject()) return;
@@ -25,17 +30,10 @@ export default {
   collapseInternalModule: true,
   readme: "none",
   disableSources: true,
-  // The plugin adds every type that a signature names. These would lead it through the whole server.
-  externalPattern: [
-    "**/node_modules/**",
-    "**/dist/types/{auth,net,api/wire,add-ons,lease,mvcc,raft,storage,watch}/**",
-    "**/dist/types/server/{*,!(failures)/**}",
-    "**/dist/types/observability/**/!(metrics).d.ts",
-    "**/dist/types/client/{retrying-caller,coding,ending}.d.ts",
-  ],
+  externalPattern: ["**/node_modules/**", "**/dist/types/api/wire/**"],
   excludeExternals: true,
   // Generated comments link to protobuf enums that no signature names. "#" shows them as text.
-  externalSymbolLinkMappings: { holdfast: { AlarmType: "#", EventType: "#", FilterType: "#", PermissionType: "#" } },
+  externalSymbolLinkMappings: { holdfast: Object.fromEntries(PROTOBUF_ENUMS.map((name) => [name, "#"])) },
   navigation: { includeGroups: true, includeFolders: false },
   validation: { invalidLink: true, notExported: false },
   // The build has checked the types.

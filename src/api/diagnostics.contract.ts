@@ -68,7 +68,7 @@ export interface MemberStatus {
   readonly behind?: number | undefined;
 }
 
-/** A member's measurements. For etcd and earlier releases, a few come from `/metrics`. */
+/** A member's measurements. For etcd, a few come from `/metrics`. */
 export interface Vitals {
   /** Absent if the values come from `/metrics`. */
   readonly isComplete?: true | undefined;
@@ -106,9 +106,6 @@ export interface Vitals {
     | {
         readonly format: number;
         readonly brotliBytes: number;
-        /** The size of the files with those rows, and an estimate of it in format 3. */
-        readonly brotliFileBytes?: number | undefined;
-        readonly convertedFileBytes?: number | undefined;
         /** Set while the conversion waits until so much disk space is free. */
         readonly awaitedFreeBytes?: number | undefined;
       }

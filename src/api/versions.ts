@@ -1,8 +1,5 @@
-/**
- * The versions reported to clients. holdfast follows later patch releases of etcd 3.7, but keeps
- * this patch number, because programs written for its earlier releases compare it.
- */
-export const SERVER_VERSION = "3.7.1";
+/** The versions reported to clients: those of the etcd release whose behaviour holdfast follows. */
+export const SERVER_VERSION = "3.7.5";
 export const CLUSTER_VERSION = "3.7.0";
 export const STORAGE_VERSION = "3.7.0";
 

@@ -1,9 +1,11 @@
 /**
  * Passwords are stored as bcrypt hashes in etcd's text format, so backups work in both directions.
  */
+import type * as Bcrypt from "bcryptjs";
 import { rpcError } from "../api/index.ts";
 import { utf8Bytes } from "../base/bytes/bytes.ts";
 import type { Random } from "../base/random.ts";
+import { requirePackage } from "../base/system/require.ts";
 
 /**
  * Hashes passwords off the serving thread, because a hash takes tens of milliseconds or more,
@@ -23,7 +25,6 @@ export interface PasswordHasher {
 /** bcrypt ignores bytes past this length, so longer passwords are rejected. */
 const PASSWORD_BYTES_MAX = 72;
 const SALT_BYTES = 16;
-const ALPHABET = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
 
 /** @throws password-too-long */
 export function checkPassword(password: string): void {
@@ -32,9 +33,10 @@ export function checkPassword(password: string): void {
 
 /** A random salt with version and cost, as bcrypt writes it: `$2a$10$` and 22 chars. */
 export function newSalt(random: Random, cost: number): string {
+  const { encodeBase64 } = requirePackage("bcryptjs") as typeof Bcrypt;
   const bytes: number[] = [];
   for (let n = 0; n < SALT_BYTES; n++) bytes.push(random.below(256));
-  return `$2a$${String(cost).padStart(2, "0")}$${bcryptBase64(bytes)}`;
+  return `$2a$${String(cost).padStart(2, "0")}$${encodeBase64(bytes, SALT_BYTES)}`;
 }
 
 /**
@@ -43,20 +45,4 @@ export function newSalt(random: Random, cost: number): string {
  */
 export function impossibleHash(cost: number): string {
   return `$2a$${String(cost).padStart(2, "0")}$${".".repeat(53)}`;
-}
-
-/** Base64 with an alphabet of its own, unpadded. */
-function bcryptBase64(bytes: readonly number[]): string {
-  let text = "";
-  let bits = 0;
-  let held = 0;
-  for (const byte of bytes) {
-    held = ((held << 8) | byte) & 0xffff;
-    bits += 8;
-    while (bits >= 6) {
-      bits -= 6;
-      text += ALPHABET.charAt((held >> bits) & 63);
-    }
-  }
-  return bits === 0 ? text : text + ALPHABET.charAt((held << (6 - bits)) & 63);
 }

@@ -1,4 +1,4 @@
-import { type RpcErrorReason, rpcError } from "../api/index.ts";
+import { type RpcError, type RpcErrorReason, rpcError } from "../api/index.ts";
 import { type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import { endOf } from "../base/bytes/range-end.ts";
 import { type KeyInterval, KeyIntervals } from "./key-intervals.ts";
@@ -40,6 +40,12 @@ export class Permissions {
 
   requireWrite(key: Uint8Array, rangeEnd: Uint8Array): void {
     if (!this.unlimited && !selects(this.#write, key, rangeEnd)) throw rpcError(this.#refusal);
+  }
+
+  /** Why [start, end) may not be read, or the key `start` without an end. Undefined if it may. */
+  readDenial(start: KeyString, end: KeyString | undefined): RpcError | undefined {
+    const isAllowed = this.unlimited || (end === undefined ? this.#read.has(start) : this.#read.covers(start, end));
+    return isAllowed ? undefined : rpcError(this.#refusal);
   }
 
   requireReadKey(key: KeyString): void {

@@ -41,6 +41,8 @@ export interface Disk {
   fileId?(path: string): Promise<string>;
   /** The free space on the file system of `path`. Absent if the implementation cannot tell. */
   freeBytes?(path: string): Promise<number>;
+  /** The size of that file system. Absent if the implementation cannot tell. */
+  totalBytes?(path: string): Promise<number>;
 }
 
 /** True if two results of {@link Disk.fileId} differ in a part that both know. */

@@ -8,7 +8,6 @@ export type State = "active" | "dead" | "delayed" | "waiting";
 
 export interface JobFolder {
   readonly name: string;
-  /** Releases up to 0.5.0 know only "keyless", and 0.6.0 also "keyed". */
   readonly kind: "keyless" | "keyed" | "ordered";
   /** "by-time": a job is delayed until its due time, and then waiting. */
   readonly state: State | "by-time";
@@ -44,7 +43,6 @@ export const QUEUE_KEYS = {
   workers: "workers/",
   paused: "suspended",
   failures: "failures",
-  /** The roles of earlier releases may write this folder, but not a new one. */
   totals: "added/completed",
 } as const;
 

@@ -6,7 +6,7 @@ import type { KeyRange, KeySelection } from "./coding.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 import { type MemberInput, memberIds, stringifiableCopy } from "./ids.ts";
-import { CALL_NAMES, OptionNames } from "./option-names.ts";
+import { CALL_NAMES, choice, FLAG, OptionNames } from "./option-names.ts";
 import type { Caller } from "./retrying-caller.ts";
 
 /** Options for calls that apply to a single member. */
@@ -20,20 +20,24 @@ type Unary = <Request extends object, Response extends object>(
   request: Request,
   options: MemberCallOptions | undefined,
   kind: "read" | "write",
-  names?: Pick<OptionNames<unknown>, "warn">,
+  names?: Pick<OptionNames<unknown>, "check">,
 ) => Promise<Response>;
 
 const MEMBER_CALL_NAMES = { endpoint: true, ...CALL_NAMES } as const;
 const MEMBER_CALL_OPTIONS = new OptionNames<MemberCallOptions>(MEMBER_CALL_NAMES);
-const MEMBERS_OPTIONS = new OptionNames<MemberCallOptions & { linearizable: boolean }>({ linearizable: true, ...MEMBER_CALL_NAMES });
+const MEMBERS_OPTIONS = new OptionNames<MemberCallOptions & { linearizable: boolean }>({ linearizable: FLAG, ...MEMBER_CALL_NAMES });
 const HASH_OPTIONS = new OptionNames<MemberCallOptions & { revision: number }>({ revision: true, ...MEMBER_CALL_NAMES });
 /** `addMember` also takes an entry of `members()`, whose other fields the cluster assigns. */
-const MEMBER_FIELDS = new OptionNames<api.Member>({ peerUrls: true, isLearner: true, id: true, name: true, clientUrls: true });
-const PERMISSION_FIELDS = new OptionNames<KeyChoice & { type: string }>({ key: true, type: true, ...SELECTION_NAMES });
+const MEMBER_FIELDS = new OptionNames<api.Member>({ peerUrls: true, isLearner: FLAG, id: true, name: true, clientUrls: true });
+const PERMISSION_FIELDS = new OptionNames<KeyChoice & { type: string }>({
+  key: true,
+  type: choice(["READ", "WRITE", "READWRITE"]),
+  ...SELECTION_NAMES,
+});
 
 function unaryOf(caller: Caller): Unary {
   return async (method, request, options, kind, names = MEMBER_CALL_OPTIONS) => {
-    names.warn(method.name, options);
+    names.check(method.name, options);
     const response =
       options?.endpoint === undefined
         ? caller.unary(method, request, options, kind)
@@ -54,6 +58,7 @@ async function memberId(unary: Unary, member: MemberInput, options: CallOptions 
 export class ClusterClient {
   readonly #unary: Unary;
 
+  /** @internal */
   constructor(caller: Caller) {
     this.#unary = unaryOf(caller);
   }
@@ -65,7 +70,7 @@ export class ClusterClient {
   }
 
   async addMember(member: { peerUrls: readonly string[]; isLearner?: boolean }, options?: CallOptions): Promise<api.MemberAddResponse> {
-    MEMBER_FIELDS.warn("addMember", member);
+    MEMBER_FIELDS.check("addMember", member);
     const request = { peerUrls: [...member.peerUrls], isLearner: member.isLearner ?? false };
     return this.#unary(api.ClusterService.memberAdd, request, options, "write");
   }
@@ -93,6 +98,7 @@ export class MaintenanceClient {
   readonly #caller: Caller;
   readonly #unary: Unary;
 
+  /** @internal */
   constructor(caller: Caller) {
     this.#caller = caller;
     this.#unary = unaryOf(caller);
@@ -136,7 +142,7 @@ export class MaintenanceClient {
 
   /** Streams a backup of one member in chunks. The last 32 bytes are the SHA-256 of the rest. */
   async *snapshot(options?: MemberCallOptions): AsyncGenerator<Uint8Array, void, undefined> {
-    MEMBER_CALL_OPTIONS.warn("snapshot", options);
+    MEMBER_CALL_OPTIONS.check("snapshot", options);
     const caller = this.#caller;
     const channel = options?.endpoint === undefined ? caller.endpoints.pick().channel : caller.endpoints.named(options.endpoint);
     const deadline = new Deadline(caller.clock, options?.timeoutMs ?? 0, options?.signal, caller.closing);
@@ -163,6 +169,7 @@ export class AuthClient {
   readonly #unary: Unary;
   readonly #range: (keys: KeyChoice) => KeyRange;
 
+  /** @internal */
   constructor(caller: Caller, range: (keys: KeyChoice) => KeyRange) {
     this.#unary = unaryOf(caller);
     this.#range = range;
@@ -251,7 +258,7 @@ export class AuthClient {
 
   #rangeOf(call: string, permission: KeyChoice | api.Permission): KeyRange {
     if ("permType" in permission) return { key: permission.key, rangeEnd: permission.rangeEnd };
-    PERMISSION_FIELDS.warn(call, permission);
+    PERMISSION_FIELDS.check(call, permission);
     return this.#range(permission);
   }
 }

@@ -1,46 +1,49 @@
-/** The option names of the key-value calls, for warnings about unknown ones. */
+/** The options of the key-value calls, and their values. */
 import type { CodecOption } from "./codec.ts";
 import type { KeySelection } from "./coding.ts";
 import type { CursorOptions } from "./cursor-page.ts";
 import type { CallOptions } from "./deadline.ts";
-import { CALL_NAMES, OptionNames } from "./option-names.ts";
+import { InvalidUseError } from "./errors.ts";
+import { CALL_NAMES, choice, FLAG, OptionNames } from "./option-names.ts";
 import type { PageOptions } from "./pages.ts";
 import type { DeleteOptions, GetOptions, PutOptions, RangeOptions } from "./requests.ts";
 import type { ViewOptions } from "./view.ts";
-import { warnOnce } from "./warning.ts";
 import type { WatchOptions } from "./watch.ts";
 
-export const SELECTION_NAMES = { prefix: true, end: true, fromKey: true } as const;
-const GET = { revision: true, serializable: true } as const;
+export const SELECTION_NAMES = { prefix: FLAG, end: true, fromKey: FLAG } as const;
+const GET = { revision: true, serializable: FLAG } as const;
 const FILTERS = { minModRevision: true, maxModRevision: true, minCreateRevision: true, maxCreateRevision: true } as const;
-const RANGE = { ...SELECTION_NAMES, ...GET, limit: true, sort: true, countOnly: true, ...FILTERS } as const;
-const PUT = { lease: true, ttlSeconds: true, previous: true, keepLease: true } as const;
-const DELETE = { ...SELECTION_NAMES, previous: true } as const;
-const FOLLOW = { ...SELECTION_NAMES, requireLeader: true, signal: true } as const;
+const RANGE = { ...SELECTION_NAMES, ...GET, limit: true, sort: true, countOnly: FLAG, ...FILTERS } as const;
+const PUT = { lease: true, ttlSeconds: true, previous: FLAG, keepLease: FLAG } as const;
+const DELETE = { ...SELECTION_NAMES, previous: FLAG } as const;
+const FOLLOW = { ...SELECTION_NAMES, requireLeader: FLAG, signal: true } as const;
 
 export const KV_OPTIONS = {
   get: new OptionNames<GetOptions>({ ...GET, ...CALL_NAMES }),
   range: new OptionNames<RangeOptions>({ ...RANGE, ...CALL_NAMES }),
-  sort: new OptionNames<NonNullable<RangeOptions["sort"]>>({ by: true, order: true }),
-  pages: new OptionNames<PageOptions>({ ...SELECTION_NAMES, ...GET, pageSize: true, descending: true, ...CALL_NAMES }),
+  sort: new OptionNames<NonNullable<RangeOptions["sort"]>>({
+    by: choice(["key", "version", "createRevision", "modRevision", "value"]),
+    order: choice(["ascending", "descending"]),
+  }),
+  pages: new OptionNames<PageOptions>({ ...SELECTION_NAMES, ...GET, pageSize: true, descending: FLAG, ...CALL_NAMES }),
   page: new OptionNames<CursorOptions>({
     ...SELECTION_NAMES,
     limit: true,
-    descending: true,
+    descending: FLAG,
     cursor: true,
-    serializable: true,
+    serializable: FLAG,
     ...CALL_NAMES,
   }),
   put: new OptionNames<PutOptions>({ ...PUT, ...CALL_NAMES }),
   touch: new OptionNames<CallOptions & Pick<PutOptions, "lease" | "ttlSeconds">>({ lease: true, ttlSeconds: true, ...CALL_NAMES }),
   delete: new OptionNames<DeleteOptions>({ ...DELETE, ...CALL_NAMES }),
-  compact: new OptionNames<CallOptions & { physical: boolean }>({ physical: true, ...CALL_NAMES }),
+  compact: new OptionNames<CallOptions & { physical: boolean }>({ physical: FLAG, ...CALL_NAMES }),
   watch: new OptionNames<WatchOptions>({
     ...FOLLOW,
     fromRevision: true,
-    previous: true,
-    only: true,
-    progress: true,
+    previous: FLAG,
+    only: choice(["puts", "deletes"]),
+    progress: FLAG,
     bufferedEventsMax: true,
   }),
   view: new OptionNames<ViewOptions>({ ...FOLLOW, onUndecodable: true }),
@@ -59,12 +62,13 @@ export const TXN_OPTIONS = {
 } as const;
 
 /** Without a selection, a call addresses one key. `prefix: false` says that this is intended. */
-export function warnUnlessSelected(call: string, options: KeySelection<unknown> | undefined): void {
+export function requireSelection(call: string, key: unknown, options: KeySelection<unknown> | undefined): void {
   if (options?.prefix !== undefined || options?.end !== undefined || options?.fromKey !== undefined) return;
-  warnOnce("HOLDFAST_SINGLE_KEY", `${call} selects only the key itself; pass { prefix: true } for the keys that begin with it`);
+  const remedy = "pass { prefix: true } for the keys that begin with it, or { prefix: false } for that one key";
+  throw new InvalidUseError(`${call} would select only the key${typeof key === "string" ? ` ${JSON.stringify(key)}` : ""}; ${remedy}`);
 }
 
 /** For the calls that are also used on single keys, which rarely end with a slash. */
-export function warnIfFolder(call: string, key: unknown, options: KeySelection<unknown> | undefined): void {
-  if (typeof key === "string" && key.endsWith("/")) warnUnlessSelected(call, options);
+export function requireSelectionOfFolder(call: string, key: unknown, options: KeySelection<unknown> | undefined): void {
+  if (typeof key === "string" && key.endsWith("/")) requireSelection(call, key, options);
 }

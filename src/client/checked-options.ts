@@ -3,21 +3,22 @@
  * anything. Errors name the invalid option and are thrown before anything is sent.
  */
 
+import type { ClientOptions } from "./client.ts";
 import { InvalidUseError } from "./errors.ts";
 import { describe } from "./ids.ts";
-import { OptionNames } from "./option-names.ts";
+import { FLAG, OptionNames } from "./option-names.ts";
 import type { ClientTls } from "./tls.ts";
 
-const NAMES = ["endpoints", "transport", "tls", "secret", "credentials", "timeoutMs", "watchSilenceMs", "clock"];
-/** Names that other clients use for the same options, for "did you mean" hints. */
-const OTHER_NAMES: Readonly<Record<string, string>> = {
-  endpoint: "endpoints",
-  hosts: "endpoints",
-  url: "endpoints",
-  auth: "credentials",
-  timeout: "timeoutMs",
-  dialTimeout: "timeoutMs",
-};
+const CLIENT_OPTIONS = new OptionNames<ClientOptions & Record<"tls" | "secret", unknown>>({
+  endpoints: true,
+  transport: true,
+  tls: true,
+  secret: true,
+  credentials: true,
+  timeoutMs: true,
+  watchSilenceMs: true,
+  clock: true,
+});
 
 export const TLS_OPTIONS = new OptionNames<Omit<ClientTls, "secrets">>({
   ca: true,
@@ -25,20 +26,14 @@ export const TLS_OPTIONS = new OptionNames<Omit<ClientTls, "secrets">>({
   key: true,
   passphrase: true,
   serverName: true,
-  rejectUnauthorized: true,
+  rejectUnauthorized: FLAG,
 });
 
 /** @throws InvalidUseError */
 export function checkOptions(options: object): void {
   if (typeof options !== "object" || options === null)
     throw new InvalidUseError('a client needs options, such as { endpoints: ["http://127.0.0.1:2379"] }');
-  for (const name of Object.keys(options)) {
-    if (NAMES.includes(name)) continue;
-    const meant = OTHER_NAMES[name];
-    throw new InvalidUseError(
-      `unknown client option ${name}; ${meant === undefined ? `valid options are ${NAMES.join(", ")}` : `did you mean ${meant}?`}`,
-    );
-  }
+  CLIENT_OPTIONS.check("createClient", options);
   const { endpoints, credentials, timeoutMs, watchSilenceMs } = options as Readonly<Record<string, unknown>>;
   if (!Array.isArray(endpoints)) throw new InvalidUseError(`endpoints must be a list of URLs, not ${describe(endpoints)}`);
   for (const endpoint of endpoints)

@@ -3,13 +3,13 @@
 import * as api from "../api/index.ts";
 import type { Clock } from "../base/clock.ts";
 import { AuthClient, ClusterClient, MaintenanceClient, type MemberCallOptions } from "./admin.ts";
-import { KV_OPTIONS, warnIfFolder, warnUnlessSelected } from "./call-options.ts";
+import { KV_OPTIONS, requireSelection, requireSelectionOfFolder } from "./call-options.ts";
 import { rethrowWithCallerStack } from "./caller-stack.ts";
 import { portableClock } from "./clock.ts";
 import { bytes, type Codec, utf8 } from "./codec.ts";
 import { Coding, type KeyInput, type KeyValue, type ValueInput, verbatim } from "./coding.ts";
 import { type CursorOptions, type Page, readPage } from "./cursor-page.ts";
-import type { CallOptions } from "./deadline.ts";
+import { type CallOptions, Deadline } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import { Endpoints } from "./endpoints.ts";
 import { type DeletedPair, deletedBelow, historyOf } from "./history.ts";
@@ -41,11 +41,12 @@ import {
   rangeResult,
 } from "./results.ts";
 import { Caller, type CallerOptions } from "./retrying-caller.ts";
-import { hasTtl, TtlWriter } from "./time-to-live.ts";
+import { unchangedIfInTime, withHeadroom } from "./sliding-ttl.ts";
+import { checkOneLease, hasTtl, TtlWriter } from "./time-to-live.ts";
 import type { Credentials } from "./tokens.ts";
 import type { Embedding, Transport } from "./transport.ts";
-import { TxnBuilder, type TxnRunner, txnRunner } from "./txn.ts";
-import { CodecByKey, type Schemas, type TypedKeysClient, type TypedKeysReads } from "./typed-keys.ts";
+import { op, TxnBuilder, type TxnRunner, txnRequest, txnRunner } from "./txn.ts";
+import { CodecByKey, type Schemas, type TypedKeysClient } from "./typed-keys.ts";
 import { View, type ViewOptions } from "./view.ts";
 import { type WatchEvent, Watcher, type WatchOptions } from "./watch.ts";
 import { WatchHub } from "./watch-hub.ts";
@@ -109,7 +110,7 @@ export class EtcdClient<V = string, K = string> {
   readonly #firstPair: (response: api.RangeResponse) => KeyValue<V, K> | undefined;
   readonly #putResult: (response: api.PutResponse) => PutResult<V, K>;
 
-  /** Use {@link createClient} instead. */
+  /** @internal Use {@link createClient} instead. */
   constructor(shared: Shared, coding: Coding<V, K>) {
     this.#shared = shared;
     this.#caller = shared.caller;
@@ -135,7 +136,7 @@ export class EtcdClient<V = string, K = string> {
    * valibot and others). `get` returns the schema's output, and `put` rejects invalid values.
    * Values are stored as JSON unless the client has a codec other than text.
    */
-  namespace<S extends Schemas>(prefix: string | Uint8Array, schemas: S): TypedKeysReads<S> & TypedKeysClient<S>;
+  namespace<S extends Schemas>(prefix: string | Uint8Array, schemas: S): TypedKeysClient<S>;
   namespace<S extends Schemas>(prefix: string | Uint8Array, schemas?: S): EtcdClient<V, K> | TypedKeysClient<S> {
     const coding = this.#coding.below(prefix);
     if (schemas === undefined) return new EtcdClient(this.#shared, coding);
@@ -189,8 +190,8 @@ export class EtcdClient<V = string, K = string> {
    * `serializable` is set.
    */
   get(key: KeyInput<K>, options?: GetOptions): Promise<KeyValue<V, K> | undefined> {
-    KV_OPTIONS.get.warn("get", options);
     try {
+      KV_OPTIONS.get.check("get", options);
       return this.#caller
         .unary(api.KvService.range, getRequest(this.#coding, key, options), options, "read")
         .then(this.#firstPair, rethrowWithCallerStack);
@@ -201,30 +202,30 @@ export class EtcdClient<V = string, K = string> {
 
   /** Like {@link get} for any number of keys, all at one revision. The results are in their order. */
   async getMany(keys: readonly KeyInput<K>[], options?: GetOptions): Promise<(KeyValue<V, K> | undefined)[]> {
-    KV_OPTIONS.get.warn("getMany", options);
+    KV_OPTIONS.get.check("getMany", options);
     return await readMany(this.#coding, this.#caller, keys, options);
   }
 
   /** Reads a range at a single revision. For more than a few thousand keys, use {@link pages}. */
   async range(key: KeyInput<K>, options?: RangeOptions<K>): Promise<RangeResult<V, K>> {
-    KV_OPTIONS.range.warn("range", options);
-    warnIfFolder("range", key, options);
+    KV_OPTIONS.range.check("range", options);
+    requireSelectionOfFolder("range", key, options);
     const request = rangeRequest(this.#coding, key, options);
     return rangeResult(this.#coding, await this.#caller.unary(api.KvService.range, request, options, "read"));
   }
 
   /** Like {@link range}, but does not transfer values. */
   async keys(key: KeyInput<K>, options?: RangeOptions<K>): Promise<KeysResult<K>> {
-    KV_OPTIONS.range.warn("keys", options);
-    warnIfFolder("keys", key, options);
+    KV_OPTIONS.range.check("keys", options);
+    requireSelectionOfFolder("keys", key, options);
     const request = { ...rangeRequest(this.#coding, key, options), keysOnly: true };
     return keysResult(this.#coding, await this.#caller.unary(api.KvService.range, request, options, "read"));
   }
 
   /** Counts the keys in a range. */
   async count(key: KeyInput<K>, options?: RangeOptions<K>): Promise<number> {
-    KV_OPTIONS.range.warn("count", options);
-    warnIfFolder("count", key, options);
+    KV_OPTIONS.range.check("count", options);
+    requireSelectionOfFolder("count", key, options);
     const request = rangeRequest(this.#coding, key, { ...options, countOnly: true });
     return (await this.#caller.unary(api.KvService.range, request, options, "read")).count;
   }
@@ -233,16 +234,16 @@ export class EtcdClient<V = string, K = string> {
    * Reads a range in pages, all at the revision of the first page. The iteration throws `compacted`
    * if that revision is compacted in the meantime.
    */
-  pages(key: KeyInput<K>, options: PageOptions<K> = {}): AsyncGenerator<RangeResult<V, K>, void, undefined> {
-    KV_OPTIONS.pages.warn("pages", options);
-    warnUnlessSelected("pages", options);
-    return pages(this.#coding, this.#caller, key, options);
+  async *pages(key: KeyInput<K>, options: PageOptions<K> = {}): AsyncGenerator<RangeResult<V, K>, void, undefined> {
+    KV_OPTIONS.pages.check("pages", options);
+    requireSelection("pages", key, options);
+    yield* pages(this.#coding, this.#caller, key, options);
   }
 
   /** Yields the key-values of a range one at a time, reading them with {@link pages}. */
   async *entries(key: KeyInput<K>, options: PageOptions<K> = {}): AsyncGenerator<KeyValue<V, K>, void, undefined> {
-    KV_OPTIONS.pages.warn("pages", options);
-    warnUnlessSelected("entries", options);
+    KV_OPTIONS.pages.check("entries", options);
+    requireSelection("entries", key, options);
     for await (const page of pages(this.#coding, this.#caller, key, options)) yield* page.kvs;
   }
 
@@ -252,15 +253,16 @@ export class EtcdClient<V = string, K = string> {
    * @throws InvalidCursorError
    */
   async page(key: KeyInput<K>, options: CursorOptions<K> = {}): Promise<Page<V, K>> {
-    KV_OPTIONS.page.warn("page", options);
+    KV_OPTIONS.page.check("page", options);
     return await readPage(this.#coding, this.#caller, key, options);
   }
 
   /** Writes a key. A rejected write may still have been applied: see `mayHaveHappened`. */
   put(key: KeyInput<K>, value: ValueInput<V>, options?: PutOptions): Promise<PutResult<V, K>> {
-    KV_OPTIONS.put.warn("put", options);
     // This is the hottest in-process call, and `async` would cost two more promises.
     try {
+      KV_OPTIONS.put.check("put", options);
+      checkOneLease(options);
       const request = putRequest(this.#coding, key, value, options);
       const response = hasTtl(options)
         ? this.#putWithTtl(request, options.ttlSeconds, options)
@@ -278,21 +280,38 @@ export class EtcdClient<V = string, K = string> {
   }
 
   /**
-   * Gives a key a new revision without changing its value. `ttlSeconds` gives it a new TTL from now
-   * on, and `lease` replaces its lease (0n detaches it). Other keys are not affected.
+   * Gives a key a new revision without changing its value. `lease` replaces its lease (0n detaches
+   * it). With `ttlSeconds`, the key expires after that time from now, or up to 2 % and two seconds
+   * later, and nothing is written if it already does. Other keys are not affected.
    * @throws RpcError `key-not-found`, for example if the key has expired
    */
   async touch(key: KeyInput<K>, options?: CallOptions & Pick<PutOptions, "lease" | "ttlSeconds">): Promise<PutResult<V, K>> {
-    KV_OPTIONS.touch.warn("touch", options);
+    KV_OPTIONS.touch.check("touch", options);
+    checkOneLease(options);
     const response = hasTtl(options)
-      ? this.#putWithTtl(touchRequest(this.#coding, key, 0n), options.ttlSeconds, options)
+      ? this.#touchWithTtl(touchRequest(this.#coding, key, 0n), options.ttlSeconds, options)
       : this.#caller.unary(api.KvService.put, touchRequest(this.#coding, key, options?.lease), options, "write");
     return response.then(this.#putResult, rethrowWithCallerStack);
   }
 
+  async #touchWithTtl(request: api.PutRequest, ttlSeconds: number, options: CallOptions): Promise<api.PutResponse> {
+    const { signal, timeoutMs, retry, requireLeader } = options;
+    // The caller's timeout covers all steps.
+    const deadline = new Deadline(this.#caller.clock, timeoutMs ?? 0, signal);
+    const call = { signal: deadline.signal, timeoutMs, retry, requireLeader };
+    try {
+      const unchanged = await unchangedIfInTime(this.#caller, request.key, ttlSeconds, call);
+      return unchanged ?? (await this.#putWithTtl(request, withHeadroom(ttlSeconds), call));
+    } catch (error) {
+      throw deadline.error ?? error;
+    } finally {
+      deadline.done();
+    }
+  }
+
   async delete(key: KeyInput<K>, options?: DeleteOptions<K>): Promise<DeleteResult<V, K>> {
-    KV_OPTIONS.delete.warn("delete", options);
-    warnIfFolder("delete", key, options);
+    KV_OPTIONS.delete.check("delete", options);
+    requireSelectionOfFolder("delete", key, options);
     const request = deleteRequest(this.#coding, key, options);
     return deleteResult(this.#coding, await this.#caller.unary(api.KvService.deleteRange, request, options, "write"));
   }
@@ -310,24 +329,33 @@ export class EtcdClient<V = string, K = string> {
    * @param options.physical resolve only after the space has been freed
    */
   async compact(revision: number, options?: CallOptions & { readonly physical?: boolean }): Promise<void> {
-    KV_OPTIONS.compact.warn("compact", options);
+    KV_OPTIONS.compact.check("compact", options);
     const request = { revision: counter(revision, "revision"), physical: options?.physical === true };
     await this.#caller.unary(api.KvService.compact, request, options, "write");
   }
 
-  /** Returns the store's current revision, using a linearizable read. */
+  /** Returns the store's current revision. It is linearizable, and needs no permission for keys. */
   async revision(options?: CallOptions): Promise<number> {
-    CALL_OPTIONS.warn("revision", options);
-    const request = api.RangeRequest.create({ key: new Uint8Array(1), countOnly: true });
-    return headerOf(await this.#caller.unary(api.KvService.range, request, options, "read")).revision;
+    CALL_OPTIONS.check("revision", options);
+    const { prefix } = this.#coding;
+    const request = api.RangeRequest.create({ key: prefix.length === 0 ? new Uint8Array(1) : prefix, countOnly: true });
+    try {
+      return headerOf(await this.#caller.unary(api.KvService.range, request, options, "read")).revision;
+    } catch (error) {
+      if (!api.isRpcError(error, "permission-denied")) throw error;
+    }
+    // A transaction without keys needs no permission. An empty one is served from the member's local
+    // state, which may be stale. A nested one goes through the Raft log, and creates no revision.
+    const nested = txnRequest(this.#coding, this.#caller, [], [op.txn({})], []);
+    return headerOf(await this.#caller.unary(api.KvService.txn, nested, options, "read")).revision;
   }
 
   // -- Watches and leases --
 
   /** Watches a key or range for changes, starting now or at a given revision. */
   watch(key: KeyInput<K>, options?: WatchOptions<K>): Watcher<V, K> {
-    KV_OPTIONS.watch.warn("watch", options);
-    warnIfFolder("watch", key, options);
+    KV_OPTIONS.watch.check("watch", options);
+    requireSelectionOfFolder("watch", key, options);
     return new Watcher(this.#shared.hub, this.#coding, key, options);
   }
 
@@ -335,9 +363,9 @@ export class EtcdClient<V = string, K = string> {
    * Returns all uncompacted changes of a key, newest first. Requires the gRPC or in-process
    * transport. The default timeout is one minute.
    */
-  history(key: KeyInput<K>, options?: CallOptions): Promise<WatchEvent<V, K>[]> {
-    CALL_OPTIONS.warn("history", options);
-    return historyOf(this.#caller, this.#shared.hub, this.#coding, key, options);
+  async history(key: KeyInput<K>, options?: CallOptions): Promise<WatchEvent<V, K>[]> {
+    CALL_OPTIONS.check("history", options);
+    return await historyOf(this.#caller, this.#shared.hub, this.#coding, key, options);
   }
 
   /**
@@ -345,9 +373,9 @@ export class EtcdClient<V = string, K = string> {
    * since the last compaction, for example to restore them. Transport and timeout are as for
    * {@link history}.
    */
-  deleted(prefix: KeyInput<K> = "", options?: CallOptions): Promise<DeletedPair<V, K>[]> {
-    CALL_OPTIONS.warn("deleted", options);
-    return deletedBelow(this.#caller, this.#shared.hub, this.#coding, prefix, options);
+  async deleted(prefix: KeyInput<K> = "", options?: CallOptions): Promise<DeletedPair<V, K>[]> {
+    CALL_OPTIONS.check("deleted", options);
+    return await deletedBelow(this.#caller, this.#shared.hub, this.#coding, prefix, options);
   }
 
   /**
@@ -355,7 +383,7 @@ export class EtcdClient<V = string, K = string> {
    * another selection. Await its `ready` before reading it.
    */
   view(key: KeyInput<K> = "", options?: ViewOptions<K>): View<V, K> {
-    KV_OPTIONS.view.warn("view", options);
+    KV_OPTIONS.view.check("view", options);
     return new View(this.#shared.hub, this.#coding, key, options);
   }
 

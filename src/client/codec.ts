@@ -63,7 +63,7 @@ export const bytes: Codec<Uint8Array> = {
  */
 export function json<Output>(schema: StandardSchema<unknown, Output>): Codec<Output>;
 /**
- * JSON.
+ * JSON. It rejects bigints, cycles, maps, sets, NaN and infinities.
  * @param check validates the parsed value and returns it typed, or throws. Without it, the type is
  * not checked.
  */
@@ -73,7 +73,7 @@ export function json<T>(check?: ((parsed: unknown) => T) | StandardSchema<unknow
   if (isStandardSchema(check)) return withSchema(json(), check as StandardSchema<unknown, T>);
   const codec: Codec<T> = {
     encode(value) {
-      const text: string | undefined = JSON.stringify(value);
+      const text = stringify(value);
       if (text === undefined) throw new InvalidUseError(`${describe(value)} cannot be encoded as JSON`);
       return utf8Bytes(text);
     },
@@ -84,6 +84,29 @@ export function json<T>(check?: ((parsed: unknown) => T) | StandardSchema<unknow
   };
   readsInPlace.add(codec);
   return codec;
+}
+
+function stringify(value: unknown): string | undefined {
+  try {
+    const text: string | undefined = JSON.stringify(value);
+    // A replacer is slow, and each value that it rejects leaves one of these in the text.
+    return text !== undefined && /null|\{\}/.test(text) ? JSON.stringify(value, rejectLoss) : text;
+  } catch (error) {
+    const problem = error instanceof Error ? error.message : String(error);
+    throw new InvalidUseError(`a value cannot be encoded as JSON: ${problem}; convert it, or use the msgpack codec`);
+  }
+}
+
+function rejectLoss(_: string, value: unknown): unknown {
+  if (typeof value === "number" && !Number.isFinite(value)) throw new Error(`${value} would become null`);
+  const type = typeName(value);
+  if (type === "Map" || type === "Set") throw new Error(`a ${type} would lose its entries`);
+  return value;
+}
+
+/** The name of a built-in type. Unlike `instanceof`, it also works for values of another realm. */
+export function typeName(value: unknown): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 
 /** Codecs that neither keep nor modify their input, so it need not be copied. */

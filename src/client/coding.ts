@@ -4,7 +4,7 @@
  */
 
 import * as api from "../api/index.ts";
-import { concatBytes, copyBytes, EMPTY_BYTES, utf8Bytes, utf8Text } from "../base/bytes/bytes.ts";
+import { concatBytes, copyBytes, EMPTY_BYTES, equalBytes, utf8Bytes, utf8Text } from "../base/bytes/bytes.ts";
 import { type Codec, codecIn, decoderOf } from "./codec.ts";
 import { InvalidUseError, UndecodableError } from "./errors.ts";
 import { stringifiable } from "./ids.ts";
@@ -141,7 +141,9 @@ export class Coding<V, K> {
 
   /** A stored key as it appears in an error message. */
   nameOf(key: Uint8Array): string {
-    return JSON.stringify(utf8Text(key.subarray(this.prefix.length)));
+    const { length } = this.prefix;
+    // A transaction can add a job to a queue outside the namespace.
+    return JSON.stringify(utf8Text(equalBytes(key.subarray(0, length), this.prefix) ? key.subarray(length) : key));
   }
 
   valueOf(value: Uint8Array): V {

@@ -11,7 +11,6 @@ import { base64BytesLenient, base64Text, compareBytes, concatBytes, crc32 } from
 import type { Coding, KeyInput, KeySelection, KeyValue } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
 import { InvalidCursorError, InvalidUseError } from "./errors.ts";
-import { describe } from "./ids.ts";
 import { counter, rangeRequest } from "./requests.ts";
 import { headerOf } from "./results.ts";
 import type { Caller } from "./retrying-caller.ts";
@@ -57,7 +56,6 @@ export async function readPage<V, K>(
   const { limit = LIMIT, end, fromKey, serializable } = options;
   if (counter(limit, "limit") === 0) throw new InvalidUseError("limit must be at least 1");
   const descending = options.descending ?? false;
-  if (typeof descending !== "boolean") throw new InvalidUseError(`descending must be true or false, not ${describe(descending)}`);
   const { prefix = end === undefined && fromKey !== true } = options;
   const request = rangeRequest(coding, key, { prefix, end, fromKey, limit, serializable });
   if (request.rangeEnd.length === 0) throw new InvalidUseError("a page needs one of prefix, end and fromKey");

@@ -18,7 +18,6 @@ export type ClientErrorReason =
   | "lease-lost"
   | "lock-lost"
   | "job-lost"
-  | "outdated-worker"
   | "wrong-clock"
   | "lock-busy"
   | "election-lost"

@@ -9,7 +9,7 @@ import { addAbortListener, removeAbortListener } from "../base/async/abort-liste
 import { utf8Bytes } from "../base/bytes/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
 import { BadAnswerError, canceledError, errorOfAnswer, InvalidUseError, UnavailableError } from "./errors.ts";
-import { type ClosableFetch, fetchOver, hasHttps } from "./https-fetch.ts";
+import { type ClosableFetch, fetchOver, hasHttps, plaintextFetch } from "./https-fetch.ts";
 import { lines } from "./lines.ts";
 import { OptionNames } from "./option-names.ts";
 import { type ClientTls, certificateErrorOf, isCertificateRefused } from "./tls.ts";
@@ -50,7 +50,7 @@ const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
  * path prefix that precedes `/v3`.
  */
 export function httpJson(options: HttpJsonOptions = {}): Transport {
-  new OptionNames<HttpJsonOptions>({ fetch: true, headers: true, messageBytesMax: true }).warn("httpJson", options);
+  new OptionNames<HttpJsonOptions>({ fetch: true, headers: true, messageBytesMax: true }).check("httpJson", options);
   return {
     local: false,
     connect: (endpoint, tls) => new HttpChannel(endpoint, options, tls),
@@ -74,6 +74,8 @@ class HttpChannel implements Channel {
   readonly #options: HttpJsonOptions;
   readonly #messageBytesMax: number;
   #secure: ClosableFetch | undefined;
+  /** For the watches of a server without heartbeats. See {@link #avoidBodyTimeout}. */
+  #untimed: ClosableFetch | undefined;
   readonly #crossOrigin: boolean;
 
   constructor(endpoint: string, options: HttpJsonOptions, tls: ClientTls | undefined) {
@@ -122,7 +124,19 @@ class HttpChannel implements Channel {
 
   watch(context: CallContext): WatchSession {
     const open: OpenWatch = (request, signal) => this.stream(api.WatchService.watch, request, { ...context, signal, timeoutMs: undefined });
-    return new HttpWatch(open, context.signal);
+    // Another watch may set `#untimed` before this one has its first response.
+    const isUntimed = this.#untimed !== undefined;
+    return new HttpWatch(open, context.signal, () => !isUntimed && this.#avoidBodyTimeout());
+  }
+
+  /**
+   * Node's `fetch` ends a response after five quiet minutes, and etcd reports progress only every
+   * ten. Returns true if watches now use a `fetch` without that limit, and must be opened again.
+   */
+  #avoidBodyTimeout(): boolean {
+    if (this.#secure !== undefined || this.#options.fetch !== undefined || !hasHttps()) return false;
+    this.#untimed ??= this.#base.startsWith("https:") ? fetchOver({}) : plaintextFetch();
+    return true;
   }
 
   async keepAlive(request: api.LeaseKeepAliveRequest, context: CallContext): Promise<api.LeaseKeepAliveResponse> {
@@ -133,6 +147,7 @@ class HttpChannel implements Channel {
   /** Requests in flight were already aborted through their callers' signals. */
   close(): void {
     this.#secure?.close();
+    this.#untimed?.close();
   }
 
   async #post(
@@ -145,13 +160,14 @@ class HttpChannel implements Channel {
     if (path === undefined) throw api.unknownRpcMethod(method.name, method.service);
     const headers: Record<string, string> = { "content-type": "application/json", ...this.#options.headers };
     if (context.token !== undefined) headers.authorization = context.token;
+    if (context.heartbeatMs !== undefined) headers.accept = `application/json; heartbeat=${Math.ceil(context.heartbeatMs)}`;
     if (!this.#crossOrigin) {
       if (context.requireLeader === true) headers["grpc-metadata-hasleader"] = "true";
       if (context.timeoutMs !== undefined) headers["grpc-timeout"] = `${Math.max(1, Math.ceil(context.timeoutMs))}m`;
     }
     const call = { method: "POST", headers, body, signal, cache: "no-store" } as const;
     // A concurrent call may set `#secure` while this one still uses the global `fetch`.
-    const own = this.#secure?.fetch ?? this.#options.fetch;
+    const own = this.#secure?.fetch ?? this.#options.fetch ?? (context.heartbeatMs === undefined ? undefined : this.#untimed?.fetch);
     try {
       // Look up the global `fetch` on each call, since the program may replace it.
       return await (own ?? fetch)(this.#base + path, call);
@@ -213,15 +229,21 @@ type OpenWatch = (request: api.WatchRequest, signal: AbortSignal) => AsyncGenera
 
 /** A watch session that supports a single create request. */
 class HttpWatch implements WatchSession {
+  hasHeartbeat = false;
   readonly #open: OpenWatch;
+  /** Called if the server has no heartbeat. Returns true if the request must be sent again. */
+  readonly #onNoHeartbeat: () => boolean;
+  /** Set until the first response. */
+  #request: api.WatchRequest | undefined;
   readonly #controller = new AbortController();
   readonly #release: () => void;
   #responses: AsyncGenerator<api.WatchResponse, void, undefined> | undefined;
   #waiting: (() => void) | undefined;
   #closed = false;
 
-  constructor(open: OpenWatch, signal: AbortSignal | undefined) {
+  constructor(open: OpenWatch, signal: AbortSignal | undefined, onNoHeartbeat: () => boolean) {
     this.#open = open;
+    this.#onNoHeartbeat = onNoHeartbeat;
     const onAbort = (): void => this.#controller.abort(signal?.reason);
     addAbortListener(signal, onAbort);
     this.#release = () => removeAbortListener(signal, onAbort);
@@ -230,6 +252,7 @@ class HttpWatch implements WatchSession {
 
   send(request: api.WatchRequest): void {
     if (request.createRequest === undefined || this.#responses !== undefined || this.#closed) return;
+    this.#request = request;
     this.#responses = this.#open(request, this.#controller.signal);
     this.#waiting?.();
   }
@@ -244,7 +267,16 @@ class HttpWatch implements WatchSession {
     if (responses === undefined || this.#closed) return undefined;
     try {
       const { done, value } = await responses.next();
-      return done === true || this.#closed ? undefined : [value];
+      if (done === true || this.#closed) return undefined;
+      const request = this.#request;
+      this.#request = undefined;
+      if (request === undefined) return [value];
+      // An empty response before the creation confirms the heartbeat.
+      this.hasHeartbeat = !value.created;
+      if (this.hasHeartbeat || !this.#onNoHeartbeat()) return [value];
+      await responses.return();
+      this.#responses = this.#open(request, this.#controller.signal);
+      return await this.next();
     } catch (error) {
       if (this.#closed) return undefined;
       throw error;

@@ -1,7 +1,8 @@
 /**
- * A `fetch` for `https://` endpoints on Node. It trusts the same CAs as the other transports and
- * accepts custom certificates. Browsers handle TLS themselves.
+ * A `fetch` on Node's HTTP modules. For `https://` endpoints, it trusts the same CAs as the other
+ * transports and accepts custom certificates. Unlike Node's `fetch`, it never ends a quiet response.
  */
+import { concatBytes } from "../base/bytes/bytes.ts";
 import { builtin } from "../base/system/builtin.ts";
 import { portableClock } from "./clock.ts";
 import { InvalidUseError } from "./errors.ts";
@@ -23,11 +24,15 @@ interface Agent {
 interface Outgoing {
   on(event: "error", listener: (error: unknown) => void): void;
   end(body: string): void;
+  setSocketKeepAlive(enable: boolean, idleMs: number): void;
 }
 interface Incoming extends AsyncIterable<Uint8Array> {
   readonly statusCode?: number;
   destroy(): void;
 }
+
+/** After this idle time, TCP checks whether the other end of a quiet response is still there. */
+const TCP_KEEP_ALIVE_MS = 15_000;
 
 export interface ClosableFetch {
   readonly fetch: Fetch;
@@ -44,10 +49,20 @@ export function hasHttps(): boolean {
 export function fetchOver(tls: ClientTls): ClosableFetch {
   const https = builtin<Https>("node:https");
   if (https === undefined) throw new InvalidUseError("the tls option is not supported in this runtime, which handles TLS itself");
+  return fetchWith(https, () => agentFor(https, tls));
+}
+
+/** For `http://` endpoints. Requires {@link hasHttps}. */
+export function plaintextFetch(): ClosableFetch {
+  const http = builtin<Https>("node:http") as Https;
+  return fetchWith(http, async () => new http.Agent({ keepAlive: true }));
+}
+
+function fetchWith(https: Https, createAgent: () => Promise<Agent>): ClosableFetch {
   let agent: Promise<Agent> | undefined;
   let closed = false;
   const fetch: Fetch = async (url, { method, headers, body, signal }) => {
-    agent ??= agentFor(https, tls);
+    agent ??= createAgent();
     const connections = await agent;
     if (closed) connections.destroy();
     return new Promise((resolve, reject) => {
@@ -59,6 +74,7 @@ export function fetchOver(tls: ClientTls): ClosableFetch {
         });
       });
       request.on("error", reject);
+      request.setSocketKeepAlive(true, TCP_KEEP_ALIVE_MS);
       request.end(body);
     });
   };
@@ -106,16 +122,6 @@ function readerOf(response: Incoming): ByteReader {
 
 async function wholeOf(response: Incoming): Promise<ArrayBuffer> {
   const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of response) {
-    chunks.push(chunk);
-    length += chunk.length;
-  }
-  const whole = new Uint8Array(length);
-  let at = 0;
-  for (const chunk of chunks) {
-    whole.set(chunk, at);
-    at += chunk.length;
-  }
-  return whole.buffer;
+  for await (const chunk of response) chunks.push(chunk);
+  return new Uint8Array(concatBytes(chunks)).buffer;
 }

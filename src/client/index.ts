@@ -36,10 +36,14 @@ export {
 export type { DeletedPair } from "./history.ts";
 export { type Fetch, type HttpJsonOptions, httpJson } from "./http.ts";
 export type { LeaseInput, MemberInput } from "./ids.ts";
-export { inProcess, type LocalMember, type LocalServices } from "./in-process.ts";
+export type { LocalMember, LocalServices } from "./in-process.ts";
+/** @internal */
+export { inProcess } from "./in-process.ts";
 export { type KeyPart, type KeyPath, keyPath } from "./key-path.ts";
 export { type GrantOptions, Lease, LeaseClient, type LeaseEnd, LeaseLostError, type LeaseOptions, type TimeToLive } from "./lease.ts";
 export { type LocalClientOptions, localClient } from "./local.ts";
+/** @internal */
+export { checkValue, choice, FLAG, OptionNames } from "./option-names.ts";
 export type { PageOptions } from "./pages.ts";
 export type { DeleteOptions, GetOptions, PutOptions, RangeOptions, SortBy } from "./requests.ts";
 export type { DeleteResult, KeysResult, PutResult, RangeResult, ResponseHeader } from "./results.ts";
@@ -58,7 +62,7 @@ export {
   type TxnBuilder,
   type TxnResult,
 } from "./txn.ts";
-export type { Schemas, TypedKeysClient, TypedKeysReads, TypedKeysView } from "./typed-keys.ts";
+export type { Schemas, TypedKeysClient, TypedKeysView } from "./typed-keys.ts";
 export { View, type ViewChange, type ViewOptions } from "./view.ts";
 export { type DeleteEvent, type PutEvent, type WatchBatch, type WatchEvent, Watcher, type WatchOptions } from "./watch.ts";
 
@@ -96,7 +100,7 @@ export interface ConnectOptions {
 /** Creates a network client. It connects on the first call. Close it when done. */
 export function createClient(options: ConnectOptions): EtcdClient {
   checkOptions(options);
-  TLS_OPTIONS.warn("tls", options.tls);
+  TLS_OPTIONS.check("tls", options.tls);
   const { secret, ...given } = options;
   const { tls, transport = httpJson(), ...rest } = secret === undefined ? given : { ...given, ...withSecret(given, secret) };
   if (tls === undefined) return clientOver({ ...rest, transport });

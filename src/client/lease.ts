@@ -11,7 +11,7 @@ import { type CallOptions, Deadline } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import { ClientError, ClosedError, InvalidUseError } from "./errors.ts";
 import { describeNumber, type LeaseInput, leaseId, stringifiable } from "./ids.ts";
-import { CALL_NAMES, CALL_OPTIONS, OptionNames } from "./option-names.ts";
+import { CALL_NAMES, CALL_OPTIONS, FLAG, OptionNames } from "./option-names.ts";
 import type { Caller } from "./retrying-caller.ts";
 import type { Channel } from "./transport.ts";
 
@@ -67,8 +67,8 @@ export interface TimeToLive<K = string> {
 
 const GRANT_NAMES = { ttlSeconds: true, id: true, ...CALL_NAMES } as const;
 const GRANT_OPTIONS = new OptionNames<GrantOptions>(GRANT_NAMES);
-const LEASE_OPTIONS = new OptionNames<LeaseOptions>({ ...GRANT_NAMES, keepAlive: true });
-const TIME_TO_LIVE_OPTIONS = new OptionNames<CallOptions & { keys: boolean }>({ keys: true, ...CALL_NAMES });
+const LEASE_OPTIONS = new OptionNames<LeaseOptions>({ ...GRANT_NAMES, keepAlive: FLAG });
+const TIME_TO_LIVE_OPTIONS = new OptionNames<CallOptions & { keys: boolean }>({ keys: FLAG, ...CALL_NAMES });
 
 /** The number of keep-alives per TTL. */
 const RENEWALS_PER_TTL = 3;
@@ -109,7 +109,7 @@ export class Lease {
   #renewal: Timer | undefined;
   #closed: Promise<void> | undefined;
 
-  /** @param facts.sentMs when the request that last confirmed the lease was sent */
+  /** @internal @param facts.sentMs when the request that last confirmed the lease was sent */
   constructor(caller: Caller, facts: { id: bigint; ttlSeconds: number; sentMs: number; keepAlive: boolean }) {
     this.#caller = caller;
     this.id = facts.id;
@@ -150,7 +150,7 @@ export class Lease {
    * @throws LeaseLostError if the lease has expired
    */
   async renew(options?: CallOptions): Promise<void> {
-    CALL_OPTIONS.warn("renew", options);
+    CALL_OPTIONS.check("renew", options);
     await this.#renew(options);
   }
 
@@ -176,10 +176,10 @@ export class Lease {
   /**
    * Revokes the lease, which deletes its keys. Also succeeds if it has already expired. Idempotent.
    */
-  close(options?: CallOptions): Promise<void> {
-    CALL_OPTIONS.warn("close", options);
+  async close(options?: CallOptions): Promise<void> {
+    CALL_OPTIONS.check("close", options);
     this.#closed ??= this.#close(options);
-    return this.#closed;
+    await this.#closed;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -342,6 +342,7 @@ export class LeaseClient<K> {
   readonly #caller: Caller;
   readonly #coding: Coding<unknown, K>;
 
+  /** @internal */
   constructor(caller: Caller, coding: Coding<unknown, K>) {
     this.#caller = caller;
     this.#coding = coding;
@@ -349,7 +350,7 @@ export class LeaseClient<K> {
 
   /** Grants a lease, and by default keeps it alive. */
   async open(options: LeaseOptions): Promise<Lease> {
-    LEASE_OPTIONS.warn("lease", options);
+    LEASE_OPTIONS.check("lease", options);
     const sentMs = this.#caller.clock.monotonicMs();
     const { id, ttlSeconds } = await this.#grant(options);
     const keepAlive = options.keepAlive ?? true;
@@ -360,7 +361,7 @@ export class LeaseClient<K> {
 
   /** Keeps an existing lease alive, whichever client granted it. */
   async adopt(lease: LeaseInput, options?: CallOptions): Promise<Lease> {
-    CALL_OPTIONS.warn("adopt", options);
+    CALL_OPTIONS.check("adopt", options);
     return this.#adopt(leaseId(lease), options);
   }
 
@@ -372,9 +373,9 @@ export class LeaseClient<K> {
   }
 
   /** Grants a lease without keeping it alive. */
-  grant(options: GrantOptions): Promise<{ readonly id: bigint; readonly ttlSeconds: number }> {
-    GRANT_OPTIONS.warn("grant", options);
-    return this.#grant(options);
+  async grant(options: GrantOptions): Promise<{ readonly id: bigint; readonly ttlSeconds: number }> {
+    GRANT_OPTIONS.check("grant", options);
+    return await this.#grant(options);
   }
 
   async #grant(options: GrantOptions): Promise<{ readonly id: bigint; readonly ttlSeconds: number }> {
@@ -390,19 +391,19 @@ export class LeaseClient<K> {
    * @throws RpcError `lease-not-found`
    */
   async revoke(lease: LeaseInput, options?: CallOptions): Promise<void> {
-    CALL_OPTIONS.warn("revoke", options);
+    CALL_OPTIONS.check("revoke", options);
     await this.#caller.unary(api.LeaseService.leaseRevoke, { id: leaseId(lease) }, options, "write");
   }
 
   /** Sends one keep-alive. Returns the new TTL in seconds, or 0 if the lease does not exist. */
   async keepAliveOnce(lease: LeaseInput, options?: CallOptions): Promise<number> {
-    CALL_OPTIONS.warn("keepAliveOnce", options);
+    CALL_OPTIONS.check("keepAliveOnce", options);
     return (await sendKeepAlive(this.#caller, leaseId(lease), options)).response.ttl;
   }
 
   /** Returns undefined if the lease does not exist. */
   async timeToLive(lease: LeaseInput, options?: CallOptions & { readonly keys?: boolean }): Promise<TimeToLive<K> | undefined> {
-    TIME_TO_LIVE_OPTIONS.warn("timeToLive", options);
+    TIME_TO_LIVE_OPTIONS.check("timeToLive", options);
     const request = { id: leaseId(lease), keys: options?.keys === true };
     const response = await this.#caller.unary(api.LeaseService.leaseTimeToLive, request, options, "read");
     if (response.ttl < 0) return undefined;
@@ -413,7 +414,7 @@ export class LeaseClient<K> {
 
   /** Returns the IDs of all leases, as seen by one member. */
   async list(options?: CallOptions): Promise<readonly bigint[]> {
-    CALL_OPTIONS.warn("list", options);
+    CALL_OPTIONS.check("list", options);
     const { leases } = await this.#caller.unary(api.LeaseService.leaseLeases, {}, options, "read");
     return stringifiable(leases.map(({ id }) => id));
   }

@@ -29,7 +29,7 @@ const OPTIONS = new OptionNames<LocalClientOptions>({
 
 /** Creates a client that uses no sockets. With several members, it fails over between them. */
 export function localClient(options: LocalClientOptions): EtcdClient {
-  OPTIONS.warn("localClient", options);
+  OPTIONS.check("localClient", options);
   const { members, ...rest } = options;
   return clientOver({ ...rest, endpoints: members.map(({ name }) => name), transport: inProcess(members) });
 }

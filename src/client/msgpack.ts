@@ -4,13 +4,14 @@
  */
 // This entry of msgpackr needs no native addon, so it runs wherever the client does.
 import { Packr } from "msgpackr/pack";
-import type { Codec } from "./codec.ts";
+import { utf8Bytes } from "../base/bytes/bytes.ts";
+import { type Codec, typeName } from "./codec.ts";
 import { InvalidUseError } from "./errors.ts";
 import { isStandardSchema, type StandardSchema, withSchema } from "./schema.ts";
 
 /**
- * A MessagePack codec for anything that `structuredClone` supports: dates, maps, sets, typed
- * arrays, bigints and cyclic objects. Each stored value is self-contained. Objects are written as
+ * A MessagePack codec that keeps dates, maps, sets, typed arrays, bigints and cyclic objects. It
+ * rejects values that would lose data. Each stored value is self-contained. Objects are written as
  * records, which are a `msgpackr` extension. Programs in other languages can read everything else.
  * @param schema a Standard Schema (zod, valibot and others). Invalid values are rejected on both
  * write and read.
@@ -26,7 +27,9 @@ export function msgpack<T>(schema?: StandardSchema<unknown, T>): Codec<T> {
       if (value === undefined) throw new InvalidUseError("undefined cannot be stored as a value");
       try {
         // Copy the result, because msgpackr reuses its buffer.
-        return Uint8Array.from(packr.pack(value));
+        const encoded = Uint8Array.from(packr.pack(value));
+        rejectChanges(value, packr.unpack(encoded), new Set());
+        return encoded;
       } catch (error) {
         throw new InvalidUseError(`a value cannot be written as MessagePack: ${error instanceof Error ? error.message : String(error)}`);
       }
@@ -39,4 +42,33 @@ export function msgpack<T>(schema?: StandardSchema<unknown, T>): Codec<T> {
 
 function refuseFunction(): never {
   throw new Error("it contains a function");
+}
+
+/** msgpackr reads longer strings with a `TextDecoder`, unless its native addon is loaded. */
+const BYTES_WITH_MARK_MAX = 64;
+
+function rejectChangedText(text: string): void {
+  if (/\p{Surrogate}/u.test(text)) throw new Error("a string has half of a surrogate pair; call toWellFormed() on it");
+  if (text.startsWith("\uFEFF") && utf8Bytes(text).length > BYTES_WITH_MARK_MAX)
+    throw new Error("a string would lose its byte order mark; remove the mark, or store the text as bytes");
+}
+
+/** Compares a value with its decoded copy. Instances of other classes may become plain objects. */
+function rejectChanges(value: unknown, copy: unknown, seen: Set<object>): void {
+  if (typeof value === "string") rejectChangedText(value);
+  if (typeof value !== "object" || value === null || seen.has(value)) return;
+  seen.add(value);
+  const type = typeName(value);
+  const isConverted = typeof (value as { toJSON?: unknown }).toJSON === "function" && type !== "Date";
+  if (isConverted) return;
+  if (type !== typeName(copy)) throw new Error(`a ${type} would be read as ${typeName(copy)}; convert it to plain data`);
+  if (type === "Map" || type === "Set") rejectChanges([...(value as Set<unknown>)], [...(copy as Set<unknown>)], seen);
+  else if (Array.isArray(value)) for (const [index, item] of value.entries()) rejectChanges(item, (copy as unknown[])[index], seen);
+  else if (type === "Object") {
+    for (const [name, field] of Object.entries(value)) {
+      rejectChangedText(name);
+      if (!Object.hasOwn(copy as object, name)) throw new Error(`the field ${name} would be lost; rename it, or use a Map`);
+      rejectChanges(field, (copy as Record<string, unknown>)[name], seen);
+    }
+  }
 }

@@ -6,7 +6,6 @@ import type { Coding, KeyInput, KeySelection, ValueInput } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 import { describeNumber, type LeaseInput, leaseId } from "./ids.ts";
-import { warnUnlessOneOf } from "./option-names.ts";
 
 export interface GetOptions extends CallOptions {
   /** The revision to read at. If 0 or absent, the current one. */
@@ -53,7 +52,6 @@ export interface DeleteOptions<K = string> extends CallOptions, KeySelection<K> 
   readonly previous?: boolean | undefined;
 }
 
-const ORDERS = ["ascending", "descending"];
 const SORT_TARGETS: Readonly<Record<SortBy, number>> = {
   key: api.SortTarget.KEY,
   version: api.SortTarget.VERSION,
@@ -90,18 +88,14 @@ export function getRequest<V, K>(coding: Coding<V, K>, key: KeyInput<K>, options
 export function rangeRequest<V, K>(coding: Coding<V, K>, key: KeyInput<K>, options: RangeOptions<K> = {}): api.RangeRequest {
   const request = coding.range(key, options);
   const { sort } = options;
-  KV_OPTIONS.sort.warn("sort", sort);
-  warnUnlessOneOf("sort.order", sort?.order, ORDERS, "ascending");
-  const by = sort?.by ?? "key";
-  const target = SORT_TARGETS[by];
-  if (target === undefined) throw new InvalidUseError(`cannot sort by ${by}`);
+  KV_OPTIONS.sort.check("sort", sort);
   return {
     key: request.key,
     rangeEnd: request.rangeEnd,
     limit: counter(options.limit, "limit"),
     revision: counter(options.revision, "revision"),
     sortOrder: sort === undefined ? api.SortOrder.NONE : sort.order === "descending" ? api.SortOrder.DESCEND : api.SortOrder.ASCEND,
-    sortTarget: target,
+    sortTarget: SORT_TARGETS[sort?.by ?? "key"],
     serializable: options.serializable === true,
     keysOnly: false,
     countOnly: options.countOnly === true,

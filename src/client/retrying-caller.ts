@@ -19,7 +19,7 @@ import { type CallOptions, Deadline, unlessAborted } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { ClosedError, canceledError, mayHaveHappened, UnavailableError } from "./errors.ts";
-import { warnUnlessOneOf } from "./option-names.ts";
+import { StartingWatches } from "./starting-watches.ts";
 import { isCertificateRefused } from "./tls.ts";
 import { type Credentials, Tokens, wantsNewToken } from "./tokens.ts";
 import type { CallContext, Channel } from "./transport.ts";
@@ -53,7 +53,6 @@ export interface CallerOptions {
 
 const ATTEMPT_MS = 5000;
 const RETRY_WINDOW_MS = 15_000;
-const RETRY_POLICIES = ["safe", "always", "never"];
 const PLAIN: CallContext = {};
 
 export type Kind = "read" | "write";
@@ -82,12 +81,15 @@ export class Caller {
   #refused: Map<string, string> | undefined;
   /** The error of the last attempt, cleared by the next success. */
   #lastFailure: unknown;
+  /** Undefined in process, where a watch starts before any later write can commit. */
+  readonly startingWatches: StartingWatches | undefined;
 
   constructor(options: CallerOptions) {
     this.clock = options.clock;
     this.endpoints = options.endpoints;
     this.#timeoutMs = options.timeoutMs;
     this.#local = options.local;
+    this.startingWatches = options.local ? undefined : new StartingWatches(options.clock);
     this.#refused = options.embedded === true ? undefined : new Map();
     this.#token = options.token;
     this.#attemptMs = options.attemptMs ?? ATTEMPT_MS;
@@ -119,11 +121,11 @@ export class Caller {
   ): Promise<Response> {
     const signal = options?.signal;
     if (signal?.aborted === true) return Promise.reject(canceledError(signal));
-    warnUnlessOneOf("retry", options?.retry, RETRY_POLICIES, "safe");
     const idempotent = kind === "read" ? options?.retry !== "never" : options?.retry === "always";
     const direct = this.#direct;
     if (direct === undefined || this.closed || (options?.timeoutMs ?? 0) > 0) {
-      return this.#sendWithRetries(unaryOf(method, request), options, idempotent, true, signal);
+      const hold = kind === "write" ? this.startingWatches?.before(method, request) : undefined;
+      return this.#sendWithRetries(unaryOf(method, request), options, idempotent, true, signal, hold);
     }
     const context = options === undefined ? PLAIN : { signal, requireLeader: options.requireLeader };
     const answer = direct.unary(method, request, context);
@@ -238,6 +240,7 @@ export class Caller {
     idempotent: boolean,
     withToken: boolean,
     signal: AbortSignal | undefined,
+    hold?: Promise<unknown>,
   ): Promise<Response> {
     if (this.closed) throw new ClosedError();
     const { clock } = this;
@@ -248,6 +251,7 @@ export class Caller {
     let tried = false;
     let lastFailure: unknown;
     try {
+      if (hold !== undefined) await deadline.race(hold);
       for (;;) {
         deadline.throwIfOver();
         const { channel: picked, waitMs } = this.endpoints.pick();

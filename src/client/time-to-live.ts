@@ -11,7 +11,6 @@ import { ReplacedLeases } from "./replaced-leases.ts";
 import type { PutOptions } from "./requests.ts";
 import type { Caller } from "./retrying-caller.ts";
 import type { Op, PutOp } from "./txn.ts";
-import { warnOnce } from "./warning.ts";
 
 /** A key with a long TTL may outlive it by a hundredth, so that puts can share leases. */
 const SLACK_PARTS = 100;
@@ -21,12 +20,18 @@ export interface TtlPut<K = Uint8Array> {
   readonly ttlSeconds: number;
 }
 
+/** @throws InvalidUseError if more than one option decides the key's lease */
+export function checkOneLease(options: PutOptions | undefined): void {
+  if (options === undefined) return;
+  const { ttlSeconds, keepLease, lease } = options;
+  if (ttlSeconds === undefined && keepLease !== true) return;
+  if (leaseId(lease) !== 0n || (ttlSeconds !== undefined && keepLease === true))
+    throw new InvalidUseError("a key has one lease, so pass only one of ttlSeconds, lease and keepLease");
+}
+
 /** Whether a put needs a lease for its `ttlSeconds`. */
 export function hasTtl(options: PutOptions | undefined): options is PutOptions & { readonly ttlSeconds: number } {
-  if (options?.ttlSeconds === undefined) return false;
-  if (leaseId(options.lease) === 0n && options.keepLease !== true) return true;
-  warnOnce("HOLDFAST_IGNORED_OPTION", "put ignores ttlSeconds when lease or keepLease is set; pass only one of them");
-  return false;
+  return options?.ttlSeconds !== undefined;
 }
 
 /** Adds the puts with a TTL in `ops`, including nested ones, to `found`. */
@@ -85,7 +90,8 @@ export class TtlWriter {
   }
 }
 
-function lifetimeOf(seconds: number): Lifetime {
+/** @throws InvalidUseError */
+export function lifetimeOf(seconds: number): Lifetime {
   if (!Number.isFinite(seconds) || seconds <= 0)
     throw new InvalidUseError(`ttlSeconds must be a number greater than 0, not ${describeNumber(seconds)}`);
   const ttlSeconds = Math.ceil(seconds);

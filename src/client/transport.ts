@@ -12,10 +12,20 @@ export interface CallContext {
   readonly requireLeader?: boolean | undefined;
   /** The time remaining until the caller's deadline. The member may abandon the call after that. */
   readonly timeoutMs?: number | undefined;
+  /**
+   * Asks a half-duplex watch to report its progress at this interval.
+   * @internal
+   */
+  readonly heartbeatMs?: number | undefined;
 }
 
 /** One stream of watch requests and responses. */
 export interface WatchSession {
+  /**
+   * True once the server has confirmed the heartbeat of a half-duplex session.
+   * @internal
+   */
+  readonly hasHeartbeat?: boolean;
   /** Never blocks. */
   send(request: WatchRequest): void;
   /**

@@ -2,17 +2,21 @@
  * Transactions: a set of comparisons selects one of two lists of operations, all applied atomically
  * at one revision. Nothing is sent until `commit`. A builder is not a promise, so awaiting one by
  * mistake does nothing.
+ *
+ * `compare` and `op` check their options when they are called. A mistake then throws at its own
+ * line, and cannot fail a commit that a recipe shares between callers.
  */
 
 import * as api from "../api/index.ts";
-import { TXN_OPTIONS } from "./call-options.ts";
+import { equalBytes, utf8Text } from "../base/bytes/bytes.ts";
+import { KV_OPTIONS, requireSelectionOfFolder, TXN_OPTIONS } from "./call-options.ts";
 import type { CodecOption } from "./codec.ts";
 import type { Coding, KeyInput, KeySelection, KeyValue, ValueInput } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
 import { duplicateKeyOf } from "./duplicate-key.ts";
-import { BadAnswerError } from "./errors.ts";
+import { BadAnswerError, InvalidUseError } from "./errors.ts";
 import { type LeaseInput, leaseId } from "./ids.ts";
-import { CALL_OPTIONS } from "./option-names.ts";
+import { CALL_OPTIONS, checkValue, choice } from "./option-names.ts";
 import {
   type DeleteOptions,
   deleteRequest,
@@ -22,6 +26,7 @@ import {
   putRequest,
   type RangeOptions,
   rangeRequest,
+  touchRequest,
 } from "./requests.ts";
 import {
   type DeleteResult,
@@ -34,9 +39,10 @@ import {
   rangeResult,
 } from "./results.ts";
 import type { Caller } from "./retrying-caller.ts";
-import { type TtlWriter, ttlsIn, withLeases } from "./time-to-live.ts";
+import { checkOneLease, type TtlWriter, ttlsIn, withLeases } from "./time-to-live.ts";
 
 export type Relation = "=" | "!=" | ">" | "<";
+const RELATIONS = choice(["=", "!=", ">", "<"]);
 type Target = "version" | "createRevision" | "modRevision" | "value" | "lease";
 
 /** A transaction condition. On a range, it must hold for every key. See {@link compare}. */
@@ -95,6 +101,8 @@ function condition<V, K>(
   to: number | bigint | ValueInput<V>,
   selection: KeySelection<K> | undefined,
 ): Compare<V, OwnKey<K>> {
+  checkValue("the operator of a comparison", relation, RELATIONS);
+  TXN_OPTIONS.compare.check("compare", selection);
   return { target, key, relation, to, selection } as Compare<V, OwnKey<K>>;
 }
 
@@ -118,6 +126,11 @@ export interface PutOp<V = unknown, K = unknown> {
    * @internal
    */
   readonly isOptional?: true;
+  /**
+   * It keeps the key's value and lease.
+   * @internal
+   */
+  readonly isTouch?: true;
 }
 export interface DeleteOp<K = unknown> {
   readonly op: "delete";
@@ -134,10 +147,10 @@ export interface TxnOp<S extends readonly unknown[] = readonly unknown[], F exte
   readonly do: S;
   readonly else: F;
   /**
-   * Receives the namespace of the client that sends the operation.
+   * The client of the queue that made the operation. The keys are in that client's namespace.
    * @internal
    */
-  readonly checkNamespace?: (prefix: Uint8Array) => void;
+  readonly origin?: { readonly coding: Coding<unknown, unknown>; readonly caller: Caller };
 }
 export type Op<V = unknown, K = unknown> = GetOp<K> | RangeOp<K> | PutOp<V, K> | DeleteOp<K> | TxnOp;
 
@@ -155,6 +168,7 @@ function getOp<K>(key: KeyInput<K>, options: GetOp["options"] & NoCodec): GetOp<
 function getOp<T, K>(key: KeyInput<K>, options: GetOp["options"] & CodecOption<T>): GetOp<OwnKey<K>> & Coded<T>;
 function getOp<K>(key: KeyInput<K>, options?: GetOp["options"]): GetOp<OwnKey<K>>;
 function getOp(key: unknown, options?: GetOp["options"]): GetOp {
+  TXN_OPTIONS.get.check("op.get", options);
   return { op: "get", key, options };
 }
 
@@ -162,6 +176,9 @@ function rangeOp<K>(key: KeyInput<K>, options: RangeOp<K>["options"] & NoCodec):
 function rangeOp<T, K>(key: KeyInput<K>, options: RangeOp<K>["options"] & CodecOption<T>): RangeOp<OwnKey<K>> & Coded<T>;
 function rangeOp<K>(key: KeyInput<K>, options?: RangeOp<K>["options"]): RangeOp<OwnKey<K>>;
 function rangeOp(key: unknown, options: RangeOp["options"] = {}): RangeOp {
+  TXN_OPTIONS.range.check("op.range", options);
+  KV_OPTIONS.sort.check("sort", options.sort);
+  requireSelectionOfFolder("op.range", key, options);
   return { op: "range", key, options };
 }
 
@@ -174,6 +191,8 @@ function putOp<T, K, Given extends ValueInput<T>>(
 ): PutOp<never, OwnKey<K>> & Coded<T>;
 function putOp<V, K>(key: KeyInput<K>, value: V, options?: PutOp["options"]): PutOp<OwnValue<V>, OwnKey<K>>;
 function putOp(key: unknown, value: unknown, options?: PutOp["options"]): PutOp {
+  TXN_OPTIONS.put.check("op.put", options);
+  checkOneLease(options);
   return { op: "put", key, value, options };
 }
 
@@ -181,6 +200,8 @@ function deleteOp<K>(key: KeyInput<K>, options: DeleteOp<K>["options"] & NoCodec
 function deleteOp<T, K>(key: KeyInput<K>, options: DeleteOp<K>["options"] & CodecOption<T>): DeleteOp<OwnKey<K>> & Coded<T>;
 function deleteOp<K>(key: KeyInput<K>, options?: DeleteOp<K>["options"]): DeleteOp<OwnKey<K>>;
 function deleteOp(key: unknown, options?: DeleteOp["options"]): DeleteOp {
+  TXN_OPTIONS.delete.check("op.delete", options);
+  requireSelectionOfFolder("op.delete", key, options);
   return { op: "delete", key, options };
 }
 
@@ -196,7 +217,7 @@ export const op = {
     readonly do?: S;
     readonly else?: F;
   }): TxnOp<S, F> => {
-    TXN_OPTIONS.txn.warn("op.txn", inner);
+    TXN_OPTIONS.txn.check("op.txn", inner);
     return { op: "txn", if: inner.if ?? [], do: (inner.do ?? []) as unknown as S, else: (inner.else ?? []) as unknown as F };
   },
 } as const;
@@ -261,6 +282,7 @@ export class TxnBuilder<V, K, S extends readonly Op<V, K>[] = [], F extends read
   readonly #do: S;
   readonly #else: F;
 
+  /** @internal */
   constructor(run: TxnRunner<V, K>, conditions: readonly Compare<V, K>[], success: S, failure: F) {
     this.#run = run;
     this.#if = conditions;
@@ -294,7 +316,7 @@ export class TxnBuilder<V, K, S extends readonly Op<V, K>[] = [], F extends read
    */
   commit(options?: CallOptions): Promise<TxnResult<S, F, V, K>>;
   async commit(options?: CallOptions): Promise<unknown> {
-    CALL_OPTIONS.warn("commit", options);
+    CALL_OPTIONS.check("commit", options);
     return await this.#run(this.#if, this.#do, this.#else, options);
   }
 }
@@ -310,7 +332,7 @@ export type TxnRunner<V, K> = (
 /** Returns the function that runs a client's transactions. */
 export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter: TtlWriter): TxnRunner<V, K> {
   const run: TxnRunner<V, K> = async (conditions, success, failure, options) => {
-    const request = txnRequest(coding, conditions, success, failure);
+    const request = txnRequest(coding, caller, conditions, success, failure);
     const kind = success.every(reads) && failure.every(reads) ? "read" : "write";
     try {
       return txnResult(coding, await caller.unary(api.KvService.txn, request, options, kind), success, failure);
@@ -353,14 +375,15 @@ function reads(operation: Op): boolean {
 
 export function txnRequest<V, K>(
   coding: Coding<V, K>,
+  caller: Caller,
   conditions: readonly Compare<V, K>[],
   success: readonly Op<V, K>[],
   failure: readonly Op<V, K>[],
 ): api.TxnRequest {
   return {
     compare: conditions.map((one) => compareMessage(coding, one)),
-    success: success.map((one) => opMessage(coding, one)),
-    failure: failure.map((one) => opMessage(coding, one)),
+    success: success.map((one) => opMessage(coding, caller, one)),
+    failure: failure.map((one) => opMessage(coding, caller, one)),
   };
 }
 
@@ -379,7 +402,6 @@ const TARGETS: Readonly<Record<Target, number>> = {
 };
 
 function compareMessage<V, K>(coding: Coding<V, K>, { target, key, relation, to, selection }: Compare<V, K>): api.Compare {
-  TXN_OPTIONS.compare.warn("compare", selection);
   const range = coding.range(key, selection);
   // Spreads and computed names would make this function ten times as slow.
   return {
@@ -396,32 +418,44 @@ function compareMessage<V, K>(coding: Coding<V, K>, { target, key, relation, to,
 }
 
 function codingOf<V, K>(operation: Op<V, K>, standard: Coding<V, K>): Coding<V, K> {
-  return operation.op === "txn" ? standard : standard.forOperation(operation.options);
+  return operation.op === "txn" ? ((operation.origin?.coding as Coding<V, K>) ?? standard) : standard.forOperation(operation.options);
 }
 
-function opMessage<V, K>(standard: Coding<V, K>, operation: Op<V, K>): api.RequestOp {
+/** Another connection may lead to another cluster, where the queue's namespace means nothing. */
+function checkOrigin({ origin }: TxnOp, namespace: Uint8Array, caller: Caller): void {
+  if (origin === undefined || origin.caller === caller || equalBytes(origin.coding.prefix, namespace)) return;
+  const [actual, own] = [namespace, origin.coding.prefix].map((prefix) => JSON.stringify(utf8Text(prefix)));
+  const finding = `addOp of a queue in the namespace ${own} was used on another connection, in the namespace ${actual}`;
+  throw new InvalidUseError(`${finding}; derive the clients of the queue and of the transaction from one client`);
+}
+
+function opMessage<V, K>(standard: Coding<V, K>, caller: Caller, operation: Op<V, K>): api.RequestOp {
   const coding = codingOf(operation, standard);
   const message: api.RequestOp = { requestRange: undefined, requestPut: undefined, requestDeleteRange: undefined, requestTxn: undefined };
   switch (operation.op) {
     case "get":
-      TXN_OPTIONS.get.warn("op.get", operation.options);
       message.requestRange = getRequest(coding, operation.key, operation.options);
       return message;
     case "range":
-      TXN_OPTIONS.range.warn("op.range", operation.options);
       message.requestRange = rangeRequest(coding, operation.key, operation.options);
       return message;
     case "put":
-      TXN_OPTIONS.put.warn("op.put", operation.options);
-      message.requestPut = putRequest(coding, operation.key, operation.value, operation.options);
+      message.requestPut = operation.isTouch
+        ? touchRequest(coding, operation.key, undefined)
+        : putRequest(coding, operation.key, operation.value, operation.options);
       return message;
     case "delete":
-      TXN_OPTIONS.delete.warn("op.delete", operation.options);
       message.requestDeleteRange = deleteRequest(coding, operation.key, operation.options);
       return message;
     case "txn":
-      operation.checkNamespace?.(coding.prefix);
-      message.requestTxn = txnRequest(coding, operation.if as Compare<V, K>[], operation.do as Op<V, K>[], operation.else as Op<V, K>[]);
+      checkOrigin(operation, standard.prefix, caller);
+      message.requestTxn = txnRequest(
+        coding,
+        caller,
+        operation.if as Compare<V, K>[],
+        operation.do as Op<V, K>[],
+        operation.else as Op<V, K>[],
+      );
       return message;
     default:
       return operation satisfies never;

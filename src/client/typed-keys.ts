@@ -21,18 +21,13 @@ type AnyOutput<S extends Schemas> = OutputOf<S[KeyOf<S>]>;
  */
 export interface TypedKeysClient<S extends Schemas>
   extends Omit<
-      EtcdClient<AnyOutput<S>>,
-      "get" | "put" | "view" | "getMany" | "page" | "namespace" | "withKeys" | "withTextKeys" | "encodeValue" | "decodeValue"
-    >,
-    Partial<Pick<EtcdClient<AnyOutput<S>>, "getMany" | "page">> {
+    EtcdClient<AnyOutput<S>>,
+    "get" | "put" | "view" | "getMany" | "namespace" | "withKeys" | "withTextKeys" | "encodeValue" | "decodeValue"
+  > {
   get<Key extends KeyOf<S>>(key: Key, options?: GetOptions): Promise<KeyValue<OutputOf<S[Key]>> | undefined>;
   put<Key extends KeyOf<S>>(key: Key, value: InputOf<S[Key]>, options?: PutOptions): Promise<PutResult<AnyOutput<S>, string>>;
   /** Returns a live copy of all or part of the namespace. */
   view(key?: string, options?: ViewOptions): TypedKeysView<S>;
-}
-
-/** Every such client has these calls. {@link TypedKeysClient} makes them optional for its mocks. */
-export interface TypedKeysReads<S extends Schemas> extends Pick<EtcdClient<AnyOutput<S>>, "page"> {
   getMany<const Keys extends readonly KeyOf<S>[]>(
     keys: Keys,
     options?: GetOptions,

@@ -65,7 +65,7 @@ interface Waiter {
 /**
  * A live in-memory copy of a key range. It survives broken connections, member failures and
  * compaction. Reads are synchronous and make no request, but may lag behind the cluster. To read
- * your own write, use `await view.atLeast(revision)`.
+ * your own write, use `await view.atLeast(revision)`. Reads throw until `ready` has resolved.
  */
 export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   /**
@@ -99,6 +99,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   #end: EtcdError | undefined;
   #settleEnded: (error: EtcdError) => void = () => undefined;
 
+  /** @internal */
   constructor(hub: WatchHub, coding: Coding<V, K>, key: KeyInput<K>, options: ViewOptions<K> = {}) {
     this.#ended = new Promise((resolve) => {
       this.#settleEnded = resolve;
@@ -141,7 +142,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   }
 
   get size(): number {
-    return this.#entries.size;
+    return this.#loaded.size;
   }
 
   /** True until the view is closed, explicitly or by an error. */
@@ -150,16 +151,16 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   }
 
   get(key: KeyInput<K>): KeyValue<V, K> | undefined {
-    return this.#entries.get(keyStringOf(this.#coding.key(key)))?.kv;
+    return this.#loaded.get(keyStringOf(this.#coding.key(key)))?.kv;
   }
 
   has(key: KeyInput<K>): boolean {
-    return this.#entries.has(keyStringOf(this.#coding.key(key)));
+    return this.#loaded.has(keyStringOf(this.#coding.key(key)));
   }
 
   /** Returns a snapshot of all key-values in key order. Later changes do not affect it. */
   list(): readonly KeyValue<V, K>[] {
-    this.#sorted ??= [...this.#entries.values()].sort((a, b) => compareBytes(a.raw, b.raw)).map(({ kv }) => kv);
+    this.#sorted ??= [...this.#loaded.values()].sort((a, b) => compareBytes(a.raw, b.raw)).map(({ kv }) => kv);
     return this.#sorted;
   }
 
@@ -167,12 +168,18 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     return this.list()[Symbol.iterator]();
   }
 
+  /** Before the initial load, an empty result would report existing keys as absent. */
+  get #loaded(): ReadonlyMap<KeyString, Entry<V, K>> {
+    if (this.#revision > 0) return this.#entries;
+    throw this.#end ?? new InvalidUseError("the view has not loaded yet; await its ready property before you read it");
+  }
+
   /**
    * Resolves when the content is at least as new as `revision`, for example that of a put.
    * @throws `canceled`, `deadline-exceeded`, or the error that ended the view
    */
   async atLeast(revision: number, options?: Pick<CallOptions, "signal" | "timeoutMs">): Promise<this> {
-    WAIT_OPTIONS.warn("atLeast", options);
+    WAIT_OPTIONS.check("atLeast", options);
     if (this.#end !== undefined) throw this.#end;
     if (this.#revision >= revision) return this;
     const deadline = new Deadline(this.#caller.clock, options?.timeoutMs ?? 0, options?.signal, this.#over);
@@ -195,47 +202,45 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   }
 
   /**
-   * Evaluates `condition` now, when the view has loaded and after each change. Resolves with its
+   * Evaluates `condition` as soon as the view has loaded, and after each change. Resolves with its
    * first result that is not undefined, even `false`. To wait for a boolean, use {@link untilTrue}.
-   * @throws `canceled`, `deadline-exceeded`, or the error that ended the view
+   * @throws `canceled`, `deadline-exceeded`, the condition's error, or the one that ended the view
    */
   async until<T>(condition: (view: this) => T | undefined, options?: Pick<CallOptions, "signal" | "timeoutMs">): Promise<T> {
-    WAIT_OPTIONS.warn("until", options);
+    WAIT_OPTIONS.check("until", options);
     return this.#firstResult(condition, options);
   }
 
   /**
-   * Resolves when `condition` is true. It is evaluated only after the view has loaded, so it can
-   * also wait for a key's absence.
+   * Resolves when `condition` is true. It is evaluated as in {@link until}.
    * @throws `canceled`, `deadline-exceeded`, the condition's error, or the one that ended the view
    */
   async untilTrue(condition: (view: this) => boolean | undefined, options?: Pick<CallOptions, "signal" | "timeoutMs">): Promise<void> {
     WAIT_OPTIONS.check("untilTrue", options);
     if (typeof condition !== "function")
       throw new InvalidUseError(`the condition of untilTrue must be a function, not ${typeof condition}`);
-    const outcome = await this.#firstResult((): true | { error: unknown } | undefined => {
-      try {
-        const result: unknown = this.#revision > 0 && condition(this);
-        if (result instanceof Promise) throw new InvalidUseError("the condition of untilTrue must be synchronous");
-        return result ? true : undefined;
-      } catch (error) {
-        return { error };
-      }
+    await this.#firstResult(() => {
+      const result: unknown = condition(this);
+      if (result instanceof Promise) throw new InvalidUseError("the condition of untilTrue must be synchronous");
+      return result ? true : undefined;
     }, options);
-    if (outcome !== true) throw outcome.error;
   }
 
   async #firstResult<T>(condition: (view: this) => T | undefined, options: CallOptions | undefined): Promise<T> {
     if (this.#end !== undefined) throw this.#end;
-    const now = condition(this);
+    const now = this.#revision > 0 ? condition(this) : undefined;
     if (now !== undefined) return now;
     const deadline = new Deadline(this.#caller.clock, options?.timeoutMs ?? 0, options?.signal, this.#over);
     let check = (): void => undefined;
     try {
-      const met = new Promise<T>((resolve) => {
+      const met = new Promise<T>((resolve, reject) => {
         check = () => {
-          const value = condition(this);
-          if (value !== undefined) resolve(value);
+          try {
+            const value = condition(this);
+            if (value !== undefined) resolve(value);
+          } catch (error) {
+            reject(error);
+          }
         };
       });
       this.#listeners.add(check);

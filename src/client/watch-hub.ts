@@ -14,6 +14,7 @@ import type { KeyRange } from "./coding.ts";
 import { Deadline } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import { BadAnswerError, ClosedError, errorOfCancelReason } from "./errors.ts";
+import { MemberProbes } from "./member-probes.ts";
 import type { Caller } from "./retrying-caller.ts";
 import { isCertificateRefused } from "./tls.ts";
 import type { CallContext, Channel, WatchSession } from "./transport.ts";
@@ -71,9 +72,9 @@ export interface WatchHandle {
 /** Fractions of the silence timeout at which to send a progress request, and then a ping. */
 const PROGRESS_AT = 0.4;
 const PING_AT = 0.7;
-/** On a half-duplex transport, which cannot ping: the fraction at which to recreate the watch. */
-const RENEW_AT = 0.5;
-/** The fraction from which checks count the recreation as unanswered. */
+/** A half-duplex session cannot ping. It asks for a heartbeat with this fraction as its period. */
+const HEARTBEAT_EVERY = 1 / 3;
+/** The fraction from which checks count a half-duplex session as unresponsive. */
 const COUNT_AT = 0.8;
 /**
  * Consecutive checks with an unanswered ping before failing over, which happens at nine tenths of
@@ -82,6 +83,8 @@ const COUNT_AT = 0.8;
  */
 const UNANSWERED_MAX = 2;
 const CHECK_PARTS = 10;
+/** By default, etcd skips at most one progress notification, and sends one every 10 to 11 minutes. */
+const ETCD_SILENCE_MS_MAX = 25 * 60_000;
 /** A progress request this old is assumed to have been dropped. */
 const PROGRESS_FORGOTTEN_MS = 30_000;
 const TOKENS_REFUSED_MAX = 3;
@@ -93,6 +96,7 @@ export class WatchHub {
   readonly silenceMs: number;
   /** Ends when the embedded member has failed permanently, so that reconnecting is pointless. */
   readonly failure: Ending;
+  readonly probes: MemberProbes;
   readonly #shared = new Map<boolean, Stream>();
   readonly #streams = new Set<Stream>();
 
@@ -103,6 +107,7 @@ export class WatchHub {
     this.caller = caller;
     this.silenceMs = silenceMs;
     this.failure = failure;
+    this.probes = new MemberProbes(caller, silenceMs);
     const endAll = (error: EtcdError): void => {
       for (const stream of [...this.#streams]) stream.end(error);
     };
@@ -228,11 +233,8 @@ class Stream {
   #checker: Timer | undefined;
   /** Whether a watch was created on the current session. */
   #used = false;
-  /**
-   * Set when the session is to be replaced: on the same member after silence ("renew") or for
-   * another reason ("again"), or on another member ("move").
-   */
-  #leave: "renew" | "again" | "move" | undefined;
+  /** Set when the session is to be replaced, on the same member ("again") or another ("move"). */
+  #leave: "again" | "move" | undefined;
   /** Called when a watch is added or resumed. */
   #wake: (() => void) | undefined;
 
@@ -290,7 +292,8 @@ class Stream {
         key,
         rangeEnd,
         startRevision: watch.position,
-        progressNotify,
+        // Without a heartbeat, only these notifications advance a quiet half-duplex watch.
+        progressNotify: progressNotify || this.#channel?.fullDuplex !== true,
         filters: [...filters],
         prevKv: previous,
         watchId: this.#serverAssignsIds ? 0n : id,
@@ -336,7 +339,6 @@ class Stream {
         const picked = same === undefined ? caller.endpoints.pick() : { channel: same, waitMs: 0 };
         let { channel } = picked;
         if (picked.waitMs > 0) await deadline.pause(picked.waitMs);
-        const renewing = this.#leave === "renew";
         this.#leave = undefined;
         same = undefined;
         let failure: unknown;
@@ -345,13 +347,13 @@ class Stream {
           this.#token = context.token;
           const reached = caller.endpoints.reached(channel);
           if (reached !== channel) channel = await deadline.race(Promise.resolve(reached));
-          if (!renewing) this.#lastResponseMs = caller.clock.monotonicMs();
+          this.#lastResponseMs = caller.clock.monotonicMs();
           await this.#serve(channel, context);
         } catch (error) {
           failure = error;
         }
         if (over.over) return;
-        if (this.#leave === "renew" || this.#leave === "again") {
+        if (this.#leave === "again") {
           same = channel;
           continue;
         }
@@ -386,7 +388,7 @@ class Stream {
 
   /** Runs one session until it ends. */
   async #serve(channel: Channel, context: CallContext): Promise<void> {
-    const session = channel.watch(context);
+    const session = channel.watch(channel.fullDuplex ? context : { ...context, heartbeatMs: this.#hub.silenceMs * HEARTBEAT_EVERY });
     this.#session = session;
     this.#channel = channel;
     this.#used = false;
@@ -437,14 +439,11 @@ class Stream {
     this.#checker = (caller.clock.background ?? caller.clock).timer(silenceMs / CHECK_PARTS, () => {
       if (this.#over.over) return;
       this.#check();
-      const session = this.#session;
-      if (session === undefined) return;
+      const [session, channel] = [this.#session, this.#channel];
+      if (session === undefined || channel === undefined) return;
       const silentMs = caller.clock.monotonicMs() - this.#lastResponseMs;
-      if (this.#channel?.fullDuplex !== true) {
-        if (this.#creating.length === 0) {
-          if (silentMs >= silenceMs * RENEW_AT) this.#move("renew");
-        } else if (silentMs >= silenceMs * COUNT_AT) this.#unansweredOnce();
-      } else if (silentMs >= silenceMs * PING_AT) {
+      if (!channel.fullDuplex) this.#checkHalfDuplex(session, channel, silentMs);
+      else if (silentMs >= silenceMs * PING_AT) {
         if (this.#asked === "anything") {
           this.#unansweredOnce();
           return;
@@ -456,6 +455,18 @@ class Stream {
         this.requestProgress();
       }
     });
+  }
+
+  /** A quiet stream stays open, because a new one could not start before a compaction. */
+  #checkHalfDuplex(session: WatchSession, channel: Channel, streamSilentMs: number): void {
+    const { silenceMs, caller, probes } = this.#hub;
+    let silentMs = streamSilentMs;
+    if (session.hasHeartbeat !== true && this.#creating.length === 0 && silentMs < ETCD_SILENCE_MS_MAX) {
+      silentMs = Math.min(silentMs, caller.clock.monotonicMs() - probes.respondedMs(channel));
+      if (silentMs >= silenceMs * PROGRESS_AT) void probes.probe(channel);
+    }
+    if (silentMs >= silenceMs * COUNT_AT) this.#unansweredOnce();
+    else this.#unanswered = 0;
   }
 
   #unansweredOnce(): void {
@@ -495,7 +506,7 @@ class Stream {
     return this.#serverAssignsIds ? -1n - this.#lastId : this.#lastId;
   }
 
-  #move(how: "renew" | "again" | "move"): void {
+  #move(how: "again" | "move"): void {
     this.#leave = how;
     this.#session?.close();
   }
@@ -544,7 +555,9 @@ class Stream {
       return;
     }
     if (canceled) {
-      this.#onRefused(watch, id, response);
+      this.#byId.delete(id);
+      watch.id = undefined;
+      this.#onDenied(watch, response);
       return;
     }
     if (watchId !== id) {
@@ -560,9 +573,8 @@ class Stream {
     watch.sink.onCreated(revision);
   }
 
-  #onRefused(watch: Watch, id: bigint, response: api.WatchResponse): void {
-    this.#byId.delete(id);
-    watch.id = undefined;
+  /** The member has rejected the watch, or has ended it, for example at `auth enable`. */
+  #onDenied(watch: Watch, response: api.WatchResponse): void {
     const error = errorOfCancelReason(response.cancelReason);
     // A token is bound to its session, so open a new session with a new token.
     if (this.#hub.caller.tokenRefused(error, this.#token) && this.#tokensRefused < TOKENS_REFUSED_MAX) {
@@ -585,7 +597,7 @@ class Stream {
     }
     this.#byId.delete(response.watchId);
     watch.id = undefined;
-    if (cancelReason !== "") watch.end(errorOfCancelReason(cancelReason), response);
+    if (cancelReason !== "") this.#onDenied(watch, response);
     else this.create(watch);
   }
 
@@ -595,6 +607,11 @@ class Stream {
     if (response.watchId !== -1n) {
       const watch = this.#byId.get(response.watchId);
       if (watch !== undefined) this.#progressed(watch, revision, true, response.header);
+      return;
+    }
+    if (this.#channel?.fullDuplex !== true) {
+      // A heartbeat. The session has only one watch, which the member has created before.
+      for (const watch of this.#byId.values()) this.#progressed(watch, revision, false, response.header);
       return;
     }
     // The response does not identify its request, so assume the oldest. It applies only to watches

@@ -4,7 +4,6 @@ import * as api from "../api/index.ts";
 import { EtcdError } from "../base/errors.ts";
 import type { Coding, KeyInput, KeySelection, KeyValue } from "./coding.ts";
 import { BadAnswerError } from "./errors.ts";
-import { warnUnlessOneOf } from "./option-names.ts";
 import { type RawBatch, RawWatch } from "./raw-watch.ts";
 import { counter } from "./requests.ts";
 import type { WatchHub } from "./watch-hub.ts";
@@ -12,7 +11,8 @@ import type { WatchHub } from "./watch-hub.ts";
 export interface WatchOptions<K = string> extends KeySelection<K> {
   /**
    * The first revision to deliver, inclusive. Pass `seen + 1` to resume without a gap. If absent or
-   * 0, the watch starts now. A compacted revision ends the watch with a `CompactedError`.
+   * 0, the watch starts now, before this client's later writes. A compacted revision ends the watch
+   * with a `CompactedError`.
    */
   readonly fromRevision?: number | undefined;
   /** Includes the previous key-value in each event, if the server still has it. */
@@ -75,7 +75,6 @@ export function watchEvent<V, K>(coding: Coding<V, K>, event: api.Event): WatchE
 
 export function filtersOf(only: "puts" | "deletes" | undefined): readonly number[] {
   if (only === undefined) return [];
-  warnUnlessOneOf("only", only, ["puts", "deletes"], "deletes");
   return [only === "puts" ? api.FilterType.NODELETE : api.FilterType.NOPUT];
 }
 
@@ -92,10 +91,12 @@ export class Watcher<V = string, K = string> implements AsyncIterableIterator<Wa
   readonly #coding: Coding<V, K>;
   readonly #raw: RawWatch;
 
+  /** @internal */
   constructor(hub: WatchHub, coding: Coding<V, K>, key: KeyInput<K>, options: WatchOptions<K> = {}) {
     this.#coding = coding;
+    const range = coding.range(key, options);
     this.#raw = new RawWatch(hub, {
-      ...coding.range(key, options),
+      ...range,
       startRevision: counter(options.fromRevision, "fromRevision"),
       previous: options.previous === true,
       filters: filtersOf(options.only),
@@ -106,6 +107,7 @@ export class Watcher<V = string, K = string> implements AsyncIterableIterator<Wa
       signal: options.signal,
     });
     this.ready = this.#raw.ready;
+    if (this.position === 0) hub.caller.startingWatches?.add(range, this.ready, hub.silenceMs);
   }
 
   /** The revision of the next event expected from the server; 0 before the watch has started. */

@@ -24,3 +24,12 @@ it.each([
 ])("rejects %j", (config, message) => {
   expect(() => resolveConfig(config)).toThrow(message);
 });
+
+it.each([
+  [{}, "wait", 25_000],
+  [{ backupRestore: "auto" }, "auto", 25_000],
+  [{ backupRestore: "off" }, "off", 0],
+  [{ inMemory: true }, "off", 0],
+] as const)("with %j, a founder's choice is %s, and the last replica uploads for %i ms", (config, restore, flushTimeoutMs) => {
+  expect(resolveConfig({ backupUrl: "s3://bucket", ...config }).backup).toMatchObject({ restore, flushTimeoutMs });
+});

@@ -18,11 +18,11 @@ export const BACKUP_SETTINGS = {
   },
   "backup-restore": {
     kind: "choice",
-    default: "off",
+    default: "",
     choices: ["off", "auto"],
     invalid: "quoted",
     section: "Holdfast's own",
-    help: "With auto, a new cluster starts with the newest state of --backup-url, and waits if it cannot read it.",
+    help: "A new cluster starts with the newest state of --backup-url (auto), or empty (off). If unset, it waits while there is a backup.",
   },
   "backup-identity-file": {
     kind: "text",
@@ -58,7 +58,7 @@ export const BACKUP_SETTINGS = {
     kind: "duration",
     default: 25_000,
     section: "Holdfast's own",
-    help: "How long the last replica to stop keeps trying to upload. The default applies only with --backup-restore auto.",
+    help: "How long the last replica to stop keeps trying to upload. The default does not apply with --backup-restore off.",
   },
 } as const satisfies Record<string, SettingSpec>;
 
@@ -77,8 +77,8 @@ export type BucketAddress =
 
 export interface BackupConfig {
   readonly address: BucketAddress;
-  /** A new cluster starts from the backup. */
-  readonly restores: boolean;
+  /** What a new cluster does if there is a backup: restore it, start empty, or wait for a choice. */
+  readonly restore: "auto" | "off" | "wait";
   readonly identityFile?: string | undefined;
   /** Between the starts of two uploads. This plus one upload is the most that can be lost. */
   readonly intervalMs: number;
@@ -121,14 +121,16 @@ export function resolveBackup(
     problem("backup-recipient", "--backup-recipient takes public keys that start with age1: create one with `holdfastutl backup keygen`");
   }
   if (values["backup-url"] === "") return undefined;
+  // A store in memory is empty at every start, and cannot restore.
+  const restore = restores ? "auto" : inMemory || isGiven("backup-restore") ? "off" : "wait";
   try {
     const identityFile = values["backup-identity-file"] || undefined;
     return {
       address: parseBucketUrl(values["backup-url"]),
-      restores,
+      restore,
       identityFile,
       intervalMs,
-      flushTimeoutMs: restores || isGiven("backup-flush-timeout") ? values["backup-flush-timeout"] : 0,
+      flushTimeoutMs: restore !== "off" || isGiven("backup-flush-timeout") ? values["backup-flush-timeout"] : 0,
       retentionMs,
       snapshotIntervalMs,
       recipients,

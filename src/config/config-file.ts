@@ -224,7 +224,7 @@ function readValue(
 ): void {
   if (value === null || value === undefined) return; // As in Go: null leaves what was there.
   const spec = settingSpec(name);
-  const wrongType = mismatch(spec, value);
+  const wrongType = mismatch(name, spec, value);
   if (wrongType !== undefined) {
     problems.push({
       setting: name,
@@ -246,7 +246,7 @@ function readValue(
 }
 
 /** What the JSON value is and what it should be, if those differ. */
-function mismatch(spec: SettingSpec, value: unknown): { found: string; wanted: string } | undefined {
+function mismatch(name: SettingName, spec: SettingSpec, value: unknown): { found: string; wanted: string } | undefined {
   switch (spec.kind) {
     case "switch":
       return typeof value === "boolean" ? undefined : { found: jsonType(value), wanted: "bool" };
@@ -260,8 +260,7 @@ function mismatch(spec: SettingSpec, value: unknown): { found: string; wanted: s
         ? undefined
         : { found: typeof value === "number" ? `number ${value}` : jsonType(value), wanted: "time.Duration" };
     case "list": {
-      if (spec.unique === true && spec.default.includes("*"))
-        return typeof value === "string" ? undefined : { found: jsonType(value), wanted: "string" };
+      if (name === "host-whitelist") return typeof value === "string" ? undefined : { found: jsonType(value), wanted: "string" };
       if (!Array.isArray(value)) return { found: jsonType(value), wanted: "[]string" };
       const odd: unknown = value.find((element) => typeof element !== "string");
       return odd === undefined ? undefined : { found: jsonType(odd), wanted: "string" };

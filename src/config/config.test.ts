@@ -66,7 +66,6 @@ describe("defaults", () => {
       bcryptCost: 10,
       authTokenTtlMs: 300_000,
       clientCertAuth: false,
-      storeUpgrade: "ifNew",
       valueCacheBytes: 67_108_864,
       rangeCacheBytes: memoryBudget(memoryBytes()).rangeCacheBytes,
       limits: memoryBudget(memoryBytes()).limits,
@@ -76,7 +75,7 @@ describe("defaults", () => {
     });
     expect(listen.client).toEqual([{ kind: "tcp", secure: false, url: "http://localhost:2379", host: "127.0.0.1", port: 2379 }]);
     expect(listen.peer).toEqual([{ kind: "tcp", secure: false, url: "http://localhost:2380", host: "127.0.0.1", port: 2380 }]);
-    expect([listen.clientHttp, listen.metrics, cors, hostWhitelist, enableGrpcGateway]).toEqual([[], [], ["*"], ["*"], true]);
+    expect([listen.clientHttp, listen.metrics, cors, hostWhitelist, enableGrpcGateway]).toEqual([[], [], [], [], true]);
     expect(grpc).toEqual({
       keepaliveMinTimeMs: 5000,
       keepaliveIntervalMs: 7_200_000,

@@ -105,14 +105,13 @@ export interface EtcdConfig extends SettingInputs {
   /**
    * The peer transport. Default: HTTP on the peer URLs. A function is called again for each
    * in-process restart, for example after a full disk. With an object, such a failure is fatal.
+   * @internal
    */
   readonly transport?: PeerTransport | (() => PeerTransport) | undefined;
-  /** Default: `setImmediate`. */
+  /** @internal Default: `setImmediate`. */
   readonly defer?: ServerDependencies["defer"] | undefined;
-  /** The password hasher. Default: a worker thread. */
+  /** @internal The password hasher. Default: a worker thread. */
   readonly passwords?: ServerDependencies["passwords"];
-  /** @deprecated Has no effect. It is accepted for compatibility with earlier versions. */
-  readonly mutants?: ReadonlySet<string> | undefined;
 }
 
 export interface ResolvedConfig {
@@ -131,6 +130,7 @@ export interface ResolvedConfig {
   readonly tls: ResolvedTls;
   /** The operator trusts every process that reaches the ports. */
   readonly insecure: boolean;
+  readonly allowPlaintext: "none" | "clients" | "all";
   /** Undefined: the initial cluster is named. */
   readonly discovery: Discovery | undefined;
   /** The base directory of relative paths. */
@@ -191,7 +191,7 @@ const QUOTA_BYTES_DEFAULT = 2 * 2 ** 30;
 const QUOTA_BYTES_RECOMMENDED_MAX = 8 * 2 ** 30;
 const AUTH_TOKEN_TTL_SECONDS_DEFAULT = 300;
 
-const INJECTED = ["inMemory", "thread", "logger", "clock", "random", "disk", "transport", "defer", "passwords", "mutants"] as const;
+const INJECTED = ["inMemory", "thread", "logger", "clock", "random", "disk", "transport", "defer", "passwords"] as const;
 /** Every key of {@link EtcdConfig}. */
 export const CONFIG_KEYS: readonly string[] = [...SETTING_NAMES.map(keyOf), ...INJECTED];
 
@@ -363,7 +363,6 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         authTokenTtlMs: (values["auth-token-ttl"] === 0 ? AUTH_TOKEN_TTL_SECONDS_DEFAULT : values["auth-token-ttl"]) * 1000,
         clientCertAuth: values["client-cert-auth"],
         walInlineSyncMs,
-        storeUpgrade: values["upgrade-store"] ? "always" : "ifNew",
         valueCacheBytes: isGiven("value-cache-bytes") ? values["value-cache-bytes"] : memory.valueCacheBytes,
         rangeCacheBytes: values["range-cache-bytes"] === 0 ? memory.rangeCacheBytes : values["range-cache-bytes"],
         hasFixedCaches: isGiven("value-cache-bytes") || values["range-cache-bytes"] !== 0,
@@ -381,10 +380,11 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
       },
       tls,
       insecure: values.insecure,
+      allowPlaintext: values["allow-plaintext"],
       discovery,
       workingDirectory,
       cors: values.cors,
-      hostWhitelist: values["host-whitelist"].some((name) => name === "" || name === "*") ? ["*"] : values["host-whitelist"],
+      hostWhitelist: values["host-whitelist"].includes("") ? [] : values["host-whitelist"],
       enableGrpcGateway: values["enable-grpc-gateway"],
       console: consoleMode,
       enableProfiling: values["enable-pprof"] || log.level === "debug",

@@ -89,7 +89,7 @@ export function resolveRecord(
   if (volumeTimeoutMs < 0) problem("recovery-volume-timeout", "--recovery-volume-timeout must not be negative");
   if (!/^(cluster-[0-9a-f]{8})?$/.test(adopt))
     problem("backup-adopt", `--backup-adopt takes the value that a waiting member prints, not ${JSON.stringify(adopt)}`);
-  if (backup?.restores !== true) return undefined;
+  if (backup?.restore !== "auto") return undefined;
   if (failover && backup.recipients.length > 0 && backup.identityFile === undefined)
     problem("failover", "--failover needs --backup-identity-file, because the backup is encrypted");
   try {

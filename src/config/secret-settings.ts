@@ -26,6 +26,6 @@ export const SECRET_SETTINGS = {
     kind: "switch",
     default: false,
     section: "Holdfast's own",
-    help: "Trust every process that reaches the ports: give no warning about them, and admit standbys without root's approval.",
+    help: "Trust every process that reaches the ports: let a replica start with open ones, and admit standbys without root's approval.",
   },
 } as const satisfies Record<string, SettingSpec>;

@@ -557,13 +557,18 @@ export const SETTINGS = {
   },
   "peer-crl-file": { kind: "file", default: "", section: "Security", help: "Certificate revocation list (CRL) for peers.", file: "none" },
   "cipher-suites": { kind: "list", default: [], section: "Security", help: "TLS cipher suites to allow." },
-  cors: { kind: "origins", default: ["*"], section: "Security", help: "Allowed CORS origins (*: all)." },
+  cors: {
+    kind: "origins",
+    default: [],
+    section: "Security",
+    help: "Origins whose web pages may call the member (*: all). Unset: none, or all with authentication.",
+  },
   "host-whitelist": {
     kind: "list",
     unique: true,
-    default: ["*"],
+    default: [],
     section: "Security",
-    help: "Allowed Host headers of HTTP requests (*: all).",
+    help: "Allowed Host headers of plaintext HTTP requests (*: all). Unset: all, but on loopback a web page must use localhost or an IP address.",
   },
   "tls-min-version": { kind: "text", default: "TLS1.2", section: "Security", help: "Lowest TLS version: TLS1.2 or TLS1.3." },
   "tls-max-version": { kind: "text", default: "", section: "Security", help: "Highest TLS version: TLS1.2 or TLS1.3." },
@@ -751,7 +756,7 @@ export const SETTINGS = {
     kind: "switch",
     default: false,
     section: "Holdfast's own",
-    help: "Convert the stores of all members to format 3, which is faster to read. Releases up to 0.6.0 cannot open it.",
+    help: "Has no effect, because each member converts its store by itself.",
   },
 
   "value-cache-bytes": {

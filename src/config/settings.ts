@@ -101,7 +101,7 @@ export function parseSetting(name: SettingName, text: string): unknown {
       // An empty text counts as set, but leaves the default (etcd's rule).
       return text === "" ? spec.default : parseUrls(text.split(",")).map((url) => url.text);
     case "origins":
-      return text === "*" ? ["*"] : parseUrls(text.split(",")).map((url) => url.text);
+      return text === "*" ? ["*"] : parseUrls(text.split(",").map(withDefaultPort)).map((url) => url.text);
     case "switch": {
       const on = parseBoolean(text);
       if (on === undefined) throw new ValueError("parse error");
@@ -179,4 +179,10 @@ export function readSettingInput(name: SettingName, input: unknown): unknown {
 /** True when the value is what the setting has when it is not given. */
 export function isDefault(name: SettingName, value: unknown): boolean {
   return JSON.stringify(value) === JSON.stringify(SETTINGS[name].default);
+}
+
+/** Browsers show an origin without its default port. */
+function withDefaultPort(origin: string): string {
+  const [, scheme, host] = /^\s*(https?):\/\/([^/:]+|\[[^/]+\])\s*$/i.exec(origin) ?? [];
+  return scheme === undefined ? origin : `${scheme}://${host}:${scheme.toLowerCase() === "https" ? 443 : 80}`;
 }

@@ -2,21 +2,20 @@
 import { systemClock } from "../base/system/clock.ts";
 import { absolutePath } from "../base/system/paths.ts";
 import { rejectOn } from "../base/system/runtime.ts";
-import { type OptionNames, warnOfUnknownOptions } from "../base/system/unknown-options.ts";
 import { grpc } from "../client/grpc/index.ts";
-import { createClient, type EtcdClient, InvalidUseError } from "../client/index.ts";
+import { createClient, type EtcdClient, InvalidUseError, OptionNames } from "../client/index.ts";
 import type { AttachOptions } from "./attach.contract.ts";
 import { RunningMember } from "./transports/running-member.ts";
 
 export { type Need, RunningMember } from "./transports/running-member.ts";
 
-const OPTIONS: OptionNames<AttachOptions> = { dataDir: true, credentials: true, timeoutMs: true, waitMs: true, signal: true };
+const OPTIONS = new OptionNames<AttachOptions>({ dataDir: true, credentials: true, timeoutMs: true, waitMs: true, signal: true });
 
 /** See `start.ts`. */
 export async function attach(options: AttachOptions): Promise<EtcdClient> {
   rejectOn(["bun", "deno"], "attach");
   if (typeof options !== "object" || options === null) throw new InvalidUseError('attach takes an object, such as { dataDir: "data" }');
-  warnOfUnknownOptions("attach", options, OPTIONS);
+  OPTIONS.check("attach", options);
   const { dataDir = "default.etcd", credentials, timeoutMs, waitMs = 0, signal } = options;
   if (typeof dataDir !== "string" || dataDir === "") throw new InvalidUseError(`dataDir must be a path, not ${JSON.stringify(dataDir)}`);
   if (typeof waitMs !== "number" || !(waitMs >= 0)) throw new InvalidUseError(`waitMs must be a number of at least 0, not ${waitMs}`);

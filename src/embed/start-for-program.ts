@@ -2,22 +2,24 @@
  * Implements the public `startEtcd`. It adds option checks, reuse after a hot reload and error
  * texts for programs to the start that the server command uses.
  */
-import { type OptionNames, warnOfIgnoredOption, warnOfUnknownOptions } from "../base/system/unknown-options.ts";
+
+import { checkValue, FLAG, InvalidUseError, OptionNames } from "../client/index.ts";
 import { CONFIG_KEYS, ConfigError, type EtcdConfig } from "../config/config.ts";
 import type { EtcdServer, StartOptions } from "./handle/etcd-server.ts";
 import { nameOptionsIn } from "./handle/program-errors.ts";
 import { startOrReuse } from "./hot-reload.ts";
 import { startEtcd } from "./start-etcd.ts";
 
-const OPTIONS: OptionNames<StartOptions> = {
+const NAMES = {
   signal: true,
   lockTimeoutMs: true,
   readyTimeoutMs: true,
-  reuse: true,
-  privateFiles: true,
+  reuse: FLAG,
+  privateFiles: FLAG,
   onStatus: true,
   onWarning: true,
-};
+} as const;
+const OPTIONS = new OptionNames<StartOptions>(NAMES, (name) => (CONFIG_KEYS.includes(name) ? "pass it in the first argument" : undefined));
 
 /** See `start.ts`. */
 export async function startForProgram(config: EtcdConfig, options: StartOptions): Promise<EtcdServer> {
@@ -28,20 +30,15 @@ export async function startForProgram(config: EtcdConfig, options: StartOptions)
 }
 
 function checkOptions(config: EtcdConfig, options: StartOptions): void {
-  const misplaced = Object.keys(config).filter((name) => Object.hasOwn(OPTIONS, name));
+  const misplaced = Object.keys(config).filter((name) => Object.hasOwn(NAMES, name));
   if (misplaced.length > 0) {
     throw new ConfigError(misplaced.map((name) => ({ setting: name, message: `${name} belongs in the second argument of startEtcd` })));
   }
-  warnOfUnknownOptions("startEtcd", options, OPTIONS, (name) =>
-    CONFIG_KEYS.includes(name) ? "Pass it in the first argument." : undefined,
-  );
+  OPTIONS.check("startEtcd", options);
   const { inMemory, thread } = config;
-  const { reuse, privateFiles, onStatus } = options;
-  for (const [name, value] of Object.entries({ inMemory, thread, reuse, privateFiles })) {
-    if (value === undefined || typeof value === "boolean") continue;
-    warnOfIgnoredOption(`startEtcd ignores ${name}, because it is of type ${typeof value}. Pass true or false.`);
-  }
+  const { privateFiles, onStatus } = options;
+  for (const [name, value] of Object.entries({ inMemory, thread })) if (value !== undefined) checkValue(name, value, FLAG);
   for (const [name, value] of Object.entries({ privateFiles, onStatus })) {
-    if (thread === true && value) warnOfIgnoredOption(`startEtcd ignores ${name} when thread is true.`);
+    if (thread === true && value) throw new InvalidUseError(`${name} has no effect when thread is true; remove one of them`);
   }
 }

@@ -23,8 +23,10 @@ export async function startInCluster(config: EtcdConfig, options: InternalStartO
     const message = "a member that joins automatically must keep all of its data in its data directory";
     throw new ConfigError([{ setting: "wal-dir", message }]);
   }
-  const { founders, dns, serviceNames, credentials, knownCluster, shrinkOnClose, impliesMinVoters } = cluster;
+  const { founders, dns, serviceNames, credentials, knownCluster, impliesMinVoters } = cluster;
   const { bootstrap = true, maxVoters = MAX_VOTERS_DEFAULT, isStandalone = false } = cluster;
+  // Listed replicas return with their disks. Two of them stay available in a deploy only by shrinking.
+  const { shrinkOnClose = founders.length < 3 } = cluster;
   const hosts = (dns === undefined ? founders : [dns.url]).map((url) => parseUrl(url).host);
   const service = {
     token: tokenDigest(initialClusterToken),
@@ -39,7 +41,7 @@ export async function startInCluster(config: EtcdConfig, options: InternalStartO
     key: config.clientKeyFile || config.keyFile || undefined,
   };
   const join = {
-    replica: { service, dns, bootstrap, maxVoters, knownCluster, isStandalone, keepsVoters: shrinkOnClose === false, impliesMinVoters },
+    replica: { service, dns, bootstrap, maxVoters, knownCluster, isStandalone, keepsVoters: !shrinkOnClose, impliesMinVoters },
     access: { credentials, tls, port: resolved.tls.client },
   };
   // Root may add the replicas through the member API, which limits the learners.

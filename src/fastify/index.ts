@@ -3,6 +3,7 @@
  * app. It can serve a health check and the console under a prefix.
  */
 import type { FastifyInstance, FastifyPluginAsync, FastifyReply, FastifyRequest } from "fastify";
+import fastifyPlugin from "fastify-plugin";
 import { settlesWithin } from "../base/async/waiting.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { systemClock } from "../base/system/clock.ts";
@@ -82,11 +83,7 @@ async function plugin(app: FastifyInstance, options: HoldfastOptions): Promise<v
 }
 
 /** Register it with `app.register(holdfast, options)`. It decorates the caller's scope. */
-export const holdfast: FastifyPluginAsync<HoldfastOptions> = Object.assign(plugin, {
-  [Symbol.for("skip-override")]: true,
-  [Symbol.for("fastify.display-name")]: "holdfast",
-  [Symbol.for("plugin-meta")]: { name: "holdfast" },
-});
+export const holdfast: FastifyPluginAsync<HoldfastOptions> = fastifyPlugin(plugin, { name: "holdfast" });
 
 function checkOptions(options: HoldfastOptions): void {
   const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));

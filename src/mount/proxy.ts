@@ -26,7 +26,7 @@ export interface ConsoleResponse {
 /** Segments that start with a letter, a digit or `_`, which rules out `..` and escapes. */
 const CONSOLE_PATH = /^(\w[\w.-]*(\/\w[\w.-]*)*)?$/;
 /** The app's cookies and other headers are not for the member. */
-const REQUEST_HEADER = /^(accept|accept-encoding|content-type|content-length|grpc-metadata-token|origin|sec-fetch-site|x-holdfast-.*)$/;
+const REQUEST_HEADER = /^(accept|accept-encoding|content-type|content-length|grpc-metadata-token|sec-fetch-site|x-holdfast-.*)$/;
 const HOP_HEADER = /^(connection|keep-alive|transfer-encoding|trailer|access-control-.*)$/;
 
 const WOULD_LOCK_OUT =

@@ -76,7 +76,6 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   const tree = saved === undefined ? undefined : await restoreIndex(saved.blocks, { list, removedUpTo }, slicer, onKeys, onLease);
   const index = new TreeIndex(tree);
   const wire = new RangeCache(options.rangeCacheBytesMax ?? options.cacheBytesMax, index);
-  wire.keepsAll = options.hasSlowRows === true;
   const rows = new Rows({
     backend,
     index,

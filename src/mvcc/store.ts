@@ -423,11 +423,10 @@ export class MvccStore {
     const recent = this.#recent;
     for (let main = recent.written(batch); main <= recent.writtenUpTo; main += 1) {
       const events = recent.events(main) ?? [];
-      // A long request's changes are too many to scan or cache.
+      // A long request's changes are too many to scan.
       if (!Array.isArray(events)) continue;
       for (let sub = 0; sub < events.length; sub += 1) {
-        const { pair, previous } = events[sub] as ChangeEvent;
-        if (pair !== undefined) this.#rows.keepNew(main, sub, pair);
+        const { previous } = events[sub] as ChangeEvent;
         // Watchers already have the previous value, and historical reads are rare.
         if (previous !== undefined) this.#rows.cache.delete(previous.main, previous.sub);
       }

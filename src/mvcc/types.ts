@@ -108,8 +108,6 @@ export interface MvccOptions {
   readonly cacheBytesMax: number;
   /** Bytes of the newest pairs kept in wire form; default: as many as of values. */
   readonly rangeCacheBytesMax?: number | undefined;
-  /** The backend compresses many rows together, so the caches also keep values that were not read. */
-  readonly hasSlowRows?: boolean | undefined;
   /** A write request has read a row that was not prefetched, and may have waited for the disk. */
   readonly onBlockingRead?: (() => void) | undefined;
   /** Resolves in a later event-loop iteration. Long scans use it to yield. */

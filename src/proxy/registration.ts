@@ -39,7 +39,8 @@ export class Registration {
 
   /** The currently registered proxies, including this one. */
   get proxies(): readonly ProxyMember[] {
-    return [...(this.#others ?? [])].flatMap(({ value }) => readProxy(value) ?? []);
+    if (this.#others === undefined || this.#others.revision === 0) return [];
+    return this.#others.list().flatMap(({ value }) => readProxy(value) ?? []);
   }
 
   /** Deregisters this proxy. */

@@ -55,7 +55,7 @@ export interface AppendResponse extends Header<"append-response"> {
   readonly index: LogIndex;
   /**
    * Rejected: the index and term at which the follower guesses that the logs agree.
-   * Accepted: sent as 0 and ignored on receipt, because older releases put flags here.
+   * Accepted: sent as 0 and ignored on receipt.
    */
   readonly hintIndex: LogIndex;
   readonly hintTerm: Term;

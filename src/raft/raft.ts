@@ -48,6 +48,7 @@ import type { RaftStorage } from "./storage.ts";
 import type { DropReason, IgnoreReason, TraceSink } from "./trace.ts";
 import type { Progress } from "./tracker/progress.ts";
 import { Tracker } from "./tracker/tracker.ts";
+import { isBehind, type ReportedCommit, Survey } from "./witnesses.ts";
 
 /**
  * Limit on pending ReadIndex requests at a leader. Further ones are dropped and retried by their
@@ -164,6 +165,11 @@ export class Raft {
    */
   #quarantine: { readonly leader: MemberId; readonly term: Term; readonly fence: LogIndex } | undefined;
 
+  /** The highest commit that a peer has reported and this log lacked. See witnesses.ts. */
+  #reportedCommit: ReportedCommit | undefined;
+  /** Set from the start until the survey ends. */
+  #survey: Survey | undefined;
+
   /** Follower: proposals that `flush` forwards to the leader. */
   readonly #forward: HeldProposals;
   /**
@@ -197,6 +203,7 @@ export class Raft {
     this.#durableTerm = hardState.term;
     this.#durableVote = hardState.vote;
     if (config.quarantined === true) this.#quarantine = NOT_ADMITTED;
+    else if (config.surveysAtStart === true) this.#survey = new Survey(config.electionTimeoutTicks);
     this.#drawElectionTimeout();
   }
 
@@ -204,8 +211,11 @@ export class Raft {
 
   tick(ticks: number): void {
     assert(Number.isSafeInteger(ticks) && ticks >= 1, "ticks is not a positive integer", { ticks });
+    if (this.#survey !== undefined) this.#tickSurvey(this.#survey);
     if (this.role === "leader") this.#tickLeader(ticks);
-    else this.#tickFollower();
+    // A follower counts one tick, however many have passed. After a stall the process must read its
+    // waiting messages before it campaigns.
+    else this.advanceElectionTimer(1);
     if (!this.#heldForNextLeader.isEmpty) {
       this.#heldTicks += ticks;
       if (this.#heldTicks > 2 * this.#config.electionTimeoutTicks) this.#dropProposals(this.#heldForNextLeader.take().length, "no-leader");
@@ -216,6 +226,7 @@ export class Raft {
     if (!isWellFormed(message) || message.from === NO_MEMBER) return this.#ignore(message, "malformed");
     if (message.to !== this.id || message.from === this.id) return this.#ignore(message, "wrong-addressee");
     if (this.#quarantine !== undefined && !this.#passesQuarantine(message)) return this.#ignore(message, "quarantined");
+    if (message.type === "vote-request" || message.type === "vote-response") this.#noteWitness(message);
     if (message.term > this.term) {
       if (message.type === "vote-request") {
         if (this.#ignoresVotes(message)) return this.#ignore(message, "lease");
@@ -436,6 +447,7 @@ export class Raft {
   enterQuarantine(): void {
     this.#becomeFollower(this.term, NO_MEMBER);
     this.#quarantine = NOT_ADMITTED;
+    this.#survey = undefined;
   }
 
   /**
@@ -537,6 +549,7 @@ export class Raft {
   flush(): void {
     if (!this.#forward.isEmpty) this.#sendForward();
     if (!this.#heldForNextLeader.isEmpty) this.#releaseHeld();
+    if (this.#survey !== undefined) this.#continueSurvey(this.#survey);
     if (this.role === "leader") {
       if (this.#reads.hasWaiting && !this.#reads.roundInFlight && this.#ownTermCommitted) this.#broadcastHeartbeat(false);
       if (this.#appendsDue) {
@@ -604,16 +617,15 @@ export class Raft {
 
   // ---- time
 
-  #tickFollower(): void {
-    // Count one tick, however many have passed. After a stall the process must read its waiting
-    // messages before it campaigns.
-    this.#electionElapsed += 1;
+  advanceElectionTimer(ticks: number): void {
+    if (this.role === "leader") return;
+    this.#electionElapsed += ticks;
     if (this.#electionElapsed < this.#electionTimeout) return;
     this.#electionElapsed = 0;
-    if (this.tracker.isVoter(this.id) && this.#quarantine === undefined) {
+    if (this.tracker.isVoter(this.id) && this.#quarantine === undefined && this.missingCommit === undefined) {
       this.#campaignIfAllowed(false);
     } else if (this.leader !== NO_MEMBER) {
-      // This member never campaigns, so it has to forget the silent leader here.
+      // This member does not campaign, so it has to forget the silent leader here.
       this.leader = NO_MEMBER;
       this.#traceRole();
     }
@@ -751,11 +763,47 @@ export class Raft {
     }
     if (this.role !== "follower") this.#becomeFollower(this.term, message.from);
     this.#electionElapsed = 0;
+    this.#survey = undefined;
     if (this.leader === NO_MEMBER) {
       this.leader = message.from;
       this.#traceRole();
     }
     return true;
+  }
+
+  // ---- witnesses (witnesses.ts)
+
+  /** A committed entry that a peer has reported and this log lacks. It prevents a campaign. */
+  get missingCommit(): ReportedCommit | undefined {
+    return isBehind(this.log.last, this.log.lastTerm, this.#reportedCommit) ? this.#reportedCommit : undefined;
+  }
+
+  #noteWitness(message: VoteRequest | VoteResponse): void {
+    const reported = { by: message.from, index: message.commit, term: message.commitTerm };
+    // A commit that this log has needs no record, because a vote compares with this log too.
+    const { index, term } = this.missingCommit ?? { index: this.log.last, term: this.log.lastTerm };
+    if (isBehind(index, term, reported)) this.#reportedCommit = reported;
+    if (this.tracker.isVoter(message.from)) this.#survey?.reported.add(message.from);
+    const isCampaigning = this.role === "pre-candidate" || this.role === "candidate";
+    if (isCampaigning && this.missingCommit !== undefined) this.#becomeFollower(this.term, NO_MEMBER);
+  }
+
+  #tickSurvey(survey: Survey): void {
+    survey.ticksLeft -= 1;
+    survey.isDue = true;
+  }
+
+  #continueSurvey(survey: Survey): void {
+    const silent = this.#otherVoters().filter((id) => !survey.reported.has(id));
+    // While a member replays its log, the voters that it knows may be those of an earlier time.
+    if (survey.ticksLeft <= 0 || (silent.length === 0 && !this.#hasUnappliedConfChange())) {
+      this.#survey = undefined;
+      if (survey.heldRequest?.term === this.term) this.#handleVoteRequest(survey.heldRequest);
+      else if (survey.holdsCampaign) this.#campaignIfAllowed(false);
+    } else if (survey.isDue) {
+      survey.isDue = false;
+      this.#requestVotes(silent, true, false);
+    }
   }
 
   // ---- elections
@@ -770,6 +818,11 @@ export class Raft {
     } else if (this.#hasUnappliedConfChange()) {
       // The candidate would count votes by a configuration that it knows to be outdated.
       this.#trace?.({ type: "campaign-held", reason: "unapplied-conf-change" });
+    } else if (this.missingCommit !== undefined) {
+      this.#trace?.({ type: "campaign-held", reason: "behind-reported-commit" });
+    } else if (this.#survey !== undefined) {
+      this.#survey.holdsCampaign = true;
+      this.#trace?.({ type: "campaign-held", reason: "surveying" });
     } else if (this.#config.preVote && !transfer) {
       this.#preCampaign();
     } else {
@@ -817,22 +870,25 @@ export class Raft {
     this.#becomePreCandidate();
     this.tracker.recordVote(this.id, true);
     if (this.tracker.voteResult() === "won") this.#campaign(false);
-    else this.#requestVotes(true, false);
+    else this.#requestVotes(this.#otherVoters(), true, false);
   }
 
   #campaign(transfer: boolean): void {
     this.#becomeCandidate();
-    this.#requestVotes(false, transfer);
+    this.#requestVotes(this.#otherVoters(), false, transfer);
   }
 
-  #requestVotes(pre: boolean, transfer: boolean): void {
+  #otherVoters(): MemberId[] {
+    return this.tracker.peers.map(({ id }) => id).filter((id) => id !== this.id && this.tracker.isVoter(id));
+  }
+
+  #requestVotes(voters: readonly MemberId[], pre: boolean, transfer: boolean): void {
     const { last, lastTerm, committed, committedTerm } = this.log;
-    for (const peer of this.tracker.peers) {
-      if (peer.id === this.id || !this.tracker.isVoter(peer.id)) continue;
+    for (const to of voters) {
       this.#send({
         type: "vote-request",
         from: this.id,
-        to: peer.id,
+        to,
         term: pre ? this.term + 1 : this.term,
         pre,
         lastIndex: last,
@@ -851,9 +907,13 @@ export class Raft {
    * to the same candidate is harmless (BR5).
    */
   #handleVoteRequest(request: VoteRequest): StepOutcome {
-    const { pre, from } = request;
+    const { pre, from, lastIndex, lastTerm } = request;
+    if (!pre && this.#survey !== undefined) {
+      this.#survey.heldRequest = request;
+      return "ok";
+    }
     const free = this.vote === from || (this.vote === NO_MEMBER && this.leader === NO_MEMBER) || (pre && request.term > this.term);
-    const granted = free && this.log.isUpToDate(request.lastIndex, request.lastTerm);
+    const granted = free && this.log.isUpToDate(lastIndex, lastTerm) && !isBehind(lastIndex, lastTerm, this.#reportedCommit);
     this.#trace?.({ type: "vote", candidate: from, term: request.term, pre, granted });
     this.#learnCommit(request);
     if (granted && !pre) {
@@ -1068,7 +1128,7 @@ export class Raft {
    * proposer has applied an entry of a later term, it knows the outcome and can safely retry. A
    * former leader must therefore not forward the proposal.
    *
-   * etcd and older releases send term 0 and never retry, so their clients would wait for a timeout.
+   * etcd members send term 0 and never retry, so their clients would wait for a timeout.
    * Their proposals are kept for the next leader if they arrive during or just after a leadership
    * transfer.
    */

@@ -8,6 +8,7 @@ import type { Message } from "./message.ts";
 import { Raft, type ResetOutcome } from "./raft.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome, RaftStatus, ReadState, Role, SoftState, StepOutcome } from "./status.ts";
 import type { RaftStorage } from "./storage.ts";
+import type { ReportedCommit } from "./witnesses.ts";
 
 /** Identifies one append. Opaque to the driver. See {@link RaftNode.appended}. */
 export interface AppendTicket {
@@ -61,6 +62,10 @@ export interface RaftNode {
    * backlog does not start an election.
    */
   tick(ticks?: number): void;
+  /** Brings the next campaign forward. Unlike {@link tick}, it does not shorten the survey. */
+  advanceElectionTimer(ticks: number): void;
+  /** A committed entry that a peer has reported and this log lacks. It prevents a campaign. */
+  readonly missingCommit: ReportedCommit | undefined;
   /**
    * Throws InvariantError only when the message proves that this member or the leader has lost
    * committed entries.
@@ -189,6 +194,15 @@ export class RawNode implements RaftNode {
   tick(ticks = 1): void {
     this.#raft.tick(ticks);
     this.#check();
+  }
+
+  advanceElectionTimer(ticks: number): void {
+    this.#raft.advanceElectionTimer(ticks);
+    this.#check();
+  }
+
+  get missingCommit(): ReportedCommit | undefined {
+    return this.#raft.missingCommit;
   }
 
   step(message: Message): StepOutcome {

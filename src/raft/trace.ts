@@ -34,7 +34,7 @@ export type TraceEvent =
    */
   | { readonly type: "stale-append"; readonly ticketIndex: LogIndex; readonly durable: LogIndex }
   /** An election was due but did not start. */
-  | { readonly type: "campaign-held"; readonly reason: "unapplied-conf-change" | "snapshot-pending" | "not-voter" | "quarantined" }
+  | { readonly type: "campaign-held"; readonly reason: HoldReason }
   /**
    * The leader has learned that `peer` lost its log; it counts again when the entry at `fence` is
    * committed.
@@ -49,6 +49,14 @@ export type TraceEvent =
     }
   /** The leader has not heard from a quorum for an election timeout. */
   | { readonly type: "quorum-lost"; readonly term: Term };
+
+export type HoldReason =
+  | "unapplied-conf-change"
+  | "snapshot-pending"
+  | "not-voter"
+  | "quarantined"
+  | "behind-reported-commit"
+  | "surveying";
 
 export type IgnoreReason =
   | "malformed"

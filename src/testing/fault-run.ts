@@ -5,8 +5,8 @@
 
 import type { Clock } from "../base/clock.ts";
 import { type Random, seededRandom } from "../base/random.ts";
-import { type OptionNames, warnOfIgnoredOption, warnOfUnknownOptions } from "../base/system/unknown-options.ts";
 import type { EtcdClient } from "../client/index.ts";
+import { checkValue, choice, OptionNames } from "../client/index.ts";
 import { FAULT_KINDS, type FaultKind, planFaults } from "./simulation/fault-plan.ts";
 import { takeGlobals } from "./simulation/sim-globals.ts";
 import { type FaultEvent, World } from "./simulation/world.ts";
@@ -80,14 +80,14 @@ export class FaultRunError extends Error {
 const DURATION_MS = 20_000;
 const SETTLE_MS = 120_000;
 const MEMBERS = 3;
-const OPTIONS: OptionNames<FaultRunOptions<unknown>> = {
+const OPTIONS = new OptionNames<FaultRunOptions<unknown>>({
   seed: true,
   members: true,
   durationMs: true,
   settleMs: true,
   faults: true,
   body: true,
-};
+});
 
 /** Runs patch the same globals, so they are serialized. */
 let last: Promise<unknown> = Promise.resolve();
@@ -102,19 +102,17 @@ let last: Promise<unknown> = Promise.resolve();
  * @throws FaultRunError
  */
 export function faultRun<T>(options: FaultRunOptions<T>): Promise<FaultRunResult<T>> {
-  warnOfUnknownOptions("faultRun", options, OPTIONS);
   const run = last.then(() => runOnce(options));
   last = run.catch(() => undefined);
   return run;
 }
 
 async function runOnce<T>(options: FaultRunOptions<T>): Promise<FaultRunResult<T>> {
+  OPTIONS.check("faultRun", options);
   const { seed, members = MEMBERS, durationMs = DURATION_MS, settleMs = SETTLE_MS, faults = FAULT_KINDS, body } = options;
   if (!Number.isSafeInteger(seed)) throw new Error(`seed must be an integer, not ${seed}`);
   if (!Number.isInteger(members) || members < 1) throw new Error(`members must be an integer of at least 1, not ${members}`);
-  for (const kind of faults) {
-    if (!FAULT_KINDS.includes(kind)) warnOfIgnoredOption(`faultRun has no fault "${kind}". Its faults are ${FAULT_KINDS.join(", ")}.`);
-  }
+  for (const kind of faults) checkValue("a fault", kind, choice(FAULT_KINDS));
   const world = new World(seed, members);
   const release = takeGlobals(world.clock, seededRandom(BigInt(seed) ^ 0xc4a7ce5n));
   const failed = (what: string, cause: unknown): FaultRunError => new FaultRunError({ seed, faults: world.events, what }, { cause });

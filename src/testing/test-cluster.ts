@@ -6,8 +6,7 @@ import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { realTimers } from "../base/system/timers.ts";
-import { warnOfUnknownOptions } from "../base/system/unknown-options.ts";
-import { type EtcdClient, type LocalMember, type LocalServices, localClient } from "../client/index.ts";
+import { type EtcdClient, FLAG, type LocalMember, type LocalServices, localClient, OptionNames } from "../client/index.ts";
 import type { EtcdConfig } from "../config/index.ts";
 import { startEtcd } from "../embed/start.ts";
 import type { EtcdServer } from "../embed/start-etcd.ts";
@@ -63,7 +62,7 @@ export class TestCluster {
   #client: EtcdClient | undefined;
   #closed: Promise<void> | undefined;
 
-  /** Use {@link startTestCluster} instead. */
+  /** @internal Use {@link startTestCluster} instead. */
   constructor(options: TestClusterOptions, directory: string) {
     this.#options = options;
     this.#directory = directory;
@@ -307,11 +306,12 @@ export class TestCluster {
   }
 }
 
+const OPTIONS = new OptionNames<TestClusterOptions>({ size: true, listen: FLAG, watchSilenceMs: true, config: true }, adviceForSetting);
 const gatedOf = new WeakMap<LocalServices, EtcdServer>();
 
 /** Starts a cluster, of three members by default, and resolves when all are serving. */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  warnOfUnknownOptions("startTestCluster", options, { size: true, listen: true, watchSilenceMs: true, config: true }, adviceForSetting);
+  OPTIONS.check("startTestCluster", options);
   const directory = await mkdtemp(join(tmpdir(), "holdfast-test-"));
   const cluster = new TestCluster(options, directory);
   try {

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { nextTurn } from "../base/system/next-turn.ts";
-import { warnOfUnknownOptions } from "../base/system/unknown-options.ts";
 import type { EtcdClient } from "../client/index.ts";
+import { FLAG, OptionNames } from "../client/index.ts";
 import type { EtcdConfig } from "../config/index.ts";
 import { startEtcd } from "../embed/start.ts";
 import type { EtcdServer } from "../embed/start-etcd.ts";
@@ -38,7 +38,7 @@ export class TestEtcd {
   #server: EtcdServer;
   #closed: Promise<void> | undefined;
 
-  /** Use {@link startTestEtcd} instead. */
+  /** @internal Use {@link startTestEtcd} instead. */
   constructor(options: TestEtcdOptions, clock: VirtualClock, directory: string | undefined, server: EtcdServer) {
     this.#options = options;
     this.clock = clock;
@@ -94,7 +94,7 @@ export class TestEtcd {
 
 /** Starts a test server. Close it with `await etcd.close()`, or use `await using`. */
 export async function startTestEtcd(options: TestEtcdOptions = {}): Promise<TestEtcd> {
-  warnOfUnknownOptions("startTestEtcd", options, { onDisk: true, listen: true, config: true }, adviceForSetting);
+  new OptionNames<TestEtcdOptions>({ onDisk: FLAG, listen: FLAG, config: true }, adviceForSetting).check("startTestEtcd", options);
   const clock = new VirtualClock();
   const directory = options.onDisk === true ? await mkdtemp(join(tmpdir(), "holdfast-test-")) : undefined;
   try {

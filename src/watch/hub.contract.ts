@@ -5,6 +5,7 @@
 
 import type { WatchCreateRequest, WatchResponsePart } from "../api/index.ts";
 import type { PoolAccount } from "../base/async/byte-pool.contract.ts";
+import type { EtcdError } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
 import type { ManyEvents, MvccEvent, MvccStoreInterface } from "../mvcc/index.ts";
 import type { BatchingThreshold } from "./batching-threshold.ts";
@@ -138,7 +139,7 @@ export interface WatchStreamInterface {
   /** Unknown ids are ignored. */
   cancel(watchId: bigint): void;
   /** Queues a rejection that was decided outside the hub, such as a denied permission. */
-  refuse(reason: string): void;
+  refuse(error: EtcdError): void;
   /** Queues a progress response with watchId -1, or drops the request. */
   requestProgress(): void;
   /**

@@ -3,6 +3,7 @@ import { assert } from "../base/assert.ts";
 import { atOnce } from "../base/async/steps.ts";
 import { type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import { endOf } from "../base/bytes/range-end.ts";
+import { type EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
 import { EventsAnswer } from "./answer.ts";
 import { type Backlogs, droppable } from "./backlogs.ts";
@@ -164,21 +165,30 @@ export class WatchStream implements WatchStreamInterface {
   /** @throws RpcError as `create`. */
   cancel(watchId: bigint): void {
     const watcher = this.#watchers.get(watchId);
-    if (watcher === undefined || !this.#admit()) return;
+    if (watcher !== undefined && this.#admit()) this.#cancel(watcher, "");
+  }
+
+  /** Ends a watcher that may no longer read its range. Its queued events are still delivered. */
+  revoke(watcher: Watcher, error: EtcdError): void {
+    // The client knows that a compacted watcher has ended.
+    if (watcher.state !== "compacted" && watcher.state !== "closed") this.#cancel(watcher, cancelReasonOf(error));
+  }
+
+  #cancel(watcher: Watcher, reason: string): void {
     this.#watchers.delete(watcher.id);
     if (watcher.state !== "compacted") this.#host.remove(watcher);
     else this.unsynced -= 1;
     watcher.state = "closed";
     const canceled = response(watcher.id, headerOf(this.#host.current()));
     canceled.canceled = true;
+    canceled.cancelReason = reason;
     this.#pushControl(canceled);
     this.#host.flush();
   }
 
   /** @throws RpcError as `create`. */
-  refuse(reason: string): void {
-    if (!this.#admit()) return;
-    this.#answerRefusal(reason);
+  refuse(error: EtcdError): void {
+    if (this.#admit()) this.#answerRefusal(cancelReasonOf(error));
   }
 
   requestProgress(): void {
@@ -546,6 +556,12 @@ export class WatchStream implements WatchStreamInterface {
     this.#nextId += 1n;
     return id;
   }
+}
+
+/** The error as Go's gRPC library prints it. */
+function cancelReasonOf({ grpcCode, message }: EtcdError): string {
+  const code = Object.entries(GrpcCode).find(([, number]) => number === grpcCode)?.[0] ?? "Unknown";
+  return `rpc error: code = ${code} desc = ${message}`;
 }
 
 function hasPending({ events }: WatchResponse): boolean {

@@ -25,7 +25,6 @@ import { SLOW_DISK_SCENARIOS } from "./scenarios/slow-disk.ts";
 import { SLOW_READ_SCENARIOS } from "./scenarios/slow-reads.ts";
 import { THROUGHPUT_SCENARIOS } from "./scenarios/throughput.ts";
 import { UPGRADE_SCENARIOS } from "./scenarios/upgrade.ts";
-import { UPGRADE_TTL_SCENARIO } from "./scenarios/upgrade-ttl.ts";
 
 const SCENARIOS: readonly Scenario[] = [
   ...KILL_SCENARIOS,
@@ -39,7 +38,6 @@ const SCENARIOS: readonly Scenario[] = [
   ...MISTAKE_SCENARIOS,
   ...SECURE_SCENARIOS,
   ...UPGRADE_SCENARIOS,
-  UPGRADE_TTL_SCENARIO,
   ...REPLACE_SCENARIOS,
   ...AUTOPILOT_SCENARIOS,
   ...MIXED_REQUESTS_SCENARIOS,

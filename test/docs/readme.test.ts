@@ -157,10 +157,10 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
     expect([status, stderr]).toEqual([0, ""]);
   });
 
-  it("keeps its data across a restart, with a secret and a backup", async () => {
+  it("keeps its data across a restart, with a backup", async () => {
     const project = createProject();
     const backup = join(project, "backup");
-    const env = { CLUSTER_SECRET: randomBytes(32).toString("base64"), BACKUP_URL: pathToFileURL(backup).href };
+    const env = { BACKUP_URL: pathToFileURL(backup).href };
     const before = await serve(project, env, /Z\n/);
     expect(readdirSync(backup)).not.toEqual([]);
     const after = await serve(project, env, /^last report/);
@@ -175,8 +175,8 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
       // Without `dns`, the replica does not wait for others.
       const program = readFileSync(join(project, "app.mjs"), "utf8").replace("dns: PEERS_DNS,", "");
       writeFileSync(join(project, "app.mjs"), program);
-      const secured = { CLUSTER_SECRET: randomBytes(32).toString("base64"), BACKUP_URL: pathToFileURL(join(project, "backup")).href };
-      return serve(project, { ...secured, ...env }, /./, path, { accept: "text/html", ...headers });
+      const backedUp = { BACKUP_URL: pathToFileURL(join(project, "backup")).href };
+      return serve(project, { ...backedUp, ...env }, /./, path, { accept: "text/html", ...headers });
     };
     const production = { NODE_ENV: "production", PEERS_DNS: "app" };
     const withPassword = { ...production, CONSOLE_PASSWORD: "pw" };
@@ -186,10 +186,13 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
     expect(await open(withPassword, { authorization: `Basic ${btoa("me:pw")}` })).toContain("<html");
   });
 
-  it("does not start in production without its variables", () => {
-    const options = { cwd: createProject(), env: { NODE_ENV: "production" }, encoding: "utf8", timeout: 60_000 } as const;
+  it.each([
+    [{ NODE_ENV: "production" }, "Error: set PEERS_DNS"],
+    [{ CLUSTER_SECRET: randomBytes(32).toString("base64") }, "set peers or dns"],
+  ])("does not start with only some of its variables (%#)", (env, error) => {
+    const options = { cwd: createProject(), env, encoding: "utf8", timeout: 60_000 } as const;
     const { status, stderr } = spawnSync(process.execPath, ["app.mjs"], options);
-    expect([status, stderr]).toEqual([1, expect.stringContaining("Error: set PEERS_DNS")]);
+    expect([status, stderr]).toEqual([1, expect.stringContaining(error)]);
   });
 });
 

@@ -34,7 +34,13 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-closes-without-handover",
     breaks: "graceful shutdowns never cost the quorum",
-    edits: [{ file: "src/embed/replica/replica-hosting.ts", from: "await member.handOver?.(intent, HAND_OVER_MS)", to: "false" }],
+    edits: [
+      {
+        file: "src/embed/replica/replica-hosting.ts",
+        from: 'await member.handOver?.(leaves ? "leave" : "close", HAND_OVER_MS)',
+        to: "false",
+      },
+    ],
   },
   {
     name: "deploy-founder-ignores-members",
@@ -186,7 +192,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-trusts-record-url",
     breaks: "only a shared record says that failover is active",
-    edits: [{ file: "src/add-ons/recovery/member/agreement.ts", from: "isProven || formatLevel < IN_SYNC_LIST", to: "true" }],
+    edits: [{ file: "src/add-ons/recovery/member/agreement.ts", from: "if (isProven)", to: "if (true)" }],
   },
   {
     name: "deploy-liveness-reads",

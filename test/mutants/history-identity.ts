@@ -40,4 +40,14 @@ export const HISTORY_IDENTITY_MUTANTS: readonly Mutant[] = [
     breaks: "a member that was rolled back heals or stops with advice",
     edits: [{ file: GUARD, from: "if (raft.quarantined) return message;", to: "return message;" }],
   },
+  {
+    name: "witnesses-ignored",
+    breaks: "a rolled-back member does not vote for a log that lacks a reported commit",
+    edits: [{ file: "src/raft/raft.ts", from: "if (isBehind(index, term, reported)) this.#reportedCommit = reported;", to: "" }],
+  },
+  {
+    name: "survey-skipped",
+    breaks: "a member that starts does not vote before the running voters have reported their commit",
+    edits: [{ file: "src/server/wiring/consensus.ts", from: "surveysAtStart: booted.soleMemberFrom === 0,", to: "" }],
+  },
 ];

@@ -1,7 +1,6 @@
 import { readdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { expect, test } from "vitest";
-import { resolveConfig } from "../../src/config/config.ts";
 import { staysAtCompaction } from "../../src/mvcc/key-index/key-index.ts";
 import { bundle, importFaulty, plant } from "../support/faulty-code.ts";
 import { MUTANTS } from "./index.ts";
@@ -44,11 +43,6 @@ test("a bundle that lacks the mutated file is rejected", async () => {
 
 test("an unknown mutant name is rejected with the list of names", async () => {
   await expect(bundle(["no-such-fault"], [KEY_INDEX])).rejects.toThrow(FAULT);
-});
-
-test("the option by which earlier versions switched faults on is accepted, and does nothing", () => {
-  const options = { workingDirectory: "/w", defaultHost: () => undefined };
-  expect(resolveConfig({ mutants: new Set(["vote-twice"]) }, options)).toEqual(resolveConfig({}, options));
 });
 
 test("every mutant has a name of its own", () => {

@@ -122,8 +122,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: RAFT,
-        from: "if (this.tracker.isVoter(this.id) && this.#quarantine === undefined) {",
-        to: "if (this.#quarantine === undefined) {",
+        from: "if (this.tracker.isVoter(this.id) && this.#quarantine === undefined &&",
+        to: "if (this.#quarantine === undefined &&",
       },
       { file: RAFT, from: "} else if (!this.tracker.isVoter(this.id)) {", to: "} else if (false) {" },
       {
@@ -166,8 +166,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       { file: RAFT, from: "return this.term === this.#durableTerm && this.vote === this.#durableVote;", to: "return true;" },
       {
         file: RAFT,
-        from: "this.#requestVotes(false, transfer);",
-        to: "this.#requestVotes(false, transfer);\n    this.tracker.recordVote(this.id, true);\n    this.#countVotes();",
+        from: "this.#requestVotes(this.#otherVoters(), false, transfer);",
+        to: "this.#requestVotes(this.#otherVoters(), false, transfer);\n    this.tracker.recordVote(this.id, true);\n    this.#countVotes();",
       },
     ],
   },
@@ -189,7 +189,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "vote-without-log-check",
     breaks: "a vote goes only to a candidate whose log is at least as complete",
-    edits: [{ file: RAFT, from: "free && this.log.isUpToDate(request.lastIndex, request.lastTerm);", to: "free;" }],
+    edits: [{ file: RAFT, from: "free && this.log.isUpToDate(lastIndex, lastTerm) &&", to: "free &&" }],
   },
   {
     name: "vote-twice",

@@ -30,6 +30,17 @@ export const SEGMENT_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: "freeing-waits-for-conversion",
+    breaks: "freeing space and erasing never wait for the conversion's reserve",
+    edits: [
+      {
+        file: "src/storage/backend/segments/merger.ts",
+        from: "await this.#merge(run, pause, { format, reserveBytes: FREE_BYTES_MIN });",
+        to: "await this.#convert(run, pause);",
+      },
+    ],
+  },
+  {
     name: "defrag-keeps-dense-segments",
     breaks: "after a defragmentation, no file holds a row that was deleted or replaced",
     edits: [

@@ -49,10 +49,13 @@ describe("deploy", () => {
     const text = read("compose.yaml").replaceAll(/\$\{ETCD_CLUSTER_SECRET:\+s\}/g, secret === undefined ? "" : "s");
     for (const [name, { command, environment, entrypoint }] of Object.entries<ComposeService>(parse(text, { merge: true }).services)) {
       // Compose leaves out a variable without a value, unless its own environment has it.
-      const { ETCD_CLUSTER_SECRET: given, ...others } = environment;
-      expect(given).toBeNull();
+      const { ETCD_CLUSTER_SECRET: given, ETCD_INSECURE: insecure, ...others } = environment;
+      expect([given, insecure]).toEqual([null, null]);
       const line = parseCommandLine(command);
-      const variables = readEnvironment({ ...others, ...(secret && { ETCD_CLUSTER_SECRET: secret }) }, line.values);
+      const variables = readEnvironment(
+        { ...others, ...(secret ? { ETCD_CLUSTER_SECRET: secret } : { ETCD_INSECURE: "true" }) },
+        line.values,
+      );
       expect({ ...variables, values: undefined, used: undefined }).toMatchObject({ unknown: [], conflicts: [], problems: [] });
       const { server } = resolveConfig(toConfig(new Map([...line.values, ...variables.values])));
       expect(server.initialAdvertisePeerUrls).toEqual([`${secret === undefined ? "http" : "https"}://${name}:2380`]);

@@ -46,10 +46,10 @@ describe("the executable", { timeout: 300_000 }, () => {
   }
 
   it("selects the program by its file name or first argument", async () => {
-    expect(await tool("etcd", "--version")).toMatch(/^etcd Version: 3\.7\.1\nGit SHA: [0-9a-f]{9} \(holdfast \d+\.\d+\.\d+\)\n/);
+    expect(await tool("etcd", "--version")).toMatch(/^etcd Version: 3\.7\.5\nGit SHA: [0-9a-f]{9} \(holdfast \d+\.\d+\.\d+\)\n/);
     for (const name of ["etcdctl", "etcdutl"]) {
       const version = await tool(name, "version");
-      expect(version).toMatch(new RegExp(`^${name} version: 3\\.7\\.1\n`));
+      expect(version).toMatch(new RegExp(`^${name} version: 3\\.7\\.5\n`));
       const { stdout } = await run(released(NAME), [name, "version"]);
       expect(stdout).toBe(version);
     }

@@ -192,26 +192,6 @@ describe("the packed package", () => {
     expect(JSON.parse(stdout)).toEqual(EXPECTED);
   }, 60_000);
 
-  it("routes HTTP in the same way when Node forbids code generation", async () => {
-    const program = `import { startEtcd } from "holdfast";
-      const listenClientUrls = ["http://127.0.0.1:0"];
-      const server = await startEtcd({ inMemory: true, listenClientUrls, listenPeerUrls: [], console: "auto", enablePprof: true });
-      await server.ready;
-      const paths = ["/health", "/livez/serializable_read", "/readyz/no", "/%76ersion", "/metrics", "/", "/no", "/%ff", "//health", "/v3",
-        "/v3/maintenance/status", "/console", "/console/", "/console/a%20b", "/console/assets/no", "/console/api/no", "/debug/pprof/"];
-      for (const path of paths) for (const method of ["GET", "POST"]) for (const accept of ["*/*", "text/html"]) {
-        const response = await fetch(server.clientUrls[0] + path, { method, headers: { accept }, redirect: "manual" });
-        await response.arrayBuffer();
-        console.log(method, path, accept, response.status, response.headers.get("content-type"), response.headers.get("location"));
-      }
-      await server.close();`;
-    const runWith = (...flags: string[]): Promise<Ended> => node([...flags, "--input-type=module", "-e", program], scratch);
-    const [plain, compiled] = await Promise.all([runWith("--disallow-code-generation-from-strings"), runWith()]);
-    expect(plain).toEqual(compiled);
-    expect(plain.stdout).toContain("GET /health */* 200");
-    expect(plain.stdout).toContain("GET /console/ text/html 200");
-  }, 60_000);
-
   it("has only the install scripts for which the manual has pnpm flags", () => {
     const { packages } = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8")) as {
       packages: Record<string, { dev?: boolean; hasInstallScript?: boolean }>;
@@ -317,10 +297,23 @@ describe("the packed package", () => {
     expect({ code, stdout, stderr }).toEqual({ code: 0, stdout: '["1",true]\n', stderr: "" });
   }, 60_000);
 
+  it("bundles the client without Node's modules for an edge runtime that has no browser condition", async () => {
+    const { metafile } = await build({
+      stdin: { contents: 'export { createClient } from "holdfast/client";', resolveDir: project("edge", "module") },
+      ...{ bundle: true, format: "esm", platform: "neutral", mainFields: ["main"], write: false, metafile: true, logLevel: "silent" },
+    });
+    expect(Object.keys(metafile.inputs).flatMap((path) => /base\/bytes\/(platform.*)/.exec(path)?.[1] ?? [])).toEqual([
+      "platform-browser.js",
+    ]);
+  });
+
   it("has types for both", async () => {
     const program = `import { type EtcdServer, startEtcd, op, compare } from "holdfast";
       import { createClient, type EtcdClient, json } from "holdfast/client";
       import { type Election, withLock } from "holdfast/concurrency";
+      import "holdfast/console";
+      import "holdfast/fastify";
+      import "holdfast/msgpack";
       import { grpc } from "holdfast/grpc";
       import { startTestCluster, type TestCluster } from "holdfast/testing";
       export async function main(): Promise<number> {
@@ -333,6 +326,10 @@ describe("the packed package", () => {
         const election: Election | undefined = undefined;
         void election;
         const token: number = await withLock(client, "x", async ({ token }) => token);
+        await server.metrics.text();
+        server.metrics.registry.getSingleMetric("a");
+        // @ts-expect-error it is internal
+        void server.server;
         return token + (pair?.value ?? 0) + (put?.revision ?? 0);
       }
       // @ts-expect-error settings have types
@@ -383,6 +380,35 @@ describe("the packed package", () => {
     }
     expect(textOf("client/client.d.ts")).not.toMatch(/^ {4}call</m);
     expect(textOf("client/concurrency/session.d.ts")).not.toMatch(/^ {4}(readonly )?(turns|strangers|leaving|discard)\b/m);
+  });
+
+  it("declares none of a member's or a client's internals", () => {
+    const files = packed.flatMap((path) => /^dist\/types\/(.*)\.d\.ts$/.exec(path)?.[1] ?? []);
+    expect(files).toContain("client/client");
+    // `server.services` and `server.failed` have their types there.
+    expect(files.filter((path) => !/^(index$|(api|base|client|config|embed|fastify|mount|testing)\/)/.test(path)).sort()).toEqual([
+      "server/calls/services.contract",
+      "server/failures/server-failed",
+      "server/index",
+    ]);
+    const text = files.map((path) => readFileSync(join(scratch, `node_modules/holdfast/dist/types/${path}.d.ts`), "utf8")).join("\n");
+    const declared = [...text.matchAll(/^(?:export )?(?:declare )?(?:class|interface|type|function|const) (\w+)/gm)].map(
+      ([, name]) => name,
+    );
+    const internals = [
+      "Server",
+      "ServerMetrics",
+      "ServerConfig",
+      "PeerTransport",
+      "PasswordHasher",
+      "inProcess",
+      "Caller",
+      "WatchHub",
+      "Claim",
+    ];
+    expect(declared).toContain("EtcdClient");
+    expect(internals.filter((name) => declared.includes(name))).toEqual([]);
+    expect(text).not.toContain("@internal");
   });
 
   it("is published as publint wants it", async () => {

@@ -61,6 +61,10 @@ async function goOn(server: EtcdServer, before: Observed, password?: string): Pr
   };
 }
 
+async function untilConverted({ server }: EtcdServer): Promise<void> {
+  await expect.poll(() => server.state.backend.formatStatus?.(), { timeout: 30_000 }).toEqual({ format: 3, brotliBytes: 0 });
+}
+
 async function expectWhole(name: string, config: EtcdConfig & { dataDir: string }, { data, password }: DirectoryHolds): Promise<void> {
   // A lone member whose store cannot be read makes it anew from the log, and nobody would notice.
   const { hash, hashRevision } = (await utl("hashkv", join(config.dataDir, "member/snap/db"), "-w", "json")) as {
@@ -71,6 +75,7 @@ async function expectWhole(name: string, config: EtcdConfig & { dataDir: string 
   const server = await members.start(name, config.dataDir, config);
   expect(await observed(server, data, password)).toEqual(data);
   const wanted = await goOn(server, data, password);
+  await untilConverted(server);
   await members.stop(server);
   const again = await members.start(name, config.dataDir, config);
   expect(await observed(again, data, password)).toEqual(wanted);
@@ -125,7 +130,7 @@ describe.each(RELEASES)("a released member's data of %s", (release) => {
     await expectWhole("restored", { dataDir: members.unpack("restored", sample) }, holds);
   });
 
-  it("make three members one cluster again", async () => {
+  it("make three members one cluster again after a full stop, and convert", async () => {
     const { sample, holds } = sampleOf("three", release);
     const place = members.unpack("three", sample);
     const names = Object.keys(holds.logs);
@@ -151,6 +156,7 @@ describe.each(RELEASES)("a released member's data of %s", (release) => {
     // The first founded the cluster, the last got its state from the leader.
     for (const server of [servers[0], servers.at(-1)]) expect(await observed(server as EtcdServer, holds.data)).toEqual(holds.data);
     const wanted = await goOn(servers[0] as EtcdServer, holds.data);
+    for (const server of servers) await untilConverted(server);
     await members.stop(...servers);
     servers = await startAll();
     expect(await observed(servers.at(-1) as EtcdServer, holds.data)).toEqual(wanted);
@@ -206,32 +212,36 @@ describe.each(releasesFrom("e1b1365a"))("a member of %s", (release) => {
   });
 });
 
-describe.each(releasesFrom("886ff241"))("a store of format 3 of %s", (release) => {
-  it("keeps its format, and returns the values that refer to a dictionary", async () => {
-    const { sample, holds } = sampleOf("format-3", release);
-    const dataDir = members.unpack("format-3", sample);
-    const directory = join(dataDir, "member/snap/db");
-    // Without this, a member could rebuild an unreadable store from its log.
-    expect(await utl("hashkv", directory, "-w", "json")).toMatchObject(holds.hashKv);
-    const server = await members.start("format-3", dataDir);
-    const { kvs } = await server.client.range("", { prefix: true });
-    expect(kvs.map(({ key, value }) => [key, value])).toEqual(DOCUMENTS);
-    await members.stop(server);
-    const store = await openStoreDirectory(directory);
-    const format = store.formatStatus?.().format;
-    await store.close();
-    expect(format).toBe(3);
-  });
-});
+describe.each([["format-2", "c3d26bd7"], ...releasesFrom("886ff241").map((release) => ["format-3", release] as const)] as const)(
+  "a store of %s of %s",
+  (name, release) => {
+    it("returns its compressed values, and ends in format 3", async () => {
+      const { sample, holds } = sampleOf(name, release);
+      const dataDir = members.unpack(name, sample);
+      const directory = join(dataDir, "member/snap/db");
+      // Without this, a member could rebuild an unreadable store from its log.
+      expect(await utl("hashkv", directory, "-w", "json")).toMatchObject(holds.hashKv);
+      const store = await openStoreDirectory(directory);
+      const status = store.formatStatus?.();
+      await store.close();
+      expect([`format-${status?.format}`, status?.brotliBytes === 0]).toEqual([name, name === "format-3"]);
+      const server = await members.start(name, dataDir);
+      await untilConverted(server);
+      const { kvs } = await server.client.range("", { prefix: true });
+      expect(kvs.map(({ key, value }) => [key, value])).toEqual(DOCUMENTS);
+      await members.stop(server);
+      expect(await utl("hashkv", directory, "-w", "json")).toMatchObject(holds.hashKv);
+    });
+  },
+);
 
 describe("an exemption of e1b1365a from the memory reserve", () => {
-  it("is removed when the member opens, so that a rollback decides again", async () => {
+  it("is ignored", async () => {
     const { sample, holds } = sampleOf("exempt", "e1b1365a");
     const dataDir = members.unpack("exempt", sample);
     const identity = (): string => readFileSync(join(dataDir, "member/identity"), "latin1");
     expect(identity()).toContain(JSON.stringify(holds.exemptReserve));
     expect(await (await members.start("exempt", dataDir)).client.count("", { prefix: true })).toBe(holds.keys);
-    await eventually(() => !identity().includes("exemptReserve"));
   });
 });
 
@@ -287,14 +297,20 @@ describe.each(releasesFrom("5de6f9a"))("a data directory of %s", (release) => {
     expect(existsSync(join(dataDir, "member/taking-over"))).toBe(false);
   });
 
-  it.each(["store", "log"])("keeps etcd's apply rules of a former mixed cluster, from the %s", async (source) => {
-    const { sample, holds } = sampleOf("mixed", release);
-    const dataDir = members.unpack("mixed", sample);
-    if (source === "log") rmSync(join(dataDir, "member/snap"), { recursive: true });
-    const server = await members.start("mixed", dataDir);
-    expect(await observed(server, holds.data, holds.password)).toEqual(holds.data);
-    expect(server.server.state.etcdRules).toBe(true);
-  });
+  it.each(["store", "log"])(
+    "keeps etcd's apply rules of a former mixed cluster until its migration is finished, from the %s",
+    async (source) => {
+      const { sample, holds } = sampleOf("mixed", release);
+      const dataDir = members.unpack("mixed", sample);
+      if (source === "log") rmSync(join(dataDir, "member/snap"), { recursive: true });
+      const server = await members.start("mixed", dataDir);
+      expect(await observed(server, holds.data, holds.password)).toEqual(holds.data);
+      expect(server.server.state.etcdRules).toBe(true);
+      const finish = { action: "ENABLE", version: "3.7" };
+      await call(urlOf(server), "/v3/maintenance/downgrade", finish, await rootToken(server, holds.password));
+      expect(server.server.state.etcdRules).toBe(false);
+    },
+  );
 
   it("resumes the cluster that `holdfast join` was founding at a crash", async () => {
     const { sample, holds } = sampleOf("founder", release);

@@ -1,4 +1,4 @@
-/** The values of the sample `format-3`. Only a dictionary shrinks them, as they are alike. */
+/** The values of the samples `format-2` and `format-3`. They shrink only because they are alike. */
 import { createHash } from "node:crypto";
 
 const COMMON = createHash("shake256", { outputLength: 6000 }).update("document").digest("base64");

@@ -7,7 +7,7 @@ import { freePorts } from "../support/free-ports.ts";
 import { type Member, ProcessCluster } from "../support/process-cluster.ts";
 import { replace } from "../support/replacing.ts";
 import { holdfastKind, type ServerKind } from "../support/server-process.ts";
-import { checkoutOf, missingCheckout } from "./checkouts.ts";
+import { RELEASED_CHECKOUT, RELEASED_MISSING } from "./checkout.ts";
 
 const TEST_MS = 300_000;
 const KEY = { key: btoa("/cfg") };
@@ -44,8 +44,7 @@ async function lowerWhileReplacing(earlier: ServerKind, returns: boolean): Promi
 }
 
 test("a permission is lowered on all members during an upgrade, and stays so after a rollback", { timeout: TEST_MS }, async (context) => {
-  const checkout = checkoutOf("newest");
-  if (checkout === undefined) return context.skip(missingCheckout("newest"));
+  const checkout = RELEASED_CHECKOUT ?? context.skip(RELEASED_MISSING);
   await lowerWhileReplacing(holdfastKind(join(checkout, relative(ROOT, SERVER))), true);
 });
 

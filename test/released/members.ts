@@ -1,10 +1,7 @@
-/** Today's members on copies of the samples. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+/** A `TestCluster` whose members run on copies of the samples, with the samples' settings. */
 import { join } from "node:path";
-import { systemClock } from "../../src/base/system/clock.ts";
-import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
-import { MemoryNetwork } from "../../src/net/peer/index.ts";
+import type { EtcdConfig, EtcdServer } from "../../src/index.ts";
+import { TestCluster } from "../support/cluster.ts";
 import { login } from "./json-api.ts";
 import { memberConfig } from "./member-config.ts";
 import { type Observed, observe } from "./observe.ts";
@@ -14,9 +11,9 @@ import { type PackedFiles, unpackFiles } from "./packed-files.ts";
 const SAME_TTL_SECONDS = 10_000;
 
 export class Members {
-  readonly directory = mkdtempSync(join(tmpdir(), "holdfast-released-"));
-  readonly network = new MemoryNetwork({ clock: systemClock() });
-  readonly #running = new Set<EtcdServer>();
+  readonly #cluster = new TestCluster([]);
+  readonly directory = this.#cluster.directory(".");
+  readonly network = this.#cluster.network;
 
   /** A copy of the sample; gives where it is. */
   unpack(name: string, files: PackedFiles): string {
@@ -27,20 +24,18 @@ export class Members {
 
   /** Resolves when it serves. */
   async start(name: string, dataDir: string, more: EtcdConfig = {}): Promise<EtcdServer> {
-    const server = await startEtcd({ ...memberConfig(name, dataDir), transport: () => this.network.transport(), ...more });
-    this.#running.add(server);
+    // Several samples have a member of this name, so the cluster knows it by its directory.
+    const server = await this.#cluster.start(dataDir, { ...memberConfig(name, dataDir), ...more });
     await server.ready;
     return server;
   }
 
   async stop(...servers: readonly EtcdServer[]): Promise<void> {
-    for (const server of servers) this.#running.delete(server);
     await Promise.all(servers.map((server) => server.close()));
   }
 
-  async close(): Promise<void> {
-    await this.stop(...this.#running);
-    rmSync(this.directory, { recursive: true, force: true });
+  close(): Promise<void> {
+    return this.#cluster.close();
   }
 }
 

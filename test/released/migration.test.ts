@@ -1,4 +1,4 @@
-/** Clusters that release 0.5.0 migrated from real etcd are upgraded and finished, under load. */
+/** Migrations from real etcd that the newest release began are finished under load. */
 import { join, relative } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { prepareBuild, ROOT, SERVER } from "../support/built.ts";
@@ -8,11 +8,10 @@ import { freePorts } from "../support/free-ports.ts";
 import { hashesOf } from "../support/hashes.ts";
 import { type Member, ProcessCluster } from "../support/process-cluster.ts";
 import { Program } from "../support/program.ts";
-import { bringBack, enableUsers, logIn, replace } from "../support/replacing.ts";
+import { bringBack, enableUsers, logIn, replace, withLogins } from "../support/replacing.ts";
 import { holdfastKind } from "../support/server-process.ts";
 import { SteadyLoad } from "../support/steady-load.ts";
-import { sleep } from "../support/waiting.ts";
-import { checkoutOf, missingCheckout } from "./checkouts.ts";
+import { RELEASED_CHECKOUT, RELEASED_MISSING } from "./checkout.ts";
 
 const TEST_MS = 600_000;
 const CURRENT = holdfastKind(SERVER);
@@ -30,19 +29,13 @@ async function control({ spec }: Member, words: string): Promise<string> {
   return program.output().replace(/\s+/g, " ");
 }
 
-/** A restarted member has lost its simple tokens, and the wait for it needs one. */
-async function withLogins(cluster: ProcessCluster, restart: Promise<void>): Promise<void> {
-  const serves = restart.then(() => true);
-  while (!(await Promise.race([serves, sleep(300)]))) await logIn(cluster).catch(() => undefined);
-}
-
 test.for(ETCD_VERSIONS)(
   "C8: a migration from etcd %s is finished, and can be rolled back",
   { timeout: TEST_MS },
   async (version, context) => {
-    const [etcd, checkout] = [etcdOf(version), checkoutOf("0.5")];
+    const [etcd, checkout] = [etcdOf(version), RELEASED_CHECKOUT];
     if (etcd === undefined) return context.skip(ETCD_VERSIONS_MISSING);
-    if (checkout === undefined) return context.skip(missingCheckout("0.5"));
+    if (checkout === undefined) return context.skip(RELEASED_MISSING);
     const released = holdfastKind(join(checkout, relative(ROOT, SERVER)));
     await using cluster = new ProcessCluster({ kind: etcd, size: 3, portBase: await freePorts(6), flags: ["--bcrypt-cost", "4"] });
     await cluster.startAll();
@@ -69,10 +62,7 @@ test.for(ETCD_VERSIONS)(
     for (const member of cluster.list) await withLogins(cluster, replace(cluster, member, released));
     for (const member of [first, second]) await withLogins(cluster, replace(cluster, member, CURRENT));
     await expectEqualData();
-    // The cluster of 3.5 keeps its version, so that one entry raises it and ends the rules.
-    if (version === "3.6") expect(await control(first, "downgrade enable 3.7")).toContain(SUCCESS);
-    if (version !== "3.5") expect(await control(first, "downgrade enable 3.7")).toContain(`${UNFINISHED}: ${last.name} must`);
-    expect(await control(first, "doctor")).toMatch(new RegExp(`${UNFINISHED}.* Upgrade holdfast on ${last.name}`));
+    expect(await control(first, "doctor")).toContain(UNFINISHED);
     await withLogins(cluster, replace(cluster, last, CURRENT));
     await finish();
 

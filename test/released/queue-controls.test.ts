@@ -1,4 +1,4 @@
-/** The controls of a queue work beside the workers of 0.7.0, and on the jobs that it has stored. */
+/** The controls of a queue work beside the newest release's workers, and on its jobs. */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { describe, expect, it, type TestContext } from "vitest";
@@ -8,14 +8,14 @@ import { startTestEtcd } from "../../src/testing/index.ts";
 import { hang, obey, quiet } from "../modules/client/job-support.ts";
 import { warningsOf } from "../modules/client/support.ts";
 import { eventually } from "../support/waiting.ts";
-import { checkoutOf, missingCheckout } from "./checkouts.ts";
+import { RELEASED_CHECKOUT, RELEASED_MISSING } from "./checkout.ts";
 
 const OPTIONS = { ...quiet, attempts: 1, ttlSeconds: 2 };
 const ordered = { key: "k", ordered: true };
 
 /** Each test has its own queue, because a warning is emitted once for each. */
 async function queues(context: TestContext, name: string) {
-  const checkout = checkoutOf("newest") ?? context.skip(missingCheckout("newest"));
+  const checkout = RELEASED_CHECKOUT ?? context.skip(RELEASED_MISSING);
   const load = (entry: string): Promise<unknown> => import(pathToFileURL(join(checkout, "dist", entry)).href);
   const etcd = await startTestEtcd({ listen: true });
   const client = ((await load("client/index.js")) as { createClient: typeof createClient }).createClient({ endpoints: etcd.endpoints });
@@ -27,11 +27,11 @@ async function queues(context: TestContext, name: string) {
   const queue = new WorkQueue(etcd.client, name, OPTIONS);
   const reaches = (id: string, state: string | undefined) =>
     eventually(`${id} is ${state}`, async () => (await queue.get(id))?.state === state);
-  return { etcd, queue, reaches, old: new released.WorkQueue(client, name, OPTIONS), crashOld: () => client.close() };
+  return { queue, reaches, old: new released.WorkQueue(client, name, OPTIONS), crashOld: () => client.close() };
 }
 
-describe("a queue with a worker of 0.7.0", { timeout: 120_000 }, () => {
-  it("aborts that worker's job with a warning, and lets that release retry it", async (context) => {
+describe("a queue with a worker of the newest release", { timeout: 120_000 }, () => {
+  it("aborts that worker's job without a warning, and lets that release retry it", async (context) => {
     const { queue, old, reaches } = await queues(context, "aborted");
     const warnings = warningsOf("HOLDFAST_OUTDATED_WORKER");
     await old.add("", { id: "a", ...ordered });
@@ -40,7 +40,7 @@ describe("a queue with a worker of 0.7.0", { timeout: 120_000 }, () => {
     await eventually("the job runs", () => signals.length === 1);
     expect(await queue.abort("a")).toBe(true);
     await reaches("a", "dead");
-    expect(warnings).toEqual([expect.stringContaining("an aborted job can run again")]);
+    expect(warnings).toEqual([]);
     await worker.close();
 
     expect(await old.retry("a")).toBe(true);
@@ -101,14 +101,5 @@ describe("a queue with a worker of 0.7.0", { timeout: 120_000 }, () => {
     await add(queue, 1500);
     await eventually("all jobs have run", () => new Set([...logs.values()].flat()).size === 3000);
     for (const log of logs.values()) expect(log).toEqual(log.toSorted((a, b) => a - b));
-  });
-
-  it("warns that such a worker ignores a rate limit", async (context) => {
-    const { etcd, old } = await queues(context, "limited");
-    const warnings = warningsOf("HOLDFAST_OUTDATED_WORKER");
-    await old.work(() => undefined).ready;
-    await using _worker = new WorkQueue(etcd.client, "limited", { rateLimit: { limit: 1, windowMs: 1000 } }).work(() => undefined);
-    await eventually("it has warned", () => warnings.length > 0);
-    expect(warnings).toEqual([expect.stringContaining("ignores rateLimit")]);
   });
 });

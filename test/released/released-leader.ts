@@ -42,9 +42,7 @@ export class ReleasedLeader implements PeerTransport {
     async function* chunks(): AsyncGenerator<Uint8Array> {
       for (let at = 0; at < contents.byteLength; at += CHUNK_BYTES) yield contents.subarray(at, at + CHUNK_BYTES);
     }
-    const size =
-      estimatedBytes === undefined ? { sizeBytes: contents.byteLength } : { sizeBytes: estimatedBytes, isEstimate: true as const };
-    await this.#handlers.onSnapshot(message, chunks(), { id, ...size });
+    await this.#handlers.onSnapshot(message, chunks(), { id, sizeBytes: estimatedBytes ?? contents.byteLength });
   }
 
   async start(handlers: PeerHandlers): Promise<void> {

@@ -263,3 +263,17 @@ describe.each(releasesFrom("886ff241"))("a paused queue with ordered jobs of %s"
     expect(await bills.counts()).toMatchObject({ waiting: 0, delayed: 0, active: 0, dead: 0 });
   });
 });
+
+describe.each(releasesFrom("c3d26bd7"))("an aborted job of %s", (release) => {
+  it("does not run again after a crash", async () => {
+    const { sample, holds } = sampleOf("aborted-job", release);
+    const replica = await start({ dataDir: await unpack(sample), listenClientUrls: ["http://127.0.0.1:0"] });
+    expect(await observed(replica, holds.data)).toEqual(holds.data);
+    const bills = new WorkQueue(replica.client, "bills", { onError: () => undefined });
+    const started: string[] = [];
+    await using _worker = bills.work(({ id }) => started.push(id));
+    for (const { id } of holds.data.leases) await replica.client.leases.revoke(id);
+    await eventually("the job is dead", async () => (await bills.get("stubborn"))?.state === "dead");
+    expect(started).toEqual([]);
+  });
+});

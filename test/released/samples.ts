@@ -122,6 +122,10 @@ export interface Samples {
   readonly "ordered-jobs": [PackedFiles, DataHolds];
   /** Its keys are those of `documents.ts`. */
   readonly "format-3": [PackedFiles, StoreHolds];
+  // From 0.8.0 on.
+  readonly "aborted-job": [PackedFiles, DataHolds];
+  /** Only 0.8.0, the last release that writes this format. Its keys are those of `documents.ts`. */
+  readonly "format-2": [PackedFiles, StoreHolds];
 }
 
 export type SampleName = keyof Samples;

@@ -13,16 +13,18 @@ import { runCli } from "../../src/cli/run.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startEtcd } from "../../src/index.ts";
 import { recordingIo } from "../modules/cli/ctl/support.ts";
-import { RELEASES, releasesFrom } from "./releases.ts";
 import { type Answer, callEach, type Form, PEER_STEPS, play, STEPS, SURFACE_CONFIG } from "./surface/calls.ts";
 import { calls, type ReleasedSetting, settings, tools } from "./surface/released.ts";
 import { FILE, type Given, runServerCommand } from "./surface/server-command.ts";
 import { commandsOf, typed } from "./surface/tool-commands.ts";
 
 const UNIMPLEMENTED = 12;
+/** The changelog lists each of them. */
+const REMOVED_COMMANDS = ["downgrade-store"];
+const CHANGED_DEFAULTS = { "backup-restore": "", cors: "", "host-whitelist": "" };
 
-describe.each(RELEASES)("the server's settings of %s", (release) => {
-  const released = settings(release);
+describe("the server's settings of the newest release", () => {
+  const released = settings();
   /** What a member is started with, under the setting's own name; or what was said instead. */
   const taken = async ({ flag, key }: ReleasedSetting, given: Given): Promise<unknown> => {
     const { config, said } = await runServerCommand(runCli, given);
@@ -51,7 +53,8 @@ describe.each(RELEASES)("the server's settings of %s", (release) => {
   it("have the same defaults", async () => {
     const { said } = await runServerCommand(runCli, { words: ["--help"] });
     const defaults = Object.fromEntries([...said.matchAll(/^ {2}--(\S+) '(.*)'$/gm)].map(([, flag, text]) => [flag, text]));
-    expect(defaults).toMatchObject(Object.fromEntries(released.settings.map(({ flag, shownDefault }) => [flag, shownDefault])));
+    const before = Object.fromEntries(released.settings.map(({ flag, shownDefault }) => [flag, shownDefault]));
+    expect(defaults).toMatchObject({ ...before, ...CHANGED_DEFAULTS });
   });
 
   it("are accepted under their old names", async () => {
@@ -63,14 +66,14 @@ describe.each(RELEASES)("the server's settings of %s", (release) => {
   });
 });
 
-describe.each(RELEASES)("the tools of %s", (release) => {
+describe("the tools of the newest release", () => {
   const each: readonly ["holdfastctl" | "holdfastutl", Tool<ToolIo>][] = [
     ["holdfastctl", ctlTool],
     ["holdfastutl", utlTool],
   ];
 
   it.each(each)("%s has its commands, and they take their flags", async (name, tool) => {
-    const released = tools(release)[name];
+    const released = tools()[name].filter(({ names }) => !REMOVED_COMMANDS.includes(names.join(" ")));
     const present = new Map(commandsOf(tool).map(({ names, flags }) => [names.join(" "), flags]));
     const everywhere = released[0]?.flags ?? [];
     expect(released.length).toBeGreaterThan(10);
@@ -88,9 +91,9 @@ describe.each(RELEASES)("the tools of %s", (release) => {
   });
 });
 
-describe.each(releasesFrom("5de6f9a"))("the proxies of %s", (release) => {
+describe("the proxies of the newest release", () => {
   it("have their commands and flags", () => {
-    const released = tools(release).holdfast ?? [];
+    const released = tools().holdfast;
     expect(released.length).toBeGreaterThan(3);
     const wanted = released.map(({ names, flags }) => ({ names, flags: expect.arrayContaining([...flags]) }));
     expect([...commandsOf(gateway, ["gateway"]), ...commandsOf(grpcProxy, ["grpc-proxy"])]).toEqual(expect.arrayContaining(wanted));
@@ -110,9 +113,9 @@ function expectAnswers(then: readonly Answer[], now: readonly Answer[]): void {
   expect(then.flatMap(({ path, form }, at) => missing(form, now[at]?.form, path))).toEqual([]);
 }
 
-describe.each(RELEASES)("the interfaces of %s", (release) => {
+describe("the interfaces of the newest release", () => {
   it("still serve every route and method, with every response field", async () => {
-    const released = calls(release);
+    const released = calls();
     const server = await startEtcd(SURFACE_CONFIG);
     try {
       await server.ready;

@@ -1,8 +1,9 @@
 /**
- * Clusters of embedded members in this process, for tests that cross roots: real log and store in
- * temporary directories, an in-process network.
+ * Starts clusters in this process, with real WALs and stores in a temporary directory. The members
+ * talk over an in-process network, or over sockets if they are given `peerUrl`.
  */
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtempSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as api from "../../src/api/index.ts";
@@ -11,83 +12,132 @@ import { systemClock } from "../../src/base/system/clock.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { MemoryNetwork } from "../../src/net/peer/index.ts";
+import { freePorts } from "./free-ports.ts";
 import { eventually } from "./waiting.ts";
 
 export const text = (value: string): Uint8Array => new TextEncoder().encode(value);
 export const plain = (value: Uint8Array): string => new TextDecoder().decode(value);
 
-export interface TestCluster {
-  readonly network: MemoryNetwork;
-  readonly names: readonly string[];
-  /** Running members only. */
-  readonly members: ReadonlyMap<string, EtcdServer>;
-  /** Where that member keeps its data. */
-  directory(name: string): string;
-  member(name: string): EtcdServer;
-  start(name: string, more?: EtcdConfig): Promise<EtcdServer>;
-  stop(name: string): Promise<void>;
-  leader(): Promise<EtcdServer>;
-  close(): Promise<void>;
+export interface ClusterOptions {
+  /** Added to each member's configuration. */
+  readonly config?: (name: string) => EtcdConfig;
+  /** Where each member listens for its peers, such as {@link loopbackUrls}. */
+  readonly peerUrl?: (name: string) => string;
+  /** Another `startEtcd` for some members, such as one with a deliberate fault. */
+  readonly starter?: (name: string) => typeof startEtcd;
 }
 
-/**
- * `names` become one cluster with short timings; `config` is added to every member's, `own` to that
- * of each. `starter` gives another `startEtcd` for some, such as one with a deliberate fault.
- */
+/** The cluster's own timeouts are short. These are the product's. */
+export const DEFAULT_TIMEOUTS: EtcdConfig = { heartbeatInterval: 100, electionTimeout: 1000 };
+
+/** Starts no member by itself. {@link startCluster} starts all. */
+export class TestCluster implements AsyncDisposable {
+  readonly network = new MemoryNetwork({ clock: systemClock() });
+  /** The founders. */
+  readonly names: readonly string[];
+  /** Running members only. */
+  readonly members = new Map<string, EtcdServer>();
+  readonly #root = mkdtempSync(join(tmpdir(), "holdfast-cluster-"));
+  readonly #options: ClusterOptions;
+
+  constructor(names: readonly string[], options: ClusterOptions = {}) {
+    this.names = names;
+    this.#options = options;
+  }
+
+  /** Where that member keeps its data. */
+  directory(name: string): string {
+    return join(this.#root, name);
+  }
+
+  peerUrl(name: string): string {
+    return this.#options.peerUrl?.(name) ?? `http://${name}.test:2380`;
+  }
+
+  initialCluster(names = this.names): string {
+    return names.map((name) => `${name}=${this.peerUrl(name)}`).join(",");
+  }
+
+  member(name: string): EtcdServer {
+    const member = this.members.get(name);
+    if (member === undefined) throw new Error(`${name} does not run`);
+    return member;
+  }
+
+  configOf(name: string): EtcdConfig {
+    const peers =
+      this.#options.peerUrl === undefined
+        ? { listenPeerUrls: [], transport: () => this.network.transport() }
+        : { listenPeerUrls: this.peerUrl(name) };
+    return {
+      name,
+      dataDir: this.directory(name),
+      listenClientUrls: [],
+      advertiseClientUrls: `http://${name}.test:2379`,
+      initialAdvertisePeerUrls: this.peerUrl(name),
+      initialCluster: this.initialCluster(),
+      heartbeatInterval: 20,
+      electionTimeout: 200,
+      logger: silentLogger,
+      ...peers,
+      ...this.#options.config?.(name),
+    };
+  }
+
+  /** Does not wait until the member is ready. */
+  async start(name: string, more: EtcdConfig = {}): Promise<EtcdServer> {
+    const member = await (this.#options.starter?.(name) ?? startEtcd)({ ...this.configOf(name), ...more });
+    this.members.set(name, member);
+    return member;
+  }
+
+  /** Resolves when all these members are ready. */
+  async startAll(names = this.names, more: EtcdConfig = {}): Promise<EtcdServer[]> {
+    const members = await Promise.all(names.map((name) => this.start(name, more)));
+    await Promise.all(members.map((member) => member.ready));
+    return members;
+  }
+
+  async stop(name: string): Promise<void> {
+    const member = this.members.get(name);
+    this.members.delete(name);
+    await member?.close();
+  }
+
+  leader(): Promise<EtcdServer> {
+    return eventually("a leader", () => [...this.members.values()].find((member) => member.isLeader));
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.members.keys()].map((name) => this.stop(name)));
+    await rm(this.#root, { recursive: true, force: true });
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+/** Resolves when all are ready. `config` is added to every member's, and `own` to that of each. */
 export async function startCluster(
   names: readonly string[],
   config: EtcdConfig = {},
   own: (name: string) => EtcdConfig = () => ({}),
   starter: (name: string) => typeof startEtcd = () => startEtcd,
 ): Promise<TestCluster> {
-  const directory = await mkdtemp(join(tmpdir(), "holdfast-cluster-"));
-  const network = new MemoryNetwork({ clock: systemClock() });
-  const members = new Map<string, EtcdServer>();
-  const urlOf = (name: string): string => `http://${name}.test:2380`;
-  const cluster: TestCluster = {
-    network,
-    names,
-    members,
-    directory: (name) => join(directory, name),
-    member(name) {
-      const member = members.get(name);
-      if (member === undefined) throw new Error(`${name} does not run`);
-      return member;
-    },
-    async start(name, more = {}) {
-      const member = await starter(name)({
-        name,
-        dataDir: join(directory, name),
-        listenClientUrls: [],
-        listenPeerUrls: [],
-        advertiseClientUrls: `http://${name}.test:2379`,
-        initialAdvertisePeerUrls: urlOf(name),
-        initialCluster: names.map((one) => `${one}=${urlOf(one)}`).join(","),
-        heartbeatInterval: 20,
-        electionTimeout: 200,
-        logger: silentLogger,
-        transport: () => network.transport(),
-        ...config,
-        ...own(name),
-        ...more,
-      });
-      members.set(name, member);
-      return member;
-    },
-    async stop(name) {
-      const member = members.get(name);
-      members.delete(name);
-      await member?.close();
-    },
-    leader: () => eventually("a leader", () => [...members.values()].find((member) => member.isLeader)),
-    async close() {
-      await Promise.all([...members.keys()].map((name) => cluster.stop(name)));
-      await rm(directory, { recursive: true, force: true });
-    },
-  };
-  await Promise.all(names.map((name) => cluster.start(name)));
-  await Promise.all([...members.values()].map((member) => member.ready));
+  const cluster = new TestCluster(names, { config: (name) => ({ ...config, ...own(name) }), starter });
+  await cluster.startAll();
   return cluster;
+}
+
+/** Gives each of up to `count` names a URL with a free port. */
+export async function loopbackUrls(count: number, scheme = "http"): Promise<(name: string) => string> {
+  const port = await freePorts(count);
+  const names: string[] = [];
+  return (name) => {
+    if (!names.includes(name) && names.push(name) > count) throw new Error(`${name} needs more than ${count} ports`);
+    return `${scheme}://127.0.0.1:${port + names.indexOf(name)}`;
+  };
 }
 
 export async function put(member: EtcdServer, key: string, value: string): Promise<api.PutResponse> {

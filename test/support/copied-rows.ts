@@ -1,5 +1,6 @@
 /** The state of a member without the member: what a raw store holds, as it is sent to others. */
 
+import { createHash } from "node:crypto";
 import type { Clock } from "../../src/base/clock.ts";
 import type { ClusterId } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";
@@ -34,9 +35,16 @@ export function estimatedSourceOf(
   return new StateSource(copiedRows(backend), header, { clock, defer, estimatedBytes: 1000 });
 }
 
-/** With its exact size and digest, as earlier releases get it. */
-export function sourceOf(...given: Parameters<typeof estimatedSourceOf>): Promise<SnapshotSource> {
-  return estimatedSourceOf(...given).measured(new AbortController().signal);
+/** Its estimate is exact, and its id names its content. */
+export async function sourceOf(...given: Parameters<typeof estimatedSourceOf>): Promise<SnapshotSource> {
+  const source = estimatedSourceOf(...given);
+  const hash = createHash("sha256");
+  let sizeBytes = 0;
+  for await (const piece of source.read(0)) {
+    hash.update(piece);
+    sizeBytes += piece.length;
+  }
+  return { info: { id: hash.digest("hex"), sizeBytes }, read: (offset) => source.read(offset), close: () => source.close() };
 }
 
 /** Keeps what it gets in memory. */

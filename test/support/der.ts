@@ -1,7 +1,7 @@
 /** Writes DER (X.690) directly, for revocation lists and for certificates that no library would write. */
 import { type KeyObject, sign } from "node:crypto";
 import type { CertificateName } from "../../src/net/tls/files/certificate.ts";
-import { Tag } from "../../src/net/tls/index.ts";
+import { Tag } from "../../src/net/tls/x509/der.ts";
 
 export { Tag };
 

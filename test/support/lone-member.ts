@@ -1,11 +1,12 @@
 /**
- * One member alone, of etcd or of holdfast, as a process on a data directory that may be another
- * program's.
+ * A {@link ProcessCluster} of one member, of etcd or of holdfast, on a given data directory. It gets
+ * new ports at each start, and the directory may be another program's.
  */
-import { mkdirSync } from "node:fs";
+import { dirname } from "node:path";
 import { changeInTheEnd, connect, fillWithEverything, type Login, ROOT_USER, raiseAlarm } from "./etcd-contents.ts";
 import { freePorts } from "./free-ports.ts";
-import { memberFlags, type ServerKind, ServerProcess } from "./server-process.ts";
+import { ProcessCluster } from "./process-cluster.ts";
+import type { ServerKind, ServerProcess } from "./server-process.ts";
 import { eventually } from "./waiting.ts";
 
 export interface LoneMember extends AsyncDisposable {
@@ -23,14 +24,11 @@ export interface LoneOptions {
 
 /** A process that was told to start, and may refuse to. */
 export async function launch({ kind, dataDir, flags = [] }: LoneOptions): Promise<LoneMember> {
-  const port = await freePorts(2);
-  const [url, peerUrl] = [port, port + 1].map((one) => `http://127.0.0.1:${one}`) as [string, string];
-  const spec = { name: "alone", clientUrl: url, peerUrl, dataDir };
-  mkdirSync(`${dataDir}/..`, { recursive: true });
-  const all = [...memberFlags(spec, { token: "alone", initialCluster: `alone=${peerUrl}`, state: "new" }), "--bcrypt-cost", "4", ...flags];
-  const process = new ServerProcess(kind, all, `${dataDir}.log`);
+  const place = { directory: dirname(dataDir), dataDirectories: { alone: dataDir }, portBase: await freePorts(2) };
+  const cluster = new ProcessCluster({ kind, names: ["alone"], token: "alone", ...place });
+  const process = cluster.launch(cluster.first, ["--bcrypt-cost", "4", ...flags]);
   return {
-    url,
+    url: cluster.first.spec.clientUrl,
     process,
     [Symbol.asyncDispose]: async () => {
       await process.stop();

@@ -51,6 +51,8 @@ export interface DiskEvent {
 export interface DiskFaults {
   /** Bytes that can still be written; a write beyond stores a part and then fails with ENOSPC. */
   freeBytes?: number | undefined;
+  /** The size of the file system. Default 0. */
+  totalBytes?: number | undefined;
   /**
    * "once" fails one sync and then pretends success, as kernels do: what the failed one covered is
    * never written.
@@ -578,6 +580,10 @@ export class ModelDisk implements Disk {
 
   async freeBytes(): Promise<number> {
     return this.faults.freeBytes ?? Number.MAX_SAFE_INTEGER;
+  }
+
+  async totalBytes(): Promise<number> {
+    return this.faults.totalBytes ?? 0;
   }
 
   async exists(path: string): Promise<boolean> {

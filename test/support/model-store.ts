@@ -5,6 +5,7 @@ import type { Backend } from "../../src/storage/backend/backend.ts";
 import { MemoryBackend, type MemoryStorage } from "../../src/storage/backend/memory.ts";
 import { inThreadCodec } from "../../src/storage/backend/segments/codec.ts";
 import { SegmentBackend } from "../../src/storage/backend/segments/segment-backend.ts";
+import { rewriteAsFormat2 } from "./format-2.ts";
 
 const atOnce = (): Promise<void> => Promise.resolve();
 
@@ -18,5 +19,16 @@ export function openModelStore(disk: Disk, directory: string, catalog: MemorySto
     nowMs: () => 0,
     yieldNow: atOnce,
     segmentBytes,
+  });
+}
+
+/** The store must be closed. */
+export function rewriteModelStoreAsFormat2(disk: Disk, directory: string, catalog: MemoryStorage, segmentBytes: number): Promise<void> {
+  return rewriteAsFormat2({
+    disk,
+    directory,
+    segmentBytes,
+    open: () => openModelStore(disk, directory, catalog, segmentBytes),
+    openCatalog: async () => new MemoryBackend(catalog, atOnce),
   });
 }

@@ -84,7 +84,6 @@ export interface HarnessOptions {
   readonly rangeCacheBytesMax?: number;
   readonly leases?: readonly bigint[];
   readonly answerBytesMax?: number;
-  readonly hasSlowRows?: boolean;
   /** Default: a clock that advances by 3 ms whenever it is read. */
   readonly nowMs?: () => number;
 }
@@ -119,7 +118,6 @@ export class MvccHarness {
       rangeCacheBytesMax: options.rangeCacheBytesMax,
       ...(options.answerBytesMax === undefined ? {} : { answerBytesMax: options.answerBytesMax }),
       yieldNow: () => new Promise((resolve) => setImmediate(resolve)),
-      hasSlowRows: options.hasSlowRows,
       nowMs: options.nowMs ?? running,
     });
   }

@@ -1,6 +1,6 @@
 /**
- * Members as processes on loopback, holdfast's or another kind's, one or many, with everything that
- * can be done to them.
+ * Starts clusters of real processes on loopback: holdfast, its previous release or etcd. Members
+ * can be killed, paused, partitioned, added and removed.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

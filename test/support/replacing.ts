@@ -10,6 +10,7 @@ import type { Member, ProcessCluster } from "./process-cluster.ts";
 import { Program } from "./program.ts";
 import { setToken } from "./requests.ts";
 import type { ServerKind } from "./server-process.ts";
+import { sleep } from "./waiting.ts";
 
 const TOOL = join(ROOT, "dist/cli/etcdutl.js");
 
@@ -47,4 +48,10 @@ export async function logIn(cluster: ProcessCluster): Promise<void> {
   const { username: name, password } = ROOT_USER;
   const { token } = JSON.parse(await cluster.call(cluster.first, "/v3/auth/authenticate", { name, password })) as { token: string };
   for (const url of cluster.urls) setToken(url, token);
+}
+
+/** A restarted member has lost its simple tokens, and the wait for it needs one. */
+export async function withLogins(cluster: ProcessCluster, restart: Promise<void>): Promise<void> {
+  const serves = restart.then(() => true);
+  while (!(await Promise.race([serves, sleep(300)]))) await logIn(cluster).catch(() => undefined);
 }

@@ -1,9 +1,9 @@
 /** A segment store on a model disk, and random batches for it. */
 import { crc32, latin1Text } from "../../src/base/bytes/bytes.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
-import { type Backend, type BackendBatch, createBatch, FORMAT_3_KEY, MemoryStorage, slicesOf } from "../../src/storage/backend/index.ts";
+import { type Backend, type BackendBatch, createBatch, MemoryStorage, slicesOf } from "../../src/storage/backend/index.ts";
 import { ModelDisk } from "./model-disk.ts";
-import { openModelStore } from "./model-store.ts";
+import { openModelStore, rewriteModelStoreAsFormat2 } from "./model-store.ts";
 
 export const DIRECTORY = "/db";
 
@@ -20,6 +20,13 @@ export class Machine {
     await this.disk.makeDirectory(DIRECTORY);
     await this.disk.syncDirectory("/");
     return openModelStore(this.disk, DIRECTORY, this.catalog, segmentBytes);
+  }
+
+  /** Closes `backend`, and opens a store of format 2 with its rows. */
+  async reopenAsFormat2(backend: Backend, segmentBytes = 6000): Promise<Backend> {
+    await backend.close();
+    await rewriteModelStoreAsFormat2(this.disk, DIRECTORY, this.catalog, segmentBytes);
+    return this.open(segmentBytes);
   }
 
   crash(how: "kill" | "power-loss", random: Random): void {
@@ -67,16 +74,19 @@ export function prose(random: Random, length: number): Uint8Array {
 }
 
 export interface Shape {
-  /** The batch that switches to store format 3. Default: none. */
-  readonly upgradeAt?: number;
+  /** So many batches are stored in format 2. Default: none. */
+  readonly format2Batches?: number;
+  /** There is too little disk space for a conversion. */
+  readonly isTight?: boolean;
   /** With large rows, a segment gets a dictionary. */
   readonly isLarge?: boolean;
 }
 
 export const SHAPES: readonly [string, Shape][] = [
-  ["format 2", {}],
-  ["format 3", { upgradeAt: 1, isLarge: true }],
-  ["a conversion", { upgradeAt: 15 }],
+  ["small rows", {}],
+  ["large rows", { isLarge: true }],
+  ["a conversion", { format2Batches: 15 }],
+  ["a waiting conversion", { format2Batches: 15, isTight: true }],
 ];
 
 export function segmentBytesOf({ isLarge }: Shape): number {
@@ -119,7 +129,6 @@ export class History {
       batch.delete(Buffer.from(key, "latin1"));
       state.delete(key);
     }
-    if (this.states.length >= (this.#shape.upgradeAt ?? Number.POSITIVE_INFINITY)) put(FORMAT_3_KEY, Uint8Array.of(1));
     put(Buffer.from("M"), Buffer.from(String(this.states.length)));
     this.states.push(state);
     return batch;
@@ -132,8 +141,12 @@ export async function filled(
   batches: number,
   shape: Shape = {},
 ): Promise<{ backend: Backend; history: History }> {
-  const backend = await machine.open(segmentBytesOf(shape));
+  let backend = await machine.open(segmentBytesOf(shape));
   const history = new History(seededRandom(seed), shape);
-  for (let i = 0; i < batches; i += 1) await backend.write(history.next());
+  if (shape.isTight === true) machine.disk.faults.freeBytes = 100 << 20;
+  for (let count = 1; count <= batches; count += 1) {
+    await backend.write(history.next());
+    if (count === shape.format2Batches) backend = await machine.reopenAsFormat2(backend, segmentBytesOf(shape));
+  }
   return { backend, history };
 }

@@ -1,38 +1,29 @@
-/** Stores of format 2, as release 0.6.0 leaves them, and values that both formats compress. */
-import { createHash } from "node:crypto";
+/** Members' stores of format 2, and values that both formats compress. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type RestoreSettings, restoreSnapshot } from "../../src/add-ons/offline/tools/store-tools.ts";
+import { type RestoreSettings, restoreSnapshot, storeOf } from "../../src/add-ons/offline/tools/store-tools.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { seededRandom } from "../../src/base/random.ts";
+import { systemDisk } from "../../src/base/system/disk.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
-import { blobsOf } from "../../src/server/snapshots/backup.ts";
-import { beginContents, type CopiedState } from "../../src/server/snapshots/backup-contents.ts";
-import { EMPTY_CONF_STATE } from "../../src/server/state/state.ts";
+import { openStoreDirectory } from "../../src/storage/backend/index.ts";
+import { LevelBackend } from "../../src/storage/backend/level/level.ts";
+import { rewriteAsFormat2 } from "./format-2.ts";
 import { prose } from "./segment-machine.ts";
 
 type Destination = Pick<RestoreSettings, "dataDir"> & Partial<RestoreSettings>;
 
-/** It lacks the row that chooses format 3. */
-const EMPTY_STATE: CopiedState = {
-  position: { index: 1, term: 1 },
-  confState: EMPTY_CONF_STATE,
-  leaseCount: 0,
-  deadlineCount: 0,
-  few: () => [],
-  measureRevisions: async () => ({ rows: 0, bytes: 0 }),
-  async *slices() {
-    yield [];
-  },
-};
-
-/** Creates the data directory of a member with an empty store of format 2. */
-export async function foundWithFormat2(destination: Destination): Promise<void> {
-  const blobs: Uint8Array[] = [];
-  for await (const blob of blobsOf(EMPTY_STATE, await beginContents(EMPTY_STATE), setImmediate)) blobs.push(blob);
-  const file = Buffer.concat(blobs);
-  await restoreBytes(Buffer.concat([file, createHash("sha256").update(file).digest()]), destination);
+/** Gives the store of a stopped member format 2, with several segments. */
+export function rewriteMemberAsFormat2(dataDir: string, segmentBytes = 100_000): Promise<void> {
+  const directory = `${storeOf(dataDir)}/format-2`;
+  return rewriteAsFormat2({
+    disk: systemDisk(),
+    directory,
+    segmentBytes,
+    open: () => openStoreDirectory(storeOf(dataDir)),
+    openCatalog: () => LevelBackend.open({ directory: `${directory}/catalog` }),
+  });
 }
 
 /** The defaults are those of a single member. */

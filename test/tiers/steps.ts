@@ -1,5 +1,4 @@
 /** The steps of `.ci/run`, in their order. docs/internals/testing.md says how the time is divided. */
-import { RELEASES } from "../released/releases.ts";
 import type { Program } from "./programs.ts";
 
 export interface Step {
@@ -32,9 +31,6 @@ const RELEASED = { excusedPercentMax: 15, countsAsOne: true };
 const UPSTREAM = { excusedPercentMax: 10 };
 const FAST_TESTS = { env: { HOLDFAST_TESTS: "fast" }, countsAsOne: true };
 const WITH_THREAD = { env: { ETCD_THREADS: "1" }, countsAsOne: true };
-const FROM_0_6 = { env: { HOLDFAST_RELEASED: "$HOLDFAST_RELEASED_0_6" } };
-const FROM_0_5 = { env: { HOLDFAST_RELEASED: "$HOLDFAST_RELEASED_0_5" } };
-const FROM_0_4 = { env: { HOLDFAST_RELEASED: "$HOLDFAST_RELEASED_0_4" } };
 const IN_GUEST = { needs: ["QEMU"], countsAsOne: true } as const;
 
 /** The step `release` builds it. */
@@ -64,7 +60,7 @@ const CI: Steps = {
   "damaged-files": { run: "sweep --files 5", seconds: 10, countsAsOne: true },
   chaos: { run: "chaos --only leader-killed-snapshot,all-killed,leader-paused,partitions,disk-full,slow-reads --seed 1", seconds: 124 },
   "rolling-upgrade": { run: "chaos --only rolling-upgrade --seed 2", seconds: 110, needs: ["the last release"] },
-  "rolling-conversion": { run: "chaos --only rolling-conversion --seed 2", seconds: 70, needs: ["release 0.6.0"] },
+  "rolling-conversion": { run: "chaos --only rolling-conversion --seed 2", seconds: 70, needs: ["the last release"] },
   backup: { run: "suite backup --seconds 10 --points 5", seconds: 15 },
   diff: { run: `${DIFF} --requests 1000 --seed 1`, seconds: 15, needs: ["etcd"], countsAsOne: true },
   release: { run: "release executable package image deploy bundle", seconds: 170 },
@@ -130,13 +126,7 @@ const EXTENDED: Steps = {
   windows: { run: "suite windows", seconds: 100, needs: ["Wine"] },
   nextjs: { run: "suite nextjs", seconds: 150 },
   kubeadm: { run: "suite kubeadm --kubernetes $HOLDFAST_KUBERNETES", seconds: 200 },
-  ...stepForEach("compatibility", RELEASES.toReversed(), (release) => ({
-    run: `suite compatibility --release ${release}`,
-    seconds: 600,
-    // A test of 0.1.0 hides `Buffer`, which tsx needs on Node 24.
-    node: release === "0bc424f" ? 20 : 24,
-    ...RELEASED,
-  })),
+  compatibility: { run: "suite compatibility", seconds: 600, ...RELEASED },
   ...stepForEach("shipped", ["debian", "compose", "kubelet"], (part) => ({
     run: `suite shipped --only ${part}`,
     seconds: 600,
@@ -145,10 +135,6 @@ const EXTENDED: Steps = {
   mutants: { run: "mutants", seconds: 2400 },
   soak: { run: `suite soak ${EXECUTABLE}`, seconds: 3400 },
   rollouts: { run: "suite rollouts", seconds: 1500 },
-  "rollouts-from-0.4": { run: "suite rollouts --only upgrade", seconds: 900, ...FROM_0_4 },
-  "upgrade-from-0.6": { run: "chaos --long --only rolling-upgrade", seconds: 300, ...FROM_0_6 },
-  "upgrade-from-0.5": { run: "chaos --long --only rolling-upgrade", seconds: 300, ...FROM_0_5 },
-  "upgrade-from-0.4": { run: "chaos --long --only rolling-upgrade", seconds: 300, ...FROM_0_4 },
   disasters: { run: "suite disasters", seconds: 2400 },
   helm: { run: "suite helm", seconds: 900 },
   "kernel-slice": { run: "suite kernel-memory --slice --shape puts", seconds: 600, ...IN_GUEST },

@@ -3,7 +3,7 @@
  * and never run.
  */
 import { expectTypeOf } from "vitest";
-import { stm, type Transaction } from "../../src/client/concurrency/index.ts";
+import { type CodecTransaction, stm, type Transaction } from "../../src/client/concurrency/index.ts";
 import { type Codec, compare, createClient, type EtcdClient, json, type KeyValue, op } from "../../src/client/index.ts";
 
 interface Job {
@@ -80,9 +80,10 @@ export async function untyped(client: EtcdClient, loose: ReturnType<typeof JSON.
   await detached();
 }
 
-/** A program's own implementation needs no annotations on its parameters. */
-export function wrapped(tx: Transaction): Pick<Transaction, "get" | "put"> {
-  return { get: (key) => tx.get(key), put: (key, value, options) => tx.put(key, value, options) };
+/** A helper can take a `Transaction`, by either of its names, and use all its methods. */
+export async function helper(client: EtcdClient): Promise<void> {
+  const count = async (tx: Transaction): Promise<number> => (await tx.range("a/")).length;
+  await stm(client, (tx: CodecTransaction) => count(tx));
 }
 
 export async function generic<V, K>(client: EtcdClient<V, K>, key: K): Promise<V | undefined> {

@@ -1,6 +1,5 @@
 /** Attaches autopilot and the join protocol to a member. */
 import { utf8Bytes } from "../../base/bytes/bytes.ts";
-import { hexId } from "../../base/ids.ts";
 import type { ClusterManager } from "../../server/member/add-ons.contract.ts";
 import type { AddOns, ServingMember } from "../../server/wiring/add-ons.ts";
 import { applicantAt } from "../joining/applicant/applicant.ts";
@@ -10,7 +9,6 @@ import { singleVoterError } from "../joining/member/single-voter.ts";
 import { type JoinNetwork, type JoinRequest, type JoinResponse, type ReplicaConfig, serveJoin } from "../joining/protocol.ts";
 import type { Recovery, ReplicaSite } from "../joining/recovery.contract.ts";
 import { ReplicaFile } from "../joining/replica-record.ts";
-import { serveStandby } from "../joining/standby-request.ts";
 import { Autopilot } from "./autopilot.ts";
 import { reportOf } from "./probe.ts";
 
@@ -46,7 +44,7 @@ export function autopilotAndJoining(options: JoiningOptions): Pick<AddOns, "crea
 
 function managerOf(member: ServingMember, options: JoinLoopOptions): ClusterManager {
   const { client, file, recovery } = options;
-  const { config, clusterId } = member;
+  const { config } = member;
   const { replica } = client;
   const probed = (loop?: JoinLoop, lease?: unknown): Uint8Array => utf8Bytes(JSON.stringify({ ...reportOf(member, loop), lease }));
   // The leader may run autopilot although this member does not.
@@ -75,7 +73,6 @@ function managerOf(member: ServingMember, options: JoinLoopOptions): ClusterMana
     onStopped: () => loop.recovery?.onStopped(),
     onProbe: (from, body) => probed(loop, loop.recovery?.onProbe(from, body)),
     onJoinRequest: (json) => serveJoin(json, client.instance, respond, recovery),
-    onStandbyRequest: config.autopilot === true ? (json) => JSON.stringify(serveStandby(json, hexId(clusterId), respond)) : undefined,
     onMembersChanged: (change) => autopilot.admissions.onMembersChanged(change),
     onRemoved: (stop) => loop.onRemoved(stop),
     handOver: (intent, withinMs) => loop.handOver(intent, withinMs),

@@ -35,7 +35,7 @@ interface ReplicaReport {
   readonly keepsVoters?: boolean | undefined;
 }
 
-/** "no-report": it is connected, but runs etcd or an earlier release. */
+/** "no-report": it is connected, but does not serve the request, as etcd does not. */
 export type ProbeResult = Report | "no-report" | "healing";
 
 export function reportOf({ config, state, consensus, publisher, memberId }: ProbeParts, joinLoop: JoinLoop | undefined): Report {

@@ -7,12 +7,14 @@ import type { FoundingSite } from "../../server/member/add-ons.contract.ts";
 import { threadedCodec } from "../../storage/backend/segments/codec.ts";
 import { openBucket } from "./bucket/open-bucket.ts";
 import { TimedBucket } from "./bucket/timed-bucket.ts";
-import { messageOf } from "./errors.ts";
+import { ArchiveError, messageOf } from "./errors.ts";
 import type { Cipher } from "./format/object.ts";
 import { DEFAULT_LIMITS } from "./upload/context.ts";
 import { Uploader } from "./upload/uploader.ts";
 
 const HARDWARE_KEY = /^age1tag(pq)?1[^1]+$/;
+const CHOICES =
+  'this member has no data, so set --backup-restore (backupRestore) to "auto" to restore the backup, or to "off" to start empty';
 
 export interface PreparedBackup extends Pick<AddOns, "createBackup" | "restorer"> {
   /** Why an automatic restore could not decrypt the backup. */
@@ -26,7 +28,7 @@ export interface PreparedBackup extends Pick<AddOns, "createBackup" | "restorer"
 export async function prepareBackup(config: BackupConfig, memoryBytes: number, signal: AbortSignal): Promise<PreparedBackup> {
   const { address, recipients } = config;
   const cipher = recipients.length === 0 ? undefined : (await import("./format/encryption.ts")).encryptTo(recipients);
-  const keyProblem = cipher !== undefined && config.restores ? await tryKey(cipher, config.identityFile) : undefined;
+  const keyProblem = cipher !== undefined && config.restore === "auto" ? await tryKey(cipher, config.identityFile) : undefined;
   const opened = await openBucket(address, "member");
   const limits = { ...DEFAULT_LIMITS, journalBytes: Math.min(DEFAULT_LIMITS.journalBytes, memoryBytes / 16) };
   return {
@@ -43,7 +45,7 @@ export async function prepareBackup(config: BackupConfig, memoryBytes: number, s
       const bucket = new TimedBucket(opened, address.url, member.deps.clock);
       return new Uploader({ member, config, limits, bucket, coding: { codec: threadedCodec, cipher } });
     },
-    restorer: config.restores ? { url: address.url, signal, restore: (site) => restore(config, site, signal) } : undefined,
+    restorer: config.restore === "off" ? undefined : { url: address.url, signal, restore: (site) => restore(config, site, signal) },
   };
 }
 
@@ -60,9 +62,17 @@ async function tryKey(encrypt: Cipher, identityFile: string | undefined): Promis
 }
 
 async function restore(config: BackupConfig, site: FoundingSite, signal: AbortSignal): Promise<boolean> {
-  const [{ restoreFounder }, { withMemberArchive }] = await Promise.all([
+  const [{ requireNoBackup, restoreFounder }, { withMemberArchive }] = await Promise.all([
     import("./restore/founding.ts"),
     import("./restore/member-archive.ts"),
   ]);
-  return withMemberArchive(config, { ...site, signal, isPatient: true }, (archive) => restoreFounder(archive, config, site));
+  if (config.restore === "auto")
+    return withMemberArchive(config, { ...site, signal, isPatient: true }, (archive) => restoreFounder(archive, config, site));
+  // A listing needs no key.
+  await withMemberArchive({ ...config, identityFile: undefined }, { ...site, signal, isPatient: false }, requireNoBackup).catch(
+    (error: unknown) => {
+      throw new ArchiveError(`${messageOf(error)}; ${CHOICES}`, { cause: error });
+    },
+  );
+  return false;
 }

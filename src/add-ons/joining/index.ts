@@ -15,4 +15,3 @@ export {
   type ReplicaConfig,
 } from "./protocol.ts";
 export { tokenDigest } from "./service.ts";
-export { fromStandbyResponse, toStandbyRequest } from "./standby-request.ts";

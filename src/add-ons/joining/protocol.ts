@@ -4,6 +4,7 @@
  */
 import { EtcdError } from "../../base/errors.ts";
 import type { LogIndex, Term } from "../../base/ids.ts";
+import type { ConfigProblem } from "../../config/config-error.ts";
 import { checkMemberUrls } from "../../server/config/member-urls.ts";
 import type { IdentityJson } from "../../server/directory/identity-file.ts";
 import type { Intent } from "../../server/member/add-ons.contract.ts";
@@ -25,6 +26,11 @@ export interface ReplicaConfig {
   readonly knownCluster?: string | undefined;
   /** An operator runs it as a server, so `member remove` stops it and `member update` holds. */
   readonly isStandalone: boolean;
+  /**
+   * Only authentication can protect its client port, so it neither joins nor founds a cluster
+   * without it. `mayRestore`: a cluster that it founds may get its users from the backup.
+   */
+  readonly openClientPort?: { readonly problem: ConfigProblem; readonly mayRestore: boolean } | undefined;
 }
 
 /** False for a store that only one machine uses. */
@@ -85,11 +91,13 @@ export interface ClusterView {
   readonly origin?: string | undefined;
   readonly peerUrls: readonly string[];
   readonly fromLeader: boolean;
-  /** Absent in release 0.4.0, which ignores `shrinkOnClose`. */
+  /** Absent if the responder does not say. */
+  readonly hasAuthentication?: boolean | undefined;
+  /** Always true. The previous release takes a leader without it for one that ignores `shrinkOnClose`. */
   readonly canKeepVoters?: boolean | undefined;
   readonly responder?: { readonly id: string; readonly peerUrls: readonly string[] } | undefined;
-  /** Present if the responder does not speak this protocol, and so has not compared the services. */
-  readonly unchecked?: { readonly voterUrls: readonly string[] } | undefined;
+  /** Never sent. The responder does not speak this protocol, and so has not compared the services. */
+  readonly unchecked?: true | undefined;
 }
 
 export type Decision =
@@ -133,7 +141,6 @@ export interface JoinNetwork {
 
 /** The most members of a cluster of replicas: 30, their successors in a deploy, and some dead ones. */
 export const MEMBERS_MAX = 64;
-/** Release 0.3.0 had up to seven voters, and an upgrade must not lower the fault tolerance. */
 export const MAX_VOTERS_DEFAULT = 7;
 export const MOVE_TO_TLS = 'to move a running cluster to TLS, first deploy with allowPlaintext: "all" (--allow-plaintext=all)';
 const TEXT_LENGTH_MAX = 1024;

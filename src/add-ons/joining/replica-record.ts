@@ -19,9 +19,9 @@ export interface ReplicaRecord {
   readonly pledge?: Pledge | undefined;
   /** The token of the cluster that it founds, from that decision until the cluster serves. */
   readonly founding?: string | undefined;
-  /** Belongs to src/add-ons/recovery, and ends when the replica serves. Release 0.4.0 ignores it. */
+  /** Belongs to src/add-ons/recovery, and ends when the replica serves. */
   readonly recovery?: object | undefined;
-  /** Also belongs to src/add-ons/recovery, but lasts. Earlier releases drop it when they serve. */
+  /** Also belongs to src/add-ons/recovery, but lasts. */
   readonly lasting?: object | undefined;
 }
 
@@ -29,7 +29,7 @@ export interface ReplicaRecord {
 export const SOME_CLUSTER = "unknown";
 
 const FILE = "replica";
-/** Releases up to 0.3.0 have these two instead. */
+/** An older form of the record, which is still read. */
 const FOUNDING_FILE = "founding";
 const REMOVED_DIRECTORY = "removed";
 
@@ -78,7 +78,7 @@ async function readRecord(place: Place): Promise<ReplicaRecord> {
   const id = deps.random.bits64().toString(16);
   try {
     const bytes = await readSnapshotFile(deps.disk, config.dataDirectory, FILE);
-    return bytes === undefined ? await fromEarlierRelease(place, id) : (JSON.parse(utf8Text(bytes)) as ReplicaRecord);
+    return bytes === undefined ? await fromOlderForm(place, id) : (JSON.parse(utf8Text(bytes)) as ReplicaRecord);
   } catch (error) {
     if (!(error instanceof WalCorruptError || error instanceof SyntaxError)) throw error;
     deps.logger.warn({ directory: config.dataDirectory, name: FILE }, "the replica's record is damaged; it will not found a cluster");
@@ -91,7 +91,7 @@ async function writeRecord({ config, deps }: Place, record: ReplicaRecord): Prom
   await deps.disk.remove(`${config.dataDirectory}/${FOUNDING_FILE}`);
 }
 
-async function fromEarlierRelease({ config, deps: { disk, logger } }: Place, id: string): Promise<ReplicaRecord> {
+async function fromOlderForm({ config, deps: { disk, logger } }: Place, id: string): Promise<ReplicaRecord> {
   const removed = `${config.dataDirectory}/${REMOVED_DIRECTORY}`;
   if (await disk.exists(removed)) {
     const identity = await readIdentity(disk, removed, logger);
@@ -101,7 +101,7 @@ async function fromEarlierRelease({ config, deps: { disk, logger } }: Place, id:
   if (!(await disk.exists(founding))) return { id, clusters: [] };
   const file = await disk.open(founding);
   try {
-    // 0.2.0 left the file empty and used the configured token.
+    // An empty file stands for the configured token.
     return { id, clusters: [], founding: utf8Text(await file.read(0, await file.sizeBytes())) || config.initialClusterToken };
   } finally {
     await file.close();

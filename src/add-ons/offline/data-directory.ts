@@ -20,7 +20,7 @@ import { SWITCH_MARKER } from "../../server/snapshots/swap.ts";
 import { eraseIndex } from "../../server/state/index-file.ts";
 import { openState } from "../../server/state/open-state.ts";
 import type { State } from "../../server/state/state.ts";
-import { type Backend, FORMAT_3_KEY } from "../../storage/backend/index.ts";
+import type { Backend } from "../../storage/backend/index.ts";
 import type { BoltSource } from "../../storage/etcd-compat/bolt/index.ts";
 import { LOCK_NAME, Wal, type WalContents } from "../../storage/wal/index.ts";
 import { saveBackup } from "./save-backup.ts";
@@ -48,7 +48,7 @@ export function rejectWith(message: string | undefined): void {
 }
 
 /**
- * etcd and release 0.2.0 cannot detect another history, so they would serve this member's data.
+ * etcd cannot detect another history, so it would serve this member's data.
  * @throws StoreUnusableError
  */
 export function rejectForked(known: Identity | undefined): void {
@@ -120,17 +120,6 @@ export function storeBackup(options: OfflineStoreOptions, tag: string): Promise<
       await remove();
       throw error;
     }
-  });
-}
-
-/** Removes the opt-in to store format 3, which the next start would act on. @throws as storeHashKv */
-export async function forgetFormat3(options: OfflineStoreOptions): Promise<void> {
-  const backend = await openStore(options);
-  if ((await backend.get(FORMAT_3_KEY).finally(() => backend.close())) === undefined) return;
-  await withState(options, async (state) => {
-    state.forgetFormat3();
-    await state.writer.flushed();
-    await state.backend.checkpoint();
   });
 }
 

@@ -22,7 +22,6 @@ import { clusterIdOf, memberIdOf } from "../../server/config/ids.ts";
 import { appendAndSync, foundingEntries } from "../../server/directory/founding-log.ts";
 import { readRestoreMarker } from "../../server/directory/restore-marker.ts";
 import { beginRestore, createDirectories, endRestore } from "../../server/directory/transitions.ts";
-import { sourceFormatOf } from "../../server/snapshots/backup-contents.ts";
 import { readBack } from "../../server/snapshots/check-new-store.ts";
 import {
   type DatabaseContents,
@@ -181,7 +180,6 @@ async function write(input: BackupInput, founders: Founders, options: Destinatio
     generation,
     recovery,
     formatLevel: FORMAT_LEVEL,
-    storeFormat: sourceFormatOf(file),
     position: { index: members.length, term: TERM },
   };
   const store = { ...options, directory: `${snapshotDirectory(options)}/db` };

@@ -81,6 +81,10 @@ export function systemDisk(): Disk {
       const { bavail, bsize } = await statfs(path);
       return bavail * bsize;
     },
+    async totalBytes(path) {
+      const { blocks, bsize } = await statfs(path);
+      return blocks * bsize;
+    },
   };
 }
 

@@ -2,7 +2,7 @@
  * Loads rarely needed packages on demand, to keep startup fast. Pass names as string literals:
  * `scripts/lib/tracing-hints.mjs` collects them.
  */
-import { createRequire, Module } from "node:module";
+import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { EtcdError, GrpcCode } from "../errors.ts";
@@ -44,10 +44,4 @@ export const requireText = (name: string): string => `require(${JSON.stringify(r
  */
 export function requireAddon(name: string): unknown {
   return require(join(dirname(require.resolve(name)), "prebuilds", `${process.platform}-${process.arch}`, `${name}.node`));
-}
-
-/** Makes the CommonJS package `parent` get `exports` for `name`, unless `name` is already loaded. */
-export function replaceDependency(parent: string, name: string, exports: unknown): void {
-  const file = createRequire(resolvePackage(parent)).resolve(name);
-  require.cache[file] ??= Object.assign(new Module(file), { filename: file, loaded: true, exports });
 }

@@ -1,11 +1,16 @@
 /** A tool's interface to its process. It is injected so that tests need no real process. */
+
 import { spawn } from "node:child_process";
 import { constants } from "node:os";
 import { createInterface } from "node:readline";
 import { isatty } from "node:tty";
+import { ExitError } from "./command.ts";
 import { processOutput, type ToolOutput } from "./tool-output.ts";
 
 export type StopSignal = "SIGINT" | "SIGTERM";
+
+/** The exit status of etcdctl for bad arguments. */
+const BAD_ARGUMENTS = 128;
 
 export interface ToolIo extends ToolOutput {
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -63,13 +68,14 @@ export function processIo(): ToolIo {
   };
 }
 
-/** Only a warning, because a U+FFFD that the user typed looks the same. */
-export function warnAboutReplacedBytes(text: string, source: string): void {
+/**
+ * Node has already replaced invalid bytes with U+FFFD, so one that the user typed is rejected too.
+ * @throws ExitError
+ */
+export function requireUtf8(text: string, source: string): void {
   if (!text.includes("\ufffd")) return;
-  process.stderr.write(
-    `Warning: ${source} contains U+FFFD, which replaces bytes that are not UTF-8. ` +
-      'Pass binary data to put on stdin, or to txn as "\\xff".\n',
-  );
+  const advice = 'Pass a binary value to put on stdin, or binary keys and values to txn as "\\xff"';
+  throw new ExitError(BAD_ARGUMENTS, `${source} is not UTF-8, or contains U+FFFD. ${advice}`);
 }
 
 function processInput(): ToolInput {
@@ -80,7 +86,7 @@ function processInput(): ToolInput {
     lines ??= createInterface({ input: process.stdin, crlfDelay: Number.POSITIVE_INFINITY })[Symbol.asyncIterator]();
     const next = await lines.next();
     if (next.done === true) return undefined;
-    warnAboutReplacedBytes(next.value, "a line of the input");
+    requireUtf8(next.value, "a line of the input");
     return next.value;
   };
   return {

@@ -16,6 +16,7 @@ import { keyOf } from "./key-ranges.ts";
 import { showRange } from "./kv-answers.ts";
 
 const ELECTION_TTL_SECONDS = 60;
+const CHECK_MS = 2000;
 const ELECTION_EXPIRED = "elect: session expired";
 
 /** As in etcdctl, and unlike in the library, every key under the name takes part in the queue. */
@@ -84,7 +85,7 @@ function withSignal(call: Call, work: (run: Run) => Promise<void>): Promise<void
 async function holdLock(run: Run, name: string, program: readonly string[]): Promise<void> {
   const ttl = Number(run.ctl.flags.integer("ttl"));
   const holder = await acquire(run, { name, ttlSeconds: ttl > 0 ? ttl : undefined, expired: "mutex: session is expired" });
-  await (program.length === 0 ? holdUntilSignal(run, holder, "session expired") : holdForProgram(run.ctl.io, holder, program));
+  await (program.length === 0 ? holdUntilSignal(run, holder, "session expired") : holdForProgram(run, holder, program));
 }
 
 async function campaign(run: Run, name: string, proposal: string): Promise<void> {
@@ -101,7 +102,8 @@ async function acquire({ client: { library }, signal }: Run, { name, ttlSeconds,
   let session: Holder["session"] | undefined;
   for (;;) {
     try {
-      session = await openSession(library, { ttlSeconds, lease: session?.lease.id, signal, retry: "always" });
+      const lifetime = session === undefined ? { ttlSeconds } : { lease: session.lease.id };
+      session = await openSession(library, { ...lifetime, signal, retry: "always" });
       const held = await claim(session, { key: ahead + session.suffix, ahead, isClaim: everyKey, value }, { signal });
       const reading = linked(signal, session.lost);
       const response = await library
@@ -129,13 +131,16 @@ async function holdUntilSignal({ ctl, signal }: Run, { session, held, response }
   await session.end();
 }
 
-/** As in etcdctl, the program runs to its end and sets the exit status, even without the lock. */
-async function holdForProgram(io: ToolIo, { session, held, response }: Holder, program: readonly string[]): Promise<void> {
+/** As in etcdctl, the program runs to its end even without the lock. That is no success, though. */
+async function holdForProgram({ client, ctl: { io } }: Run, holder: Holder, program: readonly string[]): Promise<void> {
+  const { session, held, response } = holder;
   const onLost = (): void => logLine(io, "warn", "session expired; the command is still running without the lock", { key: held.key });
   addAbortListener(held.signal, onLost);
   try {
     const status = await io.runProgram(program, { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(response.header?.revision ?? 0) });
     if (status !== 0) throw new ExitError(status, `exit status ${status}`);
+    if (!(await isStillHeld(client, holder)))
+      throw new ExitError(Status.error, "the command succeeded, but the lock was lost while it ran");
   } catch (error) {
     if (error instanceof ExitError) throw error;
     const { code, message } = error as NodeJS.ErrnoException;
@@ -146,6 +151,12 @@ async function holdForProgram(io: ToolIo, { session, held, response }: Holder, p
     removeAbortListener(held.signal, onLost);
     await session.end();
   }
+}
+
+/** The session may not have noticed a recent loss. If no member responds, its lease's time decides. */
+async function isStillHeld({ library }: Client, { held, response }: Holder): Promise<boolean> {
+  const current = await library.call(api.KvService.range, { key: keyOf(held.key) }, { timeoutMs: CHECK_MS }).catch(() => undefined);
+  return current === undefined ? !held.signal.aborted : current.kvs[0]?.createRevision === response.kvs[0]?.createRevision;
 }
 
 async function observe({ client, ctl, signal }: Run, name: string): Promise<void> {

@@ -198,7 +198,6 @@ const status: Command<ToolIo> = {
               `"Leader" : ${printer.id(one.leader)}`,
               `"IsLearner" : ${one.isLearner}`,
               `"RaftIndex" : ${one.raftIndex}`,
-              `"RaftTerm" : ${one.raftTerm}`,
               `"RaftAppliedIndex" : ${one.raftAppliedIndex}`,
               `"Errors" : [${one.errors.map(goString).join(" ")}]`,
               `"Endpoint" : ${goString(endpoint)}`,

@@ -60,12 +60,7 @@ async function mirror(source: Client, target: Client, ctl: Ctl, call: Call): Pro
   const prefix = keyOf(flags.string("prefix"));
   const startRevision = counter(flags.integer("rev"));
   const range = prefixRange(prefix);
-  const writer = new MirrorWriter(
-    target,
-    destinationKeys(flags.string("prefix"), flags, startRevision),
-    Number(flags.integer("max-txn-ops")),
-    ctl,
-  );
+  const writer = new MirrorWriter(target, destinationKeys(flags.string("prefix"), flags), Number(flags.integer("max-txn-ops")), ctl);
   const report = setInterval(() => call.context.stdout(`${writer.total}\n`), REPORT_MS);
   try {
     let next = startRevision;
@@ -76,14 +71,11 @@ async function mirror(source: Client, target: Client, ctl: Ctl, call: Call): Pro
   }
 }
 
-/**
- * Maps a source key to its destination key. By default it is unchanged. With a start revision the
- * prefix is dropped, as in etcdctl.
- */
-function destinationKeys(prefix: string, flags: Call["flags"], startRevision: number): (key: Uint8Array) => Uint8Array {
+/** Maps a source key to its destination key. By default it is unchanged. */
+function destinationKeys(prefix: string, flags: Call["flags"]): (key: Uint8Array) => Uint8Array {
   const own = keyOf(prefix);
   const given = flags.string("dest-prefix");
-  const other = keyOf(given === "" && !flags.bool("no-dest-prefix") && startRevision === 0 ? prefix : given);
+  const other = keyOf(given === "" && !flags.bool("no-dest-prefix") ? prefix : given);
   return (key) => Buffer.concat([other, key.subarray(own.length)]);
 }
 

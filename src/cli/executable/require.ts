@@ -28,6 +28,3 @@ export const requireText = (name: string): string =>
   `(() => { const module = { exports: {} }; ((module, exports) => {${textOf(asset(`text/${name}`))}\n})(module, module.exports); return module.exports; })()`;
 
 export const requireAddon = loadAddon;
-
-/** The executable's build has made the one replacement: see `scripts/release/router.cjs`. */
-export function replaceDependency(): void {}

@@ -18,7 +18,7 @@ import { type Ending, type ProcessIo, type RunningServer, runCli } from "../run.
 const HELP = `Usage:
 
   holdfast join URL[,URL...] [--kubernetes[=DIRECTORY]] [--max-voters=N] [--no-bootstrap]
-    [--shrink-on-close=false] [flags of the server]
+    [--shrink-on-close=BOOL] [flags of the server]
 
 Starts a member that bootstraps or joins a cluster automatically. The URLs are the peer URLs of the
 founding members, and must be the same on every member. The first one bootstraps the cluster.
@@ -35,9 +35,12 @@ data. The leader decides which members vote.
   --no-bootstrap
     Never take part in bootstrapping an empty cluster.
   --shrink-on-close
-    Whether stopping lowers the number of voters if the quorum would be lost otherwise. Set it to
-    false with persistent volumes, so that any majority can start after a full stop.
-    Default: HOLDFAST_SHRINK_ON_CLOSE, or true
+    Whether stopping lowers the number of voters if the quorum would be lost otherwise. With
+    false, any majority can start after a full stop.
+    Default: HOLDFAST_SHRINK_ON_CLOSE, or false with three or more URLs
+
+A port that other machines can reach needs ETCD_CLUSTER_SECRET, client certificates or --insecure.
+For the client port, authentication is enough.
 
 HOLDFAST_ROOT_PASSWORD enables authentication with this password for root, before the member serves
 its first client.
@@ -54,7 +57,7 @@ const LEAVE_MS = 45_000;
 interface Wanted {
   readonly bootstrap: boolean;
   readonly maxVoters: number | undefined;
-  readonly shrinkOnClose: boolean;
+  readonly shrinkOnClose: boolean | undefined;
   readonly founders: readonly string[];
   readonly serviceAccount: string | undefined;
   readonly flags: readonly string[];
@@ -83,7 +86,7 @@ export async function runJoin(words: readonly string[], io: ProcessIo, started: 
     if (waiting) io.end({ signal });
   });
   const [username = "", ...password] = (user ?? (rootPassword === undefined ? "" : `root:${rootPassword}`)).split(":");
-  const beforeServing = rootPassword === undefined ? undefined : enableAuthentication(rootPassword);
+  const enable = rootPassword === undefined ? undefined : enableAuthentication(rootPassword);
   return runCli(wanted.flags, io, {
     joins: true,
     async startEtcd(config, options) {
@@ -91,7 +94,7 @@ export async function runJoin(words: readonly string[], io: ProcessIo, started: 
       if (config.forceNewCluster === true) await requireSinglePod(wanted, config, io);
       const credentials = username === "" ? undefined : { username, password: password.join(":") };
       const cluster = { founders, bootstrap, maxVoters, shrinkOnClose, credentials, isStandalone: true };
-      const member = await startInCluster(config, { ...options, beforeServing }, cluster);
+      const member = await startInCluster(config, { ...options, enableAuthentication: enable }, cluster);
       const close = async (): Promise<void> => {
         if (await endsForGood(serviceAccount, member.name, io)) await member.handOver?.("leave", LEAVE_MS);
         else await member.handOver?.("close", HAND_OVER_MS);
@@ -138,7 +141,8 @@ function readWords([urls = "", ...rest]: readonly string[], environment: Process
   let serviceAccount: string | undefined;
   let maxVoters: number | undefined;
   let bootstrap = true;
-  let shrinkOnClose = readSwitch("HOLDFAST_SHRINK_ON_CLOSE", environment.HOLDFAST_SHRINK_ON_CLOSE || "true");
+  const { HOLDFAST_SHRINK_ON_CLOSE: shrinks } = environment;
+  let shrinkOnClose = shrinks ? readSwitch("HOLDFAST_SHRINK_ON_CLOSE", shrinks) : undefined;
   const flags: string[] = [];
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     const [, name, value] = /^--?([a-z-]+)(?:=(.*))?$/.exec(word) ?? [];

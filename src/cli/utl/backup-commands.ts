@@ -76,6 +76,12 @@ const verify: Command<ToolIo> = {
   },
 };
 
+const REPLACE_FLAG = {
+  name: "replace",
+  kind: "bool",
+  help: "The restored cluster takes the old one's place in the backup, although it has other peer URLs",
+} as const;
+
 const restore: Command<ToolIo> = {
   use: "restore <url> (--data-dir <directory> | --output <file>) [options]",
   short: "Restores a point of a continuous backup to a data directory or a snapshot file",
@@ -83,6 +89,7 @@ const restore: Command<ToolIo> = {
     ...POINT_FLAGS,
     { name: "output", kind: "string", help: "Write a snapshot file in etcd's format instead of a data directory" },
     ...MEMBER_FLAGS,
+    REPLACE_FLAG,
     {
       name: "bump-revision",
       kind: "uint",
@@ -99,7 +106,7 @@ const restore: Command<ToolIo> = {
     const { flags } = call;
     formatOf(call);
     const output = flags.string("output");
-    const unused = output === "" ? undefined : MEMBER_FLAGS.find(({ name }) => flags.has(name));
+    const unused = output === "" ? undefined : [...MEMBER_FLAGS, REPLACE_FLAG].find(({ name }) => flags.has(name));
     if (unused !== undefined) throw new ExitError(Status.badArguments, `--output and --${unused.name} cannot be combined`);
     const options = pointOptions(call, call.args[0] as string);
     const bump = flags.has("bump-revision") ? Number(flags.integer("bump-revision")) : undefined;
@@ -110,9 +117,12 @@ const restore: Command<ToolIo> = {
       return;
     }
     const settings = { ...memberSettings(flags), logger: logTo(call) };
-    const point = await orFail("open", () => restoreToDirectory(settings, { ...options, bump: bump ?? "safe" }, patienceOf(call)));
+    const mustReplace = flags.bool("replace");
+    const point = await orFail("open", () =>
+      restoreToDirectory(settings, { ...options, bump: bump ?? "safe", mustReplace }, patienceOf(call)),
+    );
     const target = options.target.timeMs === undefined ? `--to-revision ${point.revision}` : `--to-time ${timeText(options.target.timeMs)}`;
-    const advice = `Restore the other members with --timeline ${point.timeline} ${target} --bump-revision ${point.bump}, and start none before all are restored.`;
+    const advice = `Restore the other members with --timeline ${point.timeline} ${target} --bump-revision ${point.bump}${mustReplace ? " --replace" : ""}, and start none before all are restored.`;
     showRestored(call, point, settings.dataDir, point.restored.members.length > 1 ? [advice] : []);
   },
 };

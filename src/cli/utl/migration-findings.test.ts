@@ -44,8 +44,8 @@ test("reports the obstacles to a migration instead of its steps", () => {
   expect(findingLines(judge({ members: [member("n1", "silent")], alarms: [] }))).toMatch(/^in the way: [^\n]*\n$/);
 });
 
-test("a member that was replaced already is not reported as an unfinished upgrade", () => {
-  const text = findingLines(judge({ members: [member("n1", { version: SERVER_VERSION }), member("n2")], alarms: [] }));
+test.each([SERVER_VERSION, "3.7.1"])("a replaced member that reports %s is no unfinished upgrade", (version) => {
+  const text = findingLines(judge({ members: [member("n1", { version }), member("n2")], alarms: [] }));
   expect(text).toMatch(/^note: .*as holdfast does: n1\. Skip them/);
   expect(text).toContain("the endpoints show no problem");
 });

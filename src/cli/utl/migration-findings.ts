@@ -35,6 +35,8 @@ export interface Finding {
 /** Of etcd, by minor version of 3. */
 const MINOR_MIN = 5;
 const MINOR_MAX = 7;
+/** The etcd versions that this release and the previous one report. */
+const HOLDFAST_VERSIONS = [SERVER_VERSION, "3.7.1"];
 /** The extra disk space for a takeover: 1.5 times the data, plus the WAL. */
 const SPACE_FACTOR = 1.5;
 const LOG_BYTES = 2 * 64_000_000;
@@ -51,7 +53,7 @@ export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
     if (isLearner) add("note", `member ${called} is a learner: promote it first, or replace it like the others; it counts in no quorum`);
     if (status === undefined) continue;
     const [major = 0, minor = 0] = status.version.split(".").map(Number);
-    if (status.version !== SERVER_VERSION) minors.add(minor);
+    if (!HOLDFAST_VERSIONS.includes(status.version)) minors.add(minor);
     if (major !== 3 || minor < MINOR_MIN)
       add("stop", `member ${called} is of version ${status.version}: bring the cluster to etcd 3.5 first`);
     else if (minor > MINOR_MAX)
@@ -62,11 +64,11 @@ export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
   if (minors.size > 1) add("stop", "the members are of different versions: finish that upgrade first");
   // A member that was replaced already cannot be distinguished from etcd of the version that it
   // reports.
-  const newest = members.filter(({ status }) => status?.version === SERVER_VERSION).map(({ name }) => name);
+  const newest = members.filter(({ status }) => HOLDFAST_VERSIONS.includes(status?.version ?? "")).map(({ name }) => name);
   if (newest.length > 0 && [...minors].some((minor) => minor < MINOR_MAX)) {
     add(
       "note",
-      `these members report version ${SERVER_VERSION}, as holdfast does: ${newest.join(", ")}. ` +
+      `these members report the same version as holdfast does: ${newest.join(", ")}. ` +
         "Skip them if they run holdfast. If they run etcd, finish that upgrade first",
     );
   }

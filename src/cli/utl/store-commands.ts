@@ -1,7 +1,7 @@
 /** hashkv, defrag, migrate. */
 import { stat } from "node:fs/promises";
 import { migrateMember } from "../../add-ons/offline/tools/migrate.ts";
-import { defragmentOffline, downgradeStore, offlineHashKv, storeOf } from "../../add-ons/offline/tools/store-tools.ts";
+import { defragmentOffline, offlineHashKv, storeOf } from "../../add-ons/offline/tools/store-tools.ts";
 import { SERVER_VERSION, STORAGE_VERSION } from "../../api/versions.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
@@ -59,23 +59,6 @@ export const defrag: Command<ToolIo> = {
       },
       "finished defragmenting directory",
     );
-  },
-};
-
-export const downgrade: Command<ToolIo> = {
-  use: "downgrade-store",
-  short: "Converts the store of a stopped member for holdfast 0.2.0",
-  long: [
-    "Converts the store of a stopped member, in place, to the format that holdfast 0.2.0 reads. It needs free disk space for",
-    "an uncompressed copy of the store, and can be interrupted and repeated. It also undoes --upgrade-store, so",
-    "any later release converts the store to format 2 when it starts.",
-  ].join("\n"),
-  flags: [{ name: "data-dir", kind: "string", help: "Required. The data directory of a stopped member." }],
-  required: ["data-dir"],
-  run: async (call) => {
-    const dataDir = call.flags.string("data-dir");
-    const converted = await orFail("stat", () => downgradeStore(dataDir, patienceOf(call)));
-    call.context.stdout(`${storeOf(dataDir)} ${converted ? "now" : "already"} has the format of holdfast 0.2.0\n`);
   },
 };
 

@@ -11,7 +11,7 @@ import { recover } from "./recover-command.ts";
 import { salvage } from "./salvage-command.ts";
 import { secret } from "./secret-commands.ts";
 import { snapshot } from "./snapshot-commands.ts";
-import { defrag, downgrade, hashKv, migrate } from "./store-commands.ts";
+import { defrag, hashKv, migrate } from "./store-commands.ts";
 import { wal } from "./wal-commands.ts";
 
 const NAME = "holdfastutl";
@@ -26,7 +26,6 @@ const commands: readonly Command<ToolIo>[] = [
   backup,
   checkMigration,
   defrag,
-  downgrade,
   hashKv,
   migrate,
   recover,

@@ -85,7 +85,7 @@ export class AbandonedClaims<V, K> {
     const removal = raw
       .txn()
       .if(compare.modRevision(evidence.key, "=", evidence.modRevision))
-      .do(op.delete(evidence.key), ...(candidate === undefined ? [] : [op.delete(candidate)]));
+      .do(op.delete(evidence.key, { prefix: false }), ...(candidate === undefined ? [] : [op.delete(candidate)]));
     await despiteOutages(raw.clock, signal, () => removal.commit({ signal }));
     return true;
   }

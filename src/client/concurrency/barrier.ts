@@ -45,7 +45,7 @@ export class Barrier {
    * @throws `canceled`, `deadline-exceeded`
    */
   async wait(options?: WaitOptions): Promise<void> {
-    WAIT_OPTIONS.warn("wait", options);
+    WAIT_OPTIONS.check("wait", options);
     const deadline = new Deadline(this.#client.clock, options?.timeoutMs ?? 0, options?.signal, this.#client.failure);
     const { signal } = deadline;
     try {

@@ -148,10 +148,11 @@ export class Claim<V, K> {
   }
 
   /**
-   * Returns true if the claim was held until now, and false if it was already lost. Never rejects:
-   * on failure, the deletion is retried in the background.
+   * Returns true if the claim was held until now, and false if it was already lost. It rejects only
+   * invalid options. If the deletion fails, it is retried in the background.
    */
   async release(options?: WaitOptions): Promise<boolean> {
+    WAIT_OPTIONS.check("release", options);
     const { raw, over, client } = this.#session;
     if (this.#released !== undefined) return false;
     if (over.over) {
@@ -182,6 +183,7 @@ export class Claim<V, K> {
    * applied, and the claim is released regardless.
    */
   async finish(ops: readonly Op<V, K>[], options: CallOptions | undefined): Promise<AnyTxnResult<V, K>> {
+    WAIT_OPTIONS.check("finish", options);
     if (this.released) throw new LockLostError({ key: this.key });
     const { client } = this.#session;
     const finishing = client
@@ -280,7 +282,7 @@ async function take<V, K>(
   wait: WaitOptions | undefined,
   waitsInQueue: boolean,
 ): Promise<Claim<V, K> | undefined> {
-  WAIT_OPTIONS.warn(queue.value === undefined ? "lock" : "campaign", wait);
+  WAIT_OPTIONS.check(queue.value === undefined ? "lock" : "campaign", wait);
   const { key, ahead, records, value = session.holder === undefined ? EMPTY : utf8Bytes(session.holder) } = queue;
   const deadline = new Deadline(session.client.clock, wait?.timeoutMs ?? 0, wait?.signal, session.over);
   let leave: (() => void) | undefined;

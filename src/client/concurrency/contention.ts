@@ -15,7 +15,7 @@ import { type CallOptions, Deadline } from "../deadline.ts";
 export const CONFLICT = Symbol("conflict");
 
 const STALL_MS = 2000;
-const WAITING_MAX = 100_000;
+export const WAITING_MAX = 100_000;
 
 /** One call's access to the queue. */
 export interface Contender<Seen> {

@@ -1,63 +1,28 @@
 /** Distributed counters and sequences. */
 
 import type { EtcdClient } from "../client.ts";
+import { bytes } from "../codec.ts";
 import type { CallOptions } from "../deadline.ts";
-import { BadAnswerError, InvalidUseError } from "../errors.ts";
+import { InvalidUseError } from "../errors.ts";
 import { describeNumber } from "../ids.ts";
 import { OptionNames } from "../option-names.ts";
-import { compare, op } from "../txn.ts";
-import { CONFLICT, untilNoConflict } from "./contention.ts";
+import { addTo, integerIn } from "./additions.ts";
+import type { Stored } from "./fair-swap.ts";
 import { KeyedMutex } from "./keyed-mutex.ts";
-
-type TextClient = EtcdClient<string, string>;
-
-function read(value: string | undefined, key: string): number {
-  const number = value === undefined ? 0 : Number(value);
-  if (!Number.isSafeInteger(number)) throw new BadAnswerError(`the value of ${key} is not a whole number`);
-  return number;
-}
-
-interface Stored {
-  readonly value: number;
-  readonly revision: number;
-}
-
-const ABSENT: Stored = { value: 0, revision: 0 };
-
-/** @param guess saves a request if it is the key's current state */
-function addTo(client: TextClient, key: string, change: number, options: CallOptions | undefined, guess: Stored = ABSENT): Promise<Stored> {
-  return untilNoConflict<Stored, Stored>(client, key, options, async (call) => {
-    const known = call.shared.seen ?? guess;
-    const value = known.value + change;
-    if (!Number.isSafeInteger(value)) throw new InvalidUseError(`${key} would exceed the safe integer range`);
-    const result = await client
-      .txn()
-      .if(compare.modRevision(key, "=", known.revision))
-      .do(op.put(key, String(value)))
-      .else(op.get(key))
-      .commit(call.options());
-    if (result.succeeded) {
-      call.shared.seen = { value, revision: result.revision };
-      return call.shared.seen;
-    }
-    const kv = result.results[0];
-    call.shared.seen = { value: read(kv?.value, key), revision: kv?.modRevision ?? 0 };
-    return CONFLICT;
-  });
-}
+import type { RecordClient } from "./records.ts";
 
 /** An integer stored in decimal under one key. It is 0 while the key does not exist. */
 export class Counter {
   readonly key: string;
-  readonly #client: TextClient;
+  readonly #client: RecordClient;
 
   constructor(client: Pick<EtcdClient, "text">, key: string) {
-    this.#client = client.text();
+    this.#client = client.text().withValues(bytes);
     this.key = key;
   }
 
   async value(options?: CallOptions): Promise<number> {
-    return read((await this.#client.get(this.key, options))?.value, this.key);
+    return integerIn(await this.#client.get(this.key, options), this.key);
   }
 
   /**
@@ -66,7 +31,7 @@ export class Counter {
    */
   async add(change: number, options?: CallOptions): Promise<number> {
     if (!Number.isSafeInteger(change)) throw new InvalidUseError(`a counter's change must be an integer, not ${describeNumber(change)}`);
-    return (await addTo(this.#client, this.key, change, options)).value;
+    return (await addTo(this.#client, this.key, change, options)).sum;
   }
 }
 
@@ -84,7 +49,7 @@ export interface SequenceOptions {
  */
 export class Sequence {
   readonly key: string;
-  readonly #client: TextClient;
+  readonly #client: RecordClient;
   readonly #block: number;
   readonly #localLocks = new KeyedMutex();
   /** Callers waiting for a number. Those that arrive during a write share the next one. */
@@ -93,11 +58,11 @@ export class Sequence {
   #known: Stored | undefined;
 
   constructor(client: Pick<EtcdClient, "text">, key: string, options: SequenceOptions = {}) {
-    new OptionNames<SequenceOptions>({ block: true }).warn("Sequence", options);
+    new OptionNames<SequenceOptions>({ block: true }).check("Sequence", options);
     const { block = 1 } = options;
     if (!Number.isSafeInteger(block) || block < 1)
       throw new InvalidUseError(`block must be a positive integer, not ${describeNumber(block)}`);
-    this.#client = client.text();
+    this.#client = client.text().withValues(bytes);
     this.key = key;
     this.#block = block;
   }
@@ -142,8 +107,8 @@ export class Sequence {
    * and only leave a gap.
    */
   async #fetch(count: number): Promise<void> {
-    const { value, revision } = await addTo(this.#client, this.key, count, { retry: "always" }, this.#known);
-    this.#known = { value, revision };
-    this.#free = { next: value - count + 1, last: value };
+    const { sum, stored } = await addTo(this.#client, this.key, count, { retry: "always" }, this.#known);
+    this.#known = stored;
+    this.#free = { next: sum - count + 1, last: sum };
   }
 }

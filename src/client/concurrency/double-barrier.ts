@@ -41,7 +41,7 @@ export class DoubleBarrier<V = string, K = string> {
    * @throws TooManyClientsError, `canceled`, `deadline-exceeded`, `lease-lost`
    */
   async enter(options?: WaitOptions): Promise<void> {
-    WAIT_OPTIONS.warn("enter", options);
+    WAIT_OPTIONS.check("enter", options);
     if (this.#own !== undefined) throw new InvalidUseError("this participant has already entered");
     const session = this.#session;
     const { raw } = session;
@@ -83,7 +83,7 @@ export class DoubleBarrier<V = string, K = string> {
    * left, so call it again.
    */
   async leave(options?: WaitOptions): Promise<void> {
-    WAIT_OPTIONS.warn("leave", options);
+    WAIT_OPTIONS.check("leave", options);
     const own = this.#own;
     if (own === undefined) throw new InvalidUseError("this participant has not entered");
     const session = this.#session;

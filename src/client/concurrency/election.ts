@@ -83,7 +83,7 @@ export class Leadership<V = string, K = string> {
   readonly #session: Session<V, K>;
   readonly #claim: Claim<V, K>;
 
-  /** Use `election.campaign()`. */
+  /** @internal Use `election.campaign()`. */
   constructor(session: Session<V, K>, won: Claim<V, K>) {
     this.#session = session;
     this.#claim = won;
@@ -174,7 +174,7 @@ function leaderFrom<V>(kv: KeyValue<V, string>): Leader<V> {
 
 /** Returns the current leader, or undefined if there is none. */
 export async function leaderOf<V, K>(client: EtcdClient<V, K>, name: string, options?: CallOptions): Promise<Leader<V> | undefined> {
-  CALL_OPTIONS.warn("leaderOf", options);
+  CALL_OPTIONS.check("leaderOf", options);
   const ahead = `${name}/`;
   const isCandidate = isSessionKey(ahead);
   // Read raw bytes, because other keys under the prefix may not be decodable.
@@ -197,7 +197,7 @@ export async function* observeLeader<V, K>(
   name: string,
   options: { readonly signal?: AbortSignal | undefined } = {},
 ): AsyncGenerator<Leader<V>, void, undefined> {
-  SIGNAL_OPTION.warn("observeLeader", options);
+  SIGNAL_OPTION.check("observeLeader", options);
   for await (const kv of observeOldest(client, `${name}/`, isSessionKey(`${name}/`), options.signal)) yield leaderFrom(kv);
 }
 

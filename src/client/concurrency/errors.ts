@@ -69,15 +69,6 @@ export class QueueFullError extends RpcError {
   }
 }
 
-/** A worker up to 0.6.0 ignores `pause` and `abort`. A call that throws this changes nothing. */
-export class OutdatedWorkerError extends ClientError {
-  constructor(call: "pause" | "abort", workerKey: string) {
-    const finding = `the worker ${workerKey} runs holdfast 0.6.0 or earlier, which ignores ${call}()`;
-    super("outdated-worker", GrpcCode.FailedPrecondition, `${finding}; upgrade or stop that worker`);
-    this.name = "OutdatedWorkerError";
-  }
-}
-
 /** A schedule has reached a time in this process's future, so some clock is or was wrong. */
 export class ScheduleClockError extends ClientError {
   constructor({ key, reachedMs, nowMs, continues }: { key: string; reachedMs: number; nowMs: number; continues: boolean }) {

@@ -101,7 +101,7 @@ export class Mutex<V = string, K = string> {
 export class HeldLock<V = string, K = string> {
   readonly #claim: Claim<V, K>;
 
-  /** Use `mutex.lock()`. */
+  /** @internal Use `mutex.lock()`. */
   constructor(held: Claim<V, K>) {
     this.#claim = held;
   }

@@ -5,7 +5,7 @@ import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import type { KeyValue, ValueInput } from "../coding.ts";
 import { type CallOptions, Deadline, pause } from "../deadline.ts";
-import { ClientError, canceledError, InvalidUseError } from "../errors.ts";
+import { ClientError, canceledError, InvalidUseError, isDeadlineExceeded, UnavailableError } from "../errors.ts";
 import { describeNumber } from "../ids.ts";
 import { CALL_OPTIONS, OptionNames, WAIT_OPTIONS } from "../option-names.ts";
 import type { RangeOptions } from "../requests.ts";
@@ -44,14 +44,16 @@ const NON_RETRYABLE_CODES: ReadonlySet<number> = new Set([
 
 type Order = Pick<RangeOptions<string>, "sort">;
 
+// With `Extract`, because the published `Session` lacks the internal `over`.
+type SessionParts = Extract<keyof Session, "lease" | "lost" | "over">;
+
 export interface QueueOptions {
   /**
    * With a session, a lost response cannot lose an item. Each dequeue writes a receipt attached to
-   * the session's lease, so a retry can tell whether the first attempt took the item. A dequeue
-   * that has started then runs to completion even if its signal is aborted. Only the end of the
-   * session stops it without a result.
+   * the session's lease, so a retry can tell whether the first attempt took the item. Only the end of
+   * the session stops those retries.
    */
-  readonly session?: Pick<Session, "lease" | "lost" | "over"> | undefined;
+  readonly session?: Pick<Session, SessionParts> | undefined;
 }
 
 /** Lets a consumer recognize its own earlier dequeues. */
@@ -74,7 +76,7 @@ abstract class Queued<V, K> {
   readonly #localLocks = new KeyedMutex();
 
   constructor(client: EtcdClient<V, K>, name: string, order: Order, options: QueueOptions) {
-    new OptionNames<QueueOptions>({ session: true }).warn("Queue", options);
+    new OptionNames<QueueOptions>({ session: true }).check("Queue", options);
     const { session } = options;
     this.client = client.withTextKeys();
     this.prefix = `${name}/`;
@@ -86,25 +88,29 @@ abstract class Queued<V, K> {
   /**
    * Removes and returns the first item, waiting for one if the queue is empty.
    *
-   * Each item is delivered to at most one consumer. Without a session (see {@link QueueOptions}),
-   * the item can be lost if the response is lost (see `mayHaveHappened`).
-   * @throws `canceled`, `deadline-exceeded`, `server-failed`
+   * Each item is delivered to at most one consumer. The timeout and the signal end only the wait: a
+   * removal that has started still returns its item. Without a session (see {@link QueueOptions}),
+   * the item is lost if the response is, and the call then rejects with `unavailable`.
+   * @throws `canceled`, `deadline-exceeded`, `server-failed`, `unavailable`
    */
   async dequeue(options?: WaitOptions): Promise<QueueItem<V>> {
-    WAIT_OPTIONS.warn("dequeue", options);
+    WAIT_OPTIONS.check("dequeue", options);
     const deadline = new Deadline(this.client.clock, options?.timeoutMs ?? 0, options?.signal, this.client.failure);
+    const { signal } = deadline;
+    // Not for the removal, whose own error shows that an item may be lost.
+    const failWait = (error: unknown): never => {
+      throw deadline.error ?? error;
+    };
     let leave: (() => void) | undefined;
     try {
       deadline.throwIfOver();
-      leave = await consumers.of(this.client).take(keyStringOf(this.client.encodeKey(this.prefix)), deadline.signal);
+      leave = await consumers.of(this.client).take(keyStringOf(this.client.encodeKey(this.prefix)), signal);
       for (;;) {
-        const { kvs, revision } = await despiteOutages(this.client.clock, deadline.signal, () => this.#front({ signal: deadline.signal }));
-        const item = await this.#takeOne(kvs, deadline.signal);
+        const { kvs, revision } = await despiteOutages(this.client.clock, signal, () => this.#front({ signal })).catch(failWait);
+        const item = await this.#takeOne(kvs, signal);
         if (item !== undefined) return item;
-        if (kvs.length === 0) await this.#untilPut(revision + 1, deadline.signal);
+        if (kvs.length === 0) await this.#untilPut(revision + 1, signal).catch(failWait);
       }
-    } catch (error) {
-      throw deadline.error ?? error;
     } finally {
       leave?.();
       deadline.done();
@@ -113,10 +119,9 @@ abstract class Queued<V, K> {
 
   /** Removes and returns the first item, or returns undefined if the queue is empty. */
   async tryDequeue(options?: CallOptions): Promise<QueueItem<V> | undefined> {
-    CALL_OPTIONS.warn("tryDequeue", options);
+    CALL_OPTIONS.check("tryDequeue", options);
     return untilNoConflict<QueueItem<V> | undefined>(this.client, this.prefix, options, async (call) => {
       const { kvs } = await this.#front(call.options());
-      // The timeout does not interrupt the removal, because that could lose the item.
       return kvs.length === 0 ? undefined : ((await this.#takeOne(kvs, options?.signal)) ?? CONFLICT);
     });
   }
@@ -135,6 +140,7 @@ abstract class Queued<V, K> {
     return undefined;
   }
 
+  /** The signal only keeps a removal from starting. Interrupting one could lose the item. */
   async #claim(kv: KeyValue<V, string>, signal: AbortSignal | undefined): Promise<boolean> {
     if (this.#receipts !== undefined) {
       // There is only one receipt key, so dequeues run one at a time. An aborted one does not
@@ -147,12 +153,19 @@ abstract class Queued<V, K> {
         leave();
       }
     }
-    const { succeeded } = await this.client
+    if (signal?.aborted === true) throw canceledError(signal);
+    const removal = this.client
       .txn()
       .if(compare.modRevision(kv.key, "=", kv.modRevision))
-      .do(op.delete(kv.key))
-      .commit({ signal });
-    return succeeded;
+      .do(op.delete(kv.key, { prefix: false }));
+    try {
+      return (await removal.commit()).succeeded;
+    } catch (error) {
+      if (!isDeadlineExceeded(error)) throw error;
+      // A polling consumer would take a timeout for an empty queue.
+      const message = `the removal of ${kv.key} got no response, so the item may be lost; to prevent that, pass a session to the queue`;
+      throw new UnavailableError({ endpoint: "", requestSent: true, message }, { cause: error });
+    }
   }
 
   /**
@@ -170,7 +183,7 @@ abstract class Queued<V, K> {
         const { succeeded, results } = await raw
           .txn()
           .if(compare.modRevision(kv.key, "=", kv.modRevision))
-          .do(op.delete(kv.key), op.put(key, mark, { lease: session.lease.id }))
+          .do(op.delete(kv.key, { prefix: false }), op.put(key, mark, { lease: session.lease.id }))
           .else(op.get(key))
           .commit({ retry: "always", signal: session.lost });
         return succeeded || (results[0] !== undefined && equalBytes(results[0].value, mark));

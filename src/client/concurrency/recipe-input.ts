@@ -1,5 +1,6 @@
 /** Validates the arguments of schedules, work queues and rate limiters. */
 import { InvalidUseError } from "../errors.ts";
+import { checkValue, choice, FLAG, shown } from "../option-names.ts";
 
 /** Returns the prefix of a recipe's keys. A name with a slash could overlap another name's keys. */
 export function prefixOf(kind: "queues" | "schedules" | "limits", name: string): string {
@@ -23,20 +24,16 @@ export function milliseconds(name: string, value: number): number {
 }
 
 export function oneOf<T extends string>(name: string, value: T, choices: readonly T[]): T {
-  if (choices.includes(value)) return value;
-  throw new InvalidUseError(`${name} must be one of ${choices.map(shown).join(", ")}, not ${shown(value)}`);
+  checkValue(name, value, choice(choices));
+  return value;
 }
 
 export function flag(name: string, value: boolean): boolean {
-  if (typeof value === "boolean") return value;
-  throw new InvalidUseError(`${name} must be true or false, not ${shown(value)}`);
+  checkValue(name, value, FLAG);
+  return value;
 }
 
 export function callback<T>(name: string, value: T): T {
   if (typeof value === "function") return value;
   throw new InvalidUseError(`${name} must be a function, not ${shown(value)}`);
-}
-
-function shown(value: unknown): string {
-  return typeof value === "string" ? JSON.stringify(value) : String(value);
 }

@@ -63,13 +63,13 @@ export class ServiceRegistry {
    * to know that it is registered.
    */
   register(service: string, options: RegisterOptions): Registration {
-    REGISTER_OPTIONS.warn("register", options);
+    REGISTER_OPTIONS.check("register", options);
     return new Registration(this.#client, service, options);
   }
 
   /** Watches the providers of a service. Await its `ready`. */
   discover(service: string, options?: { readonly signal?: AbortSignal | undefined }): ServiceView {
-    SIGNAL_OPTION.warn("discover", options);
+    SIGNAL_OPTION.check("discover", options);
     return new ServiceView(this.#client.view(`${service}/`, { signal: options?.signal }), `${service}/`);
   }
 }
@@ -92,7 +92,7 @@ export class Registration {
   #wake: (() => void) | undefined;
   #settle: { resolve: () => void; reject: (error: unknown) => void } | undefined;
 
-  /** Use `registry.register()`. */
+  /** @internal Use `registry.register()`. */
   constructor(client: EtcdClient<Uint8Array, string>, service: string, options: RegisterOptions) {
     this.#client = client;
     this.service = service;
@@ -225,14 +225,14 @@ export class Registration {
 
 /** The providers of one service, kept up to date. */
 export class ServiceView {
-  /** Resolves when the initial list of providers has been read. */
+  /** Resolves when the providers have been read. Until then, `list` and `pick` throw. */
   readonly ready: Promise<void>;
   readonly #view: View<Uint8Array, string>;
   readonly #prefix: string;
   #providers: readonly Provider[] | undefined;
   #nextIndex = 0;
 
-  /** Use `registry.discover()`. */
+  /** @internal Use `registry.discover()`. */
   constructor(view: View<Uint8Array, string>, prefix: string) {
     this.#view = view;
     this.#prefix = prefix;
@@ -244,8 +244,6 @@ export class ServiceView {
 
   /** Returns the providers in ID order. Entries in another format are skipped. */
   list(): readonly Provider[] {
-    // The initial load does not invalidate the cache.
-    if (this.#view.revision === 0) return [];
     this.#providers ??= this.#view.list().flatMap((kv) => providerIn(kv.key.slice(this.#prefix.length), kv.value));
     return this.#providers;
   }

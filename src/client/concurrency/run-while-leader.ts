@@ -66,7 +66,7 @@ export async function runWhileLeader<V, K, T>(
   fn: (leader: LeaderContext<V, K>) => Promise<T> | T,
   options: LeaderOptions<V> = {},
 ): Promise<T> {
-  OPTIONS.warn("runWhileLeader", options);
+  OPTIONS.check("runWhileLeader", options);
   const replaced = new AbortController();
   const forget = enlist(client, "leader", name, options, () => replaced.abort());
   const { signal, done } = linked(options.signal, replaced.signal);

@@ -9,6 +9,7 @@ import type { EtcdClient } from "../client.ts";
 import { hexLease } from "../coding.ts";
 import { type CallOptions, pause } from "../deadline.ts";
 import { Ending } from "../ending.ts";
+import { InvalidUseError } from "../errors.ts";
 import type { LeaseInput } from "../ids.ts";
 import type { Lease } from "../lease.ts";
 import { CALL_NAMES, OptionNames } from "../option-names.ts";
@@ -44,7 +45,7 @@ export class Session<V = string, K = string> {
   /** The same client with byte keys and values, for the recipes. */
   readonly raw: EtcdClient<Uint8Array, Uint8Array>;
   readonly lease: Lease;
-  /** Ends with a `LeaseLostError` when the lease is lost. */
+  /** @internal Ends with a `LeaseLostError` when the lease is lost. */
   readonly over = new Ending();
   /**
    * Serializes the local callers that want the same key.
@@ -80,7 +81,7 @@ export class Session<V = string, K = string> {
    */
   readonly isAdopted: boolean;
 
-  /** Use {@link openSession}. */
+  /** @internal Use {@link openSession}. */
   constructor(client: EtcdClient<V, K>, lease: Lease, holder?: string, isAdopted = false) {
     this.holder = holder;
     this.isAdopted = isAdopted;
@@ -185,7 +186,9 @@ export class Session<V = string, K = string> {
 
 /** Opens a session: grants a lease and keeps it alive. Close the session when done. */
 export async function openSession<V, K>(client: EtcdClient<V, K>, options: SessionOptions = {}): Promise<Session<V, K>> {
-  OPTIONS.warn("openSession", options);
+  OPTIONS.check("openSession", options);
+  if (options.lease !== undefined && options.ttlSeconds !== undefined)
+    throw new InvalidUseError("an existing lease keeps its own TTL, so pass only one of lease and ttlSeconds");
   const { ttlSeconds = TTL_SECONDS, lease, signal, timeoutMs, retry, requireLeader } = options;
   const call = { signal, timeoutMs, retry, requireLeader };
   // Another process may keep an adopted lease alive, so its locks can outlive this one.

@@ -5,19 +5,19 @@
  * changed, or a key has appeared in a range that was read. A comparison of the whole range finds new
  * and changed keys. It cannot see a deleted key, so each key that was read has its own comparison.
  */
-import { isRpcError } from "../../api/index.ts";
+import { isRpcError, rpcError } from "../../api/index.ts";
 import { bytesOfKey, concatBytes, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { SELECTION_NAMES } from "../call-options.ts";
 import type { EtcdClient } from "../client.ts";
 import { bytes, type Codec } from "../codec.ts";
-import type { Coding, KeyInput, KeySelection, ValueInput } from "../coding.ts";
+import type { Coding, KeyInput, KeyRange, KeySelection, ValueInput } from "../coding.ts";
 import { InvalidUseError } from "../errors.ts";
 import { OptionNames } from "../option-names.ts";
 import type { RangeOptions } from "../requests.ts";
 import type { RangeResult } from "../results.ts";
 import { type Compare, compare, type Op, op } from "../txn.ts";
-import { warnOnce } from "../warning.ts";
-import type { Isolation, RangeEntry, RangeTransaction, Transaction, WriteOptions } from "./stm.ts";
+import type { Isolation, RangeEntry, Transaction, WriteOptions } from "./stm.ts";
+import type { Footprint } from "./stm-locks.ts";
 
 const RANGE_OPTIONS = new OptionNames<KeySelection & { codec: unknown }>({ ...SELECTION_NAMES, codec: true });
 /** The server's limit on comparisons is usually much lower, but only a commit can find it. */
@@ -42,20 +42,12 @@ interface ReadRange<K> {
 }
 interface Write<V, K> extends Entry<V, K> {
   readonly operation: Op<Uint8Array, K>;
+  readonly options?: WriteOptions | undefined;
 }
 
-/** Programs rely on `stm` storing a value that its key's schema rejects, so that is no error. */
-function readBack<V, K>(coding: Coding<V, K>, key: KeyInput<K>, stored: Uint8Array): V {
-  try {
-    return coding.valueAt(coding.key(key), stored);
-  } catch {
-    const unchecked = coding.valueOf(stored);
-    warnOnce(
-      "HOLDFAST_UNDECODABLE",
-      `stm writes a value that does not match the schema of the key ${JSON.stringify(key)}; reading it will fail`,
-    );
-    return unchecked;
-  }
+function contains({ key, rangeEnd }: KeyRange): (name: KeyString) => boolean {
+  const [from, to] = [keyStringOf(key), keyStringOf(rangeEnd)];
+  return (name) => (to === "" ? name === from : name >= from && (to === "\0" || name < to));
 }
 
 function decodedValue<V, K>(coding: Coding<V, K>, name: KeyString, entry: Entry<V, K>): V | undefined {
@@ -80,6 +72,7 @@ export class Attempt<V, K> {
   #revision = 0;
   #first: Promise<unknown> | undefined;
   #over = false;
+  #isCompacted = false;
 
   constructor(client: EtcdClient<V, K>, isolation: Isolation, signal: AbortSignal) {
     this.#writer = client;
@@ -90,13 +83,13 @@ export class Attempt<V, K> {
     this.#signal = signal;
   }
 
-  /** Whether reads are pinned to a revision. */
-  get pinned(): boolean {
-    return this.#revision > 0;
+  /** Whether a read failed because the pinned revision was compacted. */
+  get isCompacted(): boolean {
+    return this.#isCompacted;
   }
 
   /** The function's argument. Its methods are own properties, so that a copy of it has them. */
-  transaction(): Transaction<V, K> & RangeTransaction<V, K> {
+  transaction(): Transaction<V, K> {
     return {
       get: this.get.bind(this),
       range: this.range.bind(this),
@@ -113,17 +106,21 @@ export class Attempt<V, K> {
   }
 
   #throwIfOver(): void {
-    if (this.#over) throw new InvalidUseError("the transaction cannot be used after its function has returned");
+    if (this.#over)
+      throw new InvalidUseError("the transaction cannot be used after its function has returned; await all work in the function");
   }
 
-  /** The starts of the ranges that the transaction read, the keys that it read, and those that it wrote. */
-  get keys(): readonly string[] {
-    const starts = this.#ranges.map(({ key, selection }) => keyStringOf(this.#coding.range(key, selection).key));
-    return [...starts, ...this.#reads.keys(), ...this.#writes.keys()];
-  }
-
-  get writtenKeys(): readonly string[] {
-    return [...this.#writes.keys()];
+  /** A range has the name of its start, and counts as written if a key in it is. */
+  get footprint(): Footprint {
+    const written = [...this.#writes.keys()];
+    const footprint = new Map<string, "read" | "write">();
+    for (const name of this.#reads.keys()) footprint.set(name, "read");
+    for (const { key, selection } of this.#ranges) {
+      const bounds = this.#coding.range(key, selection);
+      footprint.set(keyStringOf(bounds.key), written.some(contains(bounds)) ? "write" : "read");
+    }
+    for (const name of written) footprint.set(name, "write");
+    return footprint;
   }
 
   async get(key: KeyInput<K>, options?: object): Promise<V | undefined> {
@@ -150,8 +147,7 @@ export class Attempt<V, K> {
       if (this.#isolation === "read-committed") entries.set(name, read);
       else if (!this.#reads.has(name)) this.#reads.set(name, read);
     }
-    const [from, to] = [keyStringOf(bounds.key), keyStringOf(bounds.rangeEnd)];
-    const isInside = (name: KeyString): boolean => (to === "" ? name === from : name >= from && (to === "\0" || name < to));
+    const isInside = contains(bounds);
     for (const known of this.#isolation === "read-committed" ? [this.#writes] : [this.#reads, this.#writes])
       for (const [name, entry] of known) if (isInside(name)) entries.set(name, entry);
     return [...entries]
@@ -182,7 +178,14 @@ export class Attempt<V, K> {
     const read = (revision: number) => this.#client.range(key, { ...options, signal: this.#signal, revision });
     if (!this.#atOneRevision) return read(0);
     if (this.#revision === 0 && this.#first !== undefined) await this.#first;
-    if (this.#revision > 0) return { ...(await read(this.#revision)), revision: this.#revision };
+    if (this.#revision > 0) {
+      try {
+        return { ...(await read(this.#revision)), revision: this.#revision };
+      } catch (error) {
+        this.#isCompacted ||= isRpcError(error, "compacted");
+        throw error;
+      }
+    }
     const reading = read(0);
     this.#first = reading;
     const result = await reading;
@@ -195,14 +198,22 @@ export class Attempt<V, K> {
     // Encode now: the caller may mutate the value later, and reads must see what will be stored.
     const coding = this.#coding.forOperation(options);
     const name = keyStringOf(coding.key(key));
-    const stored = coding.value(value);
-    const decoded = { codec: coding.values, value: readBack(coding, key, stored) };
-    this.#writes.set(name, { key, stored, decoded, operation: op.put(key, stored, { ...options, codec: bytes }) });
+    const stored = coding.value(value, key);
+    const decoded = { codec: coding.values, value: coding.valueAt(bytesOfKey(name), stored) };
+    const write = { key, stored, decoded, options, operation: op.put(key, stored, { ...options, codec: bytes }) };
+    // The server sees only the last write of a key, so it would keep the lease of the stored key.
+    const earlier = options?.keepLease === true ? this.#writes.get(name) : undefined;
+    if (earlier !== undefined) {
+      if (earlier.stored === undefined) throw rpcError("key-not-found");
+      write.options = earlier.options;
+      write.operation = op.put(key, stored, { ...earlier.options, codec: bytes });
+    }
+    this.#writes.set(name, write);
   }
 
   delete(key: KeyInput<K>): void {
     this.#throwIfOver();
-    this.#writes.set(keyStringOf(this.#client.encodeKey(key)), { key, operation: op.delete(key), stored: undefined });
+    this.#writes.set(keyStringOf(this.#client.encodeKey(key)), { key, operation: op.delete(key, { prefix: false }), stored: undefined });
   }
 
   do(...ops: readonly Op<never, never>[]): void {
@@ -222,7 +233,10 @@ export class Attempt<V, K> {
     if (first === undefined && ops.length === 0) return { revision: this.#revision };
     // A transaction with only conditions would be evaluated by one member without a quorum. Adding
     // a read makes it linearizable.
-    const proof = ops.length === 0 && first !== undefined ? [op.range(first.key, { ...first.selection, countOnly: true }) as Op<V, K>] : [];
+    const proof =
+      ops.length === 0 && first !== undefined
+        ? [op.range(first.key, { prefix: false, ...first.selection, countOnly: true }) as Op<V, K>]
+        : [];
     const txn = this.#writer.txn().if(...conditions);
     try {
       const { succeeded, revision } = await txn

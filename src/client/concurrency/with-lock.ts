@@ -20,7 +20,7 @@ export async function withLock<V, K, T>(
   fn: (lock: LockContext<V, K>) => Promise<T> | T,
   options: LockOptions = {},
 ): Promise<T> {
-  OPTIONS.warn("withLock", options);
+  OPTIONS.check("withLock", options);
   const { ttlSeconds, signal, timeoutMs, retry, requireLeader }: LockOptions & CallOptions = options;
   const wait = { signal, timeoutMs };
   const session = await openSession(client, { ...wait, retry, requireLeader, ttlSeconds });

@@ -48,8 +48,8 @@ export function grpc(options?: GrpcOptions): Transport;
  */
 export function grpc(options: GrpcOptions, dial: () => Socket): Transport;
 export function grpc(options: GrpcOptions = {}, dial?: () => Socket): Transport {
-  new OptionNames<GrpcOptions>({ tls: true, connectTimeoutMs: true, messageBytesMax: true, headers: true }).warn("grpc", options);
-  TLS_OPTIONS.warn("tls", options.tls);
+  new OptionNames<GrpcOptions>({ tls: true, connectTimeoutMs: true, messageBytesMax: true, headers: true }).check("grpc", options);
+  TLS_OPTIONS.check("tls", options.tls);
   const { connectTimeoutMs = CONNECT_TIMEOUT_MS, messageBytesMax = MESSAGE_BYTES_MAX } = options;
   const headers = { "user-agent": USER_AGENT, ...options.headers };
   return {

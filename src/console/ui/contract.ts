@@ -684,7 +684,7 @@ export interface JobTxnResponse extends Page {
    * changed already, or if the batch is empty.
    */
   readonly txn?: object;
-  /** Set if a worker of an earlier release weakens the action. */
+  /** Set if an outdated worker may ignore the action. */
   readonly warning?: string;
 }
 

@@ -1,5 +1,6 @@
 /** The public types of an embedded member. */
 
+import type { Registry } from "prom-client";
 import type { EtcdClient } from "../../client/index.ts";
 import type { ServerMetrics } from "../../observability/metrics/index.ts";
 import type { Intent, Server, ServerFailedError, Services } from "../../server/index.ts";
@@ -62,8 +63,8 @@ export interface EtcdServer {
    * @internal
    */
   readonly workerAccess?: WorkerAccess | undefined;
-  readonly metrics: ServerMetrics;
-  /** The current server instance, for tests and tools. Not covered by semantic versioning. */
+  readonly metrics: MemberMetrics;
+  /** @internal The current server instance. */
   readonly server: Server;
   /**
    * Transfers leadership, shuts down gracefully and releases all resources. Idempotent, and allowed
@@ -77,6 +78,17 @@ export interface EtcdServer {
   handOver?(intent: Intent, withinMs: number): Promise<boolean>;
   [Symbol.asyncDispose](): Promise<void>;
 }
+
+/** A member's Prometheus metrics. */
+export interface MemberMetrics {
+  /** The text that `/metrics` serves. */
+  text(): Promise<string>;
+  /** The metrics as a registry of `prom-client`, to which a program can add its own. Not with `thread`. */
+  readonly registry: Registry;
+}
+
+/** @internal The package's own code also sees each metric. */
+export interface MemberMetrics extends ServerMetrics {}
 
 /** All that another process needs to connect to the worker port. */
 export interface WorkerAccess {
@@ -121,7 +133,7 @@ export interface StartOptions {
   /**
    * Called when the member approaches its quota (code `HOLDFAST_QUOTA`) or its memory limit
    * (`HOLDFAST_MEMORY`), and when that shortens its retention (`HOLDFAST_RETENTION`). Also called
-   * if it starts inside a build's output (`HOLDFAST_BUILD_OUTPUT`), during a build
+   * if its existing data is in a build's output (`HOLDFAST_BUILD_OUTPUT`), during a build
    * (`HOLDFAST_BUILD_PHASE`) or without file locks (`HOLDFAST_FILE_LOCKS`). Default: emits a process
    * warning of type `HoldfastWarning`.
    */

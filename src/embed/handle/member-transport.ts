@@ -51,7 +51,7 @@ export interface MemberEvents {
 
 export type ServingStatus = "starting" | "ready" | "waiting";
 
-/** Threads and processes of other releases read these fields. */
+/** Threads and processes of the previous release read these fields. */
 export interface MemberIdentity {
   readonly name: string;
   /** It changes when the member joins again. */

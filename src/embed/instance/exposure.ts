@@ -1,7 +1,7 @@
 /** Determines which processes can use a member's ports. */
 
 import type { Exposure } from "../../api/diagnostics.contract.ts";
-import type { ListenUrl } from "../../config/config.ts";
+import type { ConfigProblem, ListenUrl } from "../../config/config.ts";
 import { certificatesIn, type TlsIdentity } from "../../net/tls/index.ts";
 import type { EmbedContext } from "./context.ts";
 
@@ -40,20 +40,33 @@ export function exposureOf(ports: Ports, hasAuthentication: boolean): Exposure {
   };
 }
 
-/** The warning for a replica that other machines can use without any credential. */
-export function exposureWarning(ports: Ports, hasAuthentication: boolean): string | undefined {
+const ANY_MACHINE = "so any machine that reaches it could read and change all data";
+const OR_INSECURE = "or set --insecure if the network is trusted";
+
+/** Why a replica must not start. With `--allow-plaintext=all`, the user has opened the port. */
+export function openPeerPort(ports: Ports): ConfigProblem | undefined {
+  if (ports.config.allowPlaintext === "all" || exposureOf(ports, false).peers !== "anyone") return undefined;
+  const remedy = "set secret (ETCD_CLUSTER_SECRET for `holdfast join`) on all replicas";
+  return { setting: "cluster-secret", message: `the peer port is not authenticated, ${ANY_MACHINE}; ${remedy}, ${OR_INSECURE}` };
+}
+
+/** Why a replica may serve only if its cluster has authentication enabled. */
+export function openClientPort(ports: Ports): ConfigProblem | undefined {
+  if (ports.config.allowPlaintext !== "none" || !exposureOf(ports, false).clients) return undefined;
+  const [setting, remedy] =
+    ports.tls.client === undefined
+      ? ["cluster-secret", "set secret (ETCD_CLUSTER_SECRET for `holdfast join`), enable authentication"]
+      : ["client-cert-auth", "require certificates with --client-cert-auth and --trusted-ca-file, enable authentication"];
+  const ofSecret = ports.tls.peer?.isFromSecret === true ? " (the secret does not protect a port that has --cert-file)" : "";
+  return { setting, message: `the client port is not authenticated${ofSecret}, ${ANY_MACHINE}; ${remedy}, ${OR_INSECURE}` };
+}
+
+/** The reminder for a replica whose user has opened a port with `--allow-plaintext`. */
+export function plaintextWarning(ports: Ports, hasAuthentication: boolean): string | undefined {
   const { peers, clients } = exposureOf(ports, hasAuthentication);
   if (peers !== "anyone" && !clients) return undefined;
-  const remedy =
-    ports.tls.peer?.plaintext === "allowed"
-      ? "finish the move to TLS by deploying without allowPlaintext (--allow-plaintext)"
-      : peers === "anyone"
-        ? "set secret (--cluster-secret-file) on all replicas"
-        : "enable authentication";
-  return (
-    `the ${peers === "anyone" ? "peer" : "client"} port is not authenticated, so any machine that reaches it can read and change all data; ` +
-    `${remedy}, or set insecure (--insecure) if the network is trusted`
-  );
+  const remedy = peers === "anyone" ? "finish the move to TLS by deploying with a secret and without" : "enable authentication, or remove";
+  return `the ${peers === "anyone" ? "peer" : "client"} port is not authenticated, ${ANY_MACHINE}; ${remedy} allowPlaintext (--allow-plaintext)`;
 }
 
 function isOpen({ secure }: ListenUrl, identity: TlsIdentity | undefined): boolean {

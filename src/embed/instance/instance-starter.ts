@@ -6,6 +6,7 @@ import { jobAdmission } from "../../add-ons/jobs/index.ts";
 import type { JoinNetwork } from "../../add-ons/joining/index.ts";
 import type { PreparedRecovery } from "../../add-ons/recovery/index.ts";
 import type { MemberId } from "../../base/ids.ts";
+import type { ConfigProblem } from "../../config/config.ts";
 import { diagnostics, type ProcessVitals } from "../../observability/diagnostics/index.ts";
 import { metricsObserver } from "../../observability/metrics/index.ts";
 import { holdsMember, Server, type ServerOptions, type Takeover } from "../../server/index.ts";
@@ -23,6 +24,8 @@ export interface InstanceParts {
   readonly peers: PeerTransports;
   readonly processVitals: ProcessVitals;
   readonly takeover: Takeover;
+  /** See `ReplicaConfig.openClientPort`. */
+  readonly openClientPort: () => ConfigProblem | undefined;
   readonly onWarning: (code: string, text: string) => void;
   readonly onWaiting: (reason: string | undefined) => void;
 }
@@ -53,6 +56,8 @@ export class InstanceStarter {
       (await (await import("../../add-ons/continuous-backup/index.ts")).prepareBackup(backup, context.config.memory.limitBytes, signal));
     const recovery = await this.#recovery(backupOptions);
     const hasOpenPeerPort = !insecure && peerExposure(context) !== undefined;
+    const problem = this.#parts.openClientPort();
+    const replica = join && { ...join.replica, openClientPort: problem && { problem, mayRestore: backup?.restore === "auto" } };
     const transport = await peers.take();
     try {
       const instance = await Server.start({
@@ -63,11 +68,11 @@ export class InstanceStarter {
         discoverCluster: discovery && (() => discoverCluster({ discovery, config, clock, logger, signal })),
         suspectsDisk,
         addOns: {
-          ...autopilotAndJoining({ network: this.#joinNetwork(), replica: join?.replica, createRecovery: recovery?.createRecovery }),
+          ...autopilotAndJoining({ network: this.#joinNetwork(), replica, createRecovery: recovery?.createRecovery }),
           ...diagnostics(processVitals),
           ...jobAdmission,
           createBackup: backupOptions?.createBackup,
-          restorer: recovery?.restorer,
+          restorer: (recovery ?? backupOptions)?.restorer,
           takeover,
         },
         observer: {

@@ -14,7 +14,7 @@ export interface InternalStartOptions extends StartOptions {
   /** Opens the port for the other processes of `joinCluster`: see `worker-port.ts`. */
   readonly servesWorkers?: boolean | undefined;
   /** Runs once the member is ready. Clients' connections wait until it resolves. It must not reject. */
-  readonly beforeServing?: ((context: EmbedContext) => Promise<void>) | undefined;
+  readonly enableAuthentication?: ((context: EmbedContext) => Promise<void>) | undefined;
   /** Makes the member a replica. */
   readonly join?: { readonly replica: ReplicaConfig; readonly access: MemberApiAccess } | undefined;
   /** Receives the reason why a replica cannot serve, and undefined when it can. */

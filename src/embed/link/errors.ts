@@ -4,6 +4,7 @@
  */
 import { RPC_ERRORS, type RpcErrorReason, rpcError } from "../../api/index.ts";
 import { EtcdError, type GrpcCode } from "../../base/errors.ts";
+import { ConfigError, type ConfigProblem } from "../../config/config-error.ts";
 import { type FailureReason, ServerFailedError } from "../../server/index.ts";
 
 const SYSTEM_FIELDS = ["code", "syscall", "address", "port", "path"];
@@ -16,11 +17,13 @@ export interface ErrorFacts {
   /** What the system says beside the message, such as the code `EADDRINUSE` and the port. */
   readonly system?: Readonly<Record<string, string | number>> | undefined;
   readonly failure?: FailureReason | undefined;
+  readonly problems?: readonly ConfigProblem[] | undefined;
 }
 
 export function factsOf(error: unknown): ErrorFacts {
   if (!(error instanceof Error)) return { name: "Error", message: String(error) };
   const { name, message } = error;
+  if (ConfigError.is(error)) return { name, message, problems: error.problems };
   if (EtcdError.is(error)) {
     const { reason, grpcCode, failure } = error as EtcdError & { readonly failure?: FailureReason };
     return { name, message, reason, grpcCode, failure };
@@ -33,7 +36,8 @@ export function factsOf(error: unknown): ErrorFacts {
   };
 }
 
-export function errorFrom({ name, message, reason, grpcCode, system, failure }: ErrorFacts): Error {
+export function errorFrom({ name, message, reason, grpcCode, system, failure, problems }: ErrorFacts): Error {
+  if (problems !== undefined) return new ConfigError(problems);
   if (failure !== undefined) return new ServerFailedError(failure, message);
   if (reason === undefined || grpcCode === undefined) return Object.assign(new Error(message), { name }, system);
   // Most are of the API, whose errors have classes of their own. Locks and elections pass them on

@@ -55,8 +55,8 @@ export class MemberConsole {
     ]);
     const { config, metrics, tls } = this.#context;
     const hasAuthentication = this.#context.instance()?.state.auth.enabled === true;
-    // CORS hides responses from a page, but stops neither its writes nor its WebSockets.
-    const openToPages = config.enableGrpcGateway && !hasAuthentication && openClientUrls(this.#context).length > 0;
+    const openToPages =
+      config.enableGrpcGateway && config.cors.includes("*") && !hasAuthentication && openClientUrls(this.#context).length > 0;
     const sources = { metrics, tls, openToPages, exposure: exposureOf(this.#context, hasAuthentication) };
     const [vitals, freeBytes] = await Promise.all([processVitals(sources, this.#recorder), this.#freeSpace.read()]);
     this.#instance ??= crypto.randomUUID();

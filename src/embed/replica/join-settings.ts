@@ -5,10 +5,11 @@ import { hostname } from "node:os";
 import { isScaledAway, SERVICE_ACCOUNT } from "../../add-ons/joining/member/stateful-set.ts";
 import { readSecrets } from "../../base/net/cluster-secret.ts";
 import { withoutCredentials } from "../../base/text/redaction.ts";
-import { ConfigError, type ConfigProblem, type EtcdConfig, resolveConfig } from "../../config/config.ts";
+import { ConfigError, type ConfigProblem, type EtcdConfig, type ResolvedConfig, resolveConfig } from "../../config/config.ts";
 import { ValueError } from "../../config/go-values.ts";
 import { isSecure, isSocketFile, type ParsedUrl, parseUrl, withAddress } from "../../config/urls.ts";
 import { limitExplainer } from "../handle/program-errors.ts";
+import { rejectBuildOutput } from "../instance/directory-checks.ts";
 import { type HostOptions, hostOptionsOf } from "../transports/host-options.ts";
 import { type ClusterToJoin, maxVotersProblem } from "./cluster-to-join.ts";
 import type { OwnAddress, Peers } from "./own-address.ts";
@@ -65,8 +66,8 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
     const value = (rest as Readonly<Record<string, unknown>>)[setting];
     if (value !== undefined && value !== false) report(setting, `joinCluster does not take ${setting}: ${why}`);
   }
-  for (const option of Object.keys(options)) {
-    if (!OPTIONS.includes(option as keyof JoinOptions))
+  for (const [option, value] of Object.entries(options)) {
+    if (value !== undefined && !OPTIONS.includes(option as keyof JoinOptions))
       report(option, `unknown option "${option}"; joinCluster takes ${OPTIONS.join(", ")}`);
   }
   for (const option of OPTIONS) if (option in rest) report(option, `${option} belongs in the second argument of joinCluster`);
@@ -86,7 +87,11 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
   const config = withDefaults({ dataDir: "default.etcd", autopilot: true, console: "auto", clusterSecret: secrets?.toString() }, rest);
   // The real address is not known yet, but every other mistake can be reported now.
   const sample = peers === undefined ? undefined : { url: withAddress(peers.first, { host: "127.0.0.1" }), listenHost: "127.0.0.1" };
-  const { server } = resolveConfig(memberConfig(config, sample));
+  const resolved = resolveConfig(memberConfig(config, sample));
+  if (peers === undefined) rejectUnusedCredentials(input, resolved);
+  // The election of the host would create the directory.
+  rejectBuildOutput(resolved);
+  const { server } = resolved;
   const { dataDirectory, autopilot, electionMs } = server;
   const autopilotDeadAfter = Math.max(DEAD_AFTER_MS, DEAD_AFTER_ELECTIONS * electionMs);
   const removal = autopilot === true ? { autopilotMinVoters: MIN_VOTERS, autopilotDeadAfter } : {};
@@ -104,6 +109,17 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
     endsForGood,
     explain: limitExplainer(server),
   };
+}
+
+/** They show that replicas were intended. With an unset variable, each would have a store of its own. */
+function rejectUnusedCredentials(input: JoinConfig, { listen }: ResolvedConfig): void {
+  if (listen.peer.length > 0) return;
+  const ofBothPorts =
+    listen.client.length + listen.clientHttp.length > 0 ? [] : (["secret", "clusterSecret", "clusterSecretFile"] as const);
+  const unused = [...ofBothPorts, "peerCertFile" as const, "peerAutoTls" as const].find((name) => input[name]);
+  if (unused === undefined) return;
+  const risk = `${unused} protects no port, because neither peers nor dns is set, and each machine would have a store of its own`;
+  throw new ConfigError([{ setting: "peers", message: `${risk}; set peers or dns, or remove ${unused} for a store on one machine` }]);
 }
 
 function readCluster(input: JoinConfig, peers: Peers | undefined, report: Report): ClusterToJoin {

@@ -49,9 +49,9 @@ export class ReplicaHosting implements Hosting {
     return isLeavingCluster(this.#options.settings.dataDirectory, clusterId).catch(() => false);
   }
 
-  async handOver(member: EtcdServer, mustLeave: boolean): Promise<boolean> {
-    const intent = this.#options.settings.peers !== undefined && (mustLeave || (await this.#endsForGood())) ? "leave" : "close";
-    return (await member.handOver?.(intent, HAND_OVER_MS)) === true;
+  async handOver(member: EtcdServer, why: "leave" | "close" | "move"): Promise<boolean> {
+    const leaves = this.#options.settings.peers !== undefined && (why === "leave" || (why === "close" && (await this.#endsForGood())));
+    return (await member.handOver?.(leaves ? "leave" : "close", HAND_OVER_MS)) === true;
   }
 
   #endsForGood(): Promise<boolean> {
@@ -70,7 +70,7 @@ export class ReplicaHosting implements Hosting {
       const own = await unlessAborted(findOwnAddress(peers, machine, hasData), signal);
       if (typeof own === "object") {
         onWaiting(undefined);
-        warnOfSinglePeer(peers, own, onWarning);
+        if (hasData) warnOfSinglePeer(peers, own, onWarning);
         return own;
       }
       onWaiting(own);
@@ -79,7 +79,7 @@ export class ReplicaHosting implements Hosting {
   }
 }
 
-/** No other founder can keep the only one from creating a second cluster. */
+/** A replica without data is rejected for this. One with data belongs to its cluster already. */
 function warnOfSinglePeer(peers: Peers, own: OwnAddress, onWarning: HostingStart["onWarning"]): void {
   if (peers.kind !== "list" || peers.urls.length > 1 || peers.first.text === own.url.text) return;
   const text = `peers has only ${peers.first.text}, which may create a second cluster if it loses its disk; add the other replicas to peers`;

@@ -37,7 +37,8 @@ export interface JoinConfig extends Omit<EtcdConfig, DecidedSetting> {
   readonly bootstrapExpect?: number | undefined;
   /**
    * The cluster secret, or several during a rotation. The peer and client ports then require mutual
-   * TLS. Generate one with `holdfastutl secret generate`.
+   * TLS. Generate one with `holdfastutl secret generate`. Without it or certificates, a replica that
+   * other machines can reach needs `insecure`.
    */
   readonly secret?: string | readonly (string | undefined)[] | undefined;
   /** False: this replica never takes part in creating an empty cluster. Default true. */
@@ -61,8 +62,8 @@ export interface JoinConfig extends Omit<EtcdConfig, DecidedSetting> {
   readonly leaveOnClose?: boolean | "statefulset" | (() => boolean | Promise<boolean>) | undefined;
   /**
    * Whether closing lowers the number of voters if the quorum would be lost otherwise. With
-   * persistent volumes, set it to false and leave on scale-down: any majority of the replicas can
-   * then start again after a full stop. Default true.
+   * false, any majority of the replicas can start again after a full stop, and a replica must leave
+   * on a scale-down. Default: false with three or more `peers`, and otherwise true.
    */
   readonly shrinkOnClose?: boolean | undefined;
   /** A user with the root role, if authentication is enabled. `client` logs in with it too. */
@@ -83,7 +84,7 @@ export interface JoinOptions extends Pick<StartOptions, "signal" | "lockTimeoutM
 export interface Replica extends EtcdServer {
   /**
    * Whether the member runs in this process. In the other processes that share its data directory,
-   * `isLeader` is false, and `metrics`, `server` and `services.health` throw.
+   * `isLeader` is false, and `metrics` and `services.health` throw.
    */
   readonly isHost: boolean;
   /** Why `status` is "starting" or "waiting", such as a lost quorum. */

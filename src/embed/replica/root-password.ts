@@ -34,7 +34,7 @@ export function rootPasswordProblem(password: string): string | undefined {
   return utf8Bytes(password).length > PASSWORD_BYTES_MAX ? `must have at most ${PASSWORD_BYTES_MAX} bytes` : undefined;
 }
 
-/** Returns a step for `beforeServing`. It retries until it succeeds or the member closes. */
+/** Returns the start option of the same name. It retries until it succeeds or the member closes. */
 export function enableAuthentication(password: string): (context: Member) => Promise<void> {
   return async (context) => {
     const { clock, logger, signal } = context;

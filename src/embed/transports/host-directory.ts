@@ -7,13 +7,15 @@
  * The member locks its data as always. Safety therefore does not depend on this election.
  */
 import { rmSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import { DataDirectoryLockedError, type DirectoryLock, lockDirectories, systemFileLocks } from "../../storage/backend/index.ts";
-import { type HostFacts, hostFileOf } from "./host-file.ts";
+import { type HostFacts, hostFileOf, readJsonFile } from "./host-file.ts";
+import type { HostOptions } from "./host-options.ts";
 
 export class HostDirectory {
   readonly #directory: string;
   readonly #file: string;
+  readonly #requestFile: string;
   readonly #locks = systemFileLocks();
   #lock: DirectoryLock | undefined;
   #published: string | undefined;
@@ -21,6 +23,7 @@ export class HostDirectory {
   constructor(dataDirectory: string) {
     this.#file = hostFileOf(dataDirectory);
     this.#directory = dirname(this.#file);
+    this.#requestFile = join(this.#directory, "request.json");
   }
 
   /** Returns false if another process is the host. @throws the system's error */
@@ -41,6 +44,16 @@ export class HostDirectory {
     const text = JSON.stringify(facts);
     if (text !== this.#published) writeFileSync(this.#file, text, { mode: 0o600 });
     this.#published = text;
+  }
+
+  /** The options of a process that has requested the member. It may have exited since. */
+  get request(): HostOptions | undefined {
+    return readJsonFile(this.#requestFile);
+  }
+
+  setRequest(options: HostOptions | undefined): void {
+    if (options === undefined) rmSync(this.#requestFile, { force: true });
+    else writeFileSync(this.#requestFile, JSON.stringify(options), { mode: 0o600 });
   }
 
   async release(): Promise<void> {

@@ -1,6 +1,6 @@
 /**
- * The file in which the host of a data directory describes its member. Other releases read and
- * write it too, so fields are only added. Reading it changes nothing and loads no server code.
+ * The file in which the host of a data directory describes its member. The previous release uses it
+ * too, so fields are only added. Reading it changes nothing and loads no server code.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,8 +22,9 @@ export interface HostFacts {
   readonly pid: number;
   /** The host's `address` option. */
   readonly address: string | undefined;
-  /** Release 0.4.0 has none. */
-  readonly options?: HostOptions | undefined;
+  readonly options: HostOptions;
+  /** It hands the member over to a process that outranks it. */
+  readonly handsOver?: boolean | undefined;
   /** Undefined until the member is ready. */
   readonly member: MemberFacts | undefined;
   /** The worker port until then. Only for diagnosis, because the member may be replaying its log. */
@@ -35,10 +36,14 @@ export function hostFileOf(dataDirectory: string): string {
   return join(dataDirectory, "host", "host.json");
 }
 
-/** Undefined if the file is missing or is being written. @throws the system's error */
 export function readHostFile(dataDirectory: string): HostFacts | undefined {
+  return readJsonFile(hostFileOf(dataDirectory));
+}
+
+/** Undefined if the file is missing or is being written. @throws the system's error */
+export function readJsonFile<Contents>(path: string): Contents | undefined {
   try {
-    return JSON.parse(readFileSync(hostFileOf(dataDirectory), "utf8")) as HostFacts;
+    return JSON.parse(readFileSync(path, "utf8")) as Contents;
   } catch (error) {
     if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;

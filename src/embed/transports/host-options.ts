@@ -8,13 +8,13 @@ export type HostOptions = Readonly<Record<string, string>>;
 /** They belong to the process, and not to the member. */
 const OF_THE_PROCESS: ReadonlySet<string> = new Set([
   ...["dataDir", "address", "credentials", "leaveOnClose", "thread"],
-  ...["logger", "clock", "random", "disk", "defer", "passwords", "mutants"],
+  ...["logger", "clock", "random", "disk", "defer", "passwords"],
 ]);
 /** They are long and random, so a digest reveals nothing. Two that differ must not look alike. */
 const SECRETS: readonly string[] = ["secret", "clusterSecret", "clusterSecretFile"];
-/** The backup, the ports and their secret, which are worth a warning even in doubt. */
+/** The backup, the ports and their secret, for which a host hands the member over. */
 const DUTIES: readonly string[] = [
-  ...["backupUrl", "backupRecordUrl", "failover", "peers", "dns"],
+  ...["backupUrl", "backupRecipient", "backupRecordUrl", "failover", "peers", "dns"],
   ...["listenClientUrls", "listenClientHttpUrls", "listenMetricsUrls", "listenPeerUrls"],
   ...SECRETS,
 ];
@@ -47,6 +47,14 @@ export function notInEffect(wanted: HostOptions, actual: HostOptions): string[] 
     .sort();
 }
 
-export function dutiesOf(options: HostOptions): string[] {
-  return DUTIES.filter((name) => name in options);
+/**
+ * Whether a process with `options` should host in place of one with `other`. Peers count first,
+ * then the backup, and then it must add a duty and drop none. This is a strict order, so the member
+ * never moves back and forth.
+ */
+export function outranks(options: HostOptions, other: HostOptions): boolean {
+  if (hasPeers(options) !== hasPeers(other)) return hasPeers(options);
+  if ("backupUrl" in options !== "backupUrl" in other) return "backupUrl" in options;
+  const adds = (one: HostOptions, to: HostOptions): boolean => DUTIES.some((name) => name in one && !(name in to));
+  return adds(options, other) && !adds(other, options);
 }

@@ -8,8 +8,11 @@ export interface Hosting {
   start(options: HostingStart): Promise<EtcdServer>;
   /** Whether a recovery is moving the data directory from that cluster to its successor. */
   isLeaving(clusterId: string): Promise<boolean>;
-  /** Runs before a graceful shutdown. Resolves to true if the member has left the cluster. */
-  handOver(member: EtcdServer, mustLeave: boolean): Promise<boolean>;
+  /**
+   * Runs before a graceful shutdown. Resolves to true if the member has left the cluster. "close"
+   * follows `leaveOnClose`, and "move" is to another process of the data directory.
+   */
+  handOver(member: EtcdServer, why: "leave" | "close" | "move"): Promise<boolean>;
 }
 
 export interface HostingStart {

@@ -19,7 +19,7 @@ import { systemClock } from "../../base/system/clock.ts";
 import { collectNearLimit } from "../../base/system/garbage-collector.ts";
 import { systemRandom } from "../../base/system/random.ts";
 import { inProcess } from "../../client/index.ts";
-import { type ResolvedConfig, withBoundPorts } from "../../config/config.ts";
+import { ConfigError, type ConfigProblem, type ResolvedConfig, withBoundPorts } from "../../config/config.ts";
 import { listFeatures } from "../../config/feature-gates.ts";
 import { isSecure, parseUrl } from "../../config/urls.ts";
 import { bindMetrics, countedKv, ServerMetrics } from "../../observability/metrics/index.ts";
@@ -42,8 +42,8 @@ import { readyWithin } from "../handle/ready.ts";
 import { openTokens } from "../instance/auth-tokens.ts";
 import { type EmbedContext, httpBasics } from "../instance/context.ts";
 import { deferOf, diskOf, serverDependencies } from "../instance/dependencies.ts";
-import { directoryWarnings } from "../instance/directory-warnings.ts";
-import { exposureWarning } from "../instance/exposure.ts";
+import { directoryWarnings, rejectBuildOutput } from "../instance/directory-checks.ts";
+import { openClientPort, openPeerPort, plaintextWarning } from "../instance/exposure.ts";
 import { InstanceStarter } from "../instance/instance-starter.ts";
 import { isOutOfService } from "../instance/out-of-service.ts";
 import { PeerTransports } from "../instance/peer-transports.ts";
@@ -64,6 +64,8 @@ const SPACE_RETRY_MS_MAX = 10_000;
 const CLOSE_GRACE_MS = 500;
 /** Only long reads remain after this time. */
 const SHORT_CALLS_MS = CLOSE_GRACE_MS + 100;
+/** For a replica that may not serve, but has a vote already. */
+const HAND_OVER_MS = 8000;
 
 export class InProcessTransport implements MemberTransport {
   readonly clock: Clock;
@@ -89,6 +91,8 @@ export class InProcessTransport implements MemberTransport {
   #fatalError: ServerFailedError | undefined;
   /** The last outages in a row that a failed read has caused. */
   #readFaults = 0;
+  /** Set until the replica is first ready, if only authentication can protect its client port. */
+  #openClientPort: ConfigProblem | undefined;
 
   constructor(config: ResolvedConfig, options: InternalStartOptions, events: MemberEvents) {
     const { injected, server } = config;
@@ -137,7 +141,8 @@ export class InProcessTransport implements MemberTransport {
       options.onWaiting?.(reason);
     };
     const { onWarning } = events;
-    this.#starter = new InstanceStarter({ context, options, peers: this.#peers, processVitals, takeover, onWarning, onWaiting });
+    const parts = { context, options, peers: this.#peers, processVitals, takeover, onWarning, onWaiting };
+    this.#starter = new InstanceStarter({ ...parts, openClientPort: () => this.#openClientPort });
     this.#supervisor = this.#createSupervisor();
   }
 
@@ -219,12 +224,14 @@ export class InProcessTransport implements MemberTransport {
     const { clock, logger } = context;
     collectNearLimit(() => (context.ownsHeap ? undefined : (this.#supervisor.instance?.heapBytes ?? 0)), context.signal);
     for (const notice of context.config.notices) logger[notice.level](notice.fields, notice.message);
+    rejectBuildOutput(context.config);
     for (const { code, text } of directoryWarnings(context.config)) this.#warn(code, text);
     context.tokens = await openTokens(context.config.authTokens, clock);
     if (context.config.tls.client !== undefined || context.config.tls.peer !== undefined) {
       const { openMemberTls } = await import("../../config/open-tls.ts");
       context.tls = await openMemberTls(context.config, logger, options.join?.replica.dns?.url);
     }
+    if (options.join !== undefined) this.#checkPorts();
     await this.#peers.bind();
     // A takeover may take minutes, so it runs before the client ports are bound. Other members serve
     // clients meanwhile.
@@ -248,6 +255,40 @@ export class InProcessTransport implements MemberTransport {
     await this.#startFirstInstance();
     if (options.countsCrashes === true) this.#console.recordStart();
     await this.#serve();
+  }
+
+  /**
+   * Invariant: a replica serves no other machine without a credential, unless its user has asked for
+   * that. Authentication is a state of the cluster, so the client port's check ends when the replica
+   * is ready, and connections wait until then. Other members have etcd's defaults.
+   */
+  #checkPorts(): void {
+    const problem = openPeerPort(this.#context);
+    if (problem !== undefined) throw new ConfigError([problem]);
+    if (this.#options.enableAuthentication === undefined) this.#openClientPort = openClientPort(this.#context);
+  }
+
+  #onReady(): void {
+    if (this.#openClientPort !== undefined && !this.server.state.auth.enabled) {
+      const error = new ConfigError([this.#openClientPort]);
+      const stop = (): void => {
+        this.#events.onNotReady(error);
+        this.#onFailed(toFailure(error));
+      };
+      void this.handOver("close", HAND_OVER_MS).then(stop, stop);
+      return;
+    }
+    this.#openClientPort = undefined;
+    this.status = "ready";
+    this.#firstReady.resolve();
+    this.#events.onReady();
+  }
+
+  #onFailed(failure: ServerFailedError): void {
+    this.#fatalError = failure;
+    // A port that still waits for the start would pass /livez.
+    this.#clientListeners.accept();
+    this.#events.onFailed(failure);
   }
 
   async #takeOver(): Promise<void> {
@@ -301,7 +342,7 @@ export class InProcessTransport implements MemberTransport {
 
   async #serve(): Promise<void> {
     if (!this.#clientListeners.isBound) return;
-    this.#clientListeners.isHeld = this.#options.beforeServing !== undefined;
+    this.#clientListeners.isHeld = this.#options.enableAuthentication !== undefined || this.#openClientPort !== undefined;
     await this.#clientListeners.createServers(this.#console.httpPlugin());
     // During a lasting outage, respond with errors, also to probes. Otherwise clients wait briefly
     // until the member is ready.
@@ -311,8 +352,8 @@ export class InProcessTransport implements MemberTransport {
 
   async #acceptClients(): Promise<void> {
     const { logger, signal, config } = this.#context;
-    const { beforeServing } = this.#options;
-    if (beforeServing !== undefined) await beforeServing(this.#context);
+    const { enableAuthentication } = this.#options;
+    if (enableAuthentication !== undefined) await enableAuthentication(this.#context);
     this.#clientListeners.isHeld = false;
     this.#clientListeners.accept();
     if (signal.aborted) return;
@@ -324,7 +365,8 @@ export class InProcessTransport implements MemberTransport {
         secure ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!",
       );
     }
-    this.#warnOfExposure();
+    const warning = this.#options.join && plaintextWarning(this.#context, this.server.state.auth.enabled);
+    if (warning !== undefined) this.#warn("HOLDFAST_INSECURE", warning);
     this.#console.logUrl(this.#clientUrls);
     void this.#console.openRecorder();
   }
@@ -335,36 +377,19 @@ export class InProcessTransport implements MemberTransport {
     queueMicrotask(() => this.#events.onWarning(code, text));
   }
 
-  /** Other members have etcd's defaults, and `doctor` reports them. */
-  #warnOfExposure(): void {
-    const text = this.#options.join && exposureWarning(this.#context, this.server.state.auth.enabled);
-    if (text === undefined) return;
-    this.logger.warn({ reason: text }, "this replica is insecure");
-    queueMicrotask(() => this.#events.onWarning("HOLDFAST_INSECURE", text));
-  }
-
   #createSupervisor(): Supervisor<Server, ServerFailedError> {
     return new Supervisor({
       clock: this.clock,
       logger: this.logger,
       startInstance: async () => this.#whenReplayed(await this.#starter.start({ suspectsDisk: this.#readFaults > 1 })),
       onStarted: (instance) => this.#follow(instance),
-      onReady: () => {
-        this.status = "ready";
-        this.#firstReady.resolve();
-        this.#events.onReady();
-      },
+      onReady: () => this.#onReady(),
       onOutage: (outage) => {
         this.#readFaults = outage instanceof UnreadableDiskError ? this.#readFaults + 1 : 0;
         this.status = "waiting";
         this.#clientListeners.accept();
       },
-      onFailed: (failure) => {
-        this.#fatalError = failure;
-        // A port that still waits for the start would pass /livez.
-        this.#clientListeners.accept();
-        this.#events.onFailed(failure);
-      },
+      onFailed: (failure) => this.#onFailed(failure),
       outageOf: (failure) => this.#outageOf(failure),
       // Another process may have taken the port temporarily.
       mayRetry: (error) => shortageIn(error) !== undefined || isReadFault(error) || (error as { code?: unknown }).code === "EADDRINUSE",
@@ -414,7 +439,7 @@ export class InProcessTransport implements MemberTransport {
   }
 }
 
-/** Wraps a restart error that cannot be retried. */
+/** Wraps an error of a start that cannot be retried. */
 function toFailure(error: unknown): ServerFailedError {
   const cause = error instanceof Error ? error : new Error(String(error));
   return new ServerFailedError("storage", cause.message, { cause });

@@ -32,6 +32,8 @@ import { SwitchingChannel } from "./switching-channel.ts";
 
 /** How often the other processes check the host, and the host updates its file. */
 const POLL_MS = 100;
+/** How long the running calls of a host may take before it hands the member over. */
+const FINISH_CALLS_MS = 5000;
 /** A start that takes longer emits a process warning, because most programs pass no logger. */
 const WARN_MS = 20_000;
 
@@ -131,8 +133,51 @@ export class SharedWorkerTransport implements MemberTransport {
 
   /** Rejects with a fatal error, or after `close`. */
   async #run(): Promise<never> {
-    await this.#followHost();
-    throw await this.#host();
+    for (;;) {
+      await this.#followHost();
+      await this.#hostUntilOutranked();
+      await this.#handOver();
+    }
+  }
+
+  async #hostUntilOutranked(): Promise<void> {
+    const tenure = new AbortController();
+    const check = (): void => {
+      if (this.#isOutranked()) tenure.abort(rpcError("server-stopped"));
+      else timer = this.clock.timer(POLL_MS, check);
+    };
+    // Also during the start, which may be waiting for something that only the requester has.
+    let timer = this.clock.timer(POLL_MS, check);
+    try {
+      await this.#host(AbortSignal.any([this.#closing.signal, tenure.signal]));
+    } catch (error) {
+      if (!tenure.signal.aborted || this.#closing.signal.aborted) throw error;
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  #isOutranked(): boolean {
+    try {
+      return this.#election.isOutranked;
+    } catch (error) {
+      // The member survives a lack of file descriptors, and the next poll reads the file again.
+      this.logger.debug({ error: String(error) }, "failed to check for a request to hand the member over");
+      return false;
+    }
+  }
+
+  /** The member returns immediately, so it does not leave. New calls wait for the next host. */
+  async #handOver(): Promise<void> {
+    const member = this.#member;
+    this.logger.info({}, "handing the member over to a process that has more options");
+    this.#channel.switchTo(undefined);
+    this.#setWaitingFor("the member is moving to a process that has more options");
+    for (let ms = 0; this.#channel.isBusy && ms < FINISH_CALLS_MS; ms += POLL_MS) await pause(this.clock, POLL_MS, undefined);
+    if (member !== undefined) await this.#options.hosting.handOver(member, "move");
+    await member?.close();
+    this.#member = undefined;
+    await this.#election.handOver();
   }
 
   /** Calls the member of another process, until this process is the host. */
@@ -185,13 +230,11 @@ export class SharedWorkerTransport implements MemberTransport {
       const message = `process ${host.pid} uses ${dataDirectory} with another address (${host.address ?? "none"}); ${advice}`;
       throw new ConfigError([{ setting: "dataDir", message }]);
     }
-    this.#election.follow(host);
-    return host.member;
+    return this.#election.follow(host) ? host.member : undefined;
   }
 
-  /** Starts the member and offers it to this process and the others, until it fails. */
-  async #host(): Promise<ServerFailedError> {
-    const { signal } = this.#closing;
+  /** Starts the member and offers it to this process and the others, until it fails or is aborted. */
+  async #host(signal: AbortSignal): Promise<never> {
     signal.throwIfAborted();
     const instance = randomUUID();
     let isServing = false;
@@ -228,7 +271,7 @@ export class SharedWorkerTransport implements MemberTransport {
         report(this.identity, outage);
         await pause(this.clock, POLL_MS, signal);
       }
-      return failure;
+      throw failure;
     } finally {
       unsubscribe();
     }
@@ -237,8 +280,9 @@ export class SharedWorkerTransport implements MemberTransport {
   #publish(instance: string, member: MemberFacts | undefined, waitingFor: string | undefined): void {
     const { address, options } = this.#options;
     const startingAccess = member === undefined ? this.#member?.workerAccess : undefined;
+    const own = { hostname: hostname(), pid: process.pid, address, options, handsOver: true };
     try {
-      this.#directory.publish({ instance, hostname: hostname(), pid: process.pid, address, options, member, startingAccess, waitingFor });
+      this.#directory.publish({ ...own, instance, member, startingAccess, waitingFor });
     } catch (error) {
       // The member survives a full disk, and the next call writes the file again.
       this.logger.debug({ error: String(error) }, "failed to publish the member to the other processes");
@@ -252,7 +296,7 @@ export class SharedWorkerTransport implements MemberTransport {
     try {
       if (!this.#closing.signal.aborted) return this.#fail(error);
       this.#channel.end(rpcError("server-stopped"));
-      if (member !== undefined) this.hasLeft = await this.#options.hosting.handOver(member, this.#mustLeave);
+      if (member !== undefined) this.hasLeft = await this.#options.hosting.handOver(member, this.#mustLeave ? "leave" : "close");
     } finally {
       await Promise.resolve(member?.close()).finally(() => this.#directory.release());
     }

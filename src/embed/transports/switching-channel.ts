@@ -13,6 +13,7 @@ export class SwitchingChannel implements Channel {
   readonly #whyMissing: () => string;
   readonly #waiting = new Set<() => void>();
   #target: Channel | undefined;
+  #running = 0;
   /** Why no target will ever come. */
   #end: EtcdError | undefined;
 
@@ -22,6 +23,11 @@ export class SwitchingChannel implements Channel {
 
   get hasTarget(): boolean {
     return this.#target !== undefined;
+  }
+
+  /** Whether a call that has reached a target still waits for its response. */
+  get isBusy(): boolean {
+    return this.#running > 0;
   }
 
   /** Closes the previous target. */
@@ -74,6 +80,7 @@ export class SwitchingChannel implements Channel {
       if (signal === undefined || signal.aborted) throw this.#notSent(this.#whyMissing());
       await this.#change(signal);
     }
+    this.#running += 1;
     try {
       return await call(this.#target);
     } catch (error) {
@@ -81,6 +88,8 @@ export class SwitchingChannel implements Channel {
       if (EtcdError.is(error) && (error.reason === "healing" || error.reason === "not-supported-for-learner"))
         throw this.#notSent("the member is catching up");
       throw error;
+    } finally {
+      this.#running -= 1;
     }
   }
 

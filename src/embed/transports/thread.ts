@@ -60,7 +60,7 @@ export class ThreadTransport implements MemberTransport {
         given.map((name) => ({ setting: name, message: `${name} cannot be given to a member in a thread of its own` })),
       );
     }
-    const { logger, mutants: _unused, ...rest } = config;
+    const { logger, ...rest } = config;
     // Validate here, so that errors are the same as without a thread.
     const { server, memory: budget } = resolveConfig(rest);
     const { lockTimeoutMs, readyTimeoutMs, servesWorkers, join, onWaiting } = options;

@@ -51,11 +51,6 @@ export class Caches {
     this.#agedAtMs = nowMs;
     this.#seconds += 1;
     this.#range.age();
-    if (this.#seconds % KEPT_SECONDS.used === 0 && !this.#range.keepsAll) this.#value.age();
-  }
-
-  /** Ends the store's option `hasSlowRows`. */
-  endSlowRows(): void {
-    this.#range.keepsAll = false;
+    if (this.#seconds % KEPT_SECONDS.used === 0) this.#value.age();
   }
 }

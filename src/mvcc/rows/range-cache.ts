@@ -95,8 +95,6 @@ export class RangeCache {
   #longStretches = 0;
   /** The number of calls of `age`. */
   #seconds = 0;
-  /** Set while rows are slow to read. Every key-value is then admitted, and none expires. */
-  keepsAll = false;
 
   /** Holds nothing if the cache is too small for any entry. */
   constructor(bytesMax: number, index: PlaceKeeper) {
@@ -122,7 +120,7 @@ export class RangeCache {
    */
   age(): void {
     this.#seconds += 1;
-    if (this.keepsAll || this.bytes <= KEPT_BYTES) return;
+    if (this.bytes <= KEPT_BYTES) return;
     const expired = this.#slabs.filter((slab) => slab !== undefined && slab.expiresAt < this.#seconds).length;
     for (let left = Math.min(expired, RELEASED_SLABS_MAX); left > 0 && this.bytes > KEPT_BYTES; left -= 1) this.#takeOldest().release();
   }
@@ -134,7 +132,7 @@ export class RangeCache {
 
   /** The size to which key-values that were not read can grow the cache. */
   get unreadBytesMax(): number {
-    return Math.min(this.#slabs.length * this.#slabBytes, this.keepsAll ? Number.POSITIVE_INFINITY : UNREAD_BYTES_MAX);
+    return Math.min(this.#slabs.length * this.#slabBytes, UNREAD_BYTES_MAX);
   }
 
   /** True if the next entry needs no eviction. */
@@ -167,7 +165,7 @@ export class RangeCache {
 
   /** Whether a key-value of that length is cached like one that is read repeatedly. */
   keepsUnread(pairBytes: number): boolean {
-    return pairBytes <= SMALL_PAIR_BYTES || this.keepsAll;
+    return pairBytes <= SMALL_PAIR_BYTES;
   }
 
   /** Whether a key-value of that length can be cached. */

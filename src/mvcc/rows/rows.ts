@@ -159,11 +159,6 @@ export class Rows {
     return true;
   }
 
-  /** While rows are slow to read, watchers with `prev_kv` need large values cached when written. */
-  keepNew(main: number, sub: number, pair: StoredPair): void {
-    if (this.keepsPrevious && this.wire.keepsAll && !this.wire.keeps(pair.wireLength)) this.cache.add(main, sub, pair);
-  }
-
   #peek(main: number, sub: number): StoredPair | undefined {
     const event = this.open !== undefined && main === this.openMain ? this.open.changeAt(sub) : this.recent.at(main, sub);
     if (event !== undefined) return event.pair;

@@ -1,6 +1,6 @@
 /**
- * A member names its cluster, its id and its current peer URLs when it dials. Replicas of release
- * 0.3.0 announce a new address with the same headers on `GET /members`.
+ * A member names its cluster, its id and its current peer URLs when it dials. A replica sends the
+ * same headers on `GET /members` to a cluster that was started without `joinCluster`.
  */
 import type { IncomingMessage } from "node:http";
 import { type ClusterId, hexId, type MemberId } from "../../base/ids.ts";

@@ -30,7 +30,7 @@ export interface DialledConnection {
   readonly protocol: string;
   /** Bytes that came together with the 101. */
   readonly head: Uint8Array;
-  /** Identifies the process that responded; undefined for earlier releases. */
+  /** Identifies the process that responded. */
   readonly instance: string | undefined;
 }
 

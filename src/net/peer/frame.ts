@@ -43,19 +43,17 @@ export const FrameKind = {
   stamp: 9,
   /** From the acceptor, which cannot reach the dialler: a token for one more connection. */
   dialBack: 10,
-  /** Sender to receiver: a snapshot offer record. */
-  snapshotOffer: 16,
   /** Receiver to sender: 8 bytes: send from this offset on. */
   snapshotFrom: 17,
   /** Sender to receiver: bytes of the snapshot. */
   snapshotChunk: 18,
-  /** Sender to receiver: the SHA-256 of this connection's bytes, or after an estimate the size. */
+  /** Sender to receiver: 8 bytes: the snapshot's size. */
   snapshotEnd: 19,
   /** Receiver to sender: stored and handed to raft. */
   snapshotDone: 20,
-  /** Like `snapshotOffer`, with an estimated size. Since protocol version 2. */
-  snapshotEstimatedOffer: 21,
-  /** Sender to receiver: 4 bytes of length, then so many bytes compressed. Since version 2. */
+  /** Sender to receiver: a snapshot offer record, whose size is an estimate. */
+  snapshotOffer: 21,
+  /** Sender to receiver: 4 bytes of length, then so many bytes compressed. */
   snapshotCompressedChunk: 22,
 } as const;
 

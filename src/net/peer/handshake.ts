@@ -6,6 +6,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 import { type ClusterId, hexId, type MemberId } from "../../base/ids.ts";
+import { HOLDFAST_VERSION } from "../../base/system/build-info.ts";
 import { SECRET_REQUIRED } from "../tls/index.ts";
 import type { PeerHandlers } from "./transport.ts";
 
@@ -15,18 +16,19 @@ import type { PeerHandlers } from "./transport.ts";
  */
 export const RAFT_PROTOCOL = "holdfast-raft/1";
 export const SNAPSHOT_PROTOCOL = "holdfast-snapshot/2";
-/** Has neither estimated sizes nor compression. Releases up to 0.3.0 know only this one. */
-export const SNAPSHOT_PROTOCOL_1 = "holdfast-snapshot/1";
 export const RAFT_PATH = "/raft/stream";
 export const SNAPSHOT_PATH = "/raft/snapshot";
 
 /**
  * Declares that this member appends a proposal only in the term in which it was made (see Raft
- * `#handlePropose`). Members up to release 0.1.0 omit it, and may forward a proposal to the next
- * leader.
+ * `#handlePropose`). Retries of lost proposals depend on that, so a peer without it is rejected.
  */
 const PROPOSALS_HEADER = "X-Holdfast-Proposals";
 const IN_THEIR_TERM = "in-their-term";
+
+/** The sender's release of holdfast. A peer may omit it, so no check may require it. */
+export const RELEASE_HEADER = "X-Holdfast-Release";
+const OUTDATED_PEER = "the dialling member runs an outdated release of holdfast; stop all members, and upgrade them together";
 
 /** In a request and in the 101 response. A member that sends it understands stamp frames. */
 export const INSTANCE_HEADER = "X-Holdfast-Instance";
@@ -68,6 +70,7 @@ export function dialHeaders(self: LocalIdentity, to: MemberId, peerUrls: readonl
     "X-Etcd-Cluster-ID": hexId(self.clusterId),
     "X-Raft-To": hexId(to),
     [PROPOSALS_HEADER]: IN_THEIR_TERM,
+    [RELEASE_HEADER]: HOLDFAST_VERSION,
   };
   if (peerUrls.length > 0) headers["X-PeerURLs"] = peerUrls.join(",");
   return headers;
@@ -77,13 +80,12 @@ export function senderHeaders(instance: string, stamp: string | undefined): Reco
   return { [INSTANCE_HEADER]: instance, ...(stamp === undefined ? {} : { [STAMP_HEADER]: stamp }) };
 }
 
-/** Both are undefined for earlier releases. */
 export function senderOf(headers: IncomingHttpHeaders): { readonly instance: string | undefined; readonly stamp: string | undefined } {
   return { instance: headerText(headers, INSTANCE_HEADER.toLowerCase()), stamp: headerText(headers, STAMP_HEADER.toLowerCase()) };
 }
 
 export type HandshakeOutcome =
-  | { readonly ok: true; readonly from: MemberId; readonly peerUrls: readonly string[]; readonly takesLateProposals: boolean }
+  | { readonly ok: true; readonly from: MemberId; readonly peerUrls: readonly string[] }
   | { readonly ok: false; readonly status: number; readonly text: string };
 
 /**
@@ -105,8 +107,8 @@ export function checkHandshake(
   if (members.isRemoved(from)) return refusal(410, "removed member");
   // Two processes with one identity: neither may feed the other.
   if (from === self.memberId) return refusal(404, "invalid from");
-  const takesLateProposals = headerText(headers, PROPOSALS_HEADER.toLowerCase()) !== IN_THEIR_TERM;
-  return { ok: true, from, peerUrls: parsePeerUrls(headerText(headers, "x-peerurls")), takesLateProposals };
+  if (headerText(headers, PROPOSALS_HEADER.toLowerCase()) !== IN_THEIR_TERM) return refusal(412, OUTDATED_PEER);
+  return { ok: true, from, peerUrls: parsePeerUrls(headerText(headers, "x-peerurls")) };
 }
 
 function refusal(status: number, text: string): HandshakeOutcome {
@@ -114,8 +116,8 @@ function refusal(status: number, text: string): HandshakeOutcome {
 }
 
 /** The protocol in which to accept an upgrade on that path. Undefined for other paths. */
-export function protocolFor(path: string | undefined, headers: IncomingHttpHeaders): string | undefined {
-  if (path === SNAPSHOT_PATH) return offers(headers.upgrade, SNAPSHOT_PROTOCOL) ? SNAPSHOT_PROTOCOL : SNAPSHOT_PROTOCOL_1;
+export function protocolFor(path: string | undefined): string | undefined {
+  if (path === SNAPSHOT_PATH) return SNAPSHOT_PROTOCOL;
   return path === RAFT_PATH ? RAFT_PROTOCOL : undefined;
 }
 
@@ -203,13 +205,10 @@ export const BAD_CERTIFICATE_ANSWER = [
   ...["", BAD_CERTIFICATE],
 ].join("\r\n");
 
-/**
- * The error of a dialler that got that response, with etcd's text; undefined for any other.
- * Members of release 0.1.0 respond with 403.
- */
+/** The error of a dialler that got that response, with etcd's text; undefined for any other. */
 export function remoteTlsError(status: number | undefined, text: string): Error | undefined {
   if (status === 400 && text.includes(SECRET_REQUIRED)) return new Error("tls: it requires the cluster secret, and this member has none");
-  return (status === 401 || status === 403) && text === BAD_CERTIFICATE ? new Error(`remote error: ${text}`) : undefined;
+  return status === 401 && text === BAD_CERTIFICATE ? new Error(`remote error: ${text}`) : undefined;
 }
 
 export function isBadCertificate(error: unknown): boolean {

@@ -3,7 +3,7 @@
  * other member.
  *
  * - GET /members, /version: the member list, for joining members, and the version.
- * - POST /members/join, /members/standby: the join protocol (join-requests.ts).
+ * - POST /members/join: the join protocol (join-requests.ts).
  * - etcd's other peer endpoints: etcd/endpoints.ts.
  * - Upgrade on /raft/stream: raft messages and requests from dialler to acceptor (peer-link.ts,
  *   inbound-connections.ts, inbound-stream.ts).
@@ -423,6 +423,8 @@ class HttpTransport implements HttpPeerTransport {
   }
 
   #answer(request: http.IncomingMessage, response: http.ServerResponse): void {
+    // No peer sends this header. A web page does, and could reach a loopback port from a browser.
+    if (request.headers.origin !== undefined) request.socket.destroy();
     if (request.socket.destroyed) return;
     if (this.#closing === undefined && this.#serveTunnel(request, response)) return;
     if (this.#closing === undefined && this.#etcd?.serve(request, response) === true) return;
@@ -445,7 +447,7 @@ class HttpTransport implements HttpPeerTransport {
     if (sender.clusterId === handlers?.clusterId && handlers.isRemoved(sender.memberId)) {
       return { status: 410, headers: { "X-Etcd-Cluster-Id": hexId(handlers.clusterId) }, body: "removed member\n" };
     }
-    (handlers ?? this.#applicant)?.onContact?.(sender, request.url === "/members" ? "announcement" : "dial");
+    (handlers ?? this.#applicant)?.onContact?.(sender);
     return undefined;
   }
 
@@ -517,11 +519,11 @@ class HttpTransport implements HttpPeerTransport {
 
   /** Accepts the connection, or returns its rejection. */
   #admit(handshake: Handshake): PlainResponse | undefined {
-    const { request, headers } = handshake;
+    const { request } = handshake;
     const inbound = this.#inbound;
     if (inbound === undefined) return this.#takeAnnouncement(request) ?? this.#plain(request.method, request.url);
     const path = (request.url ?? "").split("?", 1)[0];
-    const protocol = protocolFor(path, headers);
+    const protocol = protocolFor(path);
     // An Upgrade header alone (h2c of some clients) does not change what the plain endpoints return.
     if (protocol === undefined || request.method !== "GET") return this.#plain(request.method, request.url);
     return inbound.admit(handshake, path, protocol);

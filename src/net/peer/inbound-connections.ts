@@ -8,6 +8,7 @@ import type { Duplex } from "node:stream";
 import { settlesWithin } from "../../base/async/waiting.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import { remoteAddressOf } from "../../base/net/remote-address.ts";
+import { HOLDFAST_VERSION } from "../../base/system/build-info.ts";
 import { PeerFrameError, PeerTransportClosedError, SnapshotInProgressError } from "./errors.ts";
 import { FramedSocket } from "./framed-socket.ts";
 import {
@@ -21,6 +22,7 @@ import {
   INSTANCE_HEADER,
   parseMemberId,
   RAFT_PATH,
+  RELEASE_HEADER,
   STAMP_HEADER,
   senderOf,
 } from "./handshake.ts";
@@ -107,7 +109,10 @@ export class InboundConnections {
       receiver(open());
       return undefined;
     }
-    if (path === RAFT_PATH || outcome.takesLateProposals) links.noteLateProposals(from, outcome.takesLateProposals);
+    if (path === RAFT_PATH) {
+      const release = headerText(headers, RELEASE_HEADER.toLowerCase());
+      context.logger.debug({ "remote-peer-id": hexId(from), "remote-release": release }, "accepted a connection from a peer");
+    }
     const streams = path === RAFT_PATH ? this.#streams : this.#snapshots;
     const streamsMax = path === RAFT_PATH ? STREAMS_MAX : SNAPSHOT_STREAMS_MAX;
     if (streams.size >= streamsMax && !streams.has(from)) return rejection(context, 503, "too many peer connections");
@@ -200,7 +205,7 @@ export class InboundConnections {
 }
 
 function identityHeaders({ identity }: TransportContext): Record<string, string> {
-  return { "X-Etcd-Cluster-Id": hexId(identity.clusterId), "X-Server-Version": identity.serverVersion };
+  return { "X-Etcd-Cluster-Id": hexId(identity.clusterId), "X-Server-Version": identity.serverVersion, [RELEASE_HEADER]: HOLDFAST_VERSION };
 }
 
 function rejection(context: TransportContext, status: number, text: string, more: Readonly<Record<string, string>> = {}): PlainResponse {

@@ -16,7 +16,7 @@ export {
   NoMembersError,
 } from "./fetch-members.ts";
 export { createHttpPeerTransport, type HttpPeerTransport } from "./http-transport.ts";
-export { JOIN_PATH, postJson, STANDBY_PATH } from "./join-requests.ts";
+export { JOIN_PATH, postJson } from "./join-requests.ts";
 export { MemoryNetwork, type MemoryNetworkOptions, type Parcel, type Route } from "./memory-transport.ts";
 export type { PeerObserver, SnapshotEvent } from "./observer.ts";
 export { SnapshotTooLargeError } from "./snapshot-accept.ts";

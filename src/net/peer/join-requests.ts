@@ -11,7 +11,6 @@ import type { JoinHandlers } from "./transport.ts";
 import type { TransportContext } from "./transport-context.ts";
 
 export const JOIN_PATH = "/members/join";
-export const STANDBY_PATH = "/members/standby";
 
 const JSON_TYPE = "application/json";
 const BODY_BYTES_MAX = 64 * 1024;
@@ -23,8 +22,7 @@ export function serveJoinRequest(
   request: IncomingMessage,
   response: ServerResponse,
 ): boolean {
-  const respond =
-    request.url === JOIN_PATH ? handlers?.onJoinRequest : request.url === STANDBY_PATH ? handlers?.onStandbyRequest : undefined;
+  const respond = request.url === JOIN_PATH ? handlers?.onJoinRequest : undefined;
   if (respond === undefined) return false;
   const serve = async (): Promise<void> => {
     requireMethod(request, response, "POST");
@@ -62,7 +60,7 @@ export async function postJson(url: string, path: string, json: string, options:
     const { status, text } = await (pool?.request({ url, hedgeMs, signal: deadline.signal, send }) ?? send(undefined, deadline.signal));
     if (status === 404) return undefined;
     if (status === 200) return text;
-    // A proxy sends 503 for a dead peer too. Every release sends this text while it starts.
+    // A proxy sends 503 for a dead peer too. A member sends this text while it starts.
     const isStarting = status === 503 && text.trim() === "starting";
     throw remoteTlsError(status, text) ?? new Error(isStarting ? "it is starting" : `status ${status}`);
   } finally {

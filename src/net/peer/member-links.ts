@@ -21,10 +21,6 @@ export class MemberLinks {
   /** Senders that are not members; oldest first. */
   readonly #remotes = new Map<MemberId, { urls: readonly string[]; link: MemberLink | undefined }>();
   readonly #kinds = new Map<MemberId, PeerKind>();
-  /**
-   * Members that declared no term check on their newest connection: see {@link takesLateProposals}.
-   */
-  readonly #lateTakers = new Set<MemberId>();
 
   constructor(context: TransportContext, handlers: PeerHandlers) {
     this.#context = context;
@@ -144,15 +140,9 @@ export class MemberLinks {
     return link instanceof EtcdLink ? link : undefined;
   }
 
-  /** Records what a holdfast member's handshake declared. */
-  noteLateProposals(peer: MemberId, takesLateProposals: boolean): void {
-    if (!takesLateProposals) this.#lateTakers.delete(peer);
-    else if (this.#links.has(peer)) this.#lateTakers.add(peer);
-  }
-
   /** etcd members forward a proposal to the next leader. */
   takesLateProposals(): boolean {
-    for (const [id, { kind }] of this.#links) if (kind === "etcd" || this.#lateTakers.has(id)) return true;
+    for (const { kind } of this.#links.values()) if (kind === "etcd") return true;
     return false;
   }
 

@@ -520,7 +520,7 @@ export class MemoryTransport implements PeerTransport {
         const offer = etcd
           ? { info: infoFromEtcd(message.snapshot.metadata), message }
           : decodeSnapshotOffer(encodeSnapshotOffer(source.info, message));
-        const info = source.info.isEstimate ? { ...offer.info, isEstimate: true as const } : offer.info;
+        const { info } = offer;
         const held = etcd ? 0 : await receiver.snapshotBytesHeld(info);
         const chunks = unlessSilent(peer.#clock, this.#chunks(to, source, held, ended, stream), stream);
         await receiver.onSnapshot(offer.message, chunks, info, this.#stampFor(to));

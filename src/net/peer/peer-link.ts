@@ -92,7 +92,7 @@ export class PeerLink implements MemberLink {
   #requestSequence = 0;
   readonly #requests = new PassingMap<number, PendingRequest>();
   #lastWarnMs = Number.NEGATIVE_INFINITY;
-  /** The process at the other end of the connection; undefined for earlier releases. */
+  /** The process at the other end of the connection. */
   #instance: string | undefined;
   /** The stamp that the other end has. */
   #sentStamp: string | undefined;

@@ -1,5 +1,3 @@
-import { createHash } from "node:crypto";
-import { EMPTY_BYTES, equalBytes } from "../../base/bytes/bytes.ts";
 import type { Timer } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -41,8 +39,6 @@ export class SnapshotAcceptor {
   #position = 0;
   #receivedBytes = 0;
   #startedMs = 0;
-  /** The digest in the end frame. Undefined after an estimated offer. */
-  #digest: Uint8Array | undefined;
   #backlog: Chunk[] = [];
   #backlogBytes = 0;
   #paused = false;
@@ -86,8 +82,7 @@ export class SnapshotAcceptor {
       case FrameKind.alive:
         return;
       case FrameKind.snapshotOffer:
-      case FrameKind.snapshotEstimatedOffer:
-        this.#offer(content, kind === FrameKind.snapshotEstimatedOffer);
+        this.#offer(content);
         return;
       case FrameKind.snapshotChunk:
         this.#chunk(plainChunk(content));
@@ -115,10 +110,9 @@ export class SnapshotAcceptor {
     this.#connection.destroy(reason);
   }
 
-  #offer(content: Uint8Array, isEstimate: boolean): void {
+  #offer(content: Uint8Array): void {
     if (this.#info !== undefined) throw new PeerFrameError("second snapshot offer");
-    const { info: offered, message } = decodeSnapshotOffer(content);
-    const info: SnapshotInfo = isEstimate ? { ...offered, isEstimate } : offered;
+    const { info, message } = decodeSnapshotOffer(content);
     if (message.from !== this.from || message.to !== this.#context.identity.memberId)
       throw new PeerFrameError("snapshot of another sender or for another member");
     this.#info = info;
@@ -131,7 +125,7 @@ export class SnapshotAcceptor {
         if (info.sizeBytes > limits.snapshotBytesMax) throw new SnapshotTooLargeError(info.sizeBytes, limits.snapshotBytesMax);
         await this.#ready();
         const held = await this.#handlers.snapshotBytesHeld(info);
-        if (!Number.isSafeInteger(held) || held < 0 || held > this.#bytesMax(info)) throw new RangeError("bytes held out of range");
+        if (!Number.isSafeInteger(held) || held < 0 || held > limits.snapshotBytesMax) throw new RangeError("bytes held out of range");
         if (this.#failed !== undefined) throw this.#failed;
         this.#position = held;
         this.#startedMs = clock.monotonicMs();
@@ -152,25 +146,18 @@ export class SnapshotAcceptor {
     this.finished = run();
   }
 
-  #bytesMax(info: SnapshotInfo): number {
-    return info.isEstimate ? this.#context.limits.snapshotBytesMax : info.sizeBytes;
-  }
-
   #end(content: Uint8Array): void {
-    const info = this.#info;
-    const sizeBytes = info?.isEstimate ? numberContent(content, { counter: true }) : info?.sizeBytes;
+    const sizeBytes = numberContent(content, { counter: true });
     if (!this.#accepting || this.#complete || this.#position !== sizeBytes) throw new PeerFrameError("snapshot cut short");
-    if (!info?.isEstimate) this.#digest = content;
     this.#complete = true;
     this.#wake();
   }
 
   #chunk(chunk: Chunk): void {
-    const info = this.#info;
-    if (info === undefined || !this.#accepting || this.#complete) throw new PeerFrameError("chunk out of place");
+    if (!this.#accepting || this.#complete) throw new PeerFrameError("chunk out of place");
     this.#position += chunk.plainBytes;
     this.#receivedBytes += chunk.plainBytes;
-    if (this.#position > this.#bytesMax(info)) throw new PeerFrameError("snapshot longer than announced or allowed");
+    if (this.#position > this.#context.limits.snapshotBytesMax) throw new PeerFrameError("snapshot longer than allowed");
     this.#backlog.push(chunk);
     this.#backlogBytes += chunk.content.length;
     if (this.#backlogBytes > BACKLOG_BYTES_MAX && !this.#paused) {
@@ -190,7 +177,6 @@ export class SnapshotAcceptor {
   }
 
   async *#chunks(): AsyncGenerator<Uint8Array, void, undefined> {
-    const hash = this.#info?.isEstimate ? undefined : createHash("sha256");
     for (;;) {
       const next = this.#backlog.shift();
       if (next !== undefined) {
@@ -199,16 +185,10 @@ export class SnapshotAcceptor {
           this.#paused = false;
           this.#connection.resume();
         }
-        const bytes = await bytesOf(next);
-        hash?.update(bytes);
-        yield bytes;
+        yield await bytesOf(next);
         continue;
       }
-      if (this.#complete) {
-        if (hash !== undefined && !equalBytes(this.#digest ?? EMPTY_BYTES, hash.digest()))
-          throw new PeerFrameError("snapshot digest mismatch");
-        return;
-      }
+      if (this.#complete) return;
       if (this.#failed !== undefined) throw this.#failed;
       await new Promise<void>((resolve) => {
         this.#wake = resolve;

@@ -32,10 +32,10 @@ export function plainChunk(content: Uint8Array): Chunk {
 }
 
 /** Bytes that are not compressed are not copied. */
-export async function* chunksOf(pieces: AsyncIterable<Uint8Array>, mayCompress: boolean): AsyncGenerator<Chunk, void, undefined> {
+export async function* chunksOf(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Chunk, void, undefined> {
   // The next run is read from the store while the previous one is compressed.
   let previous: Promise<Chunk> | undefined;
-  for await (const { bytes, isCompressible } of runsOf(pieces, mayCompress)) {
+  for await (const { bytes, isCompressible } of runsOf(pieces)) {
     const ready = await previous;
     previous = isCompressible ? compress(bytes) : undefined;
     if (ready !== undefined) yield ready;
@@ -45,16 +45,13 @@ export async function* chunksOf(pieces: AsyncIterable<Uint8Array>, mayCompress: 
 }
 
 /** Joins adjacent compressible pieces, and splits large ones. */
-async function* runsOf(
-  pieces: AsyncIterable<Uint8Array>,
-  mayCompress: boolean,
-): AsyncGenerator<{ bytes: Uint8Array; isCompressible: boolean }, void, undefined> {
+async function* runsOf(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<{ bytes: Uint8Array; isCompressible: boolean }, void, undefined> {
   const run: Uint8Array[] = [];
   let runBytes = 0;
   for await (const piece of pieces) {
     for (let at = 0; at < piece.length; at += CHUNK_BYTES_MAX) {
       const bytes = piece.subarray(at, at + CHUNK_BYTES_MAX);
-      const isCompressible = mayCompress && looksCompressible(bytes);
+      const isCompressible = looksCompressible(bytes);
       if (runBytes > 0 && (!isCompressible || runBytes + bytes.length > CHUNK_BYTES_MAX)) {
         yield { bytes: concatBytes(run.splice(0)), isCompressible: true };
         runBytes = 0;

@@ -2,35 +2,30 @@
  * Streams a state snapshot to one member over a dedicated connection:
  *
  *     sender                                receiver
- *     offer (id, size, raft message)  --->
+ *     offer (id, estimate, message)   --->
  *                                     <---  from (bytes it already holds)
  *     chunk, chunk, ...               --->
- *     end (SHA-256 of these bytes)    --->
+ *     end (the real size)             --->
  *                                     <---  done (stored and handed to raft), or failure
  *
  * Both sides send keep-alives meanwhile. A broken connection is redialled and resumes at the
  * receiver's offset. A failure reported by the receiver is final.
  *
- * In protocol version 2, chunks may be compressed and the offered size may be an estimate. The end
- * frame then has the real size instead of a digest, because the snapshot's own trailer has one.
+ * Chunks may be compressed. The stream needs no digest, because the snapshot's own trailer has one.
  */
-import { createHash } from "node:crypto";
-import { assert } from "../../base/assert.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { pauseUnlessAborted } from "../../base/async/waiting.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { SnapshotRequest } from "../../raft/index.ts";
 import type { DialledConnection } from "./dial.ts";
 import { PeerFrameError, PeerUnavailableError } from "./errors.ts";
-import { FRAME_HEADER_BYTES, FrameKind, frameHeader, numberContent, numberFrame, sealFrame, smallFrame } from "./frame.ts";
+import { FRAME_HEADER_BYTES, FrameKind, frameHeader, numberContent, numberFrame, sealFrame } from "./frame.ts";
 import { FramedSocket } from "./framed-socket.ts";
-import { SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, SNAPSHOT_PROTOCOL_1 } from "./handshake.ts";
+import { SNAPSHOT_PATH, SNAPSHOT_PROTOCOL } from "./handshake.ts";
 import { decodeError, encodeSnapshotOffer } from "./message-codec.ts";
 import { chunksOf } from "./snapshot-chunks.ts";
 import type { SnapshotSource } from "./transport.ts";
 import { reconnectDelayMs, SOCKET_BUFFER_BYTES_MAX, type TransportContext } from "./transport-context.ts";
-
-const PROTOCOLS = `${SNAPSHOT_PROTOCOL}, ${SNAPSHOT_PROTOCOL_1}`;
 
 export interface SnapshotSendTarget {
   readonly peer: MemberId;
@@ -41,8 +36,6 @@ export interface SnapshotSendTarget {
 /** How one connection ended. */
 type Outcome =
   | { readonly type: "done" }
-  /** The receiver is an earlier release, and the source has only an estimated size. */
-  | { readonly type: "needs-size" }
   /** Another attempt would end the same way. */
   | { readonly type: "final"; readonly error: unknown }
   | { readonly type: "broken"; readonly error: unknown };
@@ -56,11 +49,10 @@ export async function sendSnapshot(
   context: TransportContext,
   target: SnapshotSendTarget,
   message: SnapshotRequest,
-  given: SnapshotSource,
+  source: SnapshotSource,
   signal: AbortSignal,
 ): Promise<void> {
   const { limits, logger } = context;
-  let source = given;
   let failures = 0;
   let furthestBytes = 0;
   for (let attempt = 0; ; attempt++) {
@@ -72,11 +64,6 @@ export async function sendSnapshot(
     const outcome = await connection.run(url);
     if (outcome.type === "done") return;
     signal.throwIfAborted();
-    if (outcome.type === "needs-size") {
-      assert(source === given && given.measured !== undefined, "a snapshot with an estimated size cannot be measured");
-      source = await given.measured(signal);
-      continue;
-    }
     if (outcome.type === "final") throw outcome.error;
     logger.warn(
       { error: String(outcome.error), "held-bytes": connection.heldBytes, "size-bytes": source.info.sizeBytes },
@@ -119,7 +106,14 @@ class SnapshotSendConnection {
     let dialled: DialledConnection;
     try {
       const stamp = this.#context.stampFor(this.#peer);
-      dialled = await this.#context.dial({ peer: this.#peer, url, path: SNAPSHOT_PATH, protocol: PROTOCOLS, stamp, signal: this.#signal });
+      dialled = await this.#context.dial({
+        peer: this.#peer,
+        url,
+        path: SNAPSHOT_PATH,
+        protocol: SNAPSHOT_PROTOCOL,
+        stamp,
+        signal: this.#signal,
+      });
     } catch (error) {
       return { type: "broken", error };
     }
@@ -137,10 +131,7 @@ class SnapshotSendConnection {
     if (this.#signal.aborted) onAbort();
     const stopTicking = keepAlive(this.#context, socket);
     try {
-      const isVersion1 = dialled.protocol === SNAPSHOT_PROTOCOL_1;
-      // The receiver would not wait for the offer while the source is measured.
-      if (isVersion1 && this.#source.info.isEstimate) return { type: "needs-size" };
-      return await this.#talk(socket, { mayCompress: !isVersion1 });
+      return await this.#talk(socket);
     } finally {
       stopTicking();
       removeAbortListener(this.#signal, onAbort);
@@ -148,26 +139,21 @@ class SnapshotSendConnection {
     }
   }
 
-  async #talk(socket: FramedSocket, { mayCompress }: { mayCompress: boolean }): Promise<Outcome> {
+  async #talk(socket: FramedSocket): Promise<Outcome> {
     const { info } = this.#source;
-    const offerKind = info.isEstimate ? FrameKind.snapshotEstimatedOffer : FrameKind.snapshotOffer;
-    socket.write(sealFrame(encodeSnapshotOffer(info, this.#message, FRAME_HEADER_BYTES), offerKind));
+    socket.write(sealFrame(encodeSnapshotOffer(info, this.#message, FRAME_HEADER_BYTES), FrameKind.snapshotOffer));
     while (this.#outcome === undefined && this.#from === undefined) await this.#changed();
     if (this.#outcome !== undefined) return this.#outcome;
-    const hash = info.isEstimate ? undefined : createHash("sha256");
     const source = this.#source;
     let sentBytes = this.#from ?? 0;
     async function* pieces(): AsyncGenerator<Uint8Array, void, undefined> {
       for await (const piece of source.read(sentBytes)) {
         sentBytes += piece.length;
-        if (!info.isEstimate && sentBytes > info.sizeBytes) throw new Error("the snapshot source is longer than it said");
-        hash?.update(piece);
         yield piece;
       }
-      if (!info.isEstimate && sentBytes !== info.sizeBytes) throw new Error("the snapshot source is shorter than it said");
     }
     try {
-      for await (const { kind, content } of chunksOf(pieces(), mayCompress)) {
+      for await (const { kind, content } of chunksOf(pieces())) {
         socket.writePair(frameHeader(kind, content), content, this.#changedNow);
         this.#context.observer.sent?.(this.#peer, FRAME_HEADER_BYTES + content.length, 0);
         while (this.#outcome === undefined && socket.bufferedBytes > SOCKET_BUFFER_BYTES_MAX) await this.#changed();
@@ -176,7 +162,7 @@ class SnapshotSendConnection {
     } catch (error) {
       return { type: "final", error };
     }
-    socket.write(hash === undefined ? numberFrame(FrameKind.snapshotEnd, sentBytes) : smallFrame(FrameKind.snapshotEnd, hash.digest()));
+    socket.write(numberFrame(FrameKind.snapshotEnd, sentBytes));
     while (this.#outcome === undefined) await this.#changed();
     return this.#outcome;
   }
@@ -196,8 +182,7 @@ class SnapshotSendConnection {
         return;
       case FrameKind.snapshotFrom: {
         const from = numberContent(content, { counter: true });
-        const { isEstimate, sizeBytes } = this.#source.info;
-        if (this.#from !== undefined || (!isEstimate && from > sizeBytes)) throw new PeerFrameError("snapshot offset out of range");
+        if (this.#from !== undefined) throw new PeerFrameError("second snapshot offset");
         this.#from = from;
         this.heldBytes = from;
         this.#wake();

@@ -64,7 +64,7 @@ export interface PeerTransport {
   lastHeardMs?(peer: MemberId): number | undefined;
   /**
    * True if some peer may append a proposal in a later term than the one in which it was made, as
-   * etcd and earlier releases do. Absent means false.
+   * etcd does. Absent means false.
    */
   takesLateProposals?(): boolean;
   /**
@@ -111,10 +111,8 @@ export interface PeerRequestOptions {
 export interface JoinHandlers {
   /** Serves POST /members/join, from JSON to JSON. */
   readonly onJoinRequest?: ((json: string) => string) | undefined;
-  /** The same for POST /members/standby. */
-  readonly onStandbyRequest?: ((json: string) => string) | undefined;
   /** A member of any cluster has announced itself, or has dialled this address before `start`. */
-  onContact?(sender: Announcement, how: "dial" | "announcement"): void;
+  onContact?(sender: Announcement): void;
 }
 
 export interface PeerHandlers extends JoinHandlers {
@@ -123,7 +121,7 @@ export interface PeerHandlers extends JoinHandlers {
   /**
    * What this member states about its history to that peer: short ASCII text, opaque to the
    * transport. The receiver's handlers get it as `stamp` with each message, snapshot and request,
-   * never older than these. Between etcd or an earlier release and this one it is undefined.
+   * never older than these. For an etcd member it is undefined.
    */
   stampFor?(peer: MemberId): string;
   /** The stamp of a peer that has just connected, or whose stamp has changed. */
@@ -179,7 +177,7 @@ export interface PeerHandlers extends JoinHandlers {
   isSpared?(peer: MemberId): boolean;
   /**
    * A peer reports that this member was removed. Called for every rejected dial. `stamp` is
-   * undefined for etcd and releases up to 0.7.0.
+   * undefined for etcd.
    */
   onRemoved(by: MemberId, stamp?: string): void;
   /** For GET /members on the peer port (for joining members), and /version. Sent unchanged. */
@@ -192,10 +190,8 @@ export interface PeerHandlers extends JoinHandlers {
 export interface SnapshotInfo {
   /** Names the content, so that a resumed stream continues the same bytes. */
   readonly id: string;
-  /** 0 for a snapshot from an etcd member, which does not announce the size. */
+  /** An estimate, but exact in a snapshot for an etcd member, and 0 in one from an etcd member. */
   readonly sizeBytes: number;
-  /** The real size may be smaller or larger than `sizeBytes`, and `id` contains no digest. */
-  readonly isEstimate?: true | undefined;
   /**
    * "bolt" means etcd's database file as of the message's index, without a trailing digest. Absent
    * means holdfast's own format.
@@ -209,10 +205,5 @@ export interface SnapshotSource {
   readonly oldStore?: Uint8Array | undefined;
   /** Bytes from `offset` on, in chunks whose memory is not used again. */
   read(offset: number): AsyncIterable<Uint8Array>;
-  /**
-   * Required with `info.isEstimate`: the same bytes with their exact size and digest, which earlier
-   * releases need in advance. It costs a pass over the store.
-   */
-  measured?(signal: AbortSignal): Promise<SnapshotSource>;
   close(): Promise<void>;
 }

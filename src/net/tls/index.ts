@@ -4,4 +4,3 @@ export { certificatesIn } from "./authorities.ts";
 export { behindName, connectToPeer, type TlsIdentity, type TlsMaterial } from "./identity.ts";
 export { rejectPlaintext, SECRET_REQUIRED, TLS_HANDSHAKE } from "./plaintext.ts";
 export type { VerifiedPeer } from "./verification.ts";
-export { Tag } from "./x509/der.ts";

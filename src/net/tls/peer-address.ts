@@ -1,6 +1,7 @@
 /** Checks that a peer connects from an address that its certificate covers. */
 
-import { ipBytes, ipText, isSameIp } from "../../base/net/ip-address.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
+import { ipBytes, ipText } from "../../base/net/ip-address.ts";
 import { unmapped } from "../../base/net/remote-address.ts";
 import { SharedLookups } from "../../base/net/shared-lookups.ts";
 import { systemClock } from "../../base/system/clock.ts";
@@ -41,7 +42,7 @@ export async function coversAddress(hosts: readonly string[], address: string, r
   const anyResolves = async (names: readonly string[]): Promise<boolean> => {
     for (const name of names) {
       const found = (await resolver.addresses(name)).map((one) => ipBytes(one));
-      if (found.some((one) => one !== undefined && wanted !== undefined && isSameIp(one, wanted))) return true;
+      if (found.some((one) => one !== undefined && wanted !== undefined && equalBytes(one, wanted))) return true;
     }
     return false;
   };

@@ -11,6 +11,8 @@ export function diagnostics(processVitals?: ProcessVitals): Pick<AddOns, "create
   return {
     createDiagnostics(member) {
       const reporter = new Reporter(member);
+      // A simulated member has no process, and so no release.
+      if (processVitals !== undefined) reporter.watchReleases();
       return { vitals: () => vitalsHere(member, processVitals), report: (context) => reporter.report(context) };
     },
   };

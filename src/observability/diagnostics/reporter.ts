@@ -12,18 +12,20 @@ import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { CallDeadline } from "../../server/calls/call-deadline.ts";
 import type { CallContext } from "../../server/calls/services.contract.ts";
+import type { Parts } from "../../server/member/parts.ts";
 import type { ServiceCore } from "../../server/services/core.ts";
 import { alarmName, statusHere } from "../../server/services/maintenance.ts";
 import { END_OF_ETCD_RULES } from "../../server/state/format-level.ts";
-import { memberStatusOf, restricted } from "../doctor/index.ts";
+import { isOldRelease, memberStatusOf, OLD_RELEASE_ADVICE, restricted } from "../doctor/index.ts";
 import type { VitalsParts } from "./vitals.ts";
 
-interface ReporterParts extends VitalsParts {
+interface ReporterParts extends VitalsParts, Parts<"shutdown"> {
   readonly requests: { readonly core: ServiceCore };
 }
 
 /** A member that takes longer is reported as down. */
 const RESPONSE_TIMEOUT_MS = 2000;
+const RELEASE_CHECK_MS = 5000;
 
 type Observation = Pick<MemberReport, "isUp" | "version" | "problem" | "lastSeen" | "status" | "vitals">;
 
@@ -34,6 +36,26 @@ export class Reporter {
 
   constructor(member: ReporterParts) {
     this.#member = member;
+  }
+
+  /** Logs each peer whose release is too old, once for each of its connections. */
+  watchReleases(checked: ReadonlyMap<MemberId, number | undefined> = new Map()): void {
+    const { timers, state, transport, shutdown } = this.#member;
+    timers.after(RELEASE_CHECK_MS, () => {
+      if (shutdown.stopped !== undefined) return;
+      const peers = state.membership.list().filter(({ id }) => transport.kindOf?.(id) === "holdfast");
+      const connections = new Map(peers.map(({ id }) => [id, transport.activeSince(id)]));
+      for (const peer of peers) if (![undefined, checked.get(peer.id)].includes(connections.get(peer.id))) void this.#checkRelease(peer);
+      this.watchReleases(connections);
+    });
+  }
+
+  async #checkRelease({ id, name }: MemberRecord): Promise<void> {
+    const { clock, logger } = this.#member.deps;
+    const deadline = new CallDeadline(clock, RESPONSE_TIMEOUT_MS, undefined);
+    const release = (await this.#vitalsOf(id, deadline).finally(() => deadline.done()))?.release;
+    if (isOldRelease(release))
+      logger.error({ member: name, release, advice: OLD_RELEASE_ADVICE }, "a member's release is too old for this cluster");
   }
 
   /** Like Status, it is open to every user. Only root sees key prefixes, clients and roles. */
@@ -124,7 +146,6 @@ export class Reporter {
       const { now = sent } = vitals;
       return { ...vitals, clockOffsetMs: now < sent ? now - sent : Math.max(0, now - requests.core.realWallMs()) };
     } catch (error) {
-      // Earlier releases do not know this request.
       this.#member.deps.logger.debug({ error: String(error) }, "failed to get the vitals of a member");
       return undefined;
     }

@@ -102,14 +102,8 @@ describe("one member of three", () => {
     [{ status: { storeBytes: 7.9e8, storeBytesInUse: 7.9e8 } }, undefined],
     [{ status: { storeBytes: 8e8, storeBytesInUse: 8e8 } }, "warning quota", "80 % of its quota on n3 (800 MB of 1.0 GB)"],
     [{ status: { storeBytes: 5e8 } }, "note fragmentation"],
-    [{ vitals: { store: { format: 2, brotliBytes: 4e7 } } }, undefined],
-    [{ vitals: { store: { format: 2, brotliBytes: 6e7 } } }, "note store-format", "60"],
+    [{ vitals: { store: { format: 2, brotliBytes: 6e7 } } }, undefined],
     [{ vitals: { store: { format: 3, brotliBytes: 6e6 } } }, "note store-conversion", "6"],
-    [
-      { vitals: { store: { format: 2, brotliBytes: 6e7, brotliFileBytes: 7e6, convertedFileBytes: 12e6 } } },
-      "note store-format",
-      "take 7.0 MB, and will take about 12 MB in format 3",
-    ],
     [{ vitals: { store: { format: 3, brotliBytes: 6e6, awaitedFreeBytes: 14e7 } } }, "note store-conversion", "until 140 MB of disk space"],
     [{ vitals: growing(8) }, undefined],
     [{ vitals: growing(6) }, "warning quota-forecast", "in about 5 d 23 h"],
@@ -141,6 +135,17 @@ describe("one member of three", () => {
     expect(found(report)).toEqual(expected === undefined ? [] : [expected]);
     expect(diagnose(report).findings[0]?.summary ?? "").toContain(words);
   });
+});
+
+it("reports a member that is older than the previous release", () => {
+  expect(found(cluster([{}, {}, { vitals: { release: "0.7.0" } }]))).toEqual(["warning old-release", "note version-skew"]);
+  expect(found(cluster([{}, {}, { vitals: { release: "0.10.0" } }]))).toEqual(["note version-skew"]);
+});
+
+it("names the absent voters of replicas, with and without a quorum", () => {
+  const replica = { vitals: { isReplica: true } };
+  expect(diagnose(cluster([replica, replica, DOWN])).findings[0]?.advice).toMatch(/scaled away.*member remove 3$/);
+  expect(diagnose(cluster([replica, DOWN, DOWN])).findings[0]?.summary).toContain("Absent: n2 and n3.");
 });
 
 it("advises defragmentation only for the members that need it", () => {

@@ -85,7 +85,6 @@ function subjectOf(report: ClusterReport): Subject {
   return { ...report, members, voters, quorum, hasQuorum, leaderId, failureTolerance: Math.max(0, voters.filter(isSound).length - quorum) };
 }
 
-/** Earlier releases of holdfast report only the etcd version that they implement. */
 function productOf({ runs, version, vitals }: MemberReport): string | undefined {
   if (version === undefined) return undefined;
   if (runs === "holdfast") return vitals?.release === undefined ? "holdfast" : `holdfast ${vitals.release}`;

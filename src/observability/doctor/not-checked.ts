@@ -22,6 +22,5 @@ function gapOf({ status, vitals, runs, problem }: DiagnosedMember): string | und
   }
   if (vitals === undefined) return `fsync latency, open files, ${ONLY_IN_VITALS}. No measurements were received.`;
   if (vitals.isComplete !== true) return `${ONLY_IN_VITALS}. ${runs === "etcd" ? "etcd" : "This release"} does not report them.`;
-  if (vitals.release !== undefined && vitals.instance === undefined) return "disk space and crashes. This release does not report them.";
   return vitals.growth === undefined && status.quotaBytes !== undefined ? "the quota forecast. It needs a minute of samples." : undefined;
 }

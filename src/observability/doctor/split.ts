@@ -58,7 +58,7 @@ export function splitBrain(views: ReadonlyMap<string, ClusterReport>): Finding[]
 function excludes(view: ClusterReport, other: ClusterReport): boolean {
   const [own, theirs] = [view, other].map(({ members }) => members.find(({ isThis }) => isThis));
   if (own === undefined || theirs === undefined) return false;
-  // etcd and earlier releases report no instance.
+  // etcd reports no instance.
   if (own.id === theirs.id) return own.vitals?.instance !== theirs.vitals?.instance || own.clientUrls.join() !== theirs.clientUrls.join();
   const leader = theirs.status?.leader;
   return leader !== own.status?.leader && !view.members.some(({ id }) => id === leader);

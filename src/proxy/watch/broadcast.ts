@@ -41,7 +41,7 @@ export interface BroadcastOptions {
 }
 
 export class Broadcast implements WatchSink {
-  /** The token of the client that opened the broadcast, which the upstream watch uses. */
+  /** The token of its watchers, which the upstream watch uses. */
   readonly token: string | undefined;
   readonly watchers = new Set<Watcher>();
   /**

@@ -120,7 +120,7 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
     const context = { signal: this.#context.signal, requireLeader: this.#context.requireLeader, token: this.token };
     const range = request.startRevision === 0 ? this.#rangeOf(request) : undefined;
     try {
-      const [header] = await Promise.all([this.#parts.checkAccess(request, context), range?.hold(this.token)]);
+      const [header] = await Promise.all([this.#parts.checkAccess(request, context), range?.hold()]);
       waiting.outcome = { header, held: range };
     } catch (error) {
       range?.release();
@@ -135,7 +135,7 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
   #rangeOf({ key, rangeEnd }: api.WatchCreateRequest): SharedRange | undefined {
     const start = keyStringOf(key.length === 0 ? FIRST_KEY : key);
     const end = rangeEnd.length === 0 ? undefined : endOf(rangeEnd);
-    return end !== undefined && end <= start ? undefined : this.#parts.coalescer.range(start, end);
+    return end !== undefined && end <= start ? undefined : this.#parts.coalescer.range(start, end, this.token);
   }
 
   #serveRequests(): void {
@@ -171,9 +171,9 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
    * that the client retries.
    */
   #reject(error: EtcdError): void {
-    const { grpcCode, message } = error;
+    const { grpcCode } = error;
     if (grpcCode === GrpcCode.Unavailable || grpcCode === GrpcCode.DeadlineExceeded || grpcCode === GrpcCode.Canceled) this.fail(error);
-    else this.#stream.refuse(`rpc error: code = ${codeName(grpcCode)} desc = ${message}`);
+    else this.#stream.refuse(error);
   }
 
   // -- Progress --
@@ -240,8 +240,4 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
     this.#stream.close();
     this.#onEnd(this);
   }
-}
-
-function codeName(code: GrpcCode): string {
-  return Object.entries(GrpcCode).find(([, number]) => number === code)?.[0] ?? "Unknown";
 }

@@ -1,15 +1,15 @@
 /**
- * All watchers of one range. Those that are up to date share one upstream watch. A watcher that
- * starts at an old revision or falls behind uses a catch-up watch, shared with others at the same
- * position. It joins the main watch once it has caught up.
+ * All watchers of one range and token. Those that are up to date share one upstream watch. A watcher
+ * that starts at an old revision or falls behind uses a catch-up watch, shared with others at the
+ * same position. It joins the main watch once it has caught up.
  */
 import type { EtcdError } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { Watcher } from "../../watch/watcher.ts";
 import type { Broadcast } from "./broadcast.ts";
 
-/** Opens an upstream watch with `token`. A `start` of 0 means the next revision. */
-export type OpenBroadcast = (range: SharedRange, token: string | undefined, start: Revision) => Broadcast;
+/** Opens an upstream watch. A `start` of 0 means the next revision. */
+export type OpenBroadcast = (range: SharedRange, start: Revision) => Broadcast;
 
 export class SharedRange {
   readonly #open: OpenBroadcast;
@@ -47,9 +47,9 @@ export class SharedRange {
    * Resolves when the main broadcast is live, and keeps it open until {@link release}. Call
    * `release` even if this rejects.
    */
-  async hold(token: string | undefined): Promise<void> {
+  async hold(): Promise<void> {
     this.#holds += 1;
-    this.#present ??= this.#open(this, token, 0);
+    this.#present ??= this.#open(this, 0);
     if (this.#present.live) return;
     await new Promise<void>((resolve, reject) => this.#waiting.push({ resolve, reject }));
   }
@@ -60,13 +60,13 @@ export class SharedRange {
   }
 
   /** Adds a watcher at its position and returns the broadcast that serves it. */
-  add(watcher: Watcher, token: string | undefined): Broadcast {
+  add(watcher: Watcher): Broadcast {
     const { next } = watcher;
     let broadcast = this.#present?.serves(next) === true ? this.#present : undefined;
     // Do not join a broadcast that is further behind than the watcher.
     broadcast ??= [...this.#behind].find((one) => one.serves(next) && next <= one.through + 1);
     if (broadcast === undefined) {
-      broadcast = this.#open(this, token, next);
+      broadcast = this.#open(this, next);
       this.#behind.add(broadcast);
     }
     broadcast.watchers.add(watcher);

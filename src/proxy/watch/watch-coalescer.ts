@@ -1,6 +1,9 @@
 /**
- * Watch coalescing: all client watchers of the same range share one upstream watch, whichever
- * streams they are on.
+ * Watch coalescing: all client watchers of the same range and token share one upstream watch,
+ * whichever streams they are on.
+ *
+ * Invariant: a watcher gets events only from an upstream watch with its own token, because only the
+ * cluster knows when that token's user loses its permission.
  */
 import { type CompactedError, isRpcError } from "../../api/index.ts";
 import { bytesOfKey, type KeyString } from "../../base/bytes/bytes.ts";
@@ -70,11 +73,11 @@ export class WatchCoalescer {
   }
 
   /** Returns the shared range for a watcher's start and end, creating it if necessary. */
-  range(start: KeyString, end: KeyString | undefined): SharedRange {
-    const id = `${start.length}:${start}${end === undefined ? "" : `-${end}`}`;
+  range(start: KeyString, end: KeyString | undefined, token: string | undefined): SharedRange {
+    const id = JSON.stringify([start, end, token]);
     const known = this.#ranges.get(id);
     if (known !== undefined) return known;
-    const range = new SharedRange(this.#opener(start, end), () => {
+    const range = new SharedRange(this.#opener(start, end, token), () => {
       if (this.#ranges.get(id) === range) this.#ranges.delete(id);
     });
     this.#ranges.set(id, range);
@@ -82,7 +85,7 @@ export class WatchCoalescer {
   }
 
   add(watcher: Watcher, owner: WatcherOwner): void {
-    const place: Place = { owner, range: this.range(watcher.start, watcher.end), broadcast: undefined };
+    const place: Place = { owner, range: this.range(watcher.start, watcher.end, owner.token), broadcast: undefined };
     this.#places.set(watcher, place);
     this.#serve(watcher, place);
   }
@@ -129,15 +132,15 @@ export class WatchCoalescer {
 
   #serve(watcher: Watcher, place: Place): void {
     // Look the range up again, since it is dropped when its last watcher leaves.
-    place.range = this.range(watcher.start, watcher.end);
-    place.broadcast = place.range.add(watcher, place.owner.token);
+    place.range = this.range(watcher.start, watcher.end, place.owner.token);
+    place.broadcast = place.range.add(watcher);
     if (!place.broadcast.live) this.#scheduleProgressRequest();
   }
 
-  #opener(start: KeyString, end: KeyString | undefined): OpenBroadcast {
+  #opener(start: KeyString, end: KeyString | undefined, token: string | undefined): OpenBroadcast {
     const rangeEnd = end === undefined ? NO_END : end === OPEN_END ? OPEN : bytesOfKey(end);
     const keys = this.#namespace.range(bytesOfKey(start), rangeEnd);
-    return (range, token, from) => {
+    return (range, from) => {
       const owner: BroadcastOwner = {
         onLive: (broadcast) => {
           range.onLive(broadcast);
@@ -205,9 +208,8 @@ export class WatchCoalescer {
       place.broadcast = undefined;
       watcher.next = Math.max(watcher.next, broadcast.through + 1);
       if (compacted !== undefined && watcher.next < compacted) this.#compacted(watcher, compacted);
-      // Retry if the upstream watch used another client's token, which may have lost its
-      // permissions.
-      else if (compacted !== undefined || place.owner.token !== broadcast.token) this.#serve(watcher, place);
+      else if (compacted !== undefined) this.#serve(watcher, place);
+      else if (isRpcError(error, "permission-denied") || isRpcError(error, "user-empty")) watcher.stream.revoke(watcher, error);
       else place.owner.fail(error);
     }
     this.#moved(range);

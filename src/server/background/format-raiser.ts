@@ -56,7 +56,7 @@ export class FormatRaiser {
       deadline.done();
     }
     if (round !== this.#round) return;
-    // Earlier releases apply this entry too, and it changes nothing for them.
+    // A member that does not know the level applies this entry without any effect.
     const nothing = api.LeaseCheckpointRequest.create({ checkpoints: [] });
     await consensus.proposals.submit(raftRequest("lease-checkpoint", nothing, { leaderTerm, formatLevel }), {}, "urgent");
     deps.logger.info({ "format-level": formatLevel }, "raised the format level, because all members understand it");

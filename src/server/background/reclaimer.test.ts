@@ -5,7 +5,7 @@ import { Machine, revision } from "../../../test/support/segment-machine.ts";
 import { eventually } from "../../../test/support/waiting.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { seededRandom } from "../../base/random.ts";
-import { type Backend, createBatch, FORMAT_3_KEY } from "../../storage/backend/index.ts";
+import { type Backend, createBatch } from "../../storage/backend/index.ts";
 import type { State } from "../state/state.ts";
 import { Reclaimer } from "./reclaimer.ts";
 
@@ -13,8 +13,8 @@ function reclaimerOf(backend: Backend): { clock: ManualClock; lines: string[]; r
   const clock = new ManualClock();
   const lines: string[] = [];
   const log = (_fields: object, message: string): void => void lines.push(message);
-  const writer = { checkpointSequence: 0, flushed: () => Promise.resolve() };
-  const state = { backend, writer, usesFormat3: true, store: { appended: { bytes: 0 } } } as unknown as State;
+  const writer = { checkpointSequence: 0 };
+  const state = { backend, writer, store: { appended: { bytes: 0 } } } as unknown as State;
   const logger = { ...silentLogger, info: log, warn: log };
   const reclaimer = new Reclaimer({ clock, logger, state: () => state, isHalted: () => false, isCompacting: () => false });
   return { clock, lines, reclaimer };
@@ -22,11 +22,11 @@ function reclaimerOf(backend: Backend): { clock: ManualClock; lines: string[]; r
 
 it("a conversion without disk space says so once, and resumes without a write", async () => {
   const machine = new Machine();
-  const backend = await machine.open(4 << 20);
-  const [values, upgrade] = [createBatch(), createBatch()];
+  const first = await machine.open(4 << 20);
+  const values = createBatch();
   for (const [i, value] of objectBursts(seededRandom(1), 1, 100).entries()) values.put(revision(i + 1), value);
-  upgrade.put(FORMAT_3_KEY, Uint8Array.of(1));
-  for (const batch of [values, upgrade]) await backend.write(batch);
+  await first.write(values);
+  const backend = await machine.reopenAsFormat2(first, 4 << 20);
   machine.disk.faults.freeBytes = 100 << 20;
   const { clock, lines, reclaimer } = reclaimerOf(backend);
   reclaimer.consider();
@@ -36,14 +36,17 @@ it("a conversion without disk space says so once, and resumes without a write", 
     await clock.advanceAsync(5000);
   }
   await reclaimer.running;
-  expect(lines).toEqual(["the store has format 3", expect.stringContaining("waits for disk space"), "converted the store to format 3"]);
+  expect(lines).toEqual([
+    "converting the store to format 3",
+    expect.stringContaining("waits for disk space"),
+    "converted the store to format 3",
+  ]);
 });
 
 it("poor dictionaries are replaced a few seconds after a start, without a write", async () => {
   const machine = new Machine();
   const backend = await machine.open(2 << 20);
   const batch = createBatch();
-  batch.put(FORMAT_3_KEY, Uint8Array.of(1));
   for (const [i, value] of objectBursts(seededRandom(1), 3, 1000).entries()) batch.put(revision(i + 1), value);
   await backend.write(batch);
   const { fileBytes } = machine;

@@ -22,8 +22,7 @@ export interface ReclaimerOptions {
 }
 
 function unconvertedBytes(backend: State["backend"]): number {
-  const status = backend.formatStatus?.();
-  return status?.format === 3 ? status.brotliBytes : 0;
+  return backend.formatStatus?.().brotliBytes ?? 0;
 }
 
 export class Reclaimer {
@@ -33,9 +32,8 @@ export class Reclaimer {
   #retry: Timer | undefined;
   #startTimer: Timer | undefined;
   #isStarting = true;
+  #seenState: State | undefined;
   #seenCheckpoint = 0;
-  /** The last state that was found to use store format 3. */
-  #upgradedState: State | undefined;
   /** What the log last said about the conversion. */
   #conversion: "none" | "running" | "waiting" = "none";
 
@@ -49,35 +47,23 @@ export class Reclaimer {
   }
 
   /**
-   * Reclaims once per checkpoint, and when the store asks for it. Leases and failed transactions
-   * leave garbage without ever causing a compaction.
+   * Reclaims once per checkpoint, when the store asks for it, and when it is found to need a
+   * conversion. Leases and failed transactions leave garbage without ever causing a compaction.
    */
   consider(): void {
     const state = this.#options.state();
-    if (state.usesFormat3 && state !== this.#upgradedState) this.#onFormat3(state);
     const { checkpointSequence } = state.writer;
-    if ((checkpointSequence === this.#seenCheckpoint && state.backend.isReclaimDue?.() !== true) || !this.#mayStart) return;
+    const mayConvert = state !== this.#seenState && unconvertedBytes(state.backend) > 0;
+    const isDue = mayConvert || checkpointSequence !== this.#seenCheckpoint || state.backend.isReclaimDue?.() === true;
+    if (isDue && !this.#mayStart) return;
+    this.#seenState = state;
+    if (!isDue) return;
     this.#seenCheckpoint = checkpointSequence;
     this.start();
   }
 
   get #mayStart(): boolean {
     return !this.#options.isHalted() && !this.#options.isCompacting();
-  }
-
-  #onFormat3(state: State): void {
-    this.#upgradedState = state;
-    state.writer.flushed().then(
-      () => {
-        const bytes = unconvertedBytes(state.backend);
-        this.#options.logger.info({ "unconverted-bytes": bytes }, "the store has format 3");
-        if (bytes === 0) return;
-        if (this.#conversion === "none") this.#conversion = "running";
-        if (this.#mayStart) this.start();
-      },
-      // The writer has already reported the failure.
-      () => undefined,
-    );
   }
 
   start(): void {
@@ -97,7 +83,10 @@ export class Reclaimer {
     });
     const throttle = new UpkeepThrottle();
     const bytesBefore = unconvertedBytes(backend);
-    if (bytesBefore > 0 && this.#conversion === "none") this.#conversion = "running";
+    if (bytesBefore > 0 && this.#conversion === "none") {
+      this.#conversion = "running";
+      logger.info({ "unconverted-bytes": bytesBefore }, "converting the store to format 3");
+    }
     this.#running = backend
       .reclaim((busyMs, bytes) => {
         const pauseMs = throttle.pauseMs(busyMs, bytes, store.appended.bytes);
@@ -125,7 +114,7 @@ export class Reclaimer {
   #continueConversion(bytesBefore: number): void {
     const { clock, logger } = this.#options;
     const status = this.#options.state().backend.formatStatus?.();
-    if (this.#conversion === "none" || status?.format !== 3) return;
+    if (this.#conversion === "none" || status === undefined) return;
     const { brotliBytes, awaitedFreeBytes } = status;
     if (brotliBytes === 0) {
       this.#conversion = "none";

@@ -23,23 +23,13 @@ export function takesWire(context: CallContext): boolean {
   return form === "wire" || form === "pieces";
 }
 
-/** Earlier releases declared these, so programs may still set them. */
-interface FormerCallContext {
-  /** @deprecated Has no effect. */
-  readonly isEncoded?: boolean | undefined;
-  /** @deprecated Has no effect. */
-  readonly takesWire?: boolean | undefined;
-  /** @deprecated Has no effect. */
-  readonly takesParts?: boolean | undefined;
-}
-
-export interface CallContext extends FormerCallContext {
+export interface CallContext {
   /**
    * The caller went away or its deadline passed: the reason is an EtcdError (canceled / deadline
    * exceeded) or anything else (treated as canceled).
    */
   readonly signal?: AbortSignal | undefined;
-  /** A cheaper alternative to `signal` for code that only listens for the abort. See `endingOf`. */
+  /** @internal A cheaper alternative to `signal` for code that only listens for the abort. See `endingOf`. */
   readonly ending?: LightEnding | undefined;
   /** The caller's deadline in monotonic ms. 0 or undefined means none. */
   readonly deadlineMs?: number | undefined;
@@ -62,6 +52,7 @@ export interface CallContext extends FormerCallContext {
   /**
    * Takes over the pool's bytes for the next response. The transport releases them when that
    * response has left, or the call has ended. Undefined for a caller in this thread.
+   * @internal
    */
   carry?(bytes: Carried): void;
 }

@@ -98,8 +98,6 @@ export interface ServerConfig {
   /** Processes other than members can use the peer port, so a join request proves nothing. */
   readonly hasOpenPeerPort?: boolean | undefined;
 
-  /** When this member's start converts the stores of all members to format 3. Default: never. */
-  readonly storeUpgrade?: "ifNew" | "always" | undefined;
   /** Bytes of recently used values kept in memory. */
   readonly valueCacheBytes: number;
   /** Size of the range cache. Default: the size of the value cache. */

@@ -20,6 +20,8 @@ class Half {
   readonly sent: Message[] = [];
   readonly committed: LogIndex[] = [];
   readonly appends: { readonly append: WalAppend; readonly done: (error?: Error) => void }[] = [];
+  /** Fires the driver's timer. */
+  tick = (): void => undefined;
   readonly driver: RaftDriver;
   readonly #deferred: (() => void)[] = [];
   /** False while the state machine is stalled. */
@@ -48,7 +50,10 @@ class Half {
     const clock: Clock = {
       monotonicMs: () => 0,
       wallMs: () => 0,
-      timer: () => ({ cancel: () => undefined }),
+      timer: (_ms, fire) => {
+        this.tick = fire;
+        return { cancel: () => undefined };
+      },
     };
     const wal: Partial<WriteAheadLog> = { append: (append, done) => void this.appends.push({ append, done }) };
     const transport: Partial<PeerTransport> = { send: (messages) => void this.sent.push(...messages) };
@@ -134,7 +139,8 @@ test("a member's removal is neither applied nor announced until its commit index
   ]);
   expect([member.committed, member.told]).toEqual([[1], 1]);
   // Meanwhile it goes on leading.
-  member.driver.advanceTicks(1);
+  member.driver.start();
+  member.tick();
   member.run();
   expect(member.sent.some(({ type }) => type === "heartbeat")).toBe(true);
   expect([member.committed, member.told]).toEqual([[1], 1]);

@@ -175,6 +175,11 @@ export class RaftDriver {
     return this.#raft.term;
   }
 
+  /** See `RaftNode.missingCommit`. */
+  get missingCommit(): RawNode["missingCommit"] {
+    return this.#raft.missingCommit;
+  }
+
   get commit(): LogIndex {
     return this.#commit;
   }
@@ -262,8 +267,9 @@ export class RaftDriver {
   }
 
   /** Fast-forwards the election timer at startup. See `initial-election-tick-advance`. */
-  advanceTicks(ticks: number): void {
-    for (let i = 0; i < ticks && !this.#stopped; i++) this.#raft.tick();
+  advanceElectionTimer(ticks: number): void {
+    if (this.#stopped) return;
+    this.#guard(() => this.#raft.advanceElectionTimer(ticks));
     this.#schedulePump();
   }
 

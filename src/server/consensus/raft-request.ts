@@ -14,7 +14,6 @@ import {
   FORMAT_LEVEL_FIELD,
   IN_SYNC_FIELD,
   LEADER_TERM_FIELD,
-  STORE_UPGRADE_FIELD,
 } from "../../storage/etcd-compat/raft/index.ts";
 
 interface Bodies {
@@ -87,16 +86,14 @@ export interface RaftRequestOf<Kind extends RaftRequestKind> {
   readonly deadlineMs: number;
   /** In a checkpoint, an `InSyncChange` as JSON. Otherwise empty. */
   readonly inSync: string;
-  /** In a member's attributes, a `StoreUpgrade`. Otherwise 0. See `state/store-format.ts`. */
-  readonly storeUpgrade: number;
 }
 
-type OwnFields = Partial<Pick<RaftRequest, "leaderTerm" | "endsEtcdRules" | "formatLevel" | "deadlineMs" | "inSync" | "storeUpgrade">>;
+type OwnFields = Partial<Pick<RaftRequest, "leaderTerm" | "endsEtcdRules" | "formatLevel" | "deadlineMs" | "inSync">>;
 
 export function raftRequest<Kind extends RaftRequestKind>(
   kind: Kind,
   body: Bodies[Kind],
-  { leaderTerm = 0, endsEtcdRules = false, formatLevel = 0, deadlineMs = 0, inSync = "", storeUpgrade = 0 }: OwnFields = {},
+  { leaderTerm = 0, endsEtcdRules = false, formatLevel = 0, deadlineMs = 0, inSync = "" }: OwnFields = {},
 ): RaftRequestOf<Kind> {
   return {
     kind,
@@ -110,7 +107,6 @@ export function raftRequest<Kind extends RaftRequestKind>(
     formatLevel,
     deadlineMs,
     inSync,
-    storeUpgrade,
   };
 }
 
@@ -174,7 +170,6 @@ export function encodeRaftRequest(request: RaftRequest): Uint8Array {
   if (request.formatLevel !== 0) scratch.number(FORMAT_LEVEL_FIELD * 8, request.formatLevel);
   if (request.deadlineMs !== 0) scratch.number(DEADLINE_FIELD * 8, request.deadlineMs);
   if (request.inSync !== "") scratch.string(IN_SYNC_FIELD * 8 + LENGTH_DELIMITED, request.inSync);
-  if (request.storeUpgrade !== 0) scratch.number(STORE_UPGRADE_FIELD * 8, request.storeUpgrade);
   const headerEnd = scratch.length;
   if (request.authRevision !== 0) scratch.number(3 * 8, request.authRevision);
   if (request.username !== "") scratch.string(2 * 8 + LENGTH_DELIMITED, request.username);
@@ -199,7 +194,6 @@ export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
   let formatLevel = 0;
   let deadlineMs = 0;
   let inSync = "";
-  let storeUpgrade = 0;
   let kind: RaftRequestKind | undefined;
   let body: object | undefined;
   while (reader.pos < end) {
@@ -226,8 +220,6 @@ export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
       deadlineMs = reader.counterUnsigned(end);
     } else if (tag === IN_SYNC_FIELD * 8 + LENGTH_DELIMITED) {
       inSync = reader.string(end);
-    } else if (tag === STORE_UPGRADE_FIELD * 8) {
-      storeUpgrade = reader.counterUnsigned(end);
     } else {
       reader.skip(tag, end);
     }
@@ -245,7 +237,6 @@ export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
     formatLevel,
     deadlineMs,
     inSync,
-    storeUpgrade,
   } as RaftRequest;
 }
 

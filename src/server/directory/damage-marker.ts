@@ -27,7 +27,7 @@ export async function rejectIfMarked(disk: Disk, directory: string): Promise<voi
     const bytes = await readSnapshotFile(disk, directory, MARKER);
     if (bytes === undefined) return;
     finding = utf8Text(bytes);
-    // Release 0.3.0 also marked a store after a failed read.
+    // A stored marker may name a failed read, which is no evidence of damage.
     if (finding.endsWith("cannot be read (EIO)")) return;
   } catch (error) {
     if (!(error instanceof WalCorruptError)) throw error;

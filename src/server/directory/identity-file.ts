@@ -25,8 +25,6 @@ export interface Identity {
   readonly spared?: readonly MemberId[] | undefined;
   /** The file ID of the WAL directory at the last start. */
   readonly walId?: string | undefined;
-  /** The file has `exemptReserve`, and must be written again. */
-  readonly isOutdated?: boolean | undefined;
 }
 
 /** Whether the other voters are a quorum without that member. */
@@ -55,11 +53,6 @@ export interface IdentityJson {
   readonly fork?: string | undefined;
   readonly spared?: readonly string[] | undefined;
   readonly walId?: string | undefined;
-  /**
-   * Written only by release 0.4.0, for data that needs no memory reserve there. Without the field,
-   * that release exempts all data after a rollback.
-   */
-  readonly exemptReserve?: unknown;
 }
 
 export function identityToJson({ memberId, clusterId, members, history, fork, spared, walId }: Identity): IdentityJson {
@@ -74,7 +67,7 @@ export function identityToJson({ memberId, clusterId, members, history, fork, sp
   };
 }
 
-export function identityFromJson({ memberId, clusterId, members, history, fork, spared, walId, exemptReserve }: IdentityJson): Identity {
+export function identityFromJson({ memberId, clusterId, members, history, fork, spared, walId }: IdentityJson): Identity {
   return {
     memberId: idFromHex(memberId),
     clusterId: idFromHex(clusterId) as bigint as ClusterId,
@@ -83,7 +76,6 @@ export function identityFromJson({ memberId, clusterId, members, history, fork, 
     fork,
     spared: spared?.map(idFromHex),
     walId,
-    ...(exemptReserve === undefined ? {} : { isOutdated: true }),
   };
 }
 
@@ -125,7 +117,7 @@ export class IdentityFile {
     this.#directory = directory;
     this.#logger = logger;
     this.#identity = identity;
-    this.#written = written === undefined || written.isOutdated === true ? undefined : JSON.stringify(identityToJson(written));
+    this.#written = written === undefined ? undefined : JSON.stringify(identityToJson(written));
   }
 
   /**

@@ -56,10 +56,11 @@ function heldDisk(disk: Disk, lock: Hold, own: OwnFiles): Disk {
       lock.confirm();
       return act(...words);
     };
-  const { freeBytes, fileId } = disk;
+  const { freeBytes, totalBytes, fileId } = disk;
   return {
     ...(fileId === undefined ? {} : { fileId: (path: string) => fileId.call(disk, path) }),
     ...(freeBytes === undefined ? {} : { freeBytes: (path: string) => freeBytes.call(disk, path) }),
+    ...(totalBytes === undefined ? {} : { totalBytes: (path: string) => totalBytes.call(disk, path) }),
     list: (path) => disk.list(path),
     exists: (path) => disk.exists(path),
     open: async (path, options) => {

@@ -21,6 +21,6 @@ export function restoreMarkerName(by: Restorer): string {
 /** Who has begun a restore that is not finished. */
 export async function readRestoreMarker(disk: Disk, directories: Directories): Promise<Restorer | undefined> {
   const names = (await disk.list(memberDirectory(directories))) ?? [];
-  // An earlier release ignores the marker, and may have run here since.
+  // The identity file shows that a member has run here since, so the marker is stale.
   return names.includes(IDENTITY_FILE) ? undefined : RESTORERS.find((by) => names.includes(restoreMarkerName(by)));
 }

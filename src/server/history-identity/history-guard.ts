@@ -125,10 +125,7 @@ export class HistoryGuard {
     return text;
   }
 
-  /**
-   * False when nothing from that sender may take effect. `text` is undefined for etcd and earlier
-   * releases.
-   */
+  /** False when nothing from that sender may take effect. `text` is undefined for etcd. */
   admitsPeer(from: MemberId, text: string | undefined): boolean {
     try {
       return this.#relationTo(from, this.#note(from, text)) !== "other";
@@ -293,7 +290,7 @@ export class HistoryGuard {
         return "other";
       }
       // Members that are restored from one backup all know their identity. A peer that states none
-      // belongs to a cluster that etcd or an earlier release has founded, unless it is empty.
+      // belongs to a cluster that was founded without one, as by etcd, unless it is empty.
       if (isRestored(own) && theirs === undefined && joining !== true) return "other";
     }
     if (peer.matchesLog === undefined) {

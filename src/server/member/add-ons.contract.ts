@@ -65,7 +65,7 @@ export type Placement =
 export type Intent = "close" | "leave";
 
 /** Changes the members of a running cluster. Without a hook, the member behaves as etcd does. */
-export interface ClusterManager extends Pick<JoinHandlers, "onJoinRequest" | "onStandbyRequest"> {
+export interface ClusterManager extends Pick<JoinHandlers, "onJoinRequest"> {
   /** Serves the peer request `autopilot`. */
   onProbe(from: MemberId, body: Uint8Array): Uint8Array;
   /** The member takes part in Raft from now on. Its timers end when it stops. */
@@ -184,7 +184,7 @@ export interface FoundingSite {
   onProgress(status: string): void;
 }
 
-/** Present with `--backup-restore auto`. */
+/** Present with a backup, unless `--backup-restore` is off. If that is unset, it only waits. */
 export interface BackupRestorer {
   readonly url: string;
   /** Aborted when the start is canceled. */

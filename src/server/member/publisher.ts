@@ -17,7 +17,6 @@ import { FOUNDING_TERM } from "../history-identity/history-identity.ts";
 import type { ApplyLoop } from "../state/apply-loop.ts";
 import { FORMAT_LEVEL } from "../state/format-level.ts";
 import type { State } from "../state/state.ts";
-import { StoreUpgrade } from "../state/store-format.ts";
 import type { Booted } from "./booted.ts";
 
 const PUBLISH_RETRY_MS = 500;
@@ -41,9 +40,6 @@ export interface PublisherOptions {
   state(): State;
   leader(): MemberId;
   hasEtcdPeer(): boolean;
-  /** The cluster has an etcd member, or its migration from etcd is not finished. */
-  isAmongEtcd(): boolean;
-  peersAllowFormat3(): Promise<boolean>;
   /** Why the member ended, once it has. */
   stopped(): EtcdError | undefined;
 }
@@ -139,32 +135,22 @@ export class Publisher {
       const active = booted.peers.filter((peer) => transport.activeSince(peer.id) !== undefined).length;
       if (active > 1) {
         const ticks = Math.floor(config.electionMs / config.heartbeatMs);
-        driver.advanceTicks(Math.max(0, ticks - 2));
+        driver.advanceElectionTimer(Math.max(0, ticks - 2));
       } else if (clock.monotonicMs() - startedMs < ADVANCE_FOR_MS) {
         this.#pollForPeers(startedMs);
       }
     });
   }
 
-  /** etcd's protocol drops `storeUpgrade`, so among etcd members each one chooses for itself. */
-  async #chooseStoreFormat(): Promise<void> {
-    const { config, booted } = this.#options;
-    if (config.storeUpgrade !== "always" && !(booted.fresh && (await this.#options.peersAllowFormat3()))) return;
-    this.#throwIfStopped();
-    this.#options.state().useFormat3();
-  }
-
   async #publish(): Promise<void> {
     const { config, memberId, proposals, logger, timers } = this.#options;
-    if (config.storeUpgrade !== undefined && this.#options.isAmongEtcd()) await this.#chooseStoreFormat();
     const memberAttributes = api.MemberAttributes.create({ name: config.name, clientUrls: [...config.advertiseClientUrls] });
     for (;;) {
       this.#throwIfStopped();
       const body = api.ClusterMemberAttrSetRequest.create({ memberId, memberAttributes });
       // etcd's protocol drops the level, and all members must apply the same one.
       const formatLevel = this.#options.hasEtcdPeer() ? 0 : FORMAT_LEVEL;
-      const storeUpgrade = config.storeUpgrade === undefined ? 0 : StoreUpgrade[config.storeUpgrade];
-      const request = raftRequest("member-attributes-set", body, { formatLevel, storeUpgrade });
+      const request = raftRequest("member-attributes-set", body, { formatLevel });
       try {
         const response = proposals.submit(request, {});
         if (request.id !== 0n) this.#requestIds.add(request.id);

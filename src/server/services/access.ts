@@ -10,6 +10,7 @@ import { type AuthStore, type Identity, type Permissions, requireDeleteRange, ty
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { CallContext } from "../calls/services.contract.ts";
+import { Subscriptions } from "./subscriptions.ts";
 
 export interface AccessOptions {
   /** The current one: a snapshot from the leader replaces it. */
@@ -17,13 +18,16 @@ export interface AccessOptions {
   readonly tokens: TokenProvider<Ending>;
   /** Use the CN of a verified client certificate as the user name. */
   readonly clientCertAuth: boolean;
+  readonly defer: (fn: () => void) => void;
 }
 
 export class Access {
+  readonly subscriptions: Subscriptions;
   readonly #options: AccessOptions;
 
   constructor(options: AccessOptions) {
     this.#options = options;
+    this.subscriptions = new Subscriptions(options.auth, options.defer);
   }
 
   get enabled(): boolean {
@@ -36,14 +40,17 @@ export class Access {
    * @throws invalid-auth-token
    */
   identify(context: CallContext): Identity | undefined | Promise<Identity> {
-    const { tokens, clientCertAuth } = this.#options;
     const auth = this.#options.auth();
     if (!auth.enabled) return undefined;
     if (context.actingUser !== undefined) return { username: context.actingUser(), revision: auth.revision };
-    if (context.token !== undefined) return tokens.identify(context.token, endingOf(context));
-    if (clientCertAuth && context.commonName !== undefined && context.commonName !== "")
-      return { username: context.commonName, revision: auth.revision };
-    return undefined;
+    if (context.token !== undefined) return this.#options.tokens.identify(context.token, endingOf(context));
+    const username = this.usernameWithoutToken(context);
+    return username === undefined ? undefined : { username, revision: auth.revision };
+  }
+
+  /** The user that the client certificate names. A token takes precedence. */
+  usernameWithoutToken({ token, commonName }: CallContext): string | undefined {
+    return this.#options.clientCertAuth && token === undefined && commonName !== "" ? commonName : undefined;
   }
 
   /**

@@ -173,8 +173,8 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
    * Invariant: after a successful grant, the role has no other type for that range.
    *
    * A grant entry can leave the former type in place (`AuthStore.grantPermission`, etcd#21845). A
-   * revocation removes all types, so the member then proposes one, and the grant again. etcd and
-   * earlier releases apply those entries identically, which would not be true of a corrected grant.
+   * revocation removes all types, so the member then proposes one, and the grant again. etcd
+   * applies those entries identically, and stored logs replay alike, unlike with a corrected grant.
    */
   async function roleGrantPermission(
     request: api.AuthRoleGrantPermissionRequest,

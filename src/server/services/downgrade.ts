@@ -73,7 +73,7 @@ export async function changeVersion(
   if (action === ENABLE && (raises || finishes) && deps.allRunHoldfast()) {
     if (!(await deps.reachesAll()) || !deps.allRunHoldfast()) throw rpcError("unhealthy-cluster");
     const obstacle = finishes ? await whyRulesStay(core, context) : undefined;
-    // Earlier releases can raise the version, so that part must succeed among them.
+    // Raising the version needs no confirmation, so that part succeeds anyway.
     if (obstacle !== undefined && !raises) throw new EtcdError("upgrade-needed", GrpcCode.FailedPrecondition, `etcdserver: ${obstacle}`);
     if (job.enabled) await setJob(false, "");
     await setVersion(target, finishes && obstacle === undefined);
@@ -104,14 +104,13 @@ async function whyRulesStay(core: DowngradeCore, context: CallContext): Promise<
     others.map(({ id }) =>
       core.requestPeer(id, "vitals", EMPTY_BYTES, deadline).then(
         (body) => (JSON.parse(utf8Text(body)) as Vitals).formatLevel,
-        // The first releases do not know this request.
         () => undefined,
       ),
     ),
   ).finally(() => deadline.done());
   const names = others.filter((_, at) => (levels[at] ?? 0) < END_OF_ETCD_RULES).map(({ name }) => name);
   if (names.length === 0) return undefined;
-  return `the migration from etcd is not finished: ${names.join(", ")} must be healthy and run a release after 0.5.0. Then repeat the command`;
+  return `the migration from etcd is not finished: ${names.join(", ")} must be healthy and run this release. Then repeat the command`;
 }
 
 /** `X.Y` or `X.Y.Z` as `X.Y.0`. */

@@ -15,7 +15,7 @@ const SPREAD_MS = 256n;
 
 /**
  * Calls `grant` for a request. The kinds of IDs are listed in docs/internals/formats.md.
- * @throws reserved-lease-id, because a member of 0.4.0 would end that lease at the time in its ID
+ * @throws reserved-lease-id, for an ID that holds a deadline, unless the cluster stores deadlines
  */
 export async function withLeaseTerms<T>(core: GrantCore, { id, ttl }: { id: bigint; ttl: number }, grant: Grant<T>): Promise<T> {
   if (id === 0n) return grant(generatedId(core), 0);
@@ -26,7 +26,7 @@ export async function withLeaseTerms<T>(core: GrantCore, { id, ttl }: { id: bigi
   // A single node raises its level as it starts, so that entry is ahead of this one in the log.
   const storedMs = storesDeadlines || membership.size === 1 ? deadlineMs : 0;
   if (holdsDeadline && !storesDeadlines) {
-    const message = `etcdserver: lease ID ${id.toString(16)} is reserved until all members run holdfast 0.5.0 or later; choose another ID, or 0 for a generated one`;
+    const message = `etcdserver: lease ID ${id.toString(16)} is reserved until all members run holdfast; choose another ID, or 0 for a generated one`;
     throw new EtcdError("reserved-lease-id", GrpcCode.InvalidArgument, message);
   }
   if (holdsDeadline || ttl < FIXED_DEADLINE_FROM_SECONDS) return grant(id, storedMs);

@@ -12,7 +12,7 @@ async function watching(): Promise<{ harness: HubHarness; session: WatchSession;
   const core = {
     config: { watchProgressNotifyMs: 600_000, electionMs: 1000 },
     hub: harness.hub,
-    access: { enabled: false },
+    access: { enabled: false, subscriptions: new Set() },
     admit: () => undefined,
     header: (revision: number) => ResponseHeader.create({ memberId: 7n, revision }),
   } as unknown as WatchCore;

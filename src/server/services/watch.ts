@@ -1,6 +1,6 @@
 import type * as api from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { type Identity, requireRange } from "../../auth/index.ts";
+import { type Identity, type Permissions, requireRange } from "../../auth/index.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { copyBytes } from "../../base/bytes/bytes.ts";
 import type { Timer } from "../../base/clock.ts";
@@ -9,6 +9,7 @@ import { NO_MEMBER } from "../../base/ids.ts";
 import { WatchReader, type WatchStream } from "../../watch/index.ts";
 import type { CallContext, WatchService, WatchSession } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
+import type { Subscriber } from "./subscriptions.ts";
 
 /** The parts of the member that this service uses. */
 export type WatchCore = Pick<
@@ -45,7 +46,7 @@ export function createWatchService(core: WatchCore, progressJitter: () => number
   };
 }
 
-class Session implements WatchSession {
+class Session implements WatchSession, Subscriber {
   readonly #core: WatchCore;
   readonly #context: CallContext;
   readonly #stream: WatchStream;
@@ -56,6 +57,8 @@ class Session implements WatchSession {
   #leaderless = 0;
   readonly #reader: WatchReader;
   #wantsProgress = false;
+  /** The user that the stream's credentials have named. */
+  #username: string | undefined;
   /** Requests queued, in order, while an earlier one waits for a token lookup. */
   #held: api.WatchRequest[] | undefined;
 
@@ -77,6 +80,7 @@ class Session implements WatchSession {
     this.#reader = new WatchReader(this.#stream, (revision) => core.header(revision), context.form === undefined ? undefined : core.clock);
     // Add up to 10 % jitter, fixed per stream, so that streams do not all report together.
     this.#progressMs = core.config.watchProgressNotifyMs * (1 + jitter / 10);
+    core.access.subscriptions.add(this);
     addAbortListener(context.signal, this.#onAbort);
     if (context.signal?.aborted === true) this.end(abortError(context.signal));
     if (context.requireLeader === true) this.#armLeaderCheck();
@@ -102,9 +106,17 @@ class Session implements WatchSession {
     }
   }
 
-  /**
-   * Permissions are checked only at creation. A watcher keeps running after its user is deleted.
-   */
+  username(): string | undefined {
+    return this.#username ?? this.#core.access.usernameWithoutToken(this.#context);
+  }
+
+  restrict(permissions: Permissions): void {
+    for (const watcher of [...this.#stream.watchers]) {
+      const denial = permissions.readDenial(watcher.start, watcher.end);
+      if (denial !== undefined) this.#stream.revoke(watcher, denial);
+    }
+  }
+
   #createIfAllowed(request: api.WatchCreateRequest): void {
     let caller: Identity | undefined | Promise<Identity>;
     try {
@@ -126,6 +138,7 @@ class Session implements WatchSession {
       this.#reject(error);
       return;
     }
+    this.#username = caller?.username ?? this.#username;
     this.#stream.create(request);
   }
 
@@ -145,12 +158,12 @@ class Session implements WatchSession {
   }
 
   #reject(error: unknown): void {
-    const { grpcCode, message, reason } = asEtcdError(error);
+    const rejection = asEtcdError(error);
     // The end of a migration voids all tokens, and etcd's Go client logs in only for a new stream.
-    if (reason === "invalid-auth-token" && this.#beganDuringMigration && !this.#core.byEtcdRules) {
+    if (rejection.reason === "invalid-auth-token" && this.#beganDuringMigration && !this.#core.byEtcdRules) {
       const text = "holdfast: finishing the migration has invalidated this stream's auth token; log in and reconnect";
       this.end(new EtcdError("migration-finished", GrpcCode.Unavailable, text));
-    } else this.#stream.refuse(`rpc error: code = ${codeName(grpcCode)} desc = ${message}`);
+    } else this.#stream.refuse(rejection);
   }
 
   next(bytesMax?: number): Promise<readonly api.WatchResponse[] | undefined> {
@@ -190,6 +203,7 @@ class Session implements WatchSession {
     this.#progressTimer?.cancel();
     this.#leaderTimer?.cancel();
     removeAbortListener(this.#context.signal, this.#onAbort);
+    this.#core.access.subscriptions.delete(this);
     this.#stream.close();
     this.#onEnd(this);
   }
@@ -208,8 +222,4 @@ function ownRequest(request: api.WatchRequest): api.WatchRequest {
 
 function ownCreateRequest(request: api.WatchCreateRequest): api.WatchCreateRequest {
   return { ...request, key: copyBytes(request.key), rangeEnd: copyBytes(request.rangeEnd) };
-}
-
-function codeName(code: GrpcCode): string {
-  return Object.entries(GrpcCode).find(([, number]) => number === code)?.[0] ?? "Unknown";
 }

@@ -9,9 +9,8 @@ import { AUTH_ROWS, readAuthRows } from "../../auth/index.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { decodeLeaseRow } from "../../lease/index.ts";
 import { bumpMark, compactionMarks, EtcdRows, NO_BUMP, revisionKey } from "../../mvcc/index.ts";
-import { type BackendRange, type BackendRow, FORMAT_3_KEY, RowSpace, type StoreFormat } from "../../storage/backend/index.ts";
+import { type BackendRange, type BackendRow, RowSpace } from "../../storage/backend/index.ts";
 import { LEAF_ELEMENT_BYTES } from "../../storage/etcd-compat/bolt/format.ts";
-import type { BoltFile } from "../../storage/etcd-compat/bolt/reader.ts";
 import { BoltWriter } from "../../storage/etcd-compat/bolt/writer.ts";
 import { ALARM_ROWS, Alarms } from "../state/alarms.ts";
 import { decodeDeadlineRow } from "../state/deadline-rows.ts";
@@ -42,11 +41,7 @@ export interface CopiedState extends Pick<StateCopy, "confState" | "few" | "leas
 
 const META_ROWS: BackendRange = { gte: Uint8Array.of(RowSpace.meta), lt: Uint8Array.of(RowSpace.meta + 1) };
 
-/**
- * The file's transaction ID shows the store's format, so that its buckets stay exactly etcd's.
- * Earlier releases always wrote 2. A running etcd has committed more transactions than that.
- */
-const FORMAT_2_TRANSACTION = 2;
+/** With the transaction ID 2, a release that can write store format 2 would restore to that. */
 const FORMAT_3_TRANSACTION = 4;
 
 const DEADLINE_PAIR_BYTES = LEAF_ELEMENT_BYTES + 8 + 8;
@@ -146,12 +141,7 @@ export async function beginContents(copy: CopiedState, asVersion?: string): Prom
     { name: "lease", bytesMax: copy.leaseCount * LEASE_PAIR_BYTES_MAX },
     ...(hasDeadlines(copy) ? [{ name: "holdfastDeadlines", bytesMax: copy.deadlineCount * DEADLINE_PAIR_BYTES }] : []),
   ];
-  return new BoltWriter(buckets, large, metaRow(FORMAT_3_KEY) === undefined ? FORMAT_2_TRANSACTION : FORMAT_3_TRANSACTION);
-}
-
-/** The format of the store from which a backup was made. A backup from etcd counts as format 3. */
-export function sourceFormatOf(file: BoltFile): StoreFormat {
-  return file.transaction === FORMAT_2_TRANSACTION ? 2 : 3;
+  return new BoltWriter(buckets, large, FORMAT_3_TRANSACTION);
 }
 
 /**

@@ -20,7 +20,7 @@ export const BUCKETS = [
   "authRoles",
   "authUsers",
   "cluster",
-  // Only holdfast writes it, and only if it is not empty. etcd and earlier releases ignore it.
+  // Only holdfast writes it, and only if it is not empty. etcd ignores it.
   "holdfastDeadlines",
   "key",
   "lease",

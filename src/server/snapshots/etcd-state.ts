@@ -8,7 +8,6 @@ import type { Disk } from "../../base/disk.ts";
 import { hexId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { ConfState, SnapshotMetadata } from "../../raft/index.ts";
-import type { StoreFormat } from "../../storage/backend/index.ts";
 import { BoltFile, sourceOf } from "../../storage/etcd-compat/bolt/index.ts";
 import { readContents } from "./database-contents.ts";
 import { SnapshotCorruptError } from "./errors.ts";
@@ -26,7 +25,6 @@ export interface EtcdStateOptions {
   readonly signal: AbortSignal;
   /** The members that the receiver knows, for records that the database lacks. */
   readonly knownMembers: readonly MemberRecord[];
-  readonly storeFormat?: StoreFormat | undefined;
   readonly openStore: (index: number, sizeBytes: number) => Promise<IncomingStore>;
 }
 
@@ -65,7 +63,7 @@ export async function takeEtcdState(
     try {
       await fillStore(
         store.backend,
-        { file: database, contents, metadata: { ...withMembers(metadata, members), etcdRules: true, storeFormat: options.storeFormat } },
+        { file: database, contents, metadata: { ...withMembers(metadata, members), etcdRules: true } },
         options,
       );
       return { store, sizeBytes };

@@ -4,7 +4,7 @@ import { amount, STRIDE } from "../../../test/support/amounts.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import type { BackendRow } from "../../storage/backend/backend.ts";
 import { SnapshotCorruptError } from "./errors.ts";
-import { isSnapshotId, SnapshotEncoder, type SnapshotHeader, SnapshotReader, snapshotId } from "./format.ts";
+import { SnapshotEncoder, type SnapshotHeader, SnapshotReader } from "./format.ts";
 
 const header: SnapshotHeader = {
   clusterId: 0xffff_ffff_ffff_fff1n as ClusterId,
@@ -68,16 +68,12 @@ describe("the snapshot format", () => {
     );
   });
 
-  test("is the same bytes for the same state, and has another name for another", () => {
+  test("is the same bytes for the same state, and has another digest for another", () => {
     const one = encode(rowsOf(100, 10));
     const same = encode(rowsOf(100, 10));
     const other = encode(rowsOf(100, 11));
     expect(one.bytes.equals(same.bytes)).toBe(true);
-    expect(snapshotId(5, one.digest)).toBe(snapshotId(5, same.digest));
-    expect(snapshotId(5, one.digest)).not.toBe(snapshotId(5, other.digest));
-    expect(isSnapshotId(snapshotId(2 ** 53 - 1, one.digest))).toBe(true);
-    for (const name of ["", "../x", `${snapshotId(5, one.digest)}/`, `x${snapshotId(5, one.digest)}`])
-      expect(isSnapshotId(name)).toBe(false);
+    expect(one.digest).not.toEqual(other.digest);
   });
 
   test("golden bytes of a small one", () => {

@@ -11,7 +11,7 @@
  */
 import { createHash, type Hash } from "node:crypto";
 import { assert } from "../../base/assert.ts";
-import { allocateBytes, concatBytes, crc32, equalBytes, hexText } from "../../base/bytes/bytes.ts";
+import { allocateBytes, concatBytes, crc32, equalBytes } from "../../base/bytes/bytes.ts";
 import type { ClusterId, LogIndex, MemberId, Term } from "../../base/ids.ts";
 import type { ConfState } from "../../raft/index.ts";
 import type { BackendRow } from "../../storage/backend/backend.ts";
@@ -39,17 +39,6 @@ const BLOCK_BYTES_MAX = 256 * 1024 * 1024;
 const HEADER_BYTES_MAX = 64 * 1024;
 const TRAILER_BYTES = 1 + 8 + 8 + DIGEST_BYTES;
 const ROW_PREFIX_BYTES = 8;
-
-/** Names the content: applied index and digest. Safe as a file name. */
-export function snapshotId(index: LogIndex, digest: Uint8Array): string {
-  return `${index.toString(16).padStart(16, "0")}-${hexText(digest)}`;
-}
-
-const ID_PATTERN = /^[0-9a-f]{16}-[0-9a-f]{64}$/;
-
-export function isSnapshotId(text: string): boolean {
-  return ID_PATTERN.test(text);
-}
 
 /** What an encoder knows about the blocks that it has closed. */
 export interface EncoderState {

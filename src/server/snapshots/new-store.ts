@@ -9,7 +9,7 @@ import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
 import { encodeLeaseRow, leaseRowKey } from "../../lease/index.ts";
 import { bumpMark, compactionMarks, EtcdRows, NO_BUMP } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";
-import { type Backend, type BackendBatch, type BackendRow, createBatch, type StoreFormat } from "../../storage/backend/index.ts";
+import { type Backend, type BackendBatch, type BackendRow, createBatch } from "../../storage/backend/index.ts";
 import type { BoltBuckets } from "../../storage/etcd-compat/bolt/reader.ts";
 import { Alarms } from "../state/alarms.ts";
 import { putFirstLink } from "../state/backend-writer.ts";
@@ -20,7 +20,6 @@ import { STORED_DEADLINES } from "../state/format-level.ts";
 import { Membership } from "../state/membership.ts";
 import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY, GENERATION_KEY, RECOVERY_KEY, RESTORED_FROM_KEY } from "../state/meta-rows.ts";
 import { type DowngradeInfo, encodeConfState } from "../state/state.ts";
-import { FORMAT_3_ROW } from "../state/store-format.ts";
 import { BackupRefusedError, RowCounter, type RowTotals, type SmallBuckets, slicesOf } from "./database-contents.ts";
 
 /** A store's cluster metadata, as opposed to client data. */
@@ -40,8 +39,6 @@ export interface ClusterMetadata {
   readonly formatLevel?: number | undefined;
   /** Its cluster has etcd members. */
   readonly etcdRules?: boolean | undefined;
-  /** Default 3. See `state/store-format.ts`. */
-  readonly storeFormat?: StoreFormat | undefined;
 }
 
 export interface NewStoreOptions {
@@ -115,8 +112,6 @@ async function* batchesOf(
   { defer, signal, onRows }: FillOptions,
 ): AsyncGenerator<BackendBatch, void, undefined> {
   let batch = createBatch();
-  // Batches before the one with this row would have format 2.
-  if (metadata.storeFormat !== 2) batch.put(...FORMAT_3_ROW);
   const etcdRows = new EtcdRows();
   for await (const { keys, values } of slicesOf(file, "key", { defer, signal })) {
     for (let i = 0; i < keys.length; i += 1) {

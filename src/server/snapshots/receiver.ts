@@ -14,7 +14,7 @@ import type { SnapshotInfo } from "../../net/peer/transport.ts";
 import type { ConfState, SnapshotMetadata } from "../../raft/index.ts";
 import type { BackendRow } from "../../storage/backend/backend.ts";
 import { SnapshotBusyError, SnapshotCorruptError } from "./errors.ts";
-import { isSnapshotId, type SnapshotHeader, SnapshotReader, snapshotId } from "./format.ts";
+import { type SnapshotHeader, SnapshotReader } from "./format.ts";
 import type { IncomingStore } from "./incoming-store.ts";
 
 /**
@@ -122,7 +122,6 @@ export class StateReceiver {
   }
 
   async #continue(info: SnapshotInfo, expected: SnapshotMetadata): Promise<Partial> {
-    if (!info.isEstimate && !isSnapshotId(info.id)) throw new SnapshotCorruptError("it has no proper name");
     if (this.#partial !== undefined && isSame(this.#partial.info, info)) return this.#partial;
     await this.#dropPartial();
     const store = await this.#options.openStore(expected.index, info.sizeBytes);
@@ -145,10 +144,9 @@ export class StateReceiver {
   }
 
   async #take(partial: Partial, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const { info, reader, store, rows } = partial;
+    const { reader, store, rows } = partial;
     for await (const chunk of chunks) {
       try {
-        if (!info.isEstimate && reader.position + chunk.length > info.sizeBytes) throw new SnapshotCorruptError("longer than announced");
         for (let at = 0; at < chunk.length; at += PIECE_BYTES) {
           reader.push(chunk.subarray(at, at + PIECE_BYTES));
           for (const [key, value] of rows.splice(0)) await store.put(key, value);
@@ -161,13 +159,10 @@ export class StateReceiver {
     }
   }
 
-  async #finish({ info, reader, store }: Partial, expected: SnapshotMetadata): Promise<ReceivedState> {
+  async #finish({ reader, store }: Partial, expected: SnapshotMetadata): Promise<ReceivedState> {
     try {
-      if (!info.isEstimate && reader.position !== info.sizeBytes) throw new SnapshotCorruptError("shorter than announced");
       // This demands the trailer, whose digest covers all bytes, also those of earlier connections.
-      const { header, digest } = reader.end();
-      if (!info.isEstimate && snapshotId(header.index, digest) !== info.id)
-        throw new SnapshotCorruptError("another content than its name says");
+      const { header } = reader.end();
       // A resumed transfer may come with a different Raft message.
       this.#check(header, expected);
       await store.flush();
@@ -225,7 +220,7 @@ export class StateReceiver {
 }
 
 function isSame(a: SnapshotInfo, b: SnapshotInfo): boolean {
-  return a.id === b.id && a.sizeBytes === b.sizeBytes && a.isEstimate === b.isEstimate;
+  return a.id === b.id && a.sizeBytes === b.sizeBytes;
 }
 
 function isSameConf(a: ConfState, b: ConfState): boolean {

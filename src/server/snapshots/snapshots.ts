@@ -36,8 +36,6 @@ import { StateSource } from "./state-source.ts";
 import { decideSwap, finishSwap, removeSpools } from "./swap.ts";
 
 export interface SnapshotsOptions {
-  /** For a new member that receives a snapshot in etcd's format. See `state/store-format.ts`. */
-  peersAllowFormat3?(): Promise<boolean>;
   readonly config: ServerConfig;
   readonly ports: ServerDependencies;
   readonly wal: WriteAheadLog;
@@ -349,7 +347,7 @@ export class Snapshots {
     // The version may be undecided, because deciding it can need the receiver's vote.
     const { clusterVersion } = state();
     // This pass verifies every row, so that damage stops this member before it sends anything.
-    await source.measured(this.#abort.signal);
+    await source.verify(this.#abort.signal);
     const options = { defer: ports.defer, clusterVersion, onMoved: (bytes: number) => source.moved(bytes) };
     await transport.sendSnapshot(message, await EtcdSource.of(copy, options), this.#abort.signal);
   }
@@ -455,11 +453,8 @@ export class Snapshots {
     const { config, ports } = this.#options;
     if (config.inMemory) return Promise.reject(new SnapshotCorruptError("a member in memory takes no state of etcd"));
     const options = { ...ports, directory: snapshotDirectory(config), signal: this.#abort.signal, openStore: this.#openStore };
-    const { membership, usesFormat3, appliedIndex } = this.#options.state();
-    return this.#receiver.receiveOther(async () => {
-      const isFormat3 = usesFormat3 || (appliedIndex === 0 && (await this.#options.peersAllowFormat3?.()) === true);
-      return takeEtcdState(chunks, metadata, { ...options, knownMembers: membership.list(), storeFormat: isFormat3 ? 3 : 2 });
-    });
+    const { membership } = this.#options.state();
+    return this.#receiver.receiveOther(() => takeEtcdState(chunks, metadata, { ...options, knownMembers: membership.list() }));
   }
 
   async #handToRaft(message: SnapshotRequest, received: ReceivedState): Promise<void> {

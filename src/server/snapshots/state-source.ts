@@ -10,11 +10,10 @@
  * so no receiver installs it.
  */
 
-import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { SnapshotInfo, SnapshotSource } from "../../net/peer/transport.ts";
 import type { BackendRow } from "../../storage/backend/backend.ts";
-import { type EncoderState, SnapshotEncoder, type SnapshotHeader, snapshotId } from "./format.ts";
+import { type EncoderState, SnapshotEncoder, type SnapshotHeader } from "./format.ts";
 import { SlowCopyWatchdog, type WatchedCopy } from "./slow-copy-watchdog.ts";
 
 /** What there is to send: a `StateCopy`. */
@@ -55,8 +54,6 @@ export class StateSource implements SnapshotSource {
   /** Ascending. Concurrent readers share them. */
   #marks: Mark[] = [];
   #markDistanceBytes = 1;
-  /** Known once a reader has reached the end. */
-  #exact: SnapshotInfo | undefined;
 
   /** Takes ownership of the copy. */
   constructor(copy: CopiedRows, header: SnapshotHeader, options: StateSourceOptions) {
@@ -66,7 +63,7 @@ export class StateSource implements SnapshotSource {
     this.#watchdog = new SlowCopyWatchdog(options.clock, copy);
     // Should two different snapshots ever share this id, the digest rejects a mix of them.
     const id = `${header.index}-${Math.floor(options.clock.wallMs())}`;
-    this.info = { id, sizeBytes: options.estimatedBytes, isEstimate: true };
+    this.info = { id, sizeBytes: options.estimatedBytes };
   }
 
   async *read(offset: number): AsyncGenerator<Uint8Array, void, undefined> {
@@ -83,10 +80,9 @@ export class StateSource implements SnapshotSource {
     }
   }
 
-  async measured(signal: AbortSignal): Promise<SnapshotSource> {
-    if (this.#exact === undefined) for await (const _piece of this.read(this.#marks.at(-1)?.offset ?? 0)) signal.throwIfAborted();
-    assert(this.#exact !== undefined, "a snapshot ended without its trailer");
-    return { info: this.#exact, read: (offset) => this.read(offset), close: () => this.close() };
+  /** Reads the rows that no reader has reached yet. @throws if one is damaged */
+  async verify(signal: AbortSignal): Promise<void> {
+    for await (const _piece of this.read(this.#marks.at(-1)?.offset ?? 0)) signal.throwIfAborted();
   }
 
   /** Records progress of the same copy sent in another format. */
@@ -121,9 +117,7 @@ export class StateSource implements SnapshotSource {
     }
     const last = encoder.flush();
     if (last !== undefined) yield next(last);
-    const { bytes, digest } = encoder.finish();
-    this.#exact = { id: snapshotId(this.#header.index, digest), sizeBytes: position + bytes.length };
-    yield next(bytes);
+    yield next(encoder.finish().bytes);
   }
 
   #mark(offset: number, key: Uint8Array, encoder: SnapshotEncoder): void {

@@ -1,6 +1,6 @@
 /**
  * Raises this member's NOSPACE alarm, and clears NOSPACE alarms that are no longer needed. Both are
- * ordinary alarm requests in the log, so members of etcd and of earlier releases follow them.
+ * ordinary alarm requests in the log, so members that run etcd follow them.
  *
  * - A member clears an alarm that it raised for lack of memory.
  * - With autopilot, it also clears one that it raised at the quota, or finds after a restart.

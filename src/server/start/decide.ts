@@ -33,7 +33,7 @@ export interface Settings {
   readonly config: ServerConfig;
   /** The member can request its admission from a running cluster. */
   readonly canApply: boolean;
-  /** `--backup-restore auto`. */
+  /** The backup is checked before a cluster is founded. */
   readonly restores: boolean;
   /** The initial cluster comes from DNS or from a discovery service. */
   readonly discovers: boolean;

@@ -125,7 +125,7 @@ async function restart(site: Site, { identity, lostWrites }: PlanOf<"restart">):
       { reason: lostWrites, revision: files.state.store.revision },
       "continuing from the store; any writes after its revision are lost",
     );
-  // Earlier releases recorded them only in the identity file.
+  // An old data directory has them only in the identity file.
   await recordSpared(site, identity);
   logger.info(positionOf(identity, files), "restarting local member");
   return memberData(site, files, identity, {});
@@ -181,8 +181,8 @@ async function removeOthers({ config, deps: { logger } }: Site, files: OpenFiles
   const last = log.entries.at(-1);
   assert(last !== undefined, "--force-new-cluster produced no log entries");
   logger.warn(
-    { "commit-index": log.commit, "dropped-entries": Math.max(0, storage.lastIndex() - log.commit), removed: log.removed.map(hexId) },
-    "discarding uncommitted entries and all other members (--force-new-cluster); never start those members again",
+    { "commit-index": hardState.commit, "last-index": storage.lastIndex(), removed: log.removed.map(hexId) },
+    "committing the whole log and removing all other members (--force-new-cluster); never start those members again",
   );
   await appendDurably(files, log.entries, { term: hardState.term + 1, vote: memberId, commit: last.index });
   return last.index;

@@ -97,8 +97,8 @@ describe("--force-new-cluster (BM6, BM8)", () => {
         commit,
       });
       if (log === undefined) continue;
-      // Nothing committed is dropped, and nothing that was not is taken over.
-      expect(log.commit).toBeGreaterThanOrEqual(commit);
+      // An entry past the commit index may be an acknowledged write.
+      expect(log.commit).toBe(length);
       for (const entry of [...entries.slice(applied, log.commit), ...log.entries]) state.apply(entry);
       expect(state.membership.list().map(({ id }) => id)).toEqual([OWN]);
       expect(state.confState).toMatchObject({ voters: [OWN], learners: [], votersOutgoing: [] });
@@ -140,6 +140,26 @@ describe("--force-new-cluster (BM6, BM8)", () => {
       expect(state.membership.list()).toEqual([expect.objectContaining({ id: OWN, isLearner: false })]);
       expect(state.confState).toMatchObject({ voters: [OWN], learners: [], votersOutgoing: [] });
     }
+  });
+
+  test("leaves out an uncommitted removal of this member, and keeps the writes around it", () => {
+    const state = new Applied();
+    for (const entry of randomLog(1).entries.slice(0, 3)) state.apply(entry);
+    const write = (index: number): Entry => ({ term: 1, index, type: "normal", data: Uint8Array.of(index) });
+    const removal: Entry = { term: 1, index: 5, type: "conf-change", data: encodeConfChange(change("remove", record(1n), "remove")) };
+    const applied = { index: 3, confState: state.confState, membership: state.membership };
+    const log = soleMemberLog({ memberId: OWN, peerUrls: [], term: 9, applied, entries: [write(4), removal, write(6)], commit: 3 });
+    expect(log).toMatchObject({ commit: 4, removed: [2n, 3n] });
+    expect(log?.entries[0]).toEqual({ ...write(6), index: 5, term: 9 });
+  });
+
+  test("commits a log whose uncommitted end has removed the others", () => {
+    const state = new Applied();
+    for (const entry of randomLog(1).entries.slice(0, 2)) state.apply(entry);
+    const removal: Entry = { term: 1, index: 3, type: "conf-change", data: encodeConfChange(change("remove", record(2n), "remove")) };
+    const applied = { index: 2, confState: state.confState, membership: state.membership };
+    const log = soleMemberLog({ memberId: OWN, peerUrls: [], term: 9, applied, entries: [removal], commit: 2 });
+    expect(log).toEqual({ commit: 3, removed: [], entries: [{ term: 9, index: 4, type: "normal", data: EMPTY_BYTES }] });
   });
 
   test("is rejected on a removed member", () => {

@@ -1,7 +1,10 @@
 /**
- * Builds the entries for `--force-new-cluster`: configuration changes, appended after the committed
- * entries, that leave this member as the only one. They are applied like any other entries, so
- * there is only one code path that removes members (test/failure-catalogue.md: BM6, BM8).
+ * Builds the entries for `--force-new-cluster`: configuration changes, appended after the log, that
+ * leave this member as the only one. They are applied like any other entries, so there is only one
+ * code path that removes members (test/failure-catalogue.md: BM6, BM8).
+ *
+ * Invariant: every request in the log is kept and committed. A follower learns of a commit after the
+ * client does, so an entry past its commit index may be an acknowledged write.
  */
 
 import { decodeMemberChange, encodeMemberChange, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
@@ -49,27 +52,27 @@ export interface SoleMemberLog {
 export function soleMemberLog(input: SoleMemberInput): SoleMemberLog | undefined {
   const { memberId, term, entries } = input;
   const scratch = new Scratch(input.applied.confState, input.applied.membership);
-  let commit = input.applied.index;
-  for (const entry of entries) {
-    // A sole voter is its own quorum, so its durable entries are committed even past the stored
-    // commit index.
-    if (entry.index > input.commit && !scratch.isSole(memberId)) break;
+  const isCommitted = (entry: Entry): boolean => entry.index <= input.commit;
+  // A removed id cannot return, so an uncommitted removal of this member is left out, and the later
+  // entries are written again.
+  const isLeftOut = (entry: Entry): boolean => !isCommitted(entry) && removes(entry, memberId);
+  const kept = entries.some(isLeftOut) ? entries.slice(0, entries.findIndex(isLeftOut)) : entries;
+  const commit = input.applied.index + kept.length;
+  let isOwnQuorum = kept === entries;
+  for (const entry of kept) {
+    // A sole voter's durable entries are committed even past the stored commit index.
+    if (!isCommitted(entry) && !scratch.isSole(memberId)) isOwnQuorum = false;
     scratch.applyEntry(entry);
-    commit = entry.index;
   }
-  if (
-    scratch.isSole(memberId) &&
-    scratch.members.every((member) => member.id === memberId) &&
-    commit === (entries.at(-1)?.index ?? commit)
-  ) {
-    return undefined;
-  }
+  if (isOwnQuorum && scratch.isSole(memberId) && scratch.members.every((member) => member.id === memberId)) return undefined;
   const made: Entry[] = [];
-  const add = (change: ConfChange): void => {
-    const entry: Entry = { term, index: commit + made.length + 1, type: "conf-change", data: encodeConfChange(change) };
+  const append = ({ type, data }: Pick<Entry, "type" | "data">): void => {
+    const entry: Entry = { term, index: commit + made.length + 1, type, data };
     scratch.applyEntry(entry);
     made.push(entry);
   };
+  const add = (change: ConfChange): void => append({ type: "conf-change", data: encodeConfChange(change) });
+  for (const entry of entries.slice(kept.length)) if (!isLeftOut(entry)) append(entry);
   if (scratch.confState.votersOutgoing.length > 0) add({ steps: [], context: EMPTY_BYTES });
   const self = scratch.members.find((member) => member.id === memberId);
   if (self === undefined) {
@@ -83,7 +86,15 @@ export function soleMemberLog(input: SoleMemberInput): SoleMemberLog | undefined
   for (const id of removed.sort(compareIds))
     add(changeOf("remove", "remove", { id, name: "", peerUrls: [], clientUrls: [], isLearner: false }));
   assert(scratch.isSole(memberId) && scratch.members.length === 1, "other members remain after --force-new-cluster");
+  // The log itself may have removed the others. The new term still needs an entry.
+  if (made.length === 0) append({ type: "normal", data: EMPTY_BYTES });
   return { commit, entries: made, removed };
+}
+
+function removes(entry: Entry, id: MemberId): boolean {
+  const change = entry.type === "conf-change" ? decodeConfChange(entry.data) : undefined;
+  if (change === undefined || change instanceof ConfChangeDecodeError) return false;
+  return change.steps.some((step) => step.kind === "remove" && step.memberId === id);
 }
 
 function changeOf(kind: ConfChange["steps"][number]["kind"], action: MemberChange["action"], member: MemberRecord): ConfChange {

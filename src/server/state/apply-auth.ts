@@ -1,7 +1,7 @@
 /**
  * Applies auth requests. The permission check and the change both use the state as of the entry.
  */
-import type * as api from "../../api/index.ts";
+import * as api from "../../api/index.ts";
 import type { TokenGrant } from "../../auth/index.ts";
 import type { LogIndex, Revision } from "../../base/ids.ts";
 import type { RaftRequest, RaftRequestOf } from "../consensus/raft-request.ts";
@@ -14,6 +14,8 @@ export interface AuthSinks {
   onLogin(grant: TokenGrant): void;
   /** Tokens of this user, or of all users, are void. */
   onTokensVoid(username: string | undefined): void;
+  /** A user may have lost a read permission. */
+  onPermissionsReduced?(): void;
   /** The request has succeeded. It may have only read. */
   onAuthRequest?(request: RaftRequest): void;
 }
@@ -42,11 +44,27 @@ export interface AuthResults {
   "auth-role-revoke-permission": undefined;
 }
 
+const REDUCTIONS: ReadonlySet<AuthRequestKind> = new Set([
+  "auth-enable",
+  "auth-user-delete",
+  "auth-user-revoke-role",
+  "auth-role-delete",
+  "auth-role-revoke-permission",
+]);
+
 export function applyAuth(state: State, request: AuthRequest, index: LogIndex, sinks: AuthSinks): Applied<AuthResults[AuthRequestKind]> {
   const response = perform(state, request, index, sinks);
+  if (mayReduceReads(request)) sinks.onPermissionsReduced?.();
   sinks.onAuthRequest?.(request);
   // Nothing here changes keys.
   return { response, revision: state.store.revision };
+}
+
+function mayReduceReads(request: AuthRequest): boolean {
+  if (request.kind !== "auth-role-grant-permission") return REDUCTIONS.has(request.kind);
+  // A grant replaces the role's permission on the same range.
+  const type = request.body.perm?.permType;
+  return type !== api.PermissionType.READ && type !== api.PermissionType.READWRITE;
 }
 
 function perform(state: State, request: AuthRequest, index: LogIndex, sinks: AuthSinks): AuthResults[AuthRequestKind] {

@@ -1,6 +1,6 @@
 /**
- * The stored deadlines of leases. They have rows of their own, because earlier releases reject a
- * longer lease row and ignore these.
+ * The stored deadlines of leases. They have rows of their own, so a lease row is the same at every
+ * format level.
  *
  * Invariant: a row counts only at the format level `STORED_DEADLINES`. Below it, a leader may have
  * acknowledged keep-alives without moving the deadline.

@@ -5,10 +5,10 @@
  * understands it. It changes at the same log index on all such members.
  *
  * - Every start publishes the member's attributes, with the highest level that it understands. That
- *   entry lowers the cluster's level. etcd and releases up to 0.4.0 send none, which means 0.
+ *   entry lowers the cluster's level. An entry without one, as etcd's, means 0.
  * - The leader raises the level when all members report that they understand it.
- * - The level is stored in every member's row, in a field that earlier releases drop when they
- *   publish. A store that one of them has run on therefore opens at level 0.
+ * - The level is stored in every member's row, in an optional field. A store in which a row lacks
+ *   it opens at level 0.
  */
 import { Reader } from "../../api/wire/reader.ts";
 import { Writer } from "../../api/wire/writer.ts";

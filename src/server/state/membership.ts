@@ -118,7 +118,7 @@ export class Membership {
     return this.#members.size;
   }
 
-  /** By the stored records, because earlier releases must reach the same decision. */
+  /** By the stored records, because an old log must replay with the same decision. */
   get #learners(): number {
     return [...this.#members.values()].filter((member) => member.isLearner).length;
   }

@@ -36,7 +36,6 @@ import { decodeRaftRequest, type RaftRequest } from "../consensus/raft-request.t
 import type { ActiveAlarm } from "./alarms.ts";
 import { type AuthSinks, applyAuth } from "./apply-auth.ts";
 import type { State } from "./state.ts";
-import { choosesFormat3 } from "./store-format.ts";
 
 /** A caller on this member that waits for a request. */
 export interface Waiter {
@@ -381,7 +380,6 @@ export class StateMachine {
         return undefined;
       case "member-attributes-set": {
         const { memberId, memberAttributes } = request.body;
-        if (choosesFormat3(request.storeUpgrade, state.membership, state.store.revision)) state.useFormat3();
         state.membership.setAttributes(
           memberId as MemberId,
           { name: memberAttributes?.name ?? "", clientUrls: memberAttributes?.clientUrls ?? [] },

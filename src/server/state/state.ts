@@ -14,14 +14,7 @@ import type { LeaseId, LogIndex, MemberId, Term } from "../../base/ids.ts";
 import { CorruptLeaseRowError, decodeLeaseRow, LEASE_ROWS, type LeaseRow, Lessor, leaseRowKey } from "../../lease/index.ts";
 import { type Attachment, type MvccOptions, MvccStore, type RowTotals } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";
-import {
-  type Backend,
-  type BackendBatch,
-  type BackendRange,
-  type BackendRow,
-  FORMAT_3_KEY,
-  sequenceOfLink,
-} from "../../storage/backend/index.ts";
+import { type Backend, type BackendBatch, type BackendRange, type BackendRow, sequenceOfLink } from "../../storage/backend/index.ts";
 import { ALARM_ROWS, Alarms } from "./alarms.ts";
 import { type BackendPosition, BackendWriter, ChainReader, type Digests } from "./backend-writer.ts";
 import { BackendBrokenError, openRow, sealRow } from "./checked-row.ts";
@@ -42,7 +35,6 @@ import {
   RECOVERY_KEY,
 } from "./meta-rows.ts";
 import { checkSmallRows, readSmallRows, SmallRowHashes } from "./small-rows.ts";
-import { FORMAT_3_ROW } from "./store-format.ts";
 
 export interface DowngradeInfo {
   readonly enabled: boolean;
@@ -111,17 +103,15 @@ export class State {
   /** True from the first etcd member until the migration is finished. See `etcd-rules.ts`. */
   etcdRules: boolean;
   #etcdRulesEnd: LogIndex = 0;
-  /** See `store-format.ts`. */
-  usesFormat3 = false;
   /** Undefined if there is no usable saved key index. */
   savedIndex: SavedIndexMark | undefined;
   /** The link of the index that is being saved. */
   savingSequence: number | undefined;
   lastRecovery: LastRecovery | undefined;
-  /** An earlier release may have left it behind, so it counts only at its format level. */
+  /** It may be left from a higher format level, so it counts only at its format level. */
   #inSync: InSyncList | undefined;
   readonly #turns: Pick<StateOptions, "nowMs" | "yieldNow">;
-  /** Deadline rows that an earlier release has left behind. Opening a store must not write to it. */
+  /** Deadline rows that are left from a higher format level. Opening a store must not write to it. */
   #staleDeadlines: LeaseId[] = [];
 
   private constructor(
@@ -213,7 +203,6 @@ export class State {
     state.lastRecovery = recovery && JSON.parse(utf8Text(openRow(RECOVERY_KEY, recovery, "the report of the last recovery")));
     state.#inSync = decodeInSyncRow(rowAt(rows, IN_SYNC_KEY));
     state.#etcdRulesEnd = decodeRulesEnd(rowAt(rows, ETCD_RULES_END_KEY));
-    state.usesFormat3 = rowAt(rows, FORMAT_3_KEY) !== undefined;
     links.isKept = (sequence) => state.#keepsLink(sequence);
     await inSlices(state.#loadDeadlines(rowsIn(rows, DEADLINE_ROWS)), state.slicer());
     return state;
@@ -252,19 +241,6 @@ export class State {
   setDowngrade(info: DowngradeInfo): void {
     this.downgrade = info;
     this.writer.batch.put(DOWNGRADE_KEY, sealRow(DOWNGRADE_KEY, utf8Bytes(JSON.stringify(info))));
-  }
-
-  useFormat3(): void {
-    if (!this.usesFormat3) this.writer.batch.put(...FORMAT_3_ROW);
-    this.usesFormat3 = true;
-    this.store.caches.endSlowRows();
-  }
-
-  /** Undoes `useFormat3`. Only for a stopped member's store that no longer has format 3. */
-  forgetFormat3(): void {
-    if (this.usesFormat3) this.writer.batch.delete(FORMAT_3_KEY);
-    this.usesFormat3 = false;
-    this.writer.touch();
   }
 
   get storesDeadlines(): boolean {
@@ -393,7 +369,6 @@ async function readStore(
     pieceBytes: options.responsePieceBytes,
     cacheBytesMax: options.valueCacheBytes,
     rangeCacheBytesMax: options.rangeCacheBytes,
-    hasSlowRows: options.backend.valueBytes(FORMAT_3_KEY) === undefined,
     yieldNow: options.yieldNow,
     nextBackgroundSlice: options.nextBackgroundSlice,
     nowMs: options.nowMs,

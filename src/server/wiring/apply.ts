@@ -5,6 +5,7 @@ import { minimumTtlSeconds } from "../../lease/index.ts";
 import type { MvccEvent } from "../../mvcc/index.ts";
 import type { ConfChange, ConfState } from "../../raft/index.ts";
 import { alarmName } from "../services/maintenance.ts";
+import type { Subscriptions } from "../services/subscriptions.ts";
 import { quotaBytes } from "../space/pressure.ts";
 import { ApplyLoop } from "../state/apply-loop.ts";
 import { logAuthChange } from "../state/auth-log.ts";
@@ -65,11 +66,19 @@ function sinksOf(member: Earlier, assembled: Assembled): ApplySinks {
   const { leases, formatRaiser, compaction, space } = member.background;
   const { hub } = member.watches;
   const { logger } = member.deps;
+  const subscriptions = (): Subscriptions => assembled().requests.core.access.subscriptions;
   return {
     takeWaiter: (id) => proposals.take(id),
     isAwaited: (id) => proposals.has(id),
-    onEvents: (revision: Revision, events: readonly MvccEvent[]) => hub.notify(revision, events),
-    onManyEvents: (revision, events) => hub.notifyMany(revision, events),
+    onEvents: (revision: Revision, events: readonly MvccEvent[]) => {
+      subscriptions().checkIfDue();
+      hub.notify(revision, events);
+    },
+    onManyEvents: (revision, events) => {
+      subscriptions().checkIfDue();
+      return hub.notifyMany(revision, events);
+    },
+    onPermissionsReduced: () => subscriptions().onReduced(),
     onConfChange: (change: ConfChange | undefined): ConfState => driver.applyConfChange(change),
     onMembersChanged: (change) => {
       assembled().manager?.onMembersChanged?.(change);

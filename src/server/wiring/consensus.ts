@@ -150,6 +150,8 @@ function createRaft({ config, deps, booted, electionTicks }: Earlier): RawNode {
       committedBytesMax: limits.committedBytesMax ?? COMMITTED_BYTES_MAX,
       applied: booted.state.appliedIndex,
       quarantined: booted.healing !== undefined,
+      // A forced start has removed the other voters.
+      surveysAtStart: booted.soleMemberFrom === 0,
     },
     booted.storage,
     deps.random,

@@ -38,6 +38,9 @@ export class SnapshotInstaller {
     member.consensus.proposals.skippedTo(state.appliedTerm);
     member.observer.onInstall?.(false);
     if (primary) member.background.leases.demote();
+    const { subscriptions } = member.requests.core.access;
+    subscriptions.onReduced();
+    subscriptions.checkIfDue();
     member.watches.hub.restore(state.store);
     member.peers.followMembers();
     member.applyLoop.resume();

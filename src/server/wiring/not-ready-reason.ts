@@ -1,6 +1,7 @@
 import type { MemberRecord } from "../../api/member-change.ts";
 import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { PeerAddress, PeerTransport } from "../../net/peer/index.ts";
+import type { RawNode } from "../../raft/index.ts";
 import { NEW_MEMBER } from "../directory/heal-marker.ts";
 
 export interface ReadinessFacts {
@@ -17,10 +18,13 @@ export interface ReadinessFacts {
   /** Members that have not started yet are known by these names only. */
   readonly initialCluster: readonly { readonly name: string; readonly urls: readonly string[] }[];
   readonly transport: Pick<PeerTransport, "activeSince">;
+  /** A peer has committed an entry that this member's log lacks. */
+  readonly missingCommit: RawNode["missingCommit"];
 }
 
 /** Describes, for the operator, why a member is not ready yet. */
-export function notReadyReason({ memberId, leader, healing, isNew, members, peers, initialCluster, transport }: ReadinessFacts): string {
+export function notReadyReason(facts: ReadinessFacts): string {
+  const { memberId, leader, healing, isNew, members, peers, initialCluster, transport, missingCommit } = facts;
   const known: Pick<MemberRecord, "id" | "name" | "peerUrls" | "isLearner">[] =
     members.length > 0
       ? [...members]
@@ -40,5 +44,16 @@ export function notReadyReason({ memberId, leader, healing, isNew, members, peer
   const majority = Math.floor(voters.length / 2) + 1;
   if (connected < majority)
     return `there is no quorum: ${connected} of ${voters.length} members are connected, ${majority} are needed${missing}`;
+  const advice = missingCommit && witnessAdvice(missingCommit.by, voters, isConnected({ id: missingCommit.by }));
+  if (missingCommit !== undefined && advice !== undefined)
+    return `member ${hexId(missingCommit.by)} has committed entry ${missingCommit.index}, which this member lacks${missing}. ${advice}`;
   return `there is no leader yet${missing}`;
+}
+
+/** A witness that is a connected voter needs no operator, because it wins the next election. */
+function witnessAdvice(witness: MemberId, voters: readonly { id: MemberId }[], isConnected: boolean): string | undefined {
+  if (!voters.some(({ id }) => id === witness))
+    return "It is no voter. If no voter has that entry, back up that member, stop it and restart the voters, which then lose the entry";
+  if (isConnected) return undefined;
+  return "Start it. If its data is lost for good and no leader is elected, restart the others, which then lose that entry";
 }

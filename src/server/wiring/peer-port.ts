@@ -34,7 +34,6 @@ export function peerHandlersOf(member: Member): PeerHandlers {
   return {
     ...handlers,
     onJoinRequest: manager?.onJoinRequest,
-    onStandbyRequest: manager?.onStandbyRequest,
     onContact: (sender) => {
       if (sender.clusterId === member.clusterId) member.peers.onAnnounced(sender.memberId, sender.peerUrls);
     },

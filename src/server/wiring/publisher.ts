@@ -2,7 +2,6 @@
 
 import { Publisher } from "../member/publisher.ts";
 import type { Assembled, Built } from "./member.ts";
-import { peersAllowFormat3 } from "./store-format.ts";
 
 type Earlier = Built<"shutdown" | "consensus">;
 
@@ -23,8 +22,6 @@ export function createPublisher(member: Earlier, assembled: Assembled): Publishe
     state: () => member.state,
     leader: () => member.consensus.leadership.leader,
     hasEtcdPeer: () => assembled().peers.hasEtcdPeer(),
-    isAmongEtcd: () => member.state.etcdRules || assembled().peers.hasEtcdPeer(),
-    peersAllowFormat3: () => peersAllowFormat3(assembled()),
     stopped: () => member.shutdown.stopped,
   });
 }

@@ -38,7 +38,7 @@ export function createRequests(member: Earlier, assembled: Assembled): Requests 
       appliedIndex: () => member.state.appliedIndex - (member.peers.amongEtcd ? 1 : 0),
       waitApplied: (index, signal) => reads.waitForToken(index + (member.peers.amongEtcd ? 1 : 0), signal),
     });
-  const access = new Access({ auth: () => member.state.auth, tokens, clientCertAuth: config.clientCertAuth });
+  const access = new Access({ auth: () => member.state.auth, tokens, clientCertAuth: config.clientCertAuth, defer: deps.defer });
   const writes = new Writes({
     config,
     logger,

@@ -52,6 +52,7 @@ export class Startup {
       peers: member.booted.peers,
       initialCluster: member.config.initialCluster,
       transport: member.transport,
+      missingCommit: member.consensus.driver.missingCommit,
     });
   }
 

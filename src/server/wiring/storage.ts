@@ -6,7 +6,6 @@ import { Snapshots } from "../snapshots/snapshots.ts";
 import type { StateOptions } from "../state/state.ts";
 import type { Assembled, Built } from "./member.ts";
 import { readState } from "./service-core.ts";
-import { peersAllowFormat3 } from "./store-format.ts";
 
 type Earlier = Built<"shutdown">;
 
@@ -67,7 +66,6 @@ export function createSnapshots(member: Earlier, assembled: Assembled): Snapshot
     transport,
     storage: booted.storage,
     driver: () => assembled().consensus.driver,
-    peersAllowFormat3: () => peersAllowFormat3(assembled()),
     onFatal: (error) => member.shutdown.onError(error),
     onTimed: (work, milliseconds) => member.observer.onTimed?.(work, milliseconds),
   });

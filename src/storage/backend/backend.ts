@@ -42,8 +42,8 @@ export interface Backend {
   checkpoint(): Promise<void>;
   /**
    * Returns the disk space of deleted rows where that is worth the copying. Reads and writes
-   * continue. Left out where the backend does this by itself. In store format 3, it also converts
-   * one segment of format 2, and replaces poor dictionaries unless it `keepsDictionaries`.
+   * continue. Left out where the backend does this by itself. It also converts one segment to
+   * store format 3, and replaces poor dictionaries unless it `keepsDictionaries`.
    */
   reclaim?(afterStep?: MergeThrottle, keepsDictionaries?: boolean): Promise<void>;
   /** True if so much was written since the last `reclaim` that another is due. */
@@ -86,13 +86,10 @@ export interface Backend {
 export type StoreFormat = 2 | 3;
 
 export interface FormatStatus {
-  /** The format of new rows. */
+  /** The format that the catalog names. It is 3 from the first write on. */
   readonly format: StoreFormat;
   /** The uncompressed size of the rows in segments that have Brotli blocks, and are slow to read. */
   readonly brotliBytes: number;
-  /** The size of those segments' files, and once it is known an estimate of it in format 3. */
-  readonly brotliFileBytes?: number | undefined;
-  readonly convertedFileBytes?: number | undefined;
   /** Set while the conversion waits until so much disk space is free. */
   readonly awaitedFreeBytes?: number | undefined;
 }

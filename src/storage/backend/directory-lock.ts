@@ -124,10 +124,7 @@ class AllOf implements DirectoryLock {
   }
 }
 
-/**
- * Release 0.1.0 keeps an empty LevelDB store in this directory, whose lock is on the
- * same file.
- */
+/** An old data directory may have an empty LevelDB store here, whose lock is on the same file. */
 function lockOf(data: string): string {
   return join(data, "member", "lock");
 }

@@ -7,7 +7,6 @@ export type {
   BackendRange,
   BackendRow,
   RowVisitor,
-  StoreFormat,
 } from "./backend.ts";
 export { createBatch } from "./batch.ts";
 export { type DirectoryLock, lockDirectories, lockForReading, type MemberDirectories } from "./directory-lock.ts";
@@ -24,4 +23,4 @@ export { type FileLocks, systemFileLocks } from "./file-lock.ts";
 export { MemoryBackend, MemoryStorage } from "./memory.ts";
 export { FORMAT_3_KEY, isLinkKey, isWrittenOnce, linkKey, RowSpace, sequenceOfLink } from "./row-spaces.ts";
 export { copyAllRows, slicesOf } from "./slices.ts";
-export { downgradeStoreDirectory, openCopy, openScratchStore, openStoreDirectory, recoverCopy } from "./store-directory.ts";
+export { openCopy, openScratchStore, openStoreDirectory, recoverCopy } from "./store-directory.ts";

@@ -4,7 +4,8 @@
  * see docs/internals/formats.md.
  */
 import { readUint64, writeUint32, writeUint64 } from "../../base/bytes/big-endian.ts";
-import { compareBytes, utf8Bytes } from "../../base/bytes/bytes-portable.ts";
+import { utf8Bytes } from "../../base/bytes/bytes.ts";
+import { compareShort } from "../../base/bytes/short-bytes.ts";
 import type { Revision } from "../../base/ids.ts";
 
 export const RowSpace = {
@@ -36,11 +37,14 @@ export const SEGMENT_KEYS: { readonly gte: Uint8Array; readonly lt: Uint8Array }
   lt: Uint8Array.of(RowSpace.revision + 1),
 };
 
-/** Once this row is written, the store uses format 3. Every copy of the rows therefore does too. */
+/**
+ * A former opt-in to store format 3. It is no longer written, but copies of the rows keep it, because
+ * a member that is rolled back acts on it. Healthy members may differ in it.
+ */
 export const FORMAT_3_KEY: Uint8Array = utf8Bytes("Ms/store-format-3");
 
 export function isSegmentKey(key: Uint8Array): boolean {
-  return key[0] === RowSpace.revision && compareBytes(key, SEGMENT_KEYS.gte) >= 0;
+  return key[0] === RowSpace.revision && compareShort(key, SEGMENT_KEYS.gte) >= 0;
 }
 
 const LINK_KEY_BYTES = 22;

@@ -17,7 +17,7 @@ import { BackendCorruptError, DataDirectoryLockedError } from "./errors.ts";
 import { LevelBackend } from "./level/level.ts";
 import { linkKey } from "./row-spaces.ts";
 import { slicesOf } from "./slices.ts";
-import { downgradeStoreDirectory, openCopy, openStoreDirectory, recoverCopy } from "./store-directory.ts";
+import { openCopy, openStoreDirectory, recoverCopy } from "./store-directory.ts";
 
 let root: string;
 let store: string;
@@ -57,40 +57,38 @@ function filesOf(directory: string): Map<string, number> {
   return new Map(files.map(({ parentPath, name }) => [join(parentPath, name), crc32(readFileSync(join(parentPath, name)))]));
 }
 
-it("a member converts a store of format 1, a tool leaves it, and it can be converted back", async () => {
+it("a member converts a store of format 1, and a tool leaves it", async () => {
   const digest = await fill(await LevelBackend.open({ directory: store }));
   expect(await digestOf(await openStoreDirectory(store))).toBe(digest);
-  expect(await downgradeStoreDirectory(store)).toBe(false);
+  expect(readdirSync(store)).not.toContain("format-2");
   expect(await digestOf(await openStoreDirectory(store, { upgrade: silentLogger }))).toBe(digest);
   expect(readdirSync(store).sort()).toEqual(["CURRENT", "format-2"]);
-  expect(await downgradeStoreDirectory(store)).toBe(true);
-  expect(readdirSync(store)).not.toContain("format-2");
-  expect(await digestOf(await LevelBackend.open({ directory: store }))).toBe(digest);
 });
 
-it("a store stays in format 1 if the disk fills up during its conversion", async (context) => {
+it("a store of format 1 is not opened for a member, and stays whole, while its copy does not fit", async (context) => {
   const disk = SmallFileSystem.mount(join(root, "small"), 32) ?? context.skip("nothing can be mounted here");
   try {
     const directory = join(disk.path, "db");
     const digest = await fill(await LevelBackend.open({ directory }));
-    const warnings: string[] = [];
-    const upgrade: Logger = { ...silentLogger, info: () => disk.leave(200_000), warn: (_, message) => void warnings.push(String(message)) };
-    expect(await digestOf(await openStoreDirectory(directory, { upgrade }))).toBe(digest);
-    expect(warnings).toEqual([expect.stringContaining("failed to convert")]);
+    const filling: Logger = { ...silentLogger, info: () => disk.leave(200_000) };
+    await expect(openStoreDirectory(directory, { upgrade: filling })).rejects.toThrow(/ENOSPC/);
     expect(readdirSync(directory)).not.toContain("format-2");
+    await expect(openStoreDirectory(directory, { upgrade: silentLogger })).rejects.toThrow(/needs [\d.]+ MB of free disk space/);
+    disk.free();
+    expect(await digestOf(await openStoreDirectory(directory, { upgrade: silentLogger }))).toBe(digest);
   } finally {
     disk.unmount();
   }
 });
 
-it("an earlier release fails on format 2 with an I/O error, which it does not take for damage", async () => {
+it("LevelDB fails on a store of segments with an I/O error, and changes nothing", async () => {
   const digest = await fill(await openStoreDirectory(store));
   const cause = { code: "LEVEL_IO_ERROR", message: expect.stringMatching(/format-2: Is a directory/) };
   await expect(new Level(store).open()).rejects.toMatchObject({ cause });
   expect(await digestOf(await openStoreDirectory(store))).toBe(digest);
 });
 
-it("a kill after any change of the directory leaves a whole store, in both directions", { timeout: 600_000 }, async () => {
+it("a kill after any change of the directory in a conversion from format 1 leaves a whole store", { timeout: 600_000 }, async () => {
   const digest = await fill(await LevelBackend.open({ directory: store }), 40);
   const program = await programOf("test/support/convert-store-child.ts");
   const formats = new Set<string>();

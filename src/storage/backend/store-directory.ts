@@ -1,10 +1,10 @@
 /**
- * Opens a store's directory on the real file system, in either of its formats
+ * Opens a store's directory on the real file system, in either of its layouts
  * (docs/internals/formats.md, "Backend").
  *
- * Format 1 is a LevelDB database. Format 2 is the subdirectory `format-2`. The file CURRENT says
- * which one counts, so replacing it is the single step that switches between them. In format 2 it
- * names that subdirectory, which makes an earlier release fail to start without changing anything.
+ * Format 1 is a LevelDB database. The later formats are segments in the subdirectory `format-2`. The
+ * file CURRENT says which layout counts, so replacing it is the single step that switches between
+ * them. For segments it names that subdirectory, so LevelDB fails to open it and changes nothing.
  */
 import { chmod, copyFile, mkdir, readFile } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -15,7 +15,7 @@ import { systemClock } from "../../base/system/clock.ts";
 import { systemDisk } from "../../base/system/disk.ts";
 import { nextTurn } from "../../base/system/next-turn.ts";
 import type { Backend } from "./backend.ts";
-import { BackendCorruptError, BackendFailedError } from "./errors.ts";
+import { BackendCorruptError, BackendSpaceError } from "./errors.ts";
 import { linkOrCopy, openLevelCopy, recoverLevelCopy } from "./level/copy.ts";
 import { LevelBackend } from "./level/level.ts";
 import { loadCatalog } from "./segments/catalog.ts";
@@ -26,8 +26,8 @@ import { SegmentBackend } from "./segments/segment-backend.ts";
 import { copyAllRows } from "./slices.ts";
 
 const CURRENT = "CURRENT";
-const FORMAT_2 = "format-2";
-/** Where a store of format 1 is built. */
+const SEGMENTS = "format-2";
+/** The remains of an interrupted conversion back to format 1. */
 const FORMAT_1_PART = "format-1.part";
 const LEVEL_DATA = /^(MANIFEST-\d+|\d+\.(ldb|sst|log))$/;
 const LEVEL_OTHER = /^(LOCK|LOG|LOG\.old|\d+\.dbtmp)$/;
@@ -36,7 +36,7 @@ const PROGRESS_BYTES = 1 << 30;
 export interface StoreDirectoryOptions {
   /** Wraps the disk that segments are written through. */
   readonly guard?: ((disk: Disk) => Disk) | undefined;
-  /** With this, a store of format 1 is converted, which is logged here. */
+  /** With this, a store of format 1 is converted, which is logged here. A member must pass it. */
   readonly upgrade?: Logger | undefined;
   readonly segmentBytes?: number | undefined;
   /** See `BlockReaderOptions`. */
@@ -45,29 +45,22 @@ export interface StoreDirectoryOptions {
 
 /**
  * Creates the store if there is none.
- * @throws DataDirectoryLockedError, BackendCorruptError, BackendFailedError, the system's error
+ * @throws DataDirectoryLockedError, BackendCorruptError, BackendFailedError, BackendSpaceError, the
+ * system's error
  */
 export async function openStoreDirectory(directory: string, options: StoreDirectoryOptions = {}): Promise<Backend> {
   const disk = systemDisk();
-  const format = await formatOf(directory);
-  if (format === 1) {
+  const layout = await layoutOf(directory);
+  if (layout === "leveldb") {
     const old = await LevelBackend.open({ directory });
-    try {
-      if (options.upgrade === undefined || !(await copyToFormat2(old, directory, options.upgrade))) return old;
-    } catch (error) {
-      await old.close();
-      throw error;
-    }
-    await old.close();
-    await switchToFormat2(directory);
-    options.upgrade.info(
-      { path: directory },
-      "converted the store to format 2; before starting release 0.2.0 on it, run holdfastutl downgrade-store",
-    );
+    if (options.upgrade === undefined) return old;
+    await copyToSegments(old, directory, options.upgrade).finally(() => old.close());
+    await switchToSegments(directory);
+    options.upgrade.info({ path: directory }, "converted the store from format 1");
   }
-  const backend = await openSegments(`${directory}/${FORMAT_2}`, options);
+  const backend = await openSegments(`${directory}/${SEGMENTS}`, options);
   try {
-    if (format === undefined) await switchToFormat2(directory);
+    if (layout === undefined) await switchToSegments(directory);
     await removeFormat1(disk, directory);
     return backend;
   } catch (error) {
@@ -76,15 +69,15 @@ export async function openStoreDirectory(directory: string, options: StoreDirect
   }
 }
 
-/** Undefined for a store of format 2 that is not marked as such yet, or none at all. */
-async function formatOf(directory: string): Promise<1 | 2 | undefined> {
+/** Undefined for a store of segments that is not marked as such yet, or none at all. */
+async function layoutOf(directory: string): Promise<"leveldb" | "segments" | undefined> {
   const names = (await systemDisk().list(directory)) ?? [];
   const current = names.includes(CURRENT) ? await readFile(`${directory}/${CURRENT}`, "latin1") : undefined;
-  if (current === `${FORMAT_2}\n`) {
-    if (!names.includes(FORMAT_2)) throw new BackendCorruptError(new Error(`the directory ${FORMAT_2} is missing`));
-    return 2;
+  if (current === `${SEGMENTS}\n`) {
+    if (!names.includes(SEGMENTS)) throw new BackendCorruptError(new Error(`the directory ${SEGMENTS} is missing`));
+    return "segments";
   }
-  return names.some((name) => LEVEL_DATA.test(name)) || (current !== undefined && !names.includes(FORMAT_2)) ? 1 : undefined;
+  return names.some((name) => LEVEL_DATA.test(name)) || (current !== undefined && !names.includes(SEGMENTS)) ? "leveldb" : undefined;
 }
 
 async function openSegments(
@@ -106,48 +99,38 @@ async function openSegments(
   });
 }
 
-/** False without the disk space for it. The store then stays in format 1 until a later start. */
-async function copyToFormat2(old: Backend, directory: string, logger: Logger): Promise<boolean> {
+/** A failure leaves the store in format 1, and no part of the copy. */
+async function copyToSegments(old: Backend, directory: string, logger: Logger): Promise<void> {
   const disk = systemDisk();
-  const target = `${directory}/${FORMAT_2}`;
+  const target = `${directory}/${SEGMENTS}`;
   try {
     await disk.removeTree(target);
     const bytes = await old.sizeBytes();
     const free = (await disk.freeBytes?.(directory)) ?? Number.POSITIVE_INFINITY;
     // Small rows take more space than before, and the WAL needs some too.
     const needed = Math.ceil(1.5 * bytes) + (8 << 20);
-    if (free < needed) {
-      logger.warn(
-        { path: directory, "needed-bytes": needed, "free-bytes": free },
-        "not enough disk space to convert the store to format 2; free some and restart this member",
-      );
-      return false;
-    }
-    logger.info({ path: directory, bytes }, "converting the store to format 2");
+    if (free < needed) throw new BackendSpaceError(needed, free);
+    logger.info({ path: directory, bytes }, "converting the store from format 1");
     const copy = await openSegments(target, {});
     let next = PROGRESS_BYTES;
     await copyAllRows(old, copy, (done) => {
       if (done < next) return;
       next += PROGRESS_BYTES;
-      logger.info({ "copied-bytes": done, bytes }, "converting the store to format 2");
+      logger.info({ "copied-bytes": done, bytes }, "converting the store from format 1");
     }).finally(() => copy.close());
   } catch (error) {
     await disk.removeTree(target);
-    // The copy could not be written, typically because it is larger than estimated.
-    if (!(error instanceof BackendFailedError)) throw error;
-    logger.warn({ path: directory, error: error.message }, "failed to convert the store to format 2; the next start will try again");
-    return false;
+    throw error;
   }
-  return true;
 }
 
-async function switchToFormat2(directory: string): Promise<void> {
+async function switchToSegments(directory: string): Promise<void> {
   const disk = systemDisk();
   const temporary = `${directory}/${CURRENT}.tmp`;
   await disk.remove(temporary);
   const file = await disk.open(temporary, { create: true });
   try {
-    await file.write(0, latin1Bytes(`${FORMAT_2}\n`));
+    await file.write(0, latin1Bytes(`${SEGMENTS}\n`));
     await file.sync();
   } finally {
     await file.close();
@@ -169,37 +152,12 @@ async function removeFormat1(disk: Disk, directory: string): Promise<void> {
 }
 
 /**
- * Converts a store to format 1, which release 0.2.0 opens. False if it has that format already. An
- * interruption leaves a whole store of either format. @throws as `openStoreDirectory`
- */
-export async function downgradeStoreDirectory(directory: string): Promise<boolean> {
-  if ((await formatOf(directory)) === 1) return false;
-  const disk = systemDisk();
-  const part = `${directory}/${FORMAT_1_PART}`;
-  const source = await openStoreDirectory(directory);
-  try {
-    const target = await LevelBackend.open({ directory: part });
-    await copyAllRows(source, target).finally(() => target.close());
-    for (const name of (await disk.list(part)) ?? [])
-      if (LEVEL_DATA.test(name)) await disk.rename(`${part}/${name}`, `${directory}/${name}`);
-    await disk.syncDirectory(directory);
-    await disk.rename(`${part}/${CURRENT}`, `${directory}/${CURRENT}`);
-    await disk.syncDirectory(directory);
-  } finally {
-    await source.close();
-    await disk.removeTree(part);
-  }
-  await disk.removeTree(`${directory}/${FORMAT_2}`);
-  return true;
-}
-
-/**
  * Opens a store whose directory must not change, through the new directory `copy`, which receives
  * all writes. The caller removes `copy` after closing the store. @throws as `openStoreDirectory`
  */
 export async function openCopy(directory: string, copy: string): Promise<Backend> {
-  const source = `${directory}/${FORMAT_2}`;
-  const names = (await formatOf(directory)) === 1 ? undefined : await systemDisk().list(source);
+  const source = `${directory}/${SEGMENTS}`;
+  const names = (await layoutOf(directory)) === "leveldb" ? undefined : await systemDisk().list(source);
   if (names === undefined) return openLevelCopy(directory, copy);
   await mkdir(copy, { recursive: true, mode: 0o700 });
   const catalog = await openLevelCopy(`${source}/catalog`, `${copy}/catalog`);
@@ -228,8 +186,8 @@ async function copyPrivately(from: string, to: string): Promise<void> {
  */
 export async function recoverCopy(directory: string, copy: string): Promise<Backend> {
   const disk = systemDisk();
-  const source = `${directory}/${FORMAT_2}`;
-  if (!(await disk.exists(source)) || (await formatOf(directory)) === 1) return recoverLevelCopy(directory, copy);
+  const source = `${directory}/${SEGMENTS}`;
+  if (!(await disk.exists(source)) || (await layoutOf(directory)) === "leveldb") return recoverLevelCopy(directory, copy);
   const whole = await openLevelCopy(`${source}/catalog`, `${copy}/catalog`).catch((error: unknown) => {
     if (error instanceof BackendCorruptError) return undefined;
     throw error;

@@ -1,6 +1,7 @@
 /** Time that moves only when the simulation moves it: to the next timer, however far that is. */
+import TinyQueue from "tinyqueue";
 import type { Clock, Timer } from "../../base/clock.ts";
-import { EventQueue } from "./event-queue.ts";
+import { compareEvents } from "./event-order.ts";
 
 /** Some day in 2025. */
 export const WALL_START_MS = 1_750_000_000_000;
@@ -28,7 +29,7 @@ export class SimClock implements Clock {
   readonly #wallOffsetMs: number;
   #sequence = 0;
   #fingerprint = 0x811c9dc5;
-  readonly #timers = new EventQueue<SimTimer>();
+  readonly #timers = new TinyQueue<SimTimer>([], compareEvents);
 
   constructor(nowMs = 0, wallOffsetMs = WALL_START_MS) {
     this.nowMs = nowMs;
@@ -52,7 +53,7 @@ export class SimClock implements Clock {
 
   /** The number of timers that have neither fired nor been cancelled. */
   get pending(): number {
-    return this.#timers.all.filter(({ fn }) => fn !== undefined).length;
+    return this.#timers.data.filter(({ fn }) => fn !== undefined).length;
   }
 
   /** A hash of all timer activity so far, to detect runs that diverge. */
@@ -63,9 +64,9 @@ export class SimClock implements Clock {
   /** Moves to the next timer and fires it. Returns false if none is due by `untilMs`. */
   fireNext(untilMs = Number.POSITIVE_INFINITY): boolean {
     for (;;) {
-      const timer = this.#timers.first;
+      const timer = this.#timers.peek();
       if (timer === undefined || timer.at > untilMs) return false;
-      this.#timers.removeFirst();
+      this.#timers.pop();
       const { fn } = timer;
       if (fn === undefined) continue;
       this.nowMs = Math.max(this.nowMs, timer.at);

@@ -35,15 +35,15 @@ describe("hosts", () => {
   });
 
   test("an allowlist without * restricts hosts, and an empty one allows all", () => {
-    expect(access({ hostWhitelist: [] }).rejection(request({ host: "any" }), true)).toBeUndefined();
-    expect(access({ hostWhitelist: ["a", "*"] }).rejection(request({ host: "any" }), true)).toBeUndefined();
-    expect(access({ hostWhitelist: ["a"] }).rejection(request({ host: "any" }), true)?.status).toBe(421);
-    expect(access({ hostWhitelist: ["a"] }).rejection(request({}), true)?.status).toBe(421);
-    expect(access({ hostWhitelist: ["a"] }).rejection(request({ host: "any" }), true, "a:80")).toBeUndefined();
+    expect(access({ hostWhitelist: [] }).rejection(request({ host: "any" }), "gateway")).toBeUndefined();
+    expect(access({ hostWhitelist: ["a", "*"] }).rejection(request({ host: "any" }), "gateway")).toBeUndefined();
+    expect(access({ hostWhitelist: ["a"] }).rejection(request({ host: "any" }), "gateway")?.status).toBe(421);
+    expect(access({ hostWhitelist: ["a"] }).rejection(request({}), "gateway")?.status).toBe(421);
+    expect(access({ hostWhitelist: ["a"] }).rejection(request({ host: "any" }), "gateway", "a:80")).toBeUndefined();
   });
 
   test("are checked only on connections without TLS", () => {
-    expect(access({ hostWhitelist: ["a"] }).rejection(request({ host: "any", tls: { authorized: false } }), true)).toBeUndefined();
+    expect(access({ hostWhitelist: ["a"] }).rejection(request({ host: "any", tls: { authorized: false } }), "gateway")).toBeUndefined();
   });
 });
 
@@ -56,17 +56,17 @@ describe("client certificates with a name, on the gateway", () => {
   const strict = { clientCertAuth: true, authEnabled: (): boolean => true };
 
   test("are rejected while users are authenticated", () => {
-    expect(access(strict).rejection(request({ tls: named }), true)).toEqual(refused);
+    expect(access(strict).rejection(request({ tls: named }), "gateway")).toEqual(refused);
   });
 
   test.each([
-    ["another path", strict, named, false],
-    ["users are not authenticated", { ...strict, authEnabled: (): boolean => false }, named, true],
-    ["certificates are not demanded", { ...strict, clientCertAuth: false }, named, true],
-    ["the certificate is not verified", strict, { ...named, authorized: false }, true],
-    ["it has an empty name", strict, { authorized: true, commonName: "" }, true],
-    ["it has no name", strict, { authorized: true }, true],
-  ])("are accepted if: %s", (_what, options, tls, gatewayPath) => {
-    expect(access(options).rejection(request({ tls }), gatewayPath)).toBeUndefined();
+    ["another path", strict, named, "other"],
+    ["users are not authenticated", { ...strict, authEnabled: (): boolean => false }, named, "gateway"],
+    ["certificates are not demanded", { ...strict, clientCertAuth: false }, named, "gateway"],
+    ["the certificate is not verified", strict, { ...named, authorized: false }, "gateway"],
+    ["it has an empty name", strict, { authorized: true, commonName: "" }, "gateway"],
+    ["it has no name", strict, { authorized: true }, "gateway"],
+  ] as const)("are accepted if: %s", (_what, options, tls, route) => {
+    expect(access(options).rejection(request({ tls }), route)).toBeUndefined();
   });
 });

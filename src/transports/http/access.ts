@@ -5,12 +5,13 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
+import { isSameOrigin, mayBeRebound, withBrowserForms } from "./origins.ts";
 import type { FlatHeaders } from "./responses.ts";
 
 export interface AccessOptions {
-  /** Allowed origins, scheme, host and port; `*` or an empty list allows all. */
+  /** Allowed origins, or `*`. An empty list allows none without authentication, and all with it. */
   readonly cors: readonly string[];
-  /** Allowed host names without port, for plain text only; `*` or an empty list allows all. */
+  /** Allowed host names without port, or `*`, for plaintext only. If empty, see `mayBeRebound`. */
   readonly hostWhitelist: readonly string[];
   /** The TLS listeners require client certificates. */
   readonly clientCertAuth: boolean;
@@ -44,20 +45,20 @@ export function commonNameOf(socket: Socket): string {
 }
 
 export class AccessControl {
-  readonly #origins: ReadonlySet<string> | undefined;
+  readonly #origins: ReadonlySet<string>;
   readonly #hosts: ReadonlySet<string> | undefined;
   readonly #options: AccessOptions;
   readonly #anyOrigin = corsHeaders("*");
 
   constructor(options: AccessOptions) {
     this.#options = options;
-    this.#origins = options.cors.length === 0 || options.cors.includes("*") ? undefined : new Set(options.cors);
+    this.#origins = withBrowserForms(options.cors);
     this.#hosts = options.hostWhitelist.length === 0 || options.hostWhitelist.includes("*") ? undefined : new Set(options.hostWhitelist);
   }
 
-  /** True if every origin is allowed. */
+  /** True if the user has allowed every origin. */
   get anyOrigin(): boolean {
-    return this.#origins === undefined;
+    return this.#origins.has("*");
   }
 
   /**
@@ -65,8 +66,8 @@ export class AccessControl {
    * the same object.
    */
   corsHeaders(req: IncomingMessage): FlatHeaders {
-    if (this.#origins === undefined) return this.#anyOrigin;
-    const origin = req.headers.origin;
+    const { origin } = req.headers;
+    if (this.anyOrigin || (this.#origins.size === 0 && (origin === undefined || this.#options.authEnabled()))) return this.#anyOrigin;
     return origin !== undefined && this.#origins.has(origin) ? corsHeaders(origin) : NONE;
   }
 
@@ -74,17 +75,35 @@ export class AccessControl {
    * The reason to reject the request, or undefined if it is allowed. `host` overrides the Host
    * header.
    */
-  rejection(req: IncomingMessage, gatewayPath: boolean, host?: string): Rejection | undefined {
+  rejection(req: IncomingMessage, route: Route, host = req.headers.host ?? ""): Rejection | undefined {
+    return this.#etcdRejection(req, route, host) ?? this.#pageRejection(req, route, host);
+  }
+
+  #pageRejection(req: IncomingMessage, route: Route, host: string): Rejection | undefined {
+    const { origin } = req.headers;
+    if (origin === undefined || this.anyOrigin || this.#origins.has(origin) || this.#options.authEnabled()) return undefined;
+    // A preflight has no effect, and fails without the CORS headers.
+    if (req.method === "OPTIONS") return undefined;
+    if (route !== "console" && !isSameOrigin(req, host)) return { status: 403, text: foreignOriginText(origin) };
+    const name = withoutPort(host);
+    const isUnknown = this.#options.hostWhitelist.length === 0 && !isTls(req.socket) && mayBeRebound(req, name);
+    return isUnknown ? { status: 421, text: unknownHostText(name) } : undefined;
+  }
+
+  #etcdRejection(req: IncomingMessage, route: Route, host: string): Rejection | undefined {
     if (!isTls(req.socket)) {
       if (this.#hosts === undefined) return undefined;
-      const name = withoutPort(host ?? req.headers.host ?? "");
+      const name = withoutPort(host);
       return this.#hosts.has(name) ? undefined : { status: 421, text: unknownHostText(name) };
     }
-    if (!gatewayPath || !this.#options.clientCertAuth || !this.#options.authEnabled()) return undefined;
+    if (route !== "gateway" || !this.#options.clientCertAuth || !this.#options.authEnabled()) return undefined;
     if (commonNameOf(req.socket) === "") return undefined;
     return { status: 400, text: "CommonName of client sending a request against gateway will be ignored and not used as expected" };
   }
 }
+
+/** The console rejects other origins itself, in a way that works behind any reverse proxy. */
+type Route = "gateway" | "console" | "other";
 
 interface Rejection {
   readonly status: number;
@@ -100,6 +119,10 @@ export function withoutPort(host: string): string {
   if (bracketed !== null) return bracketed[1] ?? "";
   const colon = host.indexOf(":");
   return colon < 0 || host.includes("[") || host.indexOf(":", colon + 1) >= 0 ? host : host.slice(0, colon);
+}
+
+function foreignOriginText(origin: string): string {
+  return `holdfast: pages of the origin ${JSON.stringify(origin)} may not use this member. Add it to --cors, or enable authentication.`;
 }
 
 function unknownHostText(host: string): string {

@@ -9,7 +9,6 @@ import type { FastifyPluginAsync } from "fastify";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import { withGlobalRequire } from "../../base/system/global-require.ts";
-import { replaceDependency } from "../../base/system/require.ts";
 import type { ServerMetrics } from "../../observability/metrics/metrics.ts";
 import type { Services } from "../../server/calls/services.contract.ts";
 import { bufferedBytesMax } from "../calls/buffered-bytes.ts";
@@ -19,7 +18,6 @@ import type { ConnectionLimits, Serve } from "./connections.ts";
 import { createGateway, type GatewayOptions } from "./gateway.ts";
 import type { HealthOptions } from "./health.ts";
 import { type HttpApp, HttpServer } from "./http-server.ts";
-import { createPlainRouter, mayGenerateCode } from "./plain-router.ts";
 import type { HttpPluginFactory } from "./plugin.ts";
 
 export interface GatewayAppOptions extends AccessOptions, GatewayOptions {
@@ -85,7 +83,6 @@ export function buildPlainApp(options: PlainAppOptions): HttpApp {
 }
 
 async function loadRoutes(): Promise<typeof import("./routes.ts")> {
-  if (!mayGenerateCode()) replaceDependency("fastify", "find-my-way", createPlainRouter);
   return withGlobalRequire(() => import("./routes.ts"));
 }
 

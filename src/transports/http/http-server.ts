@@ -148,7 +148,7 @@ export class HttpServer implements HttpApp {
       method === undefined ||
       this.#gateway === undefined ||
       this.#access === undefined ||
-      this.#access.rejection(req, true) !== undefined
+      this.#access.rejection(req, "gateway") !== undefined
     )
       this.#serveOther(connection, req, res);
     else this.#gateway.call(method, connection, req, res, this.#access.corsHeaders(req));
@@ -162,13 +162,13 @@ export class HttpServer implements HttpApp {
       return;
     }
     const { path, escapedPath } = target;
-    if (this.#plugin !== undefined && isWebSocket(req) && this.#access?.rejection(req, false, target.host) === undefined) {
+    if (this.#plugin !== undefined && isWebSocket(req) && this.#access?.rejection(req, "console", target.host) === undefined) {
       const request = { path: escapedPath, query: target.query, req, socket, head };
       if (this.#plugin.upgrade(request, (call) => connection.detach(call))) return;
     }
     const forGateway = path.startsWith(GATEWAY_PREFIX) && isClean(target);
     if (!isWebSocket(req)) this.#withoutUpgrade(req, socket, head);
-    else if (forGateway && this.#gateway !== undefined && this.#access?.rejection(req, true, target.host) === undefined)
+    else if (forGateway && this.#gateway !== undefined && this.#access?.rejection(req, "gateway", target.host) === undefined)
       this.#gateway.upgrade(path, req, socket, head, (call) => connection.detach(call));
     else if (this.#relay === undefined) this.#withoutUpgrade(req, socket, head);
     else {

@@ -13,6 +13,7 @@ import type { GatewayParts } from "./gateway-parts.ts";
 import { writeGatewayError } from "./http-unary.ts";
 import { JsonStream, type StreamInput, type StreamSink } from "./json-stream.ts";
 import { type FlatHeaders, JSON_FROM_RPC, JSON_TYPE } from "./responses.ts";
+import { heartbeatMsOf } from "./watch-heartbeat.ts";
 
 /** Responses are no longer buffered once the request body or the responses reach this size. */
 const HOLD_BYTES_MAX = 256 * 1024;
@@ -147,6 +148,8 @@ export function serveStream(
     // stream is full duplex.
     const sink = new HttpSink(connection, res, cors, res.shouldKeepAlive);
     const stream = begin(sink, req);
+    const heartbeatMs = heartbeatMsOf(req.headers);
+    if (heartbeatMs !== undefined) stream.beatEvery(heartbeatMs);
     new StreamBody(connection, req, stream, sink);
     stream.start(timeoutMs);
     return;

@@ -4,7 +4,16 @@
  * responses from the service and reading requests.
  */
 
-import { bytesAfter, isRpcError, JsonSplitter, messageTooLarge, printStreamResult, rpcError, WatchResponse } from "../../api/index.ts";
+import {
+  bytesAfter,
+  isRpcError,
+  JsonSplitter,
+  messageTooLarge,
+  printStreamResult,
+  rpcError,
+  WatchRequest,
+  WatchResponse,
+} from "../../api/index.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { Method } from "../calls/methods.ts";
 import type { Caller } from "../calls/running-call.ts";
@@ -12,6 +21,7 @@ import { type StreamCarrier, type StreamingCall, streamingCall } from "../calls/
 import type { CallSpan } from "../tracing/tracer.ts";
 import type { Disconnectable } from "./connections.ts";
 import type { GatewayParts } from "./gateway-parts.ts";
+import { EMPTY_RESPONSE, WatchHeartbeat } from "./watch-heartbeat.ts";
 
 /** The bytes parsed between two clock checks, a few hundred of the smallest requests. */
 const PIECE_BYTES = 1024;
@@ -65,6 +75,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
   #inputOver = false;
   /** Some parts of a line have been sent, and more follow. */
   #isInLine = false;
+  #heartbeat: WatchHeartbeat | undefined;
 
   constructor(parts: GatewayParts, method: Method, sink: StreamSink, input: StreamInput, caller: Caller, span: CallSpan | undefined) {
     this.#parts = parts;
@@ -91,6 +102,19 @@ export class JsonStream implements StreamCarrier, Disconnectable {
   start(timeoutMs: number | undefined): void {
     if (timeoutMs !== undefined) this.#call.startDeadline(timeoutMs);
     this.#call.start();
+  }
+
+  /** For a watch whose client has asked for a heartbeat. A slow client has data to read anyway. */
+  beatEvery(periodMs: number): void {
+    if (this.#method.descriptor.response !== WatchResponse) return;
+    this.#heartbeat = new WatchHeartbeat(this.#parts.clock, periodMs, {
+      requestProgress: () => {
+        if (!this.#backpressured) this.#call.request(WatchRequest.create({ progressRequest: {} }));
+      },
+      sendEmptyResponse: () => {
+        if (!this.#isInLine && !this.#clientIsSlow) this.#sink.send(EMPTY_RESPONSE);
+      },
+    });
   }
 
   /** Adds a chunk of request data. */
@@ -134,6 +158,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
 
   async send(responses: readonly object[]): Promise<boolean> {
     const { response: type } = this.#method.descriptor;
+    this.#heartbeat?.onSending();
     for (const response of responses) {
       const continues = bytesAfter(response) > 0;
       const line = this.#isInLine ? printLaterPart(response as WatchResponse) : printStreamResult(type, response);
@@ -171,6 +196,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
   }
 
   release(): void {
+    this.#heartbeat?.stop();
     this.#forget();
     this.#resume();
   }

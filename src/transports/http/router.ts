@@ -26,10 +26,7 @@ export interface RouterOptions {
 /** No route matches this path. */
 const NO_ROUTE = "//";
 
-/**
- * `addRoutes` registers the plugins. Returns the handler for Node's requests. A route's path may end
- * in `*`, but has no parameters: see `plain-router.ts`.
- */
+/** `addRoutes` registers the plugins. Returns the handler for Node's requests. */
 export async function createRouter({ logger, access }: RouterOptions, addRoutes: (app: FastifyInstance) => void): Promise<RequestListener> {
   const app = fastify({
     exposeHeadRoutes: false,
@@ -99,9 +96,11 @@ function replyBeforeRoute(request: FastifyRequest, reply: FastifyReply, access: 
 
 /** Sets the CORS headers. Returns the reply if the request was rejected or was a preflight. */
 function checkAccess(request: FastifyRequest, reply: FastifyReply, access: AccessControl, target: Target): FastifyReply | undefined {
-  const rejection = access.rejection(request.raw, target.path.startsWith(GATEWAY_PREFIX), target.host);
+  const isConsole = request.routeOptions.config.sameOrigin === true;
+  const route = isConsole ? "console" : target.path.startsWith(GATEWAY_PREFIX) ? "gateway" : "other";
+  const rejection = access.rejection(request.raw, route, target.host);
   if (rejection !== undefined) return sendError(reply, rejection.status, rejection.text);
-  if (request.routeOptions.config.sameOrigin === true) return undefined;
+  if (isConsole) return undefined;
   setHeaders(reply, access.corsHeaders(request.raw));
   return request.method === "OPTIONS" ? sendEmpty(reply, 200) : undefined;
 }

@@ -1,4 +1,7 @@
-/** Starts and controls replica processes. */
+/**
+ * Starts and controls replica processes. Unlike the members of `ProcessCluster`, each embeds its
+ * member and runs the measured code.
+ */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";

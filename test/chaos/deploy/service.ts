@@ -53,7 +53,9 @@ export class Service {
     this.leases = new LeaseChecks(world);
     this.jobs = new JobChecks(world);
     const peers = Array.from({ length: shape.founders }, (_, ordinal) => `${name}-${ordinal}.${name}`);
-    this.config = { ...(shape.discovery === "dns" ? { dns: name, bootstrapExpect: shape.founders } : { peers }), ...shape.options };
+    // The simulated network has no TLS, and most scenarios scale down without leaving.
+    const discovery = shape.discovery === "dns" ? { dns: name, bootstrapExpect: shape.founders } : { peers };
+    this.config = { ...discovery, insecure: true, shrinkOnClose: true, ...shape.options };
     this.#sendRequests();
     this.#sampleLeader();
   }

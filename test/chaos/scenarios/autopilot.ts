@@ -79,7 +79,7 @@ export const AUTOPILOT_SCENARIOS: readonly Scenario[] = [
     name: "autopilot-among-released",
     about: "a standby replaces a killed voter that ran the newest release",
     quick: false,
-    run: (stage) => replaceDeadVoter(stage, releasedKind("newest")),
+    run: (stage) => replaceDeadVoter(stage, releasedKind()),
   },
   ...ETCD_VERSIONS.map((version) => ({
     name: `autopilot-among-etcd-${version}`,

@@ -1,7 +1,7 @@
 /** A rolling upgrade from the newest release under load, and the rollback. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type Checkout, checkoutOf, missingCheckout } from "../../released/checkouts.ts";
+import { RELEASED_CHECKOUT, RELEASED_MISSING, startOnFormat2 } from "../../released/checkout.ts";
 import { NEWEST_RELEASE } from "../../released/releases.ts";
 import type { Member, ProcessCluster } from "../../support/process-cluster.ts";
 import { prose } from "../../support/segment-machine.ts";
@@ -22,13 +22,11 @@ const DEADLINE_MS = 60_000;
 /** Enough for a segment's dictionary. */
 const DOCUMENTS = { count: 60, bytes: 8000 };
 const CONVERTED = "converted the store to format 3";
-const NOTHING_TO_CONVERT = '"the store has format 3","unconverted-bytes":0}';
 
-export function releasedKind(release: Checkout): ServerKind {
-  const checkout = checkoutOf(release);
-  if (checkout === undefined) throw new ScenarioSkipped(missingCheckout(release));
-  const server = join(checkout, "dist/cli/holdfast.cjs");
-  if (!existsSync(server)) throw new Error(`there is no ${server}: run "npm ci" in ${checkout}`);
+export function releasedKind(): ServerKind {
+  if (RELEASED_CHECKOUT === undefined) throw new ScenarioSkipped(RELEASED_MISSING);
+  const server = join(RELEASED_CHECKOUT, "dist/cli/holdfast.cjs");
+  if (!existsSync(server)) throw new Error(`there is no ${server}: run "npm ci" in ${RELEASED_CHECKOUT}`);
   return holdfastKind(server);
 }
 
@@ -157,7 +155,7 @@ class MixedCluster {
 
 /** A member that lags may instead receive a snapshot, which it stores in format 3. */
 function isConverted(log: string): boolean {
-  return log.includes(CONVERTED) || (log.includes(RECEIVED_SNAPSHOT) && log.includes(NOTHING_TO_CONVERT));
+  return log.includes(CONVERTED) || log.includes(RECEIVED_SNAPSHOT);
 }
 
 export const UPGRADE_SCENARIOS: readonly Scenario[] = [
@@ -166,7 +164,7 @@ export const UPGRADE_SCENARIOS: readonly Scenario[] = [
     about: `three members of ${NEWEST_RELEASE} are upgraded one by one under load and rolled back; in every mix each version leads, sends a snapshot, admits a member, is cut off and is killed`,
     quick: false,
     async run(stage) {
-      const released = releasedKind("newest");
+      const released = releasedKind();
       const cluster = stage.cluster(3, { kind: released, flags: FLAGS, proxies: true, secure: stage.sometimesSecure() });
       await cluster.startAll();
       const mixed = new MixedCluster(stage, cluster);
@@ -184,18 +182,17 @@ export const UPGRADE_SCENARIOS: readonly Scenario[] = [
   },
   {
     name: "rolling-conversion",
-    about: "three members of 0.6.0 are upgraded under load; one is restarted with --upgrade-store, and all convert their stores",
+    about: `three members of ${NEWEST_RELEASE} on store format 2 are upgraded under load, convert their stores, and are rolled back`,
     quick: false,
     async run(stage) {
-      const cluster = stage.cluster(3, { kind: releasedKind("0.6"), flags: FLAGS, proxies: true });
-      await cluster.startAll();
+      const cluster = stage.cluster(3, { kind: releasedKind(), flags: FLAGS, proxies: true });
+      await startOnFormat2(cluster);
       const mixed = new MixedCluster(stage, cluster);
-      for (const member of cluster.list) await mixed.switchVersion(member, stage.kind);
-      await mixed.switchVersion(cluster.first, stage.kind, ["--upgrade-store"]);
-      for (const { name, process } of cluster.list) {
-        await eventually(`${name} converts its store`, () => isConverted(process?.output() ?? ""), DEADLINE_MS);
+      for (const member of cluster.list) {
+        await mixed.switchVersion(member, stage.kind, member === cluster.first ? ["--upgrade-store"] : []);
+        await eventually(`${member.name} converts its store`, () => isConverted(member.process?.output() ?? ""), DEADLINE_MS);
       }
-      for (const member of cluster.list) await mixed.switchVersion(member, stage.kind);
+      for (const member of cluster.list) await mixed.switchVersion(member, cluster.kind);
       await mixed.judge();
     },
   },

@@ -16,7 +16,7 @@ import { longestOutage, Probe } from "./probe.ts";
 import type { LeaseTrialKind, Trial, TrialKind } from "./trial-plan.ts";
 import type { World } from "./world.ts";
 
-type Kind = Exclude<TrialKind, "majority-wiped" | LeaseTrialKind>;
+type Kind = Exclude<TrialKind, "majority-wiped" | "voter-rolled-back" | LeaseTrialKind>;
 
 /** Faults under which a leader keeps running, and so can transfer leadership. */
 const STALLS: readonly Kind[] = ["hung-disk", "slow-disk", "slow-apply"];

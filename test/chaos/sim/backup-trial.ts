@@ -52,7 +52,7 @@ export class BackupTrial {
       config: {
         address: ADDRESS,
         recipients: [],
-        restores: false,
+        restore: "off" as const,
         flushTimeoutMs: 25_000,
         intervalMs: 500,
         retentionMs: isFaulty ? dice.pick([0, 3000, 20_000]) : 0,

@@ -6,7 +6,7 @@ import * as api from "../../../src/api/index.ts";
 import { concatBytes } from "../../../src/base/bytes/bytes.ts";
 import { memberIdOf } from "../../../src/server/config/ids.ts";
 import { Dice, seedFor } from "./dice.ts";
-import { CLUSTER_TOKEN, LOG, type Machine } from "./machine.ts";
+import { CLUSTER_TOKEN, LOG, type Machine, type MachineImage } from "./machine.ts";
 import { durableLog, durableOrigin } from "./oracle.ts";
 import type { OperatorAction, PlanOptions, Target } from "./plan.ts";
 import { hangDisk } from "./stall-faults.ts";
@@ -130,14 +130,18 @@ async function rollBack(world: World, machine: Machine, { forMs }: DataLossFault
   const image = machine.takeImage();
   await world.sleep(forMs);
   if (machine.memberId !== memberId || !mayLoseData(world, machine)) return false;
+  await revert(world, machine, image, `${forMs} ms ago`);
+  return true;
+}
+
+export async function revert(world: World, machine: Machine, image: MachineImage, when: string): Promise<void> {
   world.kill(machine, "kill");
-  world.trace(machine.name, `is rolled back by ${forMs} ms`);
+  world.trace(machine.name, `is rolled back to ${when}`);
   const former = await durableLog(machine);
   const formerOrigin = await durableOrigin(machine);
   machine.revertTo(image);
   world.recovery.rolledBackOrigin(machine, formerOrigin, await durableOrigin(machine));
   world.recovery.lost(machine, "roll-back", former);
-  return true;
 }
 
 async function restore(world: World, machine: Machine, { forMs }: DataLossFault, dice: Dice): Promise<boolean> {

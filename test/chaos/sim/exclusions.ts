@@ -44,8 +44,8 @@ export const EXCLUSIONS = {
       "Flags that name only the member itself found a second cluster during a partition. Update `--initial-cluster` when a cluster grows.",
   },
   "undetected-rollback": {
-    excludes: "Double votes, two leaders, diverging logs and stale reads after a rolled-back member has broken a promise (excuses.ts).",
-    limit: "Never restore one member from a disk or VM snapshot. Only a peer that has seen its later state can detect that.",
+    excludes: "Two leaders, diverging logs and stale reads after a rollback whose witnesses did not respond in time (excuses.ts, H4).",
+    limit: "A rolled-back member can lose writes unless a peer that knows their commit responds within an election timeout of its start.",
   },
   "rollback-to-replaced-identity": {
     excludes: "A member's stop with a history mismatch, after all members lost their identity files and one was rolled back past that.",

@@ -35,11 +35,12 @@ export class Joiner {
     this.#world = world;
   }
 
-  /** The first machines are named on every command line. */
-  get replica(): ReplicaConfig | undefined {
+  /** The first machines are named on every command line. One other peer alone would be rejected. */
+  replicaOf(machine: Machine): ReplicaConfig | undefined {
     const { plan, machines } = this.#world;
     if (plan.joinFounders === undefined) return undefined;
-    const peers = machines.slice(0, plan.joinFounders).map(({ url }) => url);
+    const founders = machines.slice(0, plan.joinFounders);
+    const peers = [...new Set(founders.length === 1 ? [...founders, machine] : founders)].map(({ url }) => url);
     return { service: { token: CLUSTER_TOKEN, names: [], peers }, bootstrap: true, maxVoters: 7, isStandalone: false };
   }
 
@@ -47,7 +48,7 @@ export class Joiner {
     const life = machine.life as Life;
     const start = transport.start.bind(transport);
     transport.serveApplicant = (handlers) => {
-      if (this.replica !== undefined) machine.memberId = undefined;
+      if (this.replicaOf(machine) !== undefined) machine.memberId = undefined;
       this.#admitted.delete(machine);
       this.#applicants.add(life);
       this.#ports.set(life, { handlers, since: this.#world.now });
@@ -70,7 +71,7 @@ export class Joiner {
 
   identified(machine: Machine, life: Life, clusterId: ClusterId): void {
     const world = this.#world;
-    if (this.replica === undefined) return;
+    if (world.plan.joinFounders === undefined) return;
     const founds = this.#applicants.has(life) && !this.#admitted.has(machine);
     if (world.log.length === 0) this.#clusterId = clusterId;
     else if (clusterId !== this.#clusterId) machine.isOutsider = true;

@@ -16,6 +16,7 @@ import { runLeaseTrial } from "./lease-trial.ts";
 import type { Machine } from "./machine.ts";
 import { checkHashes } from "./operator.ts";
 import { isQuorum } from "./oracle.ts";
+import { runRollbackTrial } from "./rollback-trial.ts";
 import type { SteadyLoad } from "./steady-load.ts";
 import { isLeaseTrial } from "./trial-plan.ts";
 import type { World } from "./world.ts";
@@ -109,6 +110,7 @@ export class Liveness {
     const { trial } = plan;
     if (trial !== undefined && trial.kind !== "majority-wiped" && (await this.#readyForTrial())) {
       if (isLeaseTrial(trial.kind)) await runLeaseTrial(world, { ...trial, kind: trial.kind }, this.#voters());
+      else if (trial.kind === "voter-rolled-back") await runRollbackTrial(world, trial, this.#voters(), (machine) => this.#write(machine));
       else await runAvailabilityTrial(world, { ...trial, kind: trial.kind }, this.#voters());
       world.faultsEndedAt = world.now;
       if (!(await this.#healEverybody())) return;
@@ -410,6 +412,12 @@ export class Liveness {
       return false;
     }
     return true;
+  }
+
+  async #write(machine: Machine): Promise<boolean> {
+    this.#writes += 1;
+    const op = await writeNothing(this.#world, this.#dice, { client: WRITER, machine, timeoutMs: 30_000 }, this.#writes);
+    return op.outcome === "ok";
   }
 
   async #converged(who: string, machines: () => readonly Machine[]): Promise<boolean> {

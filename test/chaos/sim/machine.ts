@@ -414,7 +414,6 @@ export class Machine {
       corruptCheckMs: 0,
       compactHashCheckMs: 0,
       valueCacheBytes: settings.valueCacheBytes,
-      storeUpgrade: settings.storeUpgrade,
       walInlineSyncMs: settings.walInlineSyncMs,
       unsafeNoFsync: false,
       bcryptCost: 4,

@@ -142,8 +142,6 @@ export interface MemberSettings {
   readonly autoCompactionRevisions: number;
   readonly watchProgressNotifyMs: number;
   readonly valueCacheBytes: number;
-  /** Without it, the stores have format 2. */
-  readonly storeUpgrade?: "ifNew";
   readonly leaseCheckpoint: boolean;
   readonly quotaBackendBytes: number;
   /** Outside the autopilot trial, for its compaction under pressure. The operator must add no learner. */
@@ -397,7 +395,9 @@ function withBackup(plan: Plan, { backup }: PlanOptions): Plan {
 
 function withTrial(plan: Plan, options: PlanOptions): Plan {
   const trial = makeTrial(plan.seed, options);
-  if (trial === undefined || (trial.kind === "majority-wiped" && plan.etcd !== undefined)) return plan;
+  if (trial === undefined) return plan;
+  // etcd members report neither their history nor their commit index.
+  if ((trial.kind === "majority-wiped" || trial.kind === "voter-rolled-back") && plan.etcd !== undefined) return plan;
   if (trial.kind === "leaders-move" || trial.kind === "leaders-restart") {
     // Autopilot would promote and remove members behind the operator's back.
     const operator = plan.operator.filter(({ kind }) => kind === "move-leader");
@@ -489,7 +489,6 @@ function makeSettings(dice: Dice, heartbeatMs: number, electionMs: number, reord
     autoCompactionRevisions: dice.percent(20) ? dice.pick([5, 50]) : 0,
     watchProgressNotifyMs: dice.pick([300, 1000, 10_000]),
     valueCacheBytes: dice.pick([0, 2000, 100_000, 16_000_000]),
-    ...(tiny ? { storeUpgrade: "ifNew" } : {}),
     leaseCheckpoint: dice.percent(50),
     quotaBackendBytes: dice.percent(8) ? dice.pick([60_000, 200_000]) : 0,
     maxLearners: dice.pick([1, 1, 2]),

@@ -3,6 +3,7 @@
  * meanwhile:
  *
  * - H1: a member never accepts log entries from a member of another history.
+ * - H4: a rolled-back member does not vote against its witnesses (witnesses.ts).
  * - O1: an operator's mistake never ends in a violated invariant.
  * - O2: once the cluster is healthy, the member catches up or stops. It does not run on unusable.
  * - O4: a member whose data is intact never enters quarantine.
@@ -11,6 +12,7 @@
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Message } from "../../../src/raft/index.ts";
 import type { WalContents } from "../../../src/storage/wal/index.ts";
+import { CLOCK_DRIFT } from "./availability-trial.ts";
 import type { DataLossFault } from "./data-loss-faults.ts";
 import type { Excuse } from "./exclusions.ts";
 import { isExplainedByRollback, isMissingLeader, isStopOfMinority } from "./excuses.ts";
@@ -18,6 +20,7 @@ import { ForgottenPromises } from "./forgotten-promises.ts";
 import type { Life, Machine } from "./machine.ts";
 import type { Violation } from "./violation.ts";
 import { VoteMoves } from "./vote-moves.ts";
+import { Witnesses } from "./witnesses.ts";
 import type { World } from "./world.ts";
 
 interface Loss {
@@ -42,7 +45,9 @@ export class Recovery {
   readonly #voteMoves: VoteMoves;
   readonly #losses = new Map<Machine, Loss>();
   readonly #histories = new Map<Machine, number>();
+  readonly #witnesses = new WeakMap<Life, Witnesses>();
   #lastHistory = ORIGINAL;
+  #grantsExcuses = true;
 
   constructor(world: World) {
     this.#world = world;
@@ -78,6 +83,11 @@ export class Recovery {
     this.#histories.delete(machine);
   }
 
+  /** From now on the witnesses of a rollback respond in time. */
+  withdrawExcuses(): void {
+    this.#grantsExcuses = false;
+  }
+
   /** Describes the broken promise or the loss that explains the violation, if one does. */
   excuseFor(violation: Violation): Excuse | undefined {
     for (const [excuse, explains] of this.#excuses) if (explains(violation)) return excuse;
@@ -108,12 +118,27 @@ export class Recovery {
       if (loss !== undefined) loss.promises = undefined;
       return;
     }
+    const hasWaited = (this.#world.now - life.startedAt) * CLOCK_DRIFT >= this.#world.plan.settings.electionMs;
+    const breach = this.#witnessesOf(machine)?.breach(server.raftStatus(), server.state.confState.voters, hasWaited);
+    if (breach !== undefined) this.#world.violate("H4", `${machine.name} ${breach}`);
     if (server.isLeader && this.#historyOf(machine) === NONE) this.#beginHistory(machine);
     if (life.wasQuarantined && !machine.damagedAgain && !machine.isOutsider) {
       this.#world.trace(machine.name, "counts as healthy again");
       life.wasQuarantined = false;
       this.forget(machine);
     } else if (server.isLeader && loss?.promises?.areKeptBy(server) === false) this.#excuse(server.memberId, "leads", false);
+  }
+
+  received(message: Message, from: Machine, to: Machine): void {
+    if (this.#historyOf(from) === ORIGINAL && to.server !== undefined) this.#witnessesOf(to)?.received(message);
+  }
+
+  /** Undefined unless the member was rolled back. etcd's messages carry no commit index. */
+  #witnessesOf(machine: Machine): Witnesses | undefined {
+    const { life } = machine;
+    if (life === undefined || this.#losses.get(machine)?.promises === undefined || this.#world.plan.etcd !== undefined) return undefined;
+    if (!this.#witnesses.has(life)) this.#witnesses.set(life, new Witnesses());
+    return this.#witnesses.get(life);
   }
 
   sent(message: Message, from: Machine, to: Machine): void {
@@ -171,7 +196,7 @@ export class Recovery {
 
   #excuse(member: MemberId, what: string, followsDeposedLeader: boolean): void {
     const excuse: Excuse = `${this.#world.nameOf(member)} ${what} before anything revealed its rollback (undetected-rollback)`;
-    if (this.#excuses.has(excuse)) return;
+    if (this.#excuses.has(excuse) || !this.#grantsExcuses) return;
     this.#excuses.set(excuse, (violation) => isExplainedByRollback(violation, member, followsDeposedLeader));
     this.#world.trace("world", `from here on Raft is not safe: ${excuse}`);
   }

@@ -7,7 +7,8 @@
  * a dead process are dropped.
  */
 
-import { EventQueue, isBefore } from "../../../src/testing/simulation/event-queue.ts";
+import TinyQueue from "tinyqueue";
+import { compareEvents } from "../../../src/testing/simulation/event-order.ts";
 import { drainMicrotasks } from "./microtasks.ts";
 import type { TraceHash } from "./trace.ts";
 
@@ -60,7 +61,7 @@ export class Scheduler {
   /** Whose event runs. */
   current: Process | undefined;
   /** All up to `#horizon`. */
-  readonly #near = new EventQueue<SimEvent>();
+  readonly #near = new TinyQueue<SimEvent>([], compareEvents);
   #horizon = FAR_MS;
   /** All behind it, in no order. */
   #far: SimEvent[] = [];
@@ -75,7 +76,7 @@ export class Scheduler {
   }
 
   get pending(): number {
-    return this.#near.all.length + this.#far.length + this.#soon.length - this.#soonAt;
+    return this.#near.length + this.#far.length + this.#soon.length - this.#soonAt;
   }
 
   /** Calls `run` after `delayMs` of simulated time, for the world or for a process. */
@@ -147,8 +148,8 @@ export class Scheduler {
     for (;;) {
       const event = this.#soon[this.#soonAt];
       if (event === undefined || event.phase !== Phase.deferred || event.owner !== owner) return;
-      const { first } = this.#near;
-      if (owner.dead || owner.blockedUntil > event.at || (first !== undefined && isBefore(first, event))) return;
+      const first = this.#near.peek();
+      if (owner.dead || owner.blockedUntil > event.at || (first !== undefined && compareEvents(first, event) < 0)) return;
       this.#takeSoon();
       if (event.run !== undefined) this.#execute(event, event.run);
     }
@@ -176,15 +177,15 @@ export class Scheduler {
 
   /** Takes the first event out, unless it is later than `until`. */
   #next(until: number): SimEvent | undefined {
-    if (this.#near.all.length === 0 && this.#soon.length === 0) this.#lookAhead();
-    const { first } = this.#near;
+    if (this.#near.length === 0 && this.#soon.length === 0) this.#lookAhead();
+    const first = this.#near.peek();
     const soon = this.#soon[this.#soonAt];
-    if (soon !== undefined && (first === undefined || isBefore(soon, first))) {
+    if (soon !== undefined && (first === undefined || compareEvents(soon, first) < 0)) {
       this.#takeSoon();
       return soon;
     }
     if (first === undefined || first.at > until) return undefined;
-    this.#near.removeFirst();
+    this.#near.pop();
     return first;
   }
 

@@ -103,6 +103,7 @@ describe("a plan that names a fault has it, and the members survive it", () => {
     ["trial leaders-slow", { trial: "leaders-slow" }],
     ["trial leaders-move", { trial: "leaders-move" }],
     ["trial leaders-restart", { trial: "leaders-restart", members: 1 }],
+    ["trial voter-rolled-back", { trial: "voter-rolled-back" }],
     ["trial majority-wiped", { trial: "majority-wiped" }],
     ["slow-reads", { faults: ["slow-reads"], members: 3, durationMs: 20_000 }],
     ["slow-apply", { faults: ["slow-apply"], members: 1, operator: "resize", durationMs: 20_000 }],

@@ -28,6 +28,7 @@ const SHARES = {
   "all-disks-slow": 4,
   "majority-wiped": 8,
   ...LEASE_SHARES,
+  "voter-rolled-back": 8,
 } as const;
 
 export type TrialKind = keyof typeof SHARES;

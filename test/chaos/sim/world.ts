@@ -274,8 +274,8 @@ export class World implements History {
     const ports: LifePorts = {
       transport: (clock) => joiner.listening(machine, this.network.transport({ clock })),
       fetchMembers: (from, url, timeoutMs) => this.fetchMembers(from, url, timeoutMs),
-      joinNetwork: this.autopilot === undefined && joiner.replica === undefined ? undefined : joiner.network(machine),
-      replica: joiner.replica,
+      joinNetwork: this.autopilot === undefined && this.plan.joinFounders === undefined ? undefined : joiner.network(machine),
+      replica: joiner.replicaOf(machine),
       observer: {
         onAutopilotAction: (kind) => {
           if (kind === "compact" || kind === "clear-alarm") this.count(`autopilot ${kind}`);
@@ -569,7 +569,11 @@ export class World implements History {
     const identitiesLost = sender?.identitiesLost;
     this.scheduler.after(delayMs, () => {
       // The loss stands for an upgrade, and the release before it cannot have sent this stamp.
-      if (sender?.identitiesLost === identitiesLost) this.deliver(machine, arrive);
+      if (sender?.identitiesLost !== identitiesLost) return;
+      this.deliver(machine, () => {
+        if (parcel.type === "message" && sender !== undefined) this.recovery.received(parcel.message, sender, machine);
+        arrive();
+      });
     });
   }
 

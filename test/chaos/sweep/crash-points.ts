@@ -10,7 +10,7 @@ import { MemoryNetwork } from "../../../src/net/peer/index.ts";
 import type { WatchSession } from "../../../src/server/calls/services.contract.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { Loop } from "./loop.ts";
-import { bootMember, type Image, liveImage, type MachineEvent, type PendingWrite } from "./machine.ts";
+import { bootMember, DATA, type Image, liveImage, type MachineEvent, type PendingWrite } from "./machine.ts";
 import { makeWorkload, pairsAt, stateOf, type Workload } from "./workload.ts";
 
 export interface SweepOptions {
@@ -24,7 +24,7 @@ export interface SweepOptions {
   readonly every: number;
   /** Of so many images one goes on, loses power again and boots again, and another one dies while it boots, twice, before it may. */
   readonly againEvery: number;
-  /** The stores have format 2 until the middle of the workload, and are then converted. */
+  /** In the middle of the workload, the members restart on stores of format 2, and convert them. */
   readonly converts?: boolean;
   /** Gives up at the first violation. */
   readonly stopAtFirst?: boolean;
@@ -74,6 +74,9 @@ class CrashPoints {
   readonly #loop = new Loop();
   readonly #network: MemoryNetwork;
   readonly #machines: Image[] = [];
+  #boots: (() => Promise<Server>)[] = [];
+  /** The test itself changes the disks, so they are no crash points. */
+  #isRewriting = false;
   #points = 0;
   #images = 0;
   #checked = 0;
@@ -95,22 +98,18 @@ class CrashPoints {
   }
 
   async run(): Promise<SweepReport> {
-    const servers = await this.#startAll();
-    const [first] = servers;
-    if (first === undefined) throw new Error("no member");
-    const watch = first.services.watch.watch({});
-    watch.send(
-      api.WatchRequest.create({
-        createRequest: api.WatchCreateRequest.create({ key: utf8Bytes("\0"), rangeEnd: utf8Bytes("\0") }),
-      }),
-    );
-    void this.#follow(watch);
+    let servers = await this.#startAll();
+    let watch = this.#watch(servers);
     const { steps } = this.#workload;
     for (const [number, step] of steps.entries()) {
       if (this.#over()) break;
       this.#partition(servers, number, steps.length);
-      const leader = servers.find((server) => server.isLeader) ?? first;
-      if (this.#options.converts === true && number === steps.length >> 1) this.#convert(servers);
+      if (this.#options.converts === true && number === steps.length >> 1) {
+        watch.close();
+        servers = await this.#restartOnFormat2(servers);
+        watch = this.#watch(servers);
+      }
+      const leader = servers.find((server) => server.isLeader) ?? (servers[0] as Server);
       this.#issued += step.length;
       const results = step.map(async (operation, i) => {
         const { header } = await operation.call(leader.services);
@@ -141,37 +140,43 @@ class CrashPoints {
     };
   }
 
-  async #startAll(): Promise<Server[]> {
-    const starting = this.#names.map((name, index) => {
+  #watch([first]: readonly Server[]): WatchSession {
+    const watch = (first as Server).services.watch.watch({});
+    const createRequest = api.WatchCreateRequest.create({ key: utf8Bytes("\0"), rangeEnd: utf8Bytes("\0") });
+    watch.send(api.WatchRequest.create({ createRequest }));
+    void this.#follow(watch);
+    return watch;
+  }
+
+  #startAll(): Promise<Server[]> {
+    this.#boots = this.#names.map((name, index) => {
       const onEvent = (event: MachineEvent): void => {
         if (event.kind === "rename" && /db\.incoming-/.test(event.path)) this.#snapshotsInstalled += 1;
         this.#capture(event.kind, event.path, index, event.write);
       };
       const { image, disk } = liveImage(this.#loop, onEvent);
       this.#machines.push(image);
-      return { name, image, disk, onEvent };
+      return () => bootMember({ loop: this.#loop, network: this.#network, image, disk, name, names: this.#names, onEvent });
     });
-    const booting = starting.map(({ name, image, disk, onEvent }) =>
-      bootMember({
-        loop: this.#loop,
-        network: this.#network,
-        image,
-        disk,
-        name,
-        names: this.#names,
-        hasFormat2: this.#options.converts,
-        onEvent,
-      }),
-    );
+    return this.#bootLive();
+  }
+
+  async #bootLive(): Promise<Server[]> {
+    const booting = this.#boots.map((boot) => boot());
     const servers = await this.#loop.finish(Promise.all(booting), { between: this.#between });
     await this.#loop.finish(Promise.all(servers.map((server) => server.ready)), { between: this.#between });
     return servers;
   }
 
-  #convert(servers: readonly Server[]): void {
-    if (servers.every(({ state }) => state.backend.formatStatus?.().brotliBytes === 0))
+  async #restartOnFormat2(servers: readonly Server[]): Promise<Server[]> {
+    await this.#loop.finish(Promise.all(servers.map((server) => server.close())), { between: this.#between });
+    this.#isRewriting = true;
+    await this.#loop.finish(Promise.all(this.#machines.map(({ stores, disk }) => stores.rewriteAsFormat2(disk, `${DATA}/member/snap/db`))));
+    this.#isRewriting = false;
+    const restarted = await this.#bootLive();
+    if (restarted.every(({ state }) => state.backend.formatStatus?.().brotliBytes === 0))
       this.#violations.push("no store has Brotli blocks to convert");
-    for (const { state } of servers) state.useFormat3();
+    return restarted;
   }
 
   /** One follower misses the middle third, and gets a snapshot when it is heard again. */
@@ -198,7 +203,7 @@ class CrashPoints {
   }
 
   #capture(kind: string, path: string, machine: number, write: PendingWrite | undefined): void {
-    if (this.#over()) return;
+    if (this.#over() || this.#isRewriting) return;
     this.#points += 1;
     this.#kinds[kind] = (this.#kinds[kind] ?? 0) + 1;
     // Taking over a received state has few steps, and each of them counts.

@@ -112,8 +112,6 @@ export interface BootOptions {
   readonly logger?: Logger;
   /** Entries between two checkpoints. */
   readonly snapshotCount?: number | undefined;
-  /** Founds the cluster with store format 2, as release 0.6.0 does. */
-  readonly hasFormat2?: boolean | undefined;
 }
 
 /** Every life has chances of its own. */
@@ -125,10 +123,7 @@ export async function bootMember(options: BootOptions): Promise<Server> {
   boots += 1;
   const random = seededRandom(boots);
   return Server.start({
-    config: {
-      ...configOf(name, names, options.snapshotCount ?? SNAPSHOT_COUNT),
-      storeUpgrade: options.hasFormat2 === true ? undefined : "ifNew",
-    },
+    config: configOf(name, names, options.snapshotCount ?? SNAPSHOT_COUNT),
     deps: {
       clock: loop.clock,
       random,

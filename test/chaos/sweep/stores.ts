@@ -17,7 +17,7 @@ import type {
 } from "../../../src/storage/backend/backend.ts";
 import { MemoryBackend, MemoryStorage } from "../../../src/storage/backend/memory.ts";
 import { TreeCursor } from "../../../src/storage/backend/memory-tree.ts";
-import { openModelStore } from "../../support/model-store.ts";
+import { openModelStore, rewriteModelStoreAsFormat2 } from "../../support/model-store.ts";
 
 const NAME = "STORE";
 /** A short workload then seals and merges several segments. */
@@ -88,6 +88,10 @@ export class Stores {
     await disk.syncDirectory(directory);
     await disk.syncDirectory(directory.slice(0, directory.lastIndexOf("/")));
     return new HookedBackend(await openModelStore(disk, directory, storage, SEGMENT_BYTES), directory, hook);
+  }
+
+  async rewriteAsFormat2(disk: Disk, directory: string): Promise<void> {
+    await rewriteModelStoreAsFormat2(disk, directory, this.#main, SEGMENT_BYTES);
   }
 
   async catalogIn(disk: Disk, directory: string): Promise<Backend> {

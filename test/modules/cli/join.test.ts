@@ -193,3 +193,34 @@ it("with HOLDFAST_ROOT_PASSWORD, serves no client before authentication is enabl
   expect((await postJson(client, "/v3/auth/authenticate", { name: "root", password })).status).toBe(200);
   expect(server.output()).not.toContain(password);
 });
+
+it("exits before it serves an open port, or joins through a list of one other peer", { timeout: 120_000 }, async (context) => {
+  prepareBuild();
+  const port = await freePorts(3);
+  const [client, peer, other] = [0, 1, 2].map((at) => `http://127.0.0.1:${port + at}`) as [string, string, string];
+  const everywhere = (url: string): string => url.replace("127.0.0.1", "0.0.0.0");
+  let runs = 0;
+  const run = (founder: string, listenClient: string, listenPeer: string, environment = {}): ServerProcess => {
+    const flags = [
+      ...["join", founder, "--data-dir", join(root, "open"), "--bcrypt-cost=4"],
+      ...["--listen-client-urls", listenClient, "--advertise-client-urls", client],
+      ...["--listen-peer-urls", listenPeer, "--initial-advertise-peer-urls", peer],
+    ];
+    const server = new ServerProcess(holdfastKind(SERVER), flags, join(root, `log-open-${++runs}`), environment);
+    context.onTestFinished(() => server.kill());
+    return server;
+  };
+  const expectExit = async (server: ServerProcess, text: string): Promise<void> =>
+    expect([(await server.ended).code, server.output()]).toEqual([1, expect.stringContaining(text)]);
+  const expectServing = async (server: ServerProcess, text: string): Promise<void> => {
+    expect((await eventually("it responds", () => postJson(client, "/v3/kv/put", { key: btoa("key") }))).text).toContain(text);
+    await server.kill();
+  };
+
+  await expectExit(run(other, client, peer), "list at least two replicas in peers");
+  await expectExit(run(peer, client, everywhere(peer)), "ETCD_CLUSTER_SECRET");
+  await expectServing(run(peer, client, peer), "revision");
+  await expectExit(run(peer, everywhere(client), peer), "the client port is not authenticated");
+  await expectServing(run(peer, everywhere(client), peer, { HOLDFAST_ROOT_PASSWORD: "pw" }), "user name is empty");
+  await expectServing(run(peer, everywhere(client), peer), "user name is empty");
+});

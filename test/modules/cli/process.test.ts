@@ -44,7 +44,7 @@ describe("the command", { timeout: 120_000 }, () => {
   it("prints four lines of version information, with a parsable first line", async () => {
     const member = run(["--version"]);
     expect(await member.ended).toEqual({ code: 0, signal: null });
-    expect(member.stdout).toMatch(/^etcd Version: 3\.7\.1\nGit SHA: .+\nNode Version: v\d+\..+\nNode OS\/Arch: \w+\/\w+\n$/);
+    expect(member.stdout).toMatch(/^etcd Version: 3\.7\.5\nGit SHA: .+\nNode Version: v\d+\..+\nNode OS\/Arch: \w+\/\w+\n$/);
     expect(member.lines()).toEqual([]);
   });
 

@@ -48,6 +48,7 @@ it("a server's log, metrics and debug pages have no secret", { timeout: 120_000 
     ETCD_ROOT_PASSWORD: MARK,
     ETCD_DISCOVERY_USER: `user:${MARK}`,
     ETCD_BACKUP_URL: `s3://private-bucket?region=r&endpoint=${bucket}`,
+    ETCD_BACKUP_RESTORE: "off",
     AWS_ACCESS_KEY_ID: "id",
     AWS_SECRET_ACCESS_KEY: MARK,
     AWS_EC2_METADATA_DISABLED: "true",

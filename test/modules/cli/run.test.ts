@@ -242,7 +242,7 @@ describe("--help and --version", () => {
     expect(help.stdout()).toMatch(/--grpc-keepalive-interval '2h0m0s'/);
     const version = perform(["--version"]);
     expect(await version.ending).toEqual({ status: 0 });
-    expect(version.stdout()).toBe("etcd Version: 3.7.1\n");
+    expect(version.stdout()).toBe("etcd Version: 3.7.5\n");
     expect(help.stderr() + version.stderr()).toBe("");
   });
 

@@ -47,7 +47,7 @@ it("keeps its files to its user, warns of a directory that is open to others, an
   });
   expect(line("starting an etcd server")).toMatchObject({
     caller: expect.stringMatching(/^embed\/transports\/in-process\.ts:\d+$/),
-    "etcd-version": "3.7.1",
+    "etcd-version": "3.7.5",
     "data-dir": data,
     "heartbeat-interval": "50ms",
     "quota-backend-bytes": 3_000_000_000,

@@ -84,7 +84,7 @@ export function perform(words: readonly string[], options: StageOptions = {}): S
     clock,
     pid: options.pid ?? 42,
     isTerminal: options.isTerminal,
-    versionText: "etcd Version: 3.7.1\n",
+    versionText: "etcd Version: 3.7.5\n",
     ownerText: (path) => `${path} is not yours`,
     stdout: (text) => {
       stdout += text;

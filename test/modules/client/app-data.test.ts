@@ -1,11 +1,11 @@
 /** Cursors, `getMany`, ranges in `stm`, TTL extensions and errors that name their key, over every transport. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
-import { Barrier, stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { Barrier, Queue, RateLimiter, stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, EtcdError, InvalidCursorError, json, op, type Page, utf8 } from "../../../src/client/index.ts";
 import { faultRun, startTestEtcd, type TestEtcd } from "../../../src/testing/index.ts";
 import { seeds } from "../../support/amounts.ts";
-import { failureOf, faultyClient, WAYS, warningsOf } from "./support.ts";
+import { failureOf, faultyClient, WAYS } from "./support.ts";
 
 let etcd: TestEtcd;
 
@@ -220,17 +220,28 @@ test("arguments of the wrong type are rejected", async () => {
   expect((await failureOf(stm(client, (tx) => tx.do(Promise.resolve() as never)))).message).toContain("addOp");
 });
 
-test("a call that lacks the prefix option warns once", async () => {
-  const warnings = warningsOf("HOLDFAST_SINGLE_KEY");
+test("a range call that lacks the prefix option is rejected", async () => {
   const { client } = etcd;
-  await stm(client, (tx) => tx.get("a/"));
-  await client.range("a/", { prefix: false });
-  await client.count("a");
+  const lacksPrefix = { reason: "invalid-use", message: expect.stringContaining("pass { prefix: true }") };
+  for (const method of ["range", "keys", "count", "delete"] as const) await expect(client[method]("a/")).rejects.toMatchObject(lacksPrefix);
+  for (const method of ["pages", "entries"] as const) await expect(client[method]("a").next()).rejects.toMatchObject(lacksPrefix);
+  for (const call of [() => client.watch("a/"), () => op.range("a/"), () => op.delete("a/")])
+    expect(call).toThrow(expect.objectContaining(lacksPrefix));
+});
+
+test("a key that ends in a slash can be selected alone, also by recipes", async () => {
+  const client = etcd.client.namespace("slash/");
+  await fill(client, ["a/", "a/1", "q/"]);
+  expect(await client.count("a/", { prefix: false })).toBe(1);
+  await stm(client, async (tx) => (await tx.get("a/")) === undefined || tx.delete("a/"));
+  await new Queue(client, "q").dequeue();
   const barrier = new Barrier(client, "gate/");
   await barrier.hold();
   await Promise.all([barrier.wait(), barrier.release()]);
-  for (let n = 0; n < 2; n += 1) for await (const _ of client.entries("a/"));
-  await expect.poll(() => warnings).toEqual([expect.stringMatching(/^entries selects only the key itself; pass \{ prefix: true \}/)]);
+  const limiter = new RateLimiter(client, "paths", { limit: 1, windowMs: 60_000 });
+  await limiter.consume("/api/");
+  await limiter.reset("/api/");
+  expect(keysOf(await client.page(""))).toBe("a/1");
 });
 
 test.each(seeds(20))("concurrent stm calls never book more than ten seats through faults, seed %i", async (seed) => {
@@ -263,4 +274,9 @@ test.each(seeds(20))("concurrent stm calls never book more than ten seats throug
     },
   });
   expect(value).toBe(10);
+});
+
+test("a read-only stm can begin with a key that ends in a slash", async () => {
+  await etcd.client.put("slash/", "v");
+  expect((await stm(etcd.client, (tx) => tx.get("slash/"), { isolation: "repeatable-reads" })).value).toBe("v");
 });

@@ -38,7 +38,14 @@ describe.each(WAYS)("users, $name", ({ connect }) => {
     await owner.put("theirs/a", "2");
 
     const user = connect(etcd, proxy.url, { credentials: jane });
-    await user.put("jane/a", "1");
+    const written = await user.put("jane/a", "1");
+    const raftIndex = async (): Promise<number> => Number((await owner.maintenance.status()).raftIndex);
+    const before = await raftIndex();
+    expect(await user.namespace("jane/").revision()).toBe(written.revision);
+    expect(await raftIndex()).toBe(before);
+    // Without a readable key, only a Raft log entry makes the result linearizable.
+    expect(await user.revision()).toBe(written.revision);
+    expect(await raftIndex()).toBeGreaterThan(before);
     expect((await user.get("jane/a"))?.value).toBe("1");
     expect((await failureOf(user.put("theirs/a", "3"))).reason).toBe("permission-denied");
     expect((await failureOf(user.get("theirs/a"))).reason).toBe("permission-denied");

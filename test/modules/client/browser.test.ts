@@ -10,7 +10,7 @@ import { CHROMIUM, openPage } from "../../support/chromium.ts";
 
 describe("a page in Chromium", () => {
   beforeAll(prepareBuild, 120_000);
-  const etcd = useTestEtcd({ before: beforeAll, after: afterAll }, { listen: true });
+  const etcd = useTestEtcd({ before: beforeAll, after: afterAll }, { listen: true, config: { cors: "*" } });
 
   it("uses a cluster of another origin", async ({ skip }) => {
     skip(CHROMIUM === undefined, "no chromium is on the PATH, and CHROMIUM names none");

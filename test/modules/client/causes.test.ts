@@ -67,8 +67,8 @@ describe("errors lead to the cause", () => {
 
   it.each([
     [{ endpoints: "http://127.0.0.1:2379" }, 'endpoints must be a list of URLs, not "http://127.0.0.1:2379"'],
-    [{ hosts: ["a"] }, "unknown client option hosts; did you mean endpoints?"],
-    [{ endpoints: ["http://a"], retries: 3 }, /^unknown client option retries; valid options are endpoints, /],
+    [{ hosts: ["a"] }, "createClient has no option hosts; did you mean endpoints?"],
+    [{ endpoints: ["http://a"], retries: 3 }, /^createClient has no option retries; valid options are endpoints, /],
     [{ endpoints: ["http://a"], credentials: "root:secret" }, "credentials must be { username, password }, both strings"],
     [{ endpoints: ["http://a"], credentials: { user: "root", password: "secret" } }, /^credentials must be/],
     [{ endpoints: ["http://a"], timeoutMs: "5s" }, 'timeoutMs must be a number of milliseconds, not "5s"'],

@@ -62,6 +62,54 @@ describe("msgpack", () => {
   });
 });
 
+describe("a value that a codec would change", () => {
+  const cyclic: unknown[] = [];
+  cyclic.push(cyclic);
+  const csv = `\uFEFF${"name,price\n".repeat(20)}`;
+  const proto: unknown = JSON.parse('{"__proto__":1}');
+
+  it.each<[string, unknown]>([
+    ["byte order mark", csv],
+    ["byte order mark", new Map([[csv, 1]])],
+    ["__proto__", new Set([proto])],
+    ["surrogate", "\u{1F600}".slice(0, 1)],
+    ["surrogate", { "\uD83D": 1 }],
+    ["Promise", Promise.resolve(1)],
+    ["Map", new (class extends Map<number, number> {})([[1, 2]])],
+    ["Number", Object(1)],
+  ])("is rejected by msgpack: %s", (problem, value) => {
+    const error = expect.objectContaining({ reason: "invalid-use", message: expect.stringContaining(problem) });
+    expect(() => msgpack().encode({ list: [value] })).toThrow(error);
+  });
+
+  it.each<[string, unknown]>([
+    ["BigInt", 1n],
+    ["circular", cyclic],
+    ["NaN", Number.NaN],
+    ["Infinity", 1 / 0],
+    ["Map", new Map([[1, 2]])],
+    ["Set", new Set([1])],
+  ])("is rejected by json: %s", (problem, value) => {
+    const error = expect.objectContaining({ reason: "invalid-use", message: expect.stringContaining(problem) });
+    expect(() => json().encode({ list: [value] })).toThrow(error);
+  });
+
+  it("is not confused with one that it keeps, or that has toJSON", () => {
+    const forJson = [csv, proto, "\uD83D", null, {}];
+    expect(json().decode(json().encode(forJson))).toEqual(forJson);
+    const kept = ["\uFEFFshort", `a${csv}`, { constructor: 1 }, /a/g, new Error("e"), new Date(-1), 2n ** 70n, new ArrayBuffer(2)];
+    const converted = [
+      new URL("http://localhost/"),
+      new (class {
+        x = 1;
+      })(),
+      Buffer.from("a"),
+    ];
+    expect(msgpack().decode(msgpack().encode(kept))).toEqual(kept);
+    expect(msgpack().decode(msgpack().encode(converted))).toEqual(["http://localhost/", { x: 1 }, Uint8Array.of(97)]);
+  });
+});
+
 const Job = z.object({ command: z.string(), tries: z.number().int().default(3) });
 
 describe("schemas", () => {

@@ -110,6 +110,20 @@ describe("concurrent calls on one key", { timeout: 30_000 }, () => {
     expect(await outer).toMatchObject({ attempts: 4 });
   });
 
+  it.each([undefined, 60_000])("share one commit if they add to a counter, with the timeout %s", async (timeoutMs) => {
+    const client = connect(`shared ${timeoutMs}`, {});
+    const sums = await Promise.all(Array.from({ length: 1000 }, () => new Counter(client, "n").add(2, { timeoutMs })));
+    expect(sums).toEqual(sums.map((_, index) => 2 * index + 2));
+    expect(await client.get("n")).toMatchObject({ value: "2000", version: 1 });
+  });
+
+  it("fail alone if they would overflow a counter", async () => {
+    const counter = new Counter(connect("overflow", {}), "n");
+    const calls = [counter.add(1), failureOf(counter.add(Number.MAX_SAFE_INTEGER)), counter.add(1)];
+    expect(await Promise.all(calls)).toMatchObject([1, { reason: "invalid-use" }, 2]);
+    expect(await Promise.all([counter.add(1), counter.add(-1)])).toEqual([3, 2]);
+  });
+
   it("time out or are canceled in the queue, without effect on the others", async () => {
     let isDown = true;
     const counter = new Counter(connect("queued", { refuse: () => isDown }), "n");

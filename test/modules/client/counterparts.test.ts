@@ -1,12 +1,12 @@
-/** Results can be serialized and passed back, and no option is ignored silently. */
+/** Results can be serialized and passed back. */
 import { deepStrictEqual } from "node:assert";
 import { describe, expect, it } from "vitest";
-import { leaderOf, openSession, Queue, stm, withLock } from "../../../src/client/concurrency/index.ts";
-import { compare, op } from "../../../src/client/index.ts";
+import { leaderOf, openSession, Queue, stm } from "../../../src/client/concurrency/index.ts";
+import { op } from "../../../src/client/index.ts";
 import { msgpack } from "../../../src/client/msgpack.ts";
 import { startTestCluster, startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
-import { failureOf, WAYS, warningsOf } from "./support.ts";
+import { failureOf, WAYS } from "./support.ts";
 
 const copy = <T>(value: T) => JSON.parse(JSON.stringify(value));
 
@@ -88,34 +88,6 @@ describe("results", { timeout: 90_000 }, () => {
 });
 
 describe("options", { timeout: 90_000 }, () => {
-  it("unknown options emit one warning each, and the calls still work", async () => {
-    await using etcd = await startTestEtcd();
-    const { client } = etcd;
-    const warnings = warningsOf("HOLDFAST_UNKNOWN_OPTION");
-    for (const value of ["1", "2"]) await client.put("k", value, { ttl: 5 } as object);
-    expect((await client.get("k", { prefix: true } as object))?.value).toBe("2");
-    client.watch("k", { revision: 1 } as object).close();
-    await client.range("k", { sort: { by: "key", order: "desc" as never } });
-    await client
-      .txn()
-      .if(compare.absent("k", { Prefix: true } as object))
-      .do(op.delete("k", { prevKv: true } as object))
-      .commit();
-    await client.maintenance.status({ timeout: 5 } as object);
-    await withLock(client, "lock", () => undefined, { ttl: 5 } as object);
-    await eventually("all warnings are emitted", () => warnings.length >= 8);
-    expect(warnings).toEqual([
-      "put ignores the unknown option ttl; did you mean ttlSeconds?",
-      expect.stringContaining("get ignores the unknown option prefix; valid options are revision, "),
-      "watch ignores the unknown option revision; did you mean fromRevision?",
-      "sort.order must be one of ascending, descending, not desc; it is treated as ascending",
-      "compare ignores the unknown option Prefix; did you mean prefix?",
-      "op.delete ignores the unknown option prevKv; did you mean previous?",
-      "Status ignores the unknown option timeout; did you mean timeoutMs?",
-      "withLock ignores the unknown option ttl; did you mean ttlSeconds?",
-    ]);
-  });
-
   it("ttlSeconds expires a key unless it is written again, also in a transaction", async () => {
     await using etcd = await startTestEtcd();
     const { client } = etcd;

@@ -1,11 +1,11 @@
 /** Once `abort` has returned true, the job does not start again until it is retried. */
 import { describe, expect, it, vi } from "vitest";
 import { type GivenUpJob, type Job, RetryAfterError, WorkQueue } from "../../../src/client/concurrency/index.ts";
-import { op } from "../../../src/client/index.ts";
+import { createClient, op } from "../../../src/client/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
-import { hang, listed, quiet, simulated } from "./job-support.ts";
-import { faultyClient } from "./support.ts";
+import { hang, listed, obey, quiet, simulated } from "./job-support.ts";
+import { faultyClient, faultyMembers } from "./support.ts";
 
 const KINDS = [{}, { key: "k" }, { key: "k", ordered: true }];
 
@@ -131,3 +131,35 @@ it("ignores the abort of an earlier job with the same ID in get, list and resche
     for (const job of [await queue.get("a"), ...(await listed(queue))]) expect(job).not.toHaveProperty("aborting");
     expect(await queue.reschedule("a", { delayMs: 1000 })).toBe(true);
   }));
+
+describe.each(KINDS)("a job with %o whose worker has replaced its session", (kind) => {
+  it.each(["before", "after"])("is signaled of aborts %s the replacement", async (when) => {
+    await using etcd = await startTestEtcd();
+    let isDeaf = false;
+    const transport = faultyMembers([{ name: "m", services: () => etcd.server.services }], { silent: () => isDeaf });
+    await using client = createClient({ endpoints: ["m"], transport, watchSilenceMs: 300 });
+    const queue = new WorkQueue(etcd.client, "q");
+    for (const id of "abc") await queue.add("", { ...kind, id, ...("key" in kind && { key: id }) });
+    const signals = new Map<string, AbortSignal>();
+    const handler = (job: Job) => {
+      signals.set(job.id, job.signal);
+      return obey(job);
+    };
+    const worker = new WorkQueue(client, "q", quiet).work(handler, { concurrency: 3 });
+    await eventually("the jobs run", () => signals.size === 3);
+    const abort = async () => expect([await queue.abort("a"), await queue.abort("b")]).toEqual([true, true]);
+    isDeaf = true;
+    // The worker misses this event, and so cannot resume its watch.
+    await queue.pause();
+    if (when === "before") await abort();
+    for (const value of "123") await etcd.client.put("other", value);
+    await etcd.client.compact(await etcd.client.revision());
+    isDeaf = false;
+    await eventually("the session is replaced", async () => (await queue.counts()).workers === 2);
+    if (when === "after") await abort();
+    await eventually("both jobs are dead", async () => (await queue.counts()).dead === 2);
+    expect([..."abc"].map((id) => signals.get(id)?.aborted)).toEqual([true, true, false]);
+    await worker.close({ graceMs: 0 });
+    await eventually("both sessions have ended", async () => (await queue.counts()).workers === 0);
+  });
+});

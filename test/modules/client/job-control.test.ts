@@ -9,7 +9,7 @@ import {
   stm,
   WorkQueue,
 } from "../../../src/client/concurrency/index.ts";
-import { InvalidUseError, op } from "../../../src/client/index.ts";
+import { InvalidUseError } from "../../../src/client/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { hang, listed, obey, quiet, simulated } from "./job-support.ts";
@@ -268,17 +268,3 @@ describe("a job that is given up", () => {
       ]);
     }));
 });
-
-it("warns if addOp is sent with another namespace than its queue's", () =>
-  simulated(async (run) => {
-    using warned = vi.spyOn(process, "emitWarning").mockReturnValue();
-    const client = run.client();
-    const queue = new WorkQueue(client.namespace("a/b/"), "q");
-    await client.namespace("a/").namespace("b/").raw().txn().do(queue.addOp("")).commit();
-    expect(warned).not.toHaveBeenCalled();
-    const nested = op.txn({ do: [queue.addOp("", { id: "x" })] });
-    await client.txn().do(nested).commit();
-    expect(warned.mock.calls).toMatchObject([
-      [expect.stringMatching(/namespace "",.*namespace "a\/b\/"/), { code: "HOLDFAST_JOB_NAMESPACE" }],
-    ]);
-  }));

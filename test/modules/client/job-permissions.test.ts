@@ -1,79 +1,53 @@
-/** A role that covers only the folders of release 0.5.0 suffices for jobs without a key. */
-import { expect, it, vi } from "vitest";
+/** A user of a queue needs read and write permission on its prefix. */
+import { expect, it } from "vitest";
 import { WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { createClient, type EtcdClient } from "../../../src/client/index.ts";
-import { startTestEtcd } from "../../../src/testing/index.ts";
+import { startTestEtcd, type TestEtcd } from "../../../src/testing/index.ts";
 
-async function enableAuth({ auth }: EtcdClient, first: string, writable: string, queue = "q"): Promise<void> {
-  const prefix = `holdfast/queues/${queue}/`;
-  for (const name of ["root", "manager", "worker"]) {
+const PREFIX = "holdfast/queues/q/";
+
+async function clientWith({ client: { auth }, endpoints }: TestEtcd, folders: readonly string[]): Promise<EtcdClient> {
+  for (const name of ["root", "worker"]) {
     await auth.addRole(name);
     await auth.addUser(name, "secret");
     await auth.grantRole(name, name);
-    for (const folder of ["jobs/", "ready/", "active/", "dead/", "due/", "workers/", "added/", "failures"])
-      await auth.grantPermission(name, { type: "READWRITE", key: prefix + folder, prefix: true });
   }
-  // A worker has always watched the range from `ready/`.
-  await auth.grantPermission("worker", { type: "READ", key: prefix + first, end: `${prefix}workers0` });
-  await auth.grantPermission("worker", { type: "READWRITE", key: prefix + writable, prefix: true });
+  for (const folder of folders) await auth.grantPermission("worker", { type: "READWRITE", key: PREFIX + folder, prefix: true });
+  await auth.grantPermission("worker", { type: "READ", key: `${PREFIX}ready/`, end: `${PREFIX}workers0` });
   await auth.enable();
+  return createClient({ endpoints, credentials: { username: "worker", password: "secret" } });
 }
 
-it.each([
-  ["ready/", "active/"],
-  ["active", "active/"],
-  ["ready/", "active"],
-])("runs jobs without access to keyed jobs, if a worker may read from %s on and write the prefix %s", async (first, writable) => {
+it("runs every kind of job with a role for the queue's prefix", async () => {
   await using etcd = await startTestEtcd({ listen: true, config: { bcryptCost: 4 } });
-  await new WorkQueue(etcd.client, "q").add("", { id: "keyed", key: "k" });
-  await enableAuth(etcd.client, first, writable);
-  const connect = (username: string) => createClient({ endpoints: etcd.endpoints, credentials: { username, password: "secret" } });
-  await using manager = connect("manager");
-  await using worker = connect("worker");
-
-  const queue = new WorkQueue(manager, "q");
-  for (const id of ["a", "b", "c"]) await queue.add("", { id });
-  expect(await queue.get("a")).toMatchObject({ state: "waiting" });
-  expect([await queue.reschedule("c", { delayMs: 1000 }), await queue.cancel("c")]).toEqual([true, true]);
-
-  const errors: unknown[] = [];
-  const working = new WorkQueue(worker, "q", { attempts: 1, onError: (error) => errors.push(error) }).work(async ({ id }) => {
-    throw new Error((await queue.get(id))?.state);
-  });
-  await expect.poll(() => queue.counts(), { timeout: 10_000 }).toEqual({ waiting: 0, delayed: 0, active: 0, dead: 2, workers: 1 });
-  await working.close();
-  expect(errors).toMatchObject([{ message: "active" }, { message: "active" }]);
-  expect(await queue.deadLetters()).toMatchObject([{ id: "a" }, { id: "b" }]);
-  expect([await queue.retry("a"), await queue.discard("b"), await queue.discard("b")]).toEqual([true, true, false]);
-  await expect(queue.get("keyed")).rejects.toMatchObject({ reason: "permission-denied" });
-});
-
-it("runs jobs if the check of the permissions exceeds --max-txn-ops", async () => {
-  await using etcd = await startTestEtcd({ listen: true, config: { bcryptCost: 4, maxTxnOps: 4 } });
-  await new WorkQueue(etcd.client, "q").add("a");
-  await enableAuth(etcd.client, "ready/", "active/");
-  await using client = createClient({ endpoints: etcd.endpoints, credentials: { username: "worker", password: "secret" } });
+  await using client = await clientWith(etcd, [""]);
+  const queue = new WorkQueue(client, "q");
+  await Promise.all([queue.add("plain"), queue.add("keyed", { key: "k" }), queue.add("ordered", { key: "o", ordered: true })]);
   const values: string[] = [];
-  await using worker = new WorkQueue(client, "q").work(({ value }) => values.push(value));
-  await worker.ready;
-  await expect.poll(() => values, { timeout: 10_000 }).toEqual(["a"]);
+  await using _worker = queue.work(({ value }) => values.push(value));
+  await expect.poll(() => values.toSorted(), { timeout: 10_000 }).toEqual(["keyed", "ordered", "plain"]);
 });
 
-it.each([
-  ["worker", { key: "k" }],
-  ["worker", { key: "k", delayMs: 60_000 }],
-  ["worker", { key: "k", ordered: true }],
-  ["manager", { key: "k", ordered: true }],
-])("warns a %s whose role hides a job with %o", async (username, options) => {
-  // A warning is emitted once for each queue.
-  const name = [username, ...Object.keys(options)].join("-");
+it("rejects calls and reports the worker's error if a role covers only some folders", async () => {
   await using etcd = await startTestEtcd({ listen: true, config: { bcryptCost: 4 } });
-  await new WorkQueue(etcd.client, name).add("", options);
-  await enableAuth(etcd.client, "ready/", "active/", name);
-  await using client = createClient({ endpoints: etcd.endpoints, credentials: { username, password: "secret" } });
-  using warned = vi.spyOn(process, "emitWarning").mockReturnValue();
-  const queue = new WorkQueue(client, name);
-  await using _worker = username === "worker" ? queue.work(() => undefined) : undefined;
-  if (username === "manager") expect(await queue.deadLetters()).toEqual([]);
-  await expect.poll(() => warned.mock.calls, { timeout: 10_000 }).toMatchObject([[expect.any(String), { code: "HOLDFAST_JOBS_HIDDEN" }]]);
+  await using client = await clientWith(etcd, ["jobs/", "ready/", "active/", "dead/", "due/", "workers/", "added/", "failures"]);
+  const errors: unknown[] = [];
+  const queue = new WorkQueue(client, "q", { onError: (error) => errors.push(error) });
+  await queue.add("a");
+  const denied = { reason: "permission-denied" };
+  for (const call of [() => queue.counts(), () => queue.deadLetters(), () => queue.list()[Symbol.asyncIterator]().next()])
+    await expect(call()).rejects.toMatchObject(denied);
+  await using _worker = queue.work(() => undefined);
+  await expect.poll(() => errors[0], { timeout: 10_000 }).toMatchObject(denied);
+  expect(await client.count(`${PREFIX}ready/`, { prefix: true })).toBe(1);
+});
+
+it("counts and runs jobs without a key if --max-txn-ops is 5", async () => {
+  await using etcd = await startTestEtcd({ config: { maxTxnOps: 5 } });
+  const queue = new WorkQueue(etcd.client, "q");
+  await queue.add("a");
+  expect(await queue.counts()).toEqual({ waiting: 1, delayed: 0, active: 0, dead: 0, workers: 0 });
+  const values: string[] = [];
+  await using _worker = queue.work(({ value }) => values.push(value));
+  await expect.poll(() => values, { timeout: 10_000 }).toEqual(["a"]);
 });

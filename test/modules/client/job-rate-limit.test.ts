@@ -1,10 +1,11 @@
 /** The option `rateLimit` of a work queue. */
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { type QueueRateLimit, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { QueueLayout } from "../../../src/client/concurrency/jobs/layout.ts";
+import { Permits } from "../../../src/client/concurrency/jobs/permits.ts";
 import { InvalidUseError } from "../../../src/client/index.ts";
 import type { FaultRun } from "../../../src/testing/index.ts";
 import { quiet, simulated } from "./job-support.ts";
-import { warningsOf } from "./support.ts";
 
 /** Starts workers, and returns the times at which they start jobs. */
 function work(run: FaultRun, workers: number, rateLimit: QueueRateLimit): number[] {
@@ -53,6 +54,50 @@ it("does not save up the permits of an idle time", () =>
     expect(starts).toHaveLength(7);
   }));
 
+it.each(["close", "crash", "rolling"])("starts exactly the limit in a window with a deploy (%s)", (kind) =>
+  simulated(async (run) => {
+    const rateLimit = { limit: 10, windowMs: 3_600_000 };
+    const queue = new WorkQueue(run.client(), "q");
+    await queue.pause();
+    await add(run, 4);
+    let started = 0;
+    // The handlers end only after a rolling deploy, so the old workers can use no further permit.
+    const handler = async () => {
+      started += 1;
+      if (kind === "rolling") await run.sleep(5000);
+    };
+    const clients = [run.client(), run.client(), run.client()];
+    const old = clients.map((client) => new WorkQueue(client, "q", { ...quiet, rateLimit }).work(handler, { concurrency: 10 }));
+    await Promise.all(old.map(({ ready }) => ready));
+    await queue.resume();
+    while (started < 4) await run.sleep(1);
+    if (kind === "crash") await run.sleep(1000);
+    else {
+      const closed = Promise.all(old.map((worker) => worker.close()));
+      if (kind === "close") await closed;
+    }
+    if (kind !== "rolling") for (const client of clients) client.close();
+    await add(run, 30);
+    const starts = work(run, 2, rateLimit);
+    await run.sleep(60_000);
+    expect([started, starts.length]).toEqual([4, 6]);
+  }),
+);
+
+it("returns no permit to a later window", () =>
+  simulated(async (run) => {
+    const client = run.client();
+    const layout = new QueueLayout("q/");
+    const permits = new Permits(client.raw().withTextKeys(), layout, { limit: 5, windowMs: 10_000 }, vi.fn(), vi.fn());
+    permits.allow(5);
+    while (permits.allow(5) === 0) await run.sleep(1);
+    // A process with a faster clock has begun the next window, and used it up.
+    const next = JSON.stringify({ count: 5, resetAt: Date.now() + 20_000 });
+    await client.put("q/limit/10000", next);
+    await permits.release();
+    expect((await client.get("q/limit/10000"))?.value).toBe(next);
+  }));
+
 it("runs jobs if a window is shorter than a write", () =>
   simulated(async (run) => {
     await add(run, 20);
@@ -71,16 +116,6 @@ it("does not wait for the long window of an earlier setting", () =>
     await run.sleep(5000);
     expect(starts).toHaveLength(2);
   }));
-
-it("does not warn of outdated workers if all are of this release", async () => {
-  const warnings = warningsOf("HOLDFAST_OUTDATED_WORKER");
-  await simulated(async (run) => {
-    // The warning is emitted once for each queue name.
-    for (const _ of "12") new WorkQueue(run.client(), "current", { rateLimit: { limit: 1, windowMs: 1000 } }).work(() => undefined);
-    await run.sleep(1000);
-  });
-  expect(warnings).toEqual([]);
-});
 
 it("rejects an invalid limit", () =>
   simulated(async (run) => {

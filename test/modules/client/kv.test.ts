@@ -248,7 +248,7 @@ describe.each(WAYS)("keys and values, $name", ({ connect }) => {
     const client = fresh();
     const members = await client.cluster.members();
     expect(members.map(({ name }) => name)).toEqual(["test"]);
-    expect(await client.maintenance.status()).toMatchObject({ version: "3.7.1", leader: members[0]?.id });
+    expect(await client.maintenance.status()).toMatchObject({ version: "3.7.5", leader: members[0]?.id });
     expect(await client.maintenance.alarms()).toEqual([]);
     expect((await client.maintenance.hashKv()).hash).toEqual(expect.any(Number));
     const status = await client.call(MaintenanceService.status, {}, { endpoint: client.endpoints[0] });

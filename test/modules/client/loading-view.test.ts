@@ -16,6 +16,27 @@ describe("a view that is still loading", () => {
     expect(changes).toEqual([]);
   });
 
+  it("throws on a read, and makes until() wait", async () => {
+    await etcd().client.put("banned/eve", "");
+    const view = etcd().client.view("banned/");
+    for (const read of [() => view.has("banned/eve"), () => view.get("banned/eve"), () => view.size, () => view.list(), () => [...view]])
+      expect(read).toThrow(expect.objectContaining({ reason: "invalid-use" }));
+    expect(await view.until(() => view.list(), WAIT)).toHaveLength(1);
+    view.close();
+    expect(view.has("banned/eve")).toBe(true);
+  });
+
+  it("throws the reason on a read if it has ended without loading", async () => {
+    const view = etcd().client.view("banned/", { signal: AbortSignal.abort() });
+    await failureOf(view.ready);
+    expect(() => view.size).toThrow(expect.objectContaining({ reason: "canceled" }));
+  });
+
+  it("rejects until() with the condition's error", async () => {
+    const view = etcd().client.view("none/");
+    await expect(view.until(() => JSON.parse("{"), WAIT)).rejects.toThrow(SyntaxError);
+  });
+
   it("treats false as a result of until()", async () => {
     expect(
       await etcd()
@@ -51,7 +72,7 @@ describe("a view that is still loading", () => {
     onTestFinished(() => provider.close());
     await provider.ready;
     const mail = registry.discover("mail");
-    expect(mail.pick()).toBeUndefined();
+    expect(() => mail.pick()).toThrow("has not loaded yet");
     expect((await mail.waitForOne(WAIT)).address).toBe("a:25");
   });
 

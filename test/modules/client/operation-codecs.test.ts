@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, expectTypeOf, it } from "vitest";
 import { z } from "zod";
-import { stm, type Transaction, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { compare, json, op, utf8 } from "../../../src/client/index.ts";
 import { msgpack } from "../../../src/client/msgpack.ts";
 import { useTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
-import { failureOf, warningsOf } from "./support.ts";
+import { failureOf } from "./support.ts";
 
 const etcd = useTestEtcd({ before: beforeAll, after: afterAll });
 const codec = json(z.number());
@@ -84,19 +84,14 @@ describe("stm", () => {
     expect(value).toEqual({ name: "a", max: 10 });
   });
 
-  it("stores a value that violates the namespace's schema, with a warning", async () => {
-    const warnings = warningsOf("HOLDFAST_UNDECODABLE");
-    // @ts-expect-error a name is a string
-    await stm(etcd().client.namespace("lax/", schemas), (tx) => tx.put("name", 1));
-    expect((await etcd().client.get("lax/name"))?.value).toBe("1");
-    await eventually("the warning is emitted", () => warnings.length === 1);
-  });
-
-  it("accepts a test double that knows no codecs", () => {
-    interface Double extends Pick<Transaction, "revision" | "delete"> {
-      get(key: string | Uint8Array): Promise<string | undefined>;
-      put(key: string | Uint8Array, value: string | Uint8Array): void;
-    }
-    expectTypeOf<Double>().toExtend<Transaction>();
+  it("rejects a value that violates the namespace's schema, and writes nothing", async () => {
+    const config = etcd().client.namespace("strict/", schemas);
+    const writing = stm(config, (tx) => {
+      tx.put("limits", {});
+      // @ts-expect-error a name is a string
+      tx.put("name", 1);
+    });
+    expect(await failureOf(writing)).toMatchObject({ reason: "invalid-use", message: expect.stringContaining("schema") });
+    expect(await etcd().client.count("strict/", { prefix: true })).toBe(0);
   });
 });

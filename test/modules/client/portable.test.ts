@@ -3,32 +3,43 @@ import { readFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import type { Plugin } from "esbuild";
 import { describe, expect, it } from "vitest";
 import { startTestEtcd } from "../../../src/testing/index.ts";
-import { programOf } from "../../support/built.ts";
+import { bundle } from "../../support/faulty-code.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const run = promisify(execFile);
 
+const NODE_BYTES = "src/base/bytes/platform.ts";
+const BROWSER_BYTES = "src/base/bytes/platform-browser.ts";
+
+/** Does for the sources what the condition `#bytes` does in the package. */
+const browserBytes: Plugin = {
+  name: "browser-bytes",
+  setup: ({ onResolve }) => onResolve({ filter: /^\.\/platform\.ts$/ }, () => ({ path: join(ROOT, BROWSER_BYTES) })),
+};
+
 /** Files of this package that importing `path` loads. */
-function reachable(path: string, found = new Set<string>()): Set<string> {
+function reachable(path: string, bytes = NODE_BYTES, found = new Set<string>()): Set<string> {
+  if (path === NODE_BYTES && bytes !== path) return reachable(bytes, bytes, found);
   if (found.has(path)) return found;
   found.add(path);
   const text = readFileSync(join(ROOT, path), "utf8").replace(/\/\*[\s\S]*?\*\/|^\s*\/\/.*$/gm, "");
   for (const [, clause = "", target = ""] of text.matchAll(/^(?:import|export)\b([^;"'`=()]*?)\bfrom\s+"([^"]+)"/gm)) {
     if (/^\s*type\b/.test(clause)) continue;
-    if (target.startsWith(".")) reachable(posix.join(dirname(path), target), found);
+    if (target.startsWith(".")) reachable(posix.join(dirname(path), target), bytes, found);
     else found.add(target);
   }
   return found;
 }
 
 describe("the client without Node", () => {
-  it("imports nothing of Node, no package but the cron parser, and nothing of the server", () => {
+  it("imports nothing of Node, no package but those for bytes and cron, and nothing of the server", () => {
     for (const entry of ["src/client/index.ts", "src/client/concurrency/index.ts"]) {
-      const files = [...reachable(entry)];
+      const files = [...reachable(entry, BROWSER_BYTES)];
       expect(files.length).toBeGreaterThan(30);
-      const packages = entry.includes("concurrency") ? ["croner"] : [];
+      const packages = entry.includes("concurrency") ? ["uint8array-extras", "croner"] : ["uint8array-extras"];
       expect(files.filter((file) => !/^src\/(client|api|base)\//.test(file))).toEqual(packages);
       const own = files.filter((file) => file.startsWith("src/client/"));
       expect(
@@ -57,8 +68,8 @@ describe("the client without Node", () => {
 
   it("works where neither Buffer nor process is there", async () => {
     await using etcd = await startTestEtcd({ listen: true });
-    const program = await programOf("test/modules/client/portable-child.ts");
-    const { stdout } = await run(process.execPath, [program.path, etcd.endpoints[0] as string], { timeout: 60_000 });
+    await using program = await bundle([], ["test/modules/client/portable-child.ts"], [browserBytes]);
+    const { stdout } = await run(process.execPath, [...program.paths, etcd.endpoints[0] as string], { timeout: 60_000 });
     expect(JSON.parse(stdout)).toEqual({
       text: "ü €",
       bytes: [0, 255, 128, 10],

@@ -245,6 +245,14 @@ describe("a schedule", { timeout: 90_000 }, () => {
     expect(start("* * * * *", { timeZone: "Mars/Olympus" })).toThrow("use an IANA name");
     expect(start("* * * * *", { timezone: "UTC" })).toThrow("did you mean timeZone?");
     expect(start("* * * * *", { missed: true })).toThrow('missed must be one of "latest", "all", "skip"');
+    for (const cron of ["0 12 * * ? *", "0 12 ? * MON *", "0/5 * ? * * *", "0 12 1 * ? 2030"]) expect(start(cron)).toThrow("drop the year");
+    for (const cron of ["0 0 12 ? * 2", "0 0 12 ? * 2-6 *", "0 0 12 ? * 6#3", "0 0 12 ? * 6L"]) expect(start(cron)).toThrow("such as MON");
     expect(await etcd.client.leases.list()).toEqual([]);
+  });
+
+  it("accepts a question mark that has one meaning", async () => {
+    await using etcd = await startTestEtcd();
+    for (const cron of ["0 0 12 * * ?", "0 0 12 ? * MON-FRI", "0 0 12 ? * FRI#3", "0 0 12 ? * 0-4", "0 0 12 * * ? *", "0 12 ? * 2"])
+      await schedule(etcd.client, "s", cron, () => undefined).close();
   });
 });

@@ -89,7 +89,9 @@ describe("a work queue", { timeout: 90_000 }, () => {
     expect(hours).toEqual([1, 2, 4]);
     expect(reported).toEqual([1, 2, 3].map((attempt) => ({ id, attempt })));
     const letters = await queue.deadLetters();
-    expect(letters).toEqual([{ id, value: "bad", attempts: 3, error: "Error: no route", failedAt: expect.any(Date) }]);
+    expect(letters).toEqual([
+      { id, value: "bad", attempts: 3, createdAt: expect.any(Date), error: "Error: no route", failedAt: expect.any(Date) },
+    ]);
     expect(await queue.deadLetters({ after: letters[0] })).toEqual([]);
     broken = false;
     expect([await queue.retry(letters[0]!), await queue.retry(id), await queue.discard(id)]).toEqual([true, false, false]);
@@ -248,7 +250,14 @@ describe("a work queue", { timeout: 90_000 }, () => {
     const stateIs = (id: string, state: string) => eventually(`${id} is ${state}`, async () => (await queue.get(id))?.state === state);
     for (const id of ["fails", "dies", "runs", "waits/1"]) await queue.add(id, { id });
     for (const id of ["later", "never"]) await queue.add(id, { id, delayMs: 3_600_000 });
-    expect(await queue.get("waits/1")).toEqual({ id: "waits/1", value: "waits/1", state: "waiting", attempts: 0, dueAt: expect.any(Date) });
+    expect(await queue.get("waits/1")).toEqual({
+      id: "waits/1",
+      createdAt: expect.any(Date),
+      value: "waits/1",
+      state: "waiting",
+      attempts: 0,
+      dueAt: expect.any(Date),
+    });
     expect([await queue.cancel("waits/1"), await queue.cancel("never"), await queue.cancel("never")]).toEqual([true, true, false]);
     const seen: string[] = [];
     await using _worker = queue.work(async ({ id }) => {

@@ -18,7 +18,7 @@ let member: Replica;
 
 beforeAll(async () => {
   prepareBuild();
-  member = await joinCluster({ dataDir, secret: randomBytes(32).toString("base64") });
+  member = await joinCluster({ dataDir, secret: randomBytes(32).toString("base64"), listenClientUrls: "http://127.0.0.1:0" });
 }, 120_000);
 
 afterAll(async () => {

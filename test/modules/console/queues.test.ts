@@ -385,10 +385,9 @@ it("pauses, resumes and aborts, unless a worker of an earlier release would igno
   await client.put("holdfast/queues/steered/active/2/orphan", "{}");
   const { key = "", modRevision = "" } = (await found(name, "orphan")) ?? {};
   const { txn, warning } = await request("jobTxn", { ...name, action: "abort", key, modRevision });
-  expect([await succeeds(txn), warning]).toEqual([true, expect.stringContaining("can run again")]);
+  expect([await succeeds(txn), warning]).toEqual([true, expect.stringContaining("workers/1 is older")]);
   expect([(await found(name, "orphan"))?.isAborting, (await found(name, "old"))?.isAborting]).toEqual([true, undefined]);
-  const rejections = [refusal(setPaused(true)), refusal(txnFor(name, "abort", await found(name, "old")))];
-  expect([...(await Promise.all(rejections)), await setPaused(false)]).toEqual(["outdated-worker", "outdated-worker", true]);
+  expect((await request("pauseTxn", { ...name, paused: true })).warning).toBe(warning);
 });
 
 it("lists the newest failures first, and follows changes without another scan", { timeout: 90_000 }, async () => {

@@ -40,18 +40,17 @@ function sentBareEtag({ requests }: ConditionalStub): boolean {
   return requests.some(({ headers }) => headers["if-match"]?.startsWith('"') === false);
 }
 
-it.for<[string, Behaviour, boolean]>([
-  ["S3", {}, false],
-  ["a store that ignores a bare ETag", { bare: "ignores" }, false],
-  ["Ceph", { quoted: "rejects" }, true],
-  ["Ceph with a prefix policy", { quoted: "rejects", missing: DENIED }, true],
-  ["Google Cloud Storage", { isGoogle: true }, true],
-])("on %s, five processes probe concurrently, and one wins each swap", { timeout: 60_000 }, async ([, behaviour, usesDialect]) => {
+it.for<[string, Behaviour]>([
+  ["S3", {}],
+  ["a store that ignores a bare ETag", { bare: "ignores" }],
+  ["Ceph", { quoted: "rejects" }],
+  ["Ceph with a prefix policy", { quoted: "rejects", missing: DENIED }],
+  ["Google Cloud Storage", { isGoogle: true }],
+])("on %s, five processes probe concurrently, and one wins each swap", { timeout: 60_000 }, async ([, behaviour]) => {
   using stub = await ConditionalStub.start(behaviour);
   const { store: reader } = await connect(stub);
   const all = await Promise.all(Array.from({ length: 5 }, () => connect(stub)));
-  const probed = await Promise.all(all.map(async ({ store, bucket }) => [await store.isSupported(), bucket.usesDialect]));
-  expect(probed).toEqual(all.map(() => [true, usesDialect]));
+  expect(await Promise.all(all.map(({ store }) => store.isSupported()))).toEqual(all.map(() => true));
   for (const step of ["create", "replace"]) {
     const view = await reader.read();
     const results = await Promise.all(all.map(({ store }) => store.swap(view, RECORD)));
@@ -69,19 +68,17 @@ describe("the probe", () => {
     "fails for %j",
     async (behaviour) => {
       using stub = await ConditionalStub.start(behaviour);
-      for (const { store, bucket } of [await connect(stub), await connect(stub)]) {
-        expect([await store.isSupported(), bucket.usesDialect]).toEqual([false, false]);
-      }
+      for (const { store } of [await connect(stub), await connect(stub)]) expect(await store.isSupported()).toBe(false);
     },
   );
 
   it.each(["honours", "rejects"] as const)("finds the form after lost races, if the store %s quotes", async (quoted) => {
     using stub = await ConditionalStub.start({ quoted });
-    const { store, bucket } = await connect(stub);
+    const { store } = await connect(stub);
     stub.intercept = ({ method }) => (method === "PUT" ? stub.write(PROBE_KEY) : undefined);
     await expect(store.isSupported()).rejects.toThrow("other processes keep changing");
     stub.intercept = undefined;
-    expect([await store.isSupported(), bucket.usesDialect]).toEqual([true, quoted === "rejects"]);
+    expect([await store.isSupported(), sentBareEtag(stub)]).toEqual([true, quoted === "rejects"]);
   });
 
   it("keeps the quotes after transient conflicts", async () => {

@@ -1,6 +1,7 @@
 /** A cluster that has lost all its disks is started again beside its backup. */
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { describe, expect, it } from "vitest";
+import os from "node:os";
+import { describe, expect, it, vi } from "vitest";
 import { restoreGenerated } from "../../../src/add-ons/offline/tools/store-tools.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { runTool } from "../../../src/cli/cobra/command.ts";
@@ -12,7 +13,7 @@ import { get, put } from "../../support/cluster.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
-import { archived, backup, rangesOf, Site, stateOfFile } from "./support.ts";
+import { archived, backup, rangesOf, Site, stateOfFile, timelinesOf } from "./support.ts";
 
 const AUTO = { backupRestore: "auto" } as const;
 
@@ -102,7 +103,7 @@ it("warns about an empty redeployment, and lets only an operator choose between 
   await using site = new Site();
   await (await saved(site, "old")).close();
   const empty = await saved(site, "empty");
-  await site.reported("also has data that this cluster was not restored from");
+  await site.reported("also has data that this cluster has not replaced");
   await empty.close();
   await expect(site.restored()).rejects.toThrow("--timeline");
   const timeline = (await rangesOf(site.url))[0]?.timeline as string;
@@ -144,6 +145,62 @@ it("does not take a drill for the successor of an idle cluster", async () => {
       (error: Error) => error.message.includes("--timeline"),
     ),
   );
+});
+
+describe.concurrent("a manual restore at other peer URLs", { timeout: 180_000 }, () => {
+  const ELSEWHERE = { initialAdvertisePeerUrls: "http://drill.invalid:2380" };
+  const FLAGS = ["--initial-advertise-peer-urls", "http://drill.invalid:2380", "--initial-cluster", "default=http://drill.invalid:2380"];
+
+  async function restored(site: Site, name: string, flags: readonly string[], config: EtcdConfig): Promise<void> {
+    expect(await backup("restore", site.url, "--data-dir", site.path(name), ...flags)).toMatchObject({ status: 0 });
+    await (await saved(site, name, config)).close();
+  }
+
+  const statesOf = async ({ url }: Site): Promise<string[]> => (await timelinesOf(url)).map(({ state }) => state);
+
+  it("replaces nothing, so an automatic restore waits, also after a restore of the drill", async () => {
+    await using site = new Site();
+    await (await saved(site, "production")).close();
+    await restored(site, "drill", FLAGS, ELSEWHERE);
+    expect(await statesOf(site)).toEqual(["current", "current"]);
+    await restored(site, "again", [...FLAGS, "--timeline", (await timelinesOf(site.url))[1]?.timeline as string], ELSEWHERE);
+    expect(await statesOf(site)).toEqual(["current", "expiring", "current"]);
+    const { started } = await waiting(site, "the timelines of several clusters");
+    started.catch(() => undefined);
+  });
+
+  it("replaces nothing through a snapshot file either", async () => {
+    await using site = new Site();
+    await (await saved(site, "production")).close();
+    await site.restored();
+    const { io } = recordingIo();
+    const words = ["snapshot", "restore", site.path("restored.db"), "--data-dir", site.path("drill"), ...FLAGS];
+    expect(await runTool(utlTool, [...words, "--bump-revision", "2000000000", "--mark-compacted"], io, io)).toBe(0);
+    await (await saved(site, "drill", ELSEWHERE)).close();
+    expect(await statesOf(site)).toEqual(["current", "current"]);
+  });
+
+  it("replaces its parent with --replace", async () => {
+    await using site = new Site();
+    await (await saved(site, "production")).close();
+    await restored(site, "moved", [...FLAGS, "--replace"], ELSEWHERE);
+    expect(await statesOf(site)).toEqual(["expiring", "current"]);
+    expect(await get(await site.start("new", AUTO), "moved")).toBe("saved");
+  });
+});
+
+it("takes the default peer URL for the same only on the same machine", async () => {
+  await using site = new Site();
+  const restoreAs = async (name: string): Promise<string[]> => {
+    const timeline = (await timelinesOf(site.url)).at(-1)?.timeline as string;
+    await backup("restore", site.url, "--timeline", timeline, "--data-dir", site.path(name));
+    await (await saved(site, name)).close();
+    return (await timelinesOf(site.url)).map(({ state }) => state);
+  };
+  await (await saved(site, "production")).close();
+  expect(await restoreAs("repaired")).toEqual(["expiring", "current"]);
+  using _ = vi.spyOn(os, "hostname").mockReturnValue("laptop");
+  expect(await restoreAs("drill")).toEqual(["expiring", "current", "current"]);
 });
 
 it("deletes an expired parent, but never an unrelated timeline", async () => {

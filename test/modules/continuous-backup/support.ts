@@ -117,6 +117,8 @@ export class Site implements AsyncDisposable {
         electionTimeout: 200,
         bcryptCost: 4,
         backupUrl: this.url,
+        // Many tests start empty beside a backup, or with a bucket that fails.
+        backupRestore: "off",
         ...config,
       },
       {

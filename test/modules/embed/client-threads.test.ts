@@ -144,7 +144,8 @@ describe("threads: 1", () => {
     }
     await auth.grantPermission("reader", { key: "a", type: "READ" });
     await auth.enable();
-    const tls = { ca: authority.ca, ...authority.issue({ commonName: "alice", uses: ["client"] }) };
+    const issued = authority.issue({ commonName: "alice", uses: ["client"] });
+    const tls = { ca: authority.ca, cert: issued.cert, key: issued.key };
     const connect = (credentials?: Credentials): EtcdClient =>
       createClient({ endpoints: secure.clientUrls, transport: grpc({ tls }), credentials });
     await using alice = connect();

@@ -1,4 +1,7 @@
-/** Replicas of `joinCluster` in this process, with real ports and directories. */
+/**
+ * Replicas of `joinCluster` in this process, with real ports and directories. `TestCluster` gives
+ * its members their founders, whereas these tests are about how replicas find each other.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -183,9 +183,11 @@ it("replicas join a cluster that has authentication enabled", LONG, async () => 
   await auth.addRole("root");
   await auth.grantRole("root", "root");
   await auth.enable();
-  const warnings: string[] = [];
-  const second = await deployment.start(1, [0], config, { onWarning: (code) => warnings.push(code) });
-  expect(warnings).toContain("HOLDFAST_SINGLE_PEER");
+  const second = await deployment.start(1, [0, 1], config);
   await second.client.put("a", "1");
-  expect(await read(await deployment.start(1, [0], config), "a")).toBe("1");
+  await second.close();
+  // With data, a list of one other peer only causes a warning.
+  const warnings: string[] = [];
+  expect(await read(await deployment.start(1, [0], config, { onWarning: (code) => warnings.push(code) }), "a")).toBe("1");
+  expect(warnings).toContain("HOLDFAST_SINGLE_PEER");
 });

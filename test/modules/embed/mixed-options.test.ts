@@ -28,27 +28,55 @@ const portOf = (deployment: Deployment, at = 0): JoinConfig => ({ listenClientUr
 const backupOf = ({ root }: Deployment): JoinConfig => ({ backupUrl: pathToFileURL(join(root, "backup")).href });
 const hostFileOf = (deployment: Deployment): string => join(deployment.dataDir(0), "host/host.json");
 
-it("a host keeps its member, and an application with a backup and a port warns until it takes over", async () => {
+it.each([{}, { maxTxnOps: 500 }])("a script with %j hands the member over to an application with a backup and a port", async (config) => {
   const deployment = await Deployment.create();
-  const script = await joined(deployment, {});
+  const script = await joined(deployment, config);
+  const { client } = script.replica;
+  const watch = client.watch("k");
+  await watch.ready;
+  let [written, isWriting] = [0, true];
+  const writing = (async () => {
+    while (isWriting) await client.put("count", String(++written));
+  })();
   const app = await joined(deployment, { ...backupOf(deployment), ...portOf(deployment) });
+  expect([script.replica.isHost, app.replica.isHost]).toEqual([false, true]);
   await app.replica.client.put("k", "app");
-  expect([script.replica.isHost, script.warnings]).toEqual([true, []]);
-  expect(app.warnings).toEqual([expect.stringContaining("in effect: backupUrl, listenClientUrls;")]);
-
-  await script.replica.close();
-  expect([await read(app.replica, "k"), app.replica.isHost, app.warnings.length]).toEqual(["app", true, 1]);
+  isWriting = false;
+  await writing;
+  expect((await app.replica.client.get("count"))?.version).toBe(written);
+  expect((await watch[Symbol.asyncIterator]().next()).value).toMatchObject({ events: [{ type: "put", key: "k" }] });
   expect((await fetch(`http://${deployment.address(0)}/health`)).ok).toBe(true);
   await eventually("the backup has begun", () => existsSync(join(deployment.root, "backup")));
+  await script.replica.close();
+});
+
+it("the application gets the member although several scripts compete, and a script resumes if it cannot start", async () => {
+  const deployment = await Deployment.create();
+  const scripts = [await joined(deployment, {}), await joined(deployment, {}), await joined(deployment, {})];
+  const open = { listenClientUrls: "http://0.0.0.0:0" };
+  await expect(joined(deployment, open)).rejects.toThrow("the client port is not authenticated");
+  for (const { replica } of scripts) await replica.client.put("k", "script", { timeoutMs: 30_000, retry: "always" });
+  const app = await joined(deployment, backupOf(deployment));
+  expect([app.replica.isHost, await read(app.replica, "k")]).toEqual([true, "script"]);
+  for (const { replica } of scripts) await replica.close();
+});
+
+it("beside a host of the previous release, which does not hand over, the application warns", async () => {
+  const deployment = await Deployment.create();
+  const script = await joined(deployment, {});
+  const { handsOver: _unknown, ...released } = JSON.parse(readFileSync(hostFileOf(deployment), "utf8")) as HostFacts;
+  writeFileSync(hostFileOf(deployment), JSON.stringify(released));
+  const app = await joined(deployment, backupOf(deployment));
+  expect([script.replica.isHost, app.warnings]).toEqual([true, [expect.stringContaining("in effect: backupUrl;")]]);
 });
 
 it("processes that each have what the other lacks keep their host, and warn of each option", async () => {
   const deployment = await Deployment.create();
   const first = await joined(deployment, portOf(deployment));
-  const second = await joined(deployment, { ...backupOf(deployment), ...portOf(deployment, 1), maxTxnOps: 500 });
+  const second = await joined(deployment, { listenMetricsUrls: `http://${deployment.address(1)}`, maxTxnOps: 500 });
   const third = await joined(deployment, portOf(deployment));
   expect([first.replica.isHost, first.warnings, third.warnings]).toEqual([true, [], []]);
-  expect(second.warnings).toEqual([expect.stringContaining("backupUrl, listenClientUrls, maxTxnOps")]);
+  expect(second.warnings).toEqual([expect.stringContaining("listenMetricsUrls, maxTxnOps")]);
   await second.replica.close();
 });
 
@@ -62,13 +90,12 @@ it("a script that takes over names the options that are now off", async () => {
   expect(script.warnings).toEqual([expect.stringContaining("in effect: backupUrl, maxTxnOps;")]);
 });
 
-it("a host of release 0.4.0 publishes no options, so the application warns that it cannot check them", async () => {
+it("a host that is too old to publish its options is reported", async () => {
   const deployment = await Deployment.create();
   await joined(deployment, {});
   const { options: _unknown, ...released } = JSON.parse(readFileSync(hostFileOf(deployment), "utf8")) as HostFacts;
   writeFileSync(hostFileOf(deployment), JSON.stringify(released));
-  const app = await joined(deployment, { ...backupOf(deployment), ...portOf(deployment) });
-  expect([app.replica.isHost, app.warnings]).toEqual([false, [expect.stringContaining("backupUrl, listenClientUrls")]]);
+  await expect(joined(deployment, {})).rejects.toThrow("too old to run beside this one");
 });
 
 it("a script and a replica with an address do not share a directory", async () => {

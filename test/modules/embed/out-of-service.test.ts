@@ -144,10 +144,10 @@ describe("the probes of a member that has no store yet", LONG, () => {
   it("find it alive and not ready while it waits to join, and ready when it has joined", async () => {
     const deployment = await Deployment.create();
     const [url, founder] = [`http://${deployment.address(6)}`, deployment.address(0)];
-    await using _ = await deployment.waiting(1, [0], founder, { listenMetricsUrls: url });
+    await using _ = await deployment.waiting(1, [0, 1], founder, { listenMetricsUrls: url });
     expect(await probe(url, founder)).toEqual(["ok\n", 503, 503]);
     expect((await fetch(`${url}/metrics`)).status).toBe(200);
-    await deployment.start(0, [0]);
+    await deployment.start(0, [0, 1]);
     await eventually("it is ready", async () => (await fetch(`${url}/readyz`)).ok);
   });
 

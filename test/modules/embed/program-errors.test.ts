@@ -4,10 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { withOptionNames } from "../../../src/config/option-names.ts";
-import { ConfigError, type EtcdConfig, startEtcd } from "../../../src/index.ts";
+import { attach, ConfigError, type EtcdConfig, startEtcd } from "../../../src/index.ts";
 import { faultRun, startTestCluster, startTestEtcd } from "../../../src/testing/index.ts";
 import { prepareBuild, ROOT } from "../../support/built.ts";
-import { settle } from "../../support/waiting.ts";
 
 const CLOSED: EtcdConfig = { listenClientUrls: [], listenPeerUrls: [] };
 const MEMORY: EtcdConfig = { ...CLOSED, inMemory: true };
@@ -17,19 +16,6 @@ function failureOf(promise: Promise<unknown>): Promise<Error> {
     () => expect.unreachable(),
     (error: Error) => error,
   );
-}
-
-async function warningsOf(work: () => Promise<unknown>): Promise<string[]> {
-  const messages: string[] = [];
-  const collect = ({ code, message }: NodeJS.ErrnoException): void => void (code === "HOLDFAST_UNKNOWN_OPTION" && messages.push(message));
-  process.on("warning", collect);
-  try {
-    await work();
-    await settle();
-  } finally {
-    process.off("warning", collect);
-  }
-  return messages;
 }
 
 describe("errors name options instead of flags", () => {
@@ -89,21 +75,18 @@ describe("unknown options", () => {
     await expect(startEtcd({ readyTimeoutMs: 1 } as EtcdConfig)).rejects.toThrow("belongs in the second argument");
   });
 
-  it("cause a warning elsewhere, and known ones do not", async () => {
-    const warnings = await warningsOf(async () => {
-      await (await startEtcd({ ...MEMORY, thread: "no" as never }, { readyTimeout: 1, dataDir: "a", lockTimeoutMs: 1 } as object)).close();
-      await (await startTestEtcd({ maxTxnOps: 1, listen: false } as object)).close();
-      await (await startTestCluster({ size: 1, members: 5 } as object)).close();
-      await faultRun({ seed: 1, members: 1, faults: ["crash" as never], body: async () => 1, ...{ duration: 1 } });
-    });
-    expect(warnings).toEqual([
-      'startEtcd ignores the unknown option "readyTimeout". Did you mean "readyTimeoutMs"?',
-      'startEtcd ignores the unknown option "dataDir". Pass it in the first argument.',
-      "startEtcd ignores thread, because it is of type string. Pass true or false.",
-      'startTestEtcd ignores the unknown option "maxTxnOps". Pass it as { config: { maxTxnOps } }.',
-      'startTestCluster ignores the unknown option "members". Its options are size, listen, watchSilenceMs, config.',
-      'faultRun ignores the unknown option "duration". Did you mean "durationMs"?',
-      'faultRun has no fault "crash". Its faults are kill, pause, partition, client-cut, client-pause.',
-    ]);
+  const body = async (): Promise<void> => undefined;
+  it.each<[string, () => Promise<unknown>]>([
+    ["startEtcd has no option readyTimeout; did you mean readyTimeoutMs?", () => startEtcd(MEMORY, { readyTimeout: 1 } as object)],
+    ["startEtcd has no option dataDir; pass it in the first argument", () => startEtcd(MEMORY, { dataDir: "a" } as object)],
+    ['thread must be true or false, not "no"', () => startEtcd({ ...MEMORY, thread: "no" as never })],
+    ["onStatus has no effect when thread is true", () => startEtcd({ ...MEMORY, thread: true }, { onStatus: body })],
+    ["attach has no option wait; did you mean waitMs?", () => attach({ wait: 1 } as object)],
+    ["has no option maxTxnOps; pass it as { config: { maxTxnOps } }", () => startTestEtcd({ maxTxnOps: 1 } as object)],
+    ["startTestCluster has no option members; valid options are size, ", () => startTestCluster({ members: 1 } as object)],
+    ["faultRun has no option duration; did you mean durationMs?", () => faultRun({ seed: 1, body, ...{ duration: 1 } })],
+    ['a fault must be one of "kill", ', () => faultRun({ seed: 1, body, faults: ["crash" as never] })],
+  ])("are rejected elsewhere: %s", async (message, start) => {
+    await expect(start()).rejects.toMatchObject({ reason: "invalid-use", message: expect.stringContaining(message) });
   });
 });

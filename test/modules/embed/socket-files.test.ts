@@ -4,7 +4,7 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
+import { DEFAULT_TIMEOUTS, TestCluster } from "../../support/cluster.ts";
 
 function health(socketPath: string): Promise<string> {
   return new Promise((resolve, reject) => {
@@ -25,20 +25,23 @@ test("a cluster works over Unix sockets alone", async () => {
   const names = ["a", "b", "c"];
   const peer = (name: string): string => `unix://${join(directory, `${name}.peer`)}`;
   const client = (name: string): string => join(directory, `${name}.client`);
-  const members: EtcdServer[] = [];
+  const cluster = new TestCluster(names, {
+    peerUrl: peer,
+    config: (name) => ({
+      ...DEFAULT_TIMEOUTS,
+      inMemory: true,
+      listenClientUrls: `unix://${client(name)}`,
+      advertiseClientUrls: undefined,
+      initialAdvertisePeerUrls: undefined,
+    }),
+  });
   onTestFinished(async () => {
-    await Promise.all(members.map((member) => member.close()));
+    await cluster.close();
     // An orderly end leaves none behind.
     expect(readdirSync(directory)).toEqual([]);
     rmSync(directory, { recursive: true, force: true });
   });
-  const initialCluster = names.map((name) => `${name}=${peer(name)}`).join(",");
-  for (const name of names) {
-    members.push(
-      await startEtcd({ name, inMemory: true, initialCluster, listenPeerUrls: peer(name), listenClientUrls: `unix://${client(name)}` }),
-    );
-  }
-  await Promise.all(members.map((member) => member.ready));
+  const members = await cluster.startAll();
   await members[0]?.client.put("k", "v");
   expect(await members[2]?.client.get("k")).toMatchObject({ key: "k" });
   expect(members.map((member) => member.peerUrls)).toEqual(names.map((name) => [peer(name)]));

@@ -70,7 +70,8 @@ it("a founder that lost its data joins the members that are left; alone it found
     startInCluster(
       { name: `n${at}`, dataDir: directory(at), listenClientUrls: [client(at)], listenPeerUrls: [peer(at)] },
       {},
-      { founders: [peer(0)] },
+      // The first lists only itself, as it does until its restart in a cluster that has grown.
+      { founders: (at === 0 ? [0] : [0, 1, 2]).map(peer), shrinkOnClose: true },
     );
   const put = (at: number): Promise<{ cluster_id: string; member_id: string }> =>
     eventually("a put", async () => JSON.parse((await postJson(client(at), "/v3/kv/put", { key: "YQ==" })).text).header);

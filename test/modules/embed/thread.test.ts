@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type * as holdfast from "../../../src/index.ts";
 import { IS_FULL } from "../../support/amounts.ts";
 import { prepareBuild, ROOT } from "../../support/built.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import { DEFAULT_TIMEOUTS, loopbackUrls, TestCluster } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
 
 type Package = typeof holdfast;
@@ -40,23 +40,13 @@ async function failureOf(promise: Promise<unknown>): Promise<Error & { reason?: 
 
 describe("thread: true", () => {
   it("keeps its leadership and its followers while the program blocks", async () => {
-    const port = await freePorts(3);
-    const urls = [0, 1, 2].map((i) => `http://127.0.0.1:${port + i}`);
-    const initialCluster = urls.map((url, i) => `m${i}=${url}`).join(",");
-    const members = await Promise.all(
-      urls.map((url, i) =>
-        startEtcd({
-          ...ALONE,
-          name: `m${i}`,
-          dataDir: join(scratch, `m${i}`),
-          listenPeerUrls: [url],
-          initialCluster,
-          unsafeNoFsync: true,
-          electionTimeout: ELECTION_MS,
-        }),
-      ),
-    );
-    await Promise.all(members.map(({ ready }) => ready));
+    await using cluster = new TestCluster(["m0", "m1", "m2"], { peerUrl: await loopbackUrls(3), starter: () => startEtcd });
+    const members = await cluster.startAll(cluster.names, {
+      ...DEFAULT_TIMEOUTS,
+      thread: true,
+      unsafeNoFsync: true,
+      electionTimeout: ELECTION_MS,
+    });
     const leader = (): holdfast.EtcdServer => members.find(({ isLeader }) => isLeader) as holdfast.EtcdServer;
     await eventually("there is a leader", leader);
     const term = async (): Promise<number> => (await leader().client.put("a", "1")).header.raftTerm;
@@ -69,7 +59,6 @@ describe("thread: true", () => {
       expect([leader().id, await term()]).toEqual(before);
       return true;
     });
-    await Promise.all(members.map((member) => member.close()));
   });
 
   it("rejects a locked directory, and the options and properties that cannot cross threads", async () => {

@@ -64,12 +64,3 @@ it("releases a large value that is no longer read", async () => {
   wait(61);
   expect(h.store.caches.bytes).toBe(0);
 });
-
-it("keeps unread values while rows are slow to read", async () => {
-  const { h, wait } = await filled({ hasSlowRows: true });
-  wait(61);
-  expect(h.store.caches.bytes).toBeGreaterThan(26 * MIB);
-  h.store.caches.endSlowRows();
-  wait(5);
-  expect(h.store.caches.bytes).toBe(16 * MIB);
-});

@@ -4,8 +4,6 @@
  */
 import { beforeAll, describe, expect, test } from "vitest";
 import * as api from "../../../src/api/index.ts";
-import { openStoreDirectory } from "../../../src/storage/backend/index.ts";
-import { checkoutOf, missingCheckout } from "../../released/checkouts.ts";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { ETCD_VERSIONS, ETCD_VERSIONS_MISSING, etcdOf } from "../../support/etcd-versions.ts";
 import { freePorts } from "../../support/free-ports.ts";
@@ -36,13 +34,6 @@ async function hashes(cluster: ProcessCluster): Promise<number[]> {
     running.map((member) => cluster.call(member, "/v3/maintenance/hashkv", { revision: String(revision) })),
   );
   return answers.map((text) => api.parseJson(api.HashKVResponse, text).hash);
-}
-
-async function storeFormatOf({ spec }: Member): Promise<number | undefined> {
-  const store = await openStoreDirectory(`${spec.dataDir}/member/snap/db`);
-  const format = store.formatStatus?.().format;
-  await store.close();
-  return format;
 }
 
 describe("with etcd itself", () => {
@@ -85,27 +76,8 @@ describe("with etcd itself", () => {
       await cluster.start(ours);
       expect(new Set(await hashes(cluster)).size).toBe(1);
       for (const member of cluster.list) expect(member.process?.ending).toBeUndefined();
-
-      await cluster.stop(ours);
-      expect(await storeFormatOf(ours)).toBe(3);
     },
   );
-
-  test("a member that joins etcd members keeps store format 2 while another member has it", { timeout: TEST_MS }, async (context) => {
-    const [kind, released] = [etcdOf("3.7"), checkoutOf("0.6")];
-    if (kind === undefined || released === undefined)
-      return context.skip(kind === undefined ? ETCD_VERSIONS_MISSING : missingCheckout("0.6"));
-    await using cluster = new ProcessCluster({ kind, size: 1, portBase: await freePorts(6) });
-    await cluster.startAll();
-    for (const next of [holdfastKind(`${released}/dist/cli/holdfast.cjs`), HOLDFAST]) {
-      const member = await eventually("a member is added", () => cluster.add(cluster.first));
-      member.kind = next;
-      await cluster.start(member);
-    }
-    const ours = cluster.list.at(-1) as Member;
-    await cluster.stop(ours);
-    expect(await storeFormatOf(ours)).toBe(2);
-  });
 
   test.for(ETCD_VERSIONS)(
     "promotions and keep-alives work through any member, with etcd %s",

@@ -3,6 +3,7 @@ import * as net from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
 import type { ClusterId } from "../../../src/base/ids.ts";
+import { HOLDFAST_VERSION } from "../../../src/base/system/build-info.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { FrameKind, smallFrame } from "../../../src/net/peer/frame.ts";
 import { fetchMembers, fetchVersion, NoMembersError } from "../../../src/net/peer/index.ts";
@@ -324,7 +325,8 @@ describe("rejections", () => {
         agent: false,
         headers: {
           Connection: "Upgrade",
-          Upgrade: path === "/raft/snapshot" ? "holdfast-snapshot/1" : "holdfast-raft/1",
+          Upgrade: path === "/raft/snapshot" ? "holdfast-snapshot/2" : "holdfast-raft/1",
+          "X-Holdfast-Proposals": "in-their-term",
           "X-Server-From": "1",
           "X-Server-Version": "3.7.1",
           "X-Min-Cluster-Version": "3.0.0",
@@ -350,7 +352,8 @@ describe("rejections", () => {
   }
 
   test.each([
-    ["all right", {}, 101, ""],
+    ["all right, without the name of its release", {}, 101, ""],
+    ["may append a proposal in a later term", { "X-Holdfast-Proposals": "" }, 412, expect.stringContaining("outdated release")],
     ["one of several protocols", { Upgrade: "holdfast-raft/9, holdfast-raft/1" }, 101, ""],
     ["another protocol", { Upgrade: "holdfast-raft/9" }, 412, "incompatible version"],
     ["no version", { "X-Server-Version": "" }, 412, "incompatible version"],
@@ -372,11 +375,17 @@ describe("rejections", () => {
     b.removedIds.add(memberId(0xbad));
     for (const path of ["/raft/stream", "/raft/snapshot"]) {
       const given: Record<string, string> = { ...headers };
-      if (path === "/raft/snapshot" && given.Upgrade !== undefined) given.Upgrade = given.Upgrade.replaceAll("raft", "snapshot");
+      if (path === "/raft/snapshot" && given.Upgrade !== undefined) given.Upgrade = given.Upgrade.replace("raft/1", "snapshot/2");
       const answer = await upgrade(b.url(), given, path);
       expect([answer.status, answer.text]).toEqual([status, text]);
-      expect(answer.headers["x-etcd-cluster-id"]).toBe("c1");
+      expect(answer.headers).toMatchObject({ "x-etcd-cluster-id": "c1", "x-holdfast-release": HOLDFAST_VERSION });
     }
+  });
+
+  test("a request of a web page gets no response", async () => {
+    const b = await member(2);
+    expect((await fetch(`${b.url()}/members`)).status).toBe(200);
+    await expect(fetch(`${b.url()}/members`, { headers: { origin: "http://other.example" } })).rejects.toThrow("fetch failed");
   });
 
   test("a wrong cluster is logged in etcd's words, changes nothing, and stops no member", async () => {
@@ -445,7 +454,8 @@ describe("hostile peers", () => {
         agent: false,
         headers: {
           Connection: "Upgrade",
-          Upgrade: path === "/raft/snapshot" ? "holdfast-snapshot/1" : "holdfast-raft/1",
+          Upgrade: path === "/raft/snapshot" ? "holdfast-snapshot/2" : "holdfast-raft/1",
+          "X-Holdfast-Proposals": "in-their-term",
           "X-Server-From": options.from ?? "1",
           "X-Server-Version": "3.7.1",
           "X-Min-Cluster-Version": "3.0.0",
@@ -465,19 +475,6 @@ describe("hostile peers", () => {
       request.end();
     });
   }
-
-  test("a peer counts as an earlier release until it reconnects with a later one", async () => {
-    const b = await member(2);
-    expect(b.transport.takesLateProposals?.()).toBe(false);
-    const port = await freePorts(1);
-    b.transport.setPeers([{ id: memberId(1), urls: [`http://127.0.0.1:${port}`] }]);
-    (await connect(b.url())).destroy();
-    expect(b.transport.takesLateProposals?.()).toBe(true);
-    const a = await member(1, { listenUrls: [`http://127.0.0.1:${port}`] });
-    a.transport.setPeers([{ id: b.id, urls: [b.url()] }]);
-    await eventually("connected", () => isConnected(a, b));
-    expect(b.transport.takesLateProposals?.()).toBe(false);
-  });
 
   const closed = (socket: net.Socket): Promise<void> =>
     new Promise((resolve) => {

@@ -1,12 +1,12 @@
-import { createHash, randomBytes } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import * as http from "node:http";
 import type * as net from "node:net";
 import { brotliCompressSync } from "node:zlib";
 import { afterEach, describe, expect, test } from "vitest";
 import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
-import { FrameDecoder, FrameKind, numberContent, smallFrame } from "../../../src/net/peer/frame.ts";
-import type { PeerHandlers, SnapshotInfo, SnapshotSource } from "../../../src/net/peer/index.ts";
+import { FrameDecoder, FrameKind, numberContent, numberFrame, smallFrame } from "../../../src/net/peer/frame.ts";
+import type { PeerHandlers, SnapshotSource } from "../../../src/net/peer/index.ts";
 import { decodeError, encodeSnapshotOffer } from "../../../src/net/peer/message-codec.ts";
 import { amount } from "../../support/amounts.ts";
 import { TestAuthority } from "../../support/certificates.ts";
@@ -45,9 +45,8 @@ function store(): Partial<PeerHandlers> & { bytes: Buffer; attempts: number[]; d
       state.attempts.push(state.bytes.byteLength);
       return state.bytes.byteLength;
     },
-    async onSnapshot(_message: unknown, chunks: AsyncIterable<Uint8Array>, info: SnapshotInfo): Promise<void> {
+    async onSnapshot(_message: unknown, chunks: AsyncIterable<Uint8Array>): Promise<void> {
       for await (const chunk of chunks) state.bytes = Buffer.concat([state.bytes, chunk]);
-      if (!info.isEstimate) expect(state.bytes.byteLength).toBe(info.sizeBytes);
       state.done++;
     },
   };
@@ -331,26 +330,19 @@ describe("snapshots between members", () => {
     });
   });
 
-  test("a source that is not as long as it said, or cannot be read, ends the sending immediately", async () => {
+  test("a source that cannot be read ends the sending immediately", async () => {
     const [a, b] = [await member(1), await member(2)];
     a.transport.setPeers([{ id: b.id, urls: [b.url()] }]);
-    const fresh = (): void => {
-      b.handlers = store();
-    };
-    const source = (pieces: number, fail?: Error) => ({
-      info: { id: "wrong", sizeBytes: 1000 },
+    b.handlers = store();
+    const source = {
+      info: { id: "unreadable", sizeBytes: 1000 },
       async *read() {
-        for (let i = 0; i < pieces; i++) yield new Uint8Array(100);
-        if (fail !== undefined) throw fail;
+        yield new Uint8Array(100);
+        throw new Error("EIO");
       },
       close: async () => undefined,
-    });
-    fresh();
-    await expect(a.transport.sendSnapshot(snapshotMessage(a.id, b.id), source(9), never)).rejects.toThrow("shorter");
-    fresh();
-    await expect(a.transport.sendSnapshot(snapshotMessage(a.id, b.id), source(11), never)).rejects.toThrow("longer");
-    fresh();
-    await expect(a.transport.sendSnapshot(snapshotMessage(a.id, b.id), source(5, new Error("EIO")), never)).rejects.toThrow("EIO");
+    };
+    await expect(a.transport.sendSnapshot(snapshotMessage(a.id, b.id), source, never)).rejects.toThrow("EIO");
   });
 
   test("a receiver that needs no more bytes may say so early", async () => {
@@ -373,19 +365,15 @@ describe("snapshots with an estimated size", () => {
     a.transport.setPeers([{ id: b.id, urls: [between.url] }]);
     const kept = store();
     b.handlers = kept;
-    const counts = { passedBytes: 0, measured: 0 };
+    const counts = { passedBytes: 0 };
     between.onClientBytes = (bytes) => {
       counts.passedBytes += bytes.length;
       return alter(bytes, counts.passedBytes);
     };
     const source: SnapshotSource = {
-      info: { id: "estimated", sizeBytes: 1000, isEstimate: true },
+      info: { id: "estimated", sizeBytes: 1000 },
       async *read(offset) {
         for (let at = offset; at < whole.length; at += 50_000) yield whole.subarray(at, at + 50_000);
-      },
-      measured: async () => {
-        counts.measured += 1;
-        return { ...source, info: { id: "exact", sizeBytes: whole.length } };
       },
       close: async () => undefined,
     };
@@ -394,25 +382,16 @@ describe("snapshots with an estimated size", () => {
     return { ...counts, attempts: kept.attempts };
   }
 
-  test("are compressed where that helps, are not measured, and resume", async () => {
+  test("are compressed where that helps, and resume", async () => {
     let isCut = false;
-    const { passedBytes, measured, attempts } = await transfer((bytes, passed) => {
+    const { passedBytes, attempts } = await transfer((bytes, passed) => {
       if (isCut || passed < 200_000) return bytes;
       isCut = true;
       return undefined;
     });
-    expect(measured).toBe(0);
     expect(passedBytes).toBeLessThan(noise.length + text.length / 2);
     expect(attempts).toHaveLength(2);
     expect(attempts[1]).toBeGreaterThan(1000);
-  });
-
-  test("are measured and sent uncompressed to a receiver that chooses protocol version 1", async () => {
-    const { passedBytes, measured } = await transfer((bytes) =>
-      Buffer.from(bytes.toString("latin1").replace("holdfast-snapshot/2, ", ""), "latin1"),
-    );
-    expect(measured).toBe(1);
-    expect(passedBytes).toBeGreaterThan(whole.length);
   });
 });
 
@@ -423,7 +402,8 @@ describe("hostile snapshot senders", () => {
         agent: false,
         headers: {
           Connection: "Upgrade",
-          Upgrade: "holdfast-snapshot/1",
+          Upgrade: "holdfast-snapshot/2",
+          "X-Holdfast-Proposals": "in-their-term",
           "X-Server-From": "1",
           "X-Server-Version": "3.7.1",
           "X-Min-Cluster-Version": "3.0.0",
@@ -458,7 +438,7 @@ describe("hostile snapshot senders", () => {
     ["an offer of another sender", () => [offer(3)]],
     ["an offer for another member", () => [offer(1, 3)]],
     ["raft messages on this connection", () => [smallFrame(FrameKind.messages, Buffer.from([0x90]))]],
-    ["an end without chunks", () => [offer(), smallFrame(FrameKind.snapshotEnd, new Uint8Array(32))]],
+    ["an end without chunks", () => [offer(), numberFrame(FrameKind.snapshotEnd, 1000)]],
     ["garbage", () => [Buffer.from("0000000500000000aaaaaaaaaa", "hex")]],
   ])("%s ends the connection", async (_name, frames) => {
     const b = await member(2);
@@ -469,13 +449,9 @@ describe("hostile snapshot senders", () => {
     expect(b.counts.receiveFailed).toBe(1);
   });
 
-  test("more bytes than announced, fewer, and a wrong digest are never handed over as complete", async () => {
+  test("more or fewer bytes than the end frame names are never handed over as complete", async () => {
     const b = await member(2);
-    for (const [sizes, digest] of [
-      [[1001], 0],
-      [[999], 0],
-      [[1000], 0],
-    ] as const) {
+    for (const size of [1001, 999]) {
       const outcomes: string[] = [];
       b.handlers = {
         onSnapshot: async (_message, chunks) => {
@@ -494,8 +470,8 @@ describe("hostile snapshot senders", () => {
       expect(numberContent(frames.find(({ kind }) => kind === FrameKind.snapshotFrom)?.content ?? Buffer.alloc(0), { counter: true })).toBe(
         0,
       );
-      for (const size of sizes) socket.write(chunk(size));
-      socket.write(smallFrame(FrameKind.snapshotEnd, new Uint8Array(32).fill(digest)));
+      socket.write(chunk(size));
+      socket.write(numberFrame(FrameKind.snapshotEnd, 1000));
       await closed;
       await eventually("handler ended", () => outcomes.length === 1);
       expect(outcomes).toEqual(["failed"]);
@@ -517,7 +493,7 @@ describe("hostile snapshot senders", () => {
     const length = Buffer.alloc(4);
     length.writeUInt32BE(declaredBytes);
     socket.write(smallFrame(FrameKind.snapshotCompressedChunk, Buffer.concat([length, compressed])));
-    socket.write(smallFrame(FrameKind.snapshotEnd, createHash("sha256").update(Buffer.alloc(declaredBytes)).digest()));
+    socket.write(numberFrame(FrameKind.snapshotEnd, declaredBytes));
     await closed;
     expect([kept.bytes.length, kept.done]).toEqual([0, 0]);
   });

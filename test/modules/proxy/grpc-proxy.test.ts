@@ -218,12 +218,12 @@ describe("with users", () => {
 
     const watches = [ann, bob].map((reader) => reader.watch("mine/", { prefix: true }));
     await Promise.all(watches.map(({ ready }) => ready));
-    expect(await metricOf(etcd().server, WATCHERS)).toBe(1);
+    // Only the cluster knows when a user loses its permission, so each token has its own watch.
+    expect(await metricOf(etcd().server, WATCHERS)).toBe(2);
     expect((await failureOf(eve.watch("mine/", { prefix: true }).ready)).reason).toBe("permission-denied");
     await root.put("mine/b", "2");
     for (const watch of watches) expect((await watch.next()).value?.events.map(({ key }) => key)).toEqual(["mine/b"]);
 
-    // The one in whose name the cluster was asked goes; the other one stays.
     ann.close();
     await root.put("mine/c", "3");
     expect((await watches[1]?.next())?.value?.events.map(({ key }) => key)).toEqual(["mine/c"]);

@@ -127,7 +127,8 @@ describe("proxies as processes", () => {
     await using member = await secureMember({ certFile: cert, keyFile: key, clientCertAuth: true, trustedCaFile: ca });
     const toMember = ["--endpoints", `127.0.0.1:${member.port}`, "--cacert", ca, "--cert", cert, "--key", key];
     await using strict = await running(ours, "grpc-proxy", [...toMember, "--cert-file", cert, "--key-file", key, "--trusted-ca-file", ca]);
-    const known = clientOf(`https://${strict.address}`, { ca: authority.ca, ...authority.issue() });
+    const issued = authority.issue();
+    const known = clientOf(`https://${strict.address}`, { ca: authority.ca, cert: issued.cert, key: issued.key });
     await known.put("a", "1");
     const stranger = clientOf(`https://${strict.address}`, { ca: authority.ca });
     expect((await failureOf(stranger.put("a", "2", { timeoutMs: 2000 }))).message).toMatch(/certificate|deadline/);

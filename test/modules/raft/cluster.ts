@@ -3,7 +3,7 @@
  * doubled and reordered, links are cut, disks are slow, members crash and lose what was not
  * durable, configurations change, logs are compacted. After every step the properties J1 to J6 of
  * the failure catalogue are checked from outside; at the end everything is healed and must converge
- * (J11).
+ * (J11). Unlike the simulator, it runs no server, so it can check each step of a Raft core.
  */
 import { InvariantError } from "../../../src/base/assert.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../src/base/bytes/bytes.ts";
@@ -160,6 +160,7 @@ export class Cluster {
       heartbeatTicks: 1 + random.below(2),
       preVote: random.chance({ of: 2, outOf: 3 }),
       checkQuorum: random.chance({ of: 2, outOf: 3 }),
+      surveysAtStart: electionTimeoutTicks % 2 === 1,
       appendBytesMax: 1 + random.below(60),
       inflightMessagesMax: 1 + random.below(6),
       inflightBytesMax: 1 + random.below(100),

@@ -36,7 +36,7 @@ const QUICK: Readonly<Record<string, number>> = {
   "truncate-always": 5,
   "two-pending-confs": 4,
   "no-own-term-check-before-conf": 4,
-  "vote-without-log-check": 3,
+  "vote-without-log-check": 38,
   "vote-twice": 10,
   "next-below-match": 2,
 };

@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { cpSync, rmSync } from "node:fs";
 import { promisify } from "node:util";
 import { expect, it, onTestFinished, vi } from "vitest";
+import { parseRecord } from "../../../src/add-ons/recovery/protocol/record.ts";
 import * as api from "../../../src/api/index.ts";
 import { shellWord } from "../../../src/base/text/shell-word.ts";
 import { startEtcd } from "../../../src/embed/start-etcd.ts";
@@ -183,18 +184,21 @@ it("keeps its lease at a stop while another replica may hold it", LONG, async ()
   expect([stop, isReleased]).toEqual(["saved", undefined]);
 });
 
-it("hides a record from 0.5.0 on a store that it cannot write, and warns of versioning", LONG, async () => {
+it("fails over on a store that needs bare ETags, and warns of versioning", LONG, async () => {
   for (const [name, value] of Object.entries(S3_ENVIRONMENT)) vi.stubEnv(name, value);
   onTestFinished(() => void vi.unstubAllEnvs());
   using ceph = await ConditionalStub.start({ quoted: "rejects", versionIds: { GET: "v1" } });
   const deployment = await Deployment.create();
   await using replica = await deployment.join({ ...autoIn(deployment), ...FAILOVER, backupRecordUrl: ceph.url });
   await untilFailoverIs("active", replica);
-  expect(Object.keys(JSON.parse(ceph.objects.get("prefix/cluster-record")?.body ?? ""))).toEqual(["nested"]);
+  const text = ceph.objects.get("prefix/cluster-record")?.body ?? "";
+  expect(JSON.parse(text)).toMatchObject({ format: 1, failover: true });
+  // Records were once stored in this form on such a store.
+  expect(parseRecord(`{"nested":${text}}`)).toMatchObject({ failover: true });
   expect(await findingsOf(replica)).toContain("record-versioned");
 });
 
-it("keeps the bound after the start of 0.5.0, until the record has no list", LONG, async () => {
+it("keeps the bound after a start that lowers the format level, until the record has no list", LONG, async () => {
   const { deployment, replicas } = await deployed({ failoverLease: "10m" });
   const [{ server }, { client }, dead] = replicas;
   const body = { memberId: dead.server.memberId, memberAttributes: api.MemberAttributes.create({ name: "earlier" }) };

@@ -1,12 +1,11 @@
 /** Autopilot on embedded members, with real peer ports and data directories. */
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { type Logger, silentLogger } from "../../../src/base/logger.ts";
 import type { EtcdConfig } from "../../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import { loopbackUrls, TestCluster } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
 
 const NAMES = ["a", "b", "c", "s"];
@@ -14,50 +13,29 @@ const PATIENCE_MS = 180_000;
 /** For tests in which no member may be replaced, however busy the machine is. */
 const NEVER = { autopilotDeadAfter: "1h" };
 
-let directory: string;
-let firstPort: number;
+let cluster: TestCluster;
 let logged: string[];
-const running = new Map<string, EtcdServer>();
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), "holdfast-autopilot-"));
-  firstPort = await freePorts(NAMES.length);
+  cluster = new TestCluster(["a", "b", "c"], { peerUrl: await loopbackUrls(4), config: configOf });
   logged = [];
 });
 
-afterEach(async () => {
-  await Promise.all([...running.keys()].map(stop));
-  rmSync(directory, { recursive: true, force: true });
-});
+afterEach(() => cluster.close());
 
-const urlOf = (name: string): string => `http://127.0.0.1:${firstPort + NAMES.indexOf(name)}`;
-
-function configOf(name: string, more: EtcdConfig): EtcdConfig {
+function configOf(name: string): EtcdConfig {
   const log: Logger["info"] = (fields, message) => logged.push(`${name}: ${message} ${fields.summary ?? ""} ${fields.reason ?? ""}`);
   const logger: Logger = { ...silentLogger, info: log, warn: log, child: () => logger };
-  return {
-    ...{ name, logger, dataDir: join(directory, name), listenClientUrls: [], listenPeerUrls: urlOf(name) },
-    initialCluster: ["a", "b", "c"].map((founder) => `${founder}=${urlOf(founder)}`).join(","),
-    ...{ heartbeatInterval: 30, electionTimeout: 300, autopilot: true, autopilotDeadAfter: "4s", standby: name === "s" },
-    ...more,
-  };
+  return { logger, heartbeatInterval: 30, electionTimeout: 300, autopilot: true, autopilotDeadAfter: "4s", standby: name === "s" };
 }
 
 async function start(names: readonly string[], more: (name: string) => EtcdConfig = () => ({})): Promise<void> {
-  await Promise.all(
-    names.map(async (name) => {
-      running.set(name, await startEtcd(configOf(name, more(name))));
-      await member(name).ready;
-    }),
-  );
+  await Promise.all(names.map((name) => cluster.startAll([name], more(name))));
 }
 
-async function stop(name: string): Promise<void> {
-  await member(name).close();
-  running.delete(name);
-}
-
-const member = (name: string): EtcdServer => running.get(name) as EtcdServer;
+const stop = (name: string): Promise<void> => cluster.stop(name);
+const member = (name: string): EtcdServer => cluster.member(name);
+const urlOf = (name: string): string => cluster.peerUrl(name);
 
 function untilMembers(wanted: string): Promise<boolean> {
   const text = (): string => {
@@ -73,8 +51,8 @@ function untilMembers(wanted: string): Promise<boolean> {
   );
 }
 
-const postStandby = (name: string, body: string, type = "application/json"): Promise<Response> =>
-  fetch(`${urlOf(name)}/members/standby`, { method: "POST", body, headers: { "content-type": type } });
+const postJoin = (name: string, body: string, type = "application/json"): Promise<Response> =>
+  fetch(`${urlOf(name)}/members/join`, { method: "POST", body, headers: { "content-type": type } });
 const untilLogged = (text: RegExp): Promise<string> => eventually(String(text), () => logged.find((line) => text.test(line)));
 const put = (name: string, key: string): Promise<unknown> => eventually("a write", () => member(name).client.put(key, "v"));
 
@@ -104,11 +82,12 @@ it("a standby replaces a dead voter, which returns as the standby and keeps its 
   // With data that the cluster may not have, the same member would not be admitted.
   const rejection = (more: object): Promise<string> =>
     eventually("a rejection", async () => {
-      const leader = [...running.values()].find(({ isLeader }) => isLeader) as EtcdServer;
-      const previous = { memberId: formerId, clusterId: leader.clusterId, commitIndex: 1, stamp: "{}", ...more };
-      const response = await postStandby(leader.name, JSON.stringify({ name: "c", peerUrls: [urlOf("c")], previous }));
+      const leader = [...cluster.members.values()].find(({ isLeader }) => isLeader) as EtcdServer;
+      const member = { id: formerId, commitIndex: 1, stamp: "{}", ...more };
+      const request = { name: "c", peerUrls: [urlOf("c")], instance: "c", isStandby: true, clusterId: leader.clusterId, member };
+      const response = await postJoin(leader.name, JSON.stringify(request));
       const { outcome, reason } = (await response.json()) as { outcome: string; reason: string };
-      return outcome === "wait" && reason.includes("data is unchanged") && reason;
+      return outcome === "reject" && reason.includes("data is unchanged") && reason;
     });
   expect(await rejection({ stamp: JSON.stringify({ history: { origin: "a backup", settled: false } }) })).toContain("another history");
   expect(await rejection({ commitIndex: 1e9 })).toContain("has committed index 1000000000");
@@ -116,11 +95,11 @@ it("a standby replaces a dead voter, which returns as the standby and keeps its 
   await start(["c"]);
   await untilMembers("(c) a b s");
   expect(member("c").id).not.toBe(formerId);
-  expect(existsSync(join(directory, "c/member/replaced-1/wal"))).toBe(true);
+  expect(existsSync(join(cluster.directory("c"), "member/replaced-1/wal"))).toBe(true);
   expect(member("c").server.store.keyCount).toBe(2);
   expect((await member("c").client.get("after"))?.value).toBe("v");
   await eventually(async () => {
-    const metrics = await Promise.all([...running.values()].map((one) => one.metrics.text()));
+    const metrics = await Promise.all([...cluster.members.values()].map((one) => one.metrics.text()));
     return metrics.join("").includes('holdfast_autopilot_actions_total{action="add-standby"}');
   });
 });
@@ -135,10 +114,10 @@ it("a member that an operator removes stops and does not rejoin", { timeout: PAT
     return false;
   });
   await untilMembers("a b");
-  running.set("c", await startEtcd(configOf("c", NEVER)));
+  await cluster.start("c", NEVER);
   expect((await member("c").failed).failure).toBe("removed");
   await untilLogged(/c: not rejoining as a standby +an operator removed this member/);
-  expect(existsSync(join(directory, "c/member/replaced-1"))).toBe(false);
+  expect(existsSync(join(cluster.directory("c"), "member/replaced-1"))).toBe(false);
 });
 
 it("a voter that returns with an empty directory is replaced by itself, without a standby", { timeout: PATIENCE_MS }, async () => {
@@ -152,7 +131,7 @@ it("a voter that returns with an empty directory is replaced by itself, without 
   );
   const formerId = member("c").id;
   await stop("c");
-  rmSync(join(directory, "c"), { recursive: true });
+  rmSync(cluster.directory("c"), { recursive: true });
   await start(["c"]);
   expect(member("c").id).not.toBe(formerId);
   await untilMembers("a b c");
@@ -178,7 +157,7 @@ it("leadership moves to the voter with the highest priority", { timeout: PATIENC
 it("a standby says why it waits, and its start can be aborted", { timeout: PATIENCE_MS }, async () => {
   await start(["a"], () => ({ autopilot: false, initialCluster: `a=${urlOf("a")}` }));
   const abort = new AbortController();
-  const starting = startEtcd(configOf("s", { initialCluster: `a=${urlOf("a")}` }), { signal: abort.signal });
+  const starting = startEtcd({ ...cluster.configOf("s"), initialCluster: `a=${urlOf("a")}` }, { signal: abort.signal });
   await untilLogged(/s: waiting to join the cluster as a standby +the members of --initial-cluster do not run with --autopilot/);
   abort.abort(new Error("enough"));
   await expect(starting).rejects.toThrow("enough");
@@ -186,18 +165,17 @@ it("a standby says why it waits, and its start can be aborted", { timeout: PATIE
 
 it("invalid standby requests change nothing", { timeout: PATIENCE_MS }, async () => {
   await start(["a"], () => ({ initialCluster: `a=${urlOf("a")}` }));
-  const post = (body: string, type?: string): Promise<Response> => postStandby("a", body, type);
-  const valid = { name: "s", peerUrls: [urlOf("s")] };
+  const post = (body: string, type?: string): Promise<Response> => postJoin("a", body, type);
   const { id, clusterId } = member("a");
-  const previous = { memberId: id, clusterId, commitIndex: 1, stamp: "{}" };
+  const valid = { name: "s", peerUrls: [urlOf("s")], instance: "s", isStandby: true, clusterId };
+  const previous = { id, commitIndex: 1, stamp: "{}" };
+  const respond = async (body: object | null): Promise<unknown> => (await post(JSON.stringify(body))).json();
   expect((await post(JSON.stringify(valid), "text/plain")).status).toBe(415);
-  for (const body of [null, { name: 1 }, { ...valid, peerUrls: [] }, { ...valid, peerUrls: ["nonsense"] }, { ...valid, previous: null }]) {
-    expect(await (await post(JSON.stringify(body))).json()).toMatchObject({ outcome: "rejected" });
+  const changes = [{ name: 1 }, { peerUrls: [] }, { peerUrls: ["nonsense"] }, { member: null }, { member: { ...previous, id: "xyz" } }];
+  for (const body of [null, ...changes.map((change) => ({ ...valid, ...change }))]) {
+    expect(await respond(body)).toMatchObject({ outcome: "invalid" });
   }
-  const respond = async (more: object): Promise<unknown> =>
-    (await post(JSON.stringify({ ...valid, previous: { ...previous, ...more } }))).json();
-  expect(await respond({ memberId: "xyz" })).toMatchObject({ outcome: "rejected" });
-  expect(await respond({ clusterId: "1" })).toEqual({ outcome: "rejected", reason: "cluster ID mismatch" });
-  expect(await respond({ memberId: "1" })).toMatchObject({ outcome: "wait" });
+  expect(await respond({ ...valid, member: previous, clusterId: "1" })).toMatchObject({ outcome: "other-cluster" });
+  expect(await respond({ ...valid, member: { ...previous, id: "1" } })).toMatchObject({ outcome: "wait" });
   expect(member("a").server.state.membership.size).toBe(1);
 });

@@ -2,10 +2,7 @@
 import { cpSync } from "node:fs";
 import { afterEach, expect, test } from "vitest";
 import { type Logger, silentLogger } from "../../../src/base/logger.ts";
-import type { EtcdConfig } from "../../../src/config/config.ts";
-import { startEtcd } from "../../../src/embed/start-etcd.ts";
-import { get, put, startCluster, type TestCluster } from "../../support/cluster.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import { DEFAULT_TIMEOUTS, get, loopbackUrls, put, TestCluster } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
 
 let cluster: TestCluster;
@@ -13,16 +10,12 @@ afterEach(() => cluster.close());
 
 test("a cloned member stops, its address is logged, and the original keeps its connections", async () => {
   const names = ["a", "b", "c"];
-  const port = await freePorts(4);
-  const urlOf = (name: string): string => `http://127.0.0.1:${port + [...names, "copy"].indexOf(name)}`;
+  const urlOf = await loopbackUrls(4);
   const lines: Record<string, unknown>[] = [];
   const note = (fields: Readonly<Record<string, unknown>>, message: string): void => void lines.push({ ...fields, message });
   const logger: Logger = { ...silentLogger, info: note, error: note, child: () => logger };
-  const own = (name: string): EtcdConfig => ({
-    ...{ transport: undefined, listenPeerUrls: [urlOf(name)], initialAdvertisePeerUrls: urlOf(name) },
-    initialCluster: names.map((one) => `${one}=${urlOf(one)}`).join(),
-  });
-  cluster = await startCluster(names, { logger }, own);
+  cluster = new TestCluster(names, { peerUrl: urlOf, config: () => ({ logger }) });
+  await cluster.startAll();
   await cluster.stop("c");
   cpSync(cluster.directory("c"), cluster.directory("copy"), { recursive: true });
   // A restart is no duplicate.
@@ -33,13 +26,7 @@ test("a cloned member stops, its address is logged, and the original keeps its c
   expect(new Set(names.map((name) => JSON.stringify(cluster.member(name).server.historyIdentity))).size).toBe(1);
 
   lines.length = 0;
-  await using copy = await startEtcd({
-    ...own("c"),
-    name: "c",
-    dataDir: cluster.directory("copy"),
-    listenClientUrls: [],
-    listenPeerUrls: [urlOf("copy")],
-  });
+  const copy = await cluster.start("copy", { ...DEFAULT_TIMEOUTS, name: "c", initialAdvertisePeerUrls: urlOf("c"), logger: silentLogger });
   expect(await copy.failed).toMatchObject({ failure: "duplicate", message: expect.stringContaining(`the member runs at ${urlOf("c")}`) });
   expect(lines).toContainEqual(
     expect.objectContaining({ "remote-peer-id": original.id, "duplicate-address": expect.stringMatching(/^127\.0\.0\.1:\d+$/) }),

@@ -13,7 +13,8 @@ import { startCluster } from "../../support/cluster.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
 import { holdApply } from "../../support/held-apply.ts";
 import { objectBursts, randomHex } from "../../support/object-bursts.ts";
-import { foundWithFormat2 } from "../../support/store-formats.ts";
+import { SmallFileSystem } from "../../support/small-file-system.ts";
+import { rewriteMemberAsFormat2 } from "../../support/store-formats.ts";
 import { findMarkers } from "../../support/store-search.ts";
 import { eventually } from "../../support/waiting.ts";
 
@@ -28,8 +29,8 @@ function newDirectory(): string {
 
 const storeIn = (dataDir: string): string => join(dataDir, "member/snap/db");
 
-async function start(dataDir: string, upgradeStore = false, starter = startEtcd): Promise<EtcdServer> {
-  const member = await starter({ dataDir, upgradeStore, listenClientUrls: [], listenPeerUrls: [], logger: silentLogger });
+async function start(dataDir: string, starter = startEtcd, walDir?: string): Promise<EtcdServer> {
+  const member = await starter({ dataDir, walDir, listenClientUrls: [], listenPeerUrls: [], logger: silentLogger });
   await member.ready;
   return member;
 }
@@ -46,9 +47,11 @@ async function compact({ client, services, server }: EtcdServer): Promise<void> 
 async function runSeed(seed: number, starter: typeof startEtcd): Promise<string[]> {
   const random = seededRandom(seed);
   const dataDir = newDirectory();
-  // The store has format 3, has format 2, or is converted at a restart.
-  if (seed % 3 !== 0) await foundWithFormat2({ dataDir });
-  let member = await start(dataDir, false, starter);
+  // The store has format 3, waits for the disk space for its conversion, or is converted.
+  const small = seed % 3 === 1 ? SmallFileSystem.mount(dataDir, 100) : undefined;
+  onTestFinished(() => small?.unmount());
+  const walDir = small && newDirectory();
+  let member = await start(dataDir, starter, walDir);
   onTestFinished(() => member.close());
   const removed: string[] = [];
   const planted: { markers: string[]; remove(): Promise<unknown> }[] = [];
@@ -87,7 +90,8 @@ async function runSeed(seed: number, starter: typeof startEtcd): Promise<string[
   ];
   const restart = async (): Promise<void> => {
     await member.close();
-    member = await start(dataDir, seed % 3 === 2 && random.below(2) === 0, starter);
+    if (seed % 3 !== 0) await rewriteMemberAsFormat2(dataDir);
+    member = await start(dataDir, starter, walDir);
   };
   const others: (() => Promise<unknown>)[] = [
     () => putObjects(marker("filler"), "", 100),
@@ -102,6 +106,7 @@ async function runSeed(seed: number, starter: typeof startEtcd): Promise<string[
       planted.push(await plant(), await plant());
       await others[random.below(others.length)]?.();
     }
+    if (seed % 3 !== 0) await restart();
     // A seal moves the users and roles from the active segment to the catalog.
     await (round === 1 ? member.server.state.writer.flushed() : defragment(member));
     for (const { markers, remove } of planted.splice(random.below(3))) {

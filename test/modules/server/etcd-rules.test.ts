@@ -1,4 +1,4 @@
-/** The end of etcd's rules. With real etcd and 0.5.0: test/released/migration.test.ts. */
+/** The end of etcd's rules. With real etcd: test/released/migration.test.ts. */
 import { expect, onTestFinished, test } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";

@@ -63,7 +63,7 @@ it("a forced member leaves the old quorum running after its new cluster has heal
 
 it("--force-new-cluster stops members that had no quorum", async () => {
   cluster = await startCluster(["a", "b", "c"]);
-  await Promise.all(["a", "b"].map(cluster.stop));
+  await Promise.all(["a", "b"].map((name) => cluster.stop(name)));
   await (await cluster.start("a", { forceNewCluster: true })).ready;
   await cluster.start("b");
   for (const name of ["b", "c"]) expect(await cluster.member(name).failed).toMatchObject({ failure: "removed" });
@@ -74,13 +74,13 @@ it("copies of running members wait in quarantine, and --force-new-cluster contin
   const walOf = (name: string): string => `${cluster.directory(name)}/member/wal`;
   for (const name of cluster.names) cpSync(walOf(name), `${walOf(name)}.copy`, { recursive: true });
   for (const member of cluster.members.values()) await eventually("a write", () => put(member, "key", "during the copy"));
-  await Promise.all(cluster.names.map(cluster.stop));
+  await Promise.all(cluster.names.map((name) => cluster.stop(name)));
   for (const name of cluster.names) {
     rmSync(walOf(name), { recursive: true });
     renameSync(`${walOf(name)}.copy`, walOf(name));
     expect((await cluster.start(name)).server.outage).toContain("being healed");
   }
-  await Promise.all(cluster.names.map(cluster.stop));
+  await Promise.all(cluster.names.map((name) => cluster.stop(name)));
   for (const forceNewCluster of [true, false]) {
     await (await cluster.start("a", { forceNewCluster })).ready;
     expect(await get(cluster.member("a"), "key")).toBe("during the copy");

@@ -2,18 +2,17 @@
  * Members come and go over the JSON API; members with real listeners, logs and stores in this
  * process.
  */
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { EtcdError } from "../../../src/base/errors.ts";
 import type { EtcdConfig } from "../../../src/config/config.ts";
-import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
+import { loopbackUrls, TestCluster } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
 
-const PORTS = await freePorts(10);
+const ABC = ["a", "b", "c"];
+const peerUrl = await loopbackUrls(10);
 
 interface ListedMember {
   readonly ID: string;
@@ -32,60 +31,26 @@ interface Answer {
   readonly leader?: string;
 }
 
-/** Real members, known by name; the peer port of each follows from its number. */
-class Members {
-  readonly directory = mkdtempSync(join(tmpdir(), "holdfast-members-"));
-  readonly running = new Map<string, EtcdServer>();
-  readonly #numbers = new Map<string, number>();
+const CONFIG: EtcdConfig = {
+  listenClientUrls: "http://127.0.0.1:0",
+  advertiseClientUrls: "http://127.0.0.1:0",
+  heartbeatInterval: 50,
+  electionTimeout: 500,
+  strictReconfigCheck: false,
+};
 
-  peerUrl(name: string): string {
-    const number = this.#numbers.get(name) ?? this.#numbers.size;
-    this.#numbers.set(name, number);
-    return `http://127.0.0.1:${PORTS + number}`;
+/** A cluster with the calls of the JSON API. */
+class Members extends TestCluster {
+  constructor() {
+    super(ABC, { peerUrl, config: () => CONFIG });
   }
 
-  dataDir(name: string): string {
-    return join(this.directory, name);
-  }
-
-  clusterOf(names: readonly string[]): string {
-    return names.map((name) => `${name}=${this.peerUrl(name)}`).join(",");
-  }
-
-  async start(name: string, initial: readonly string[], more: EtcdConfig = {}): Promise<EtcdServer> {
-    const member = await startEtcd({
-      name,
-      dataDir: this.dataDir(name),
-      listenClientUrls: "http://127.0.0.1:0",
-      advertiseClientUrls: "http://127.0.0.1:0",
-      listenPeerUrls: this.peerUrl(name),
-      initialAdvertisePeerUrls: this.peerUrl(name),
-      initialCluster: this.clusterOf(initial),
-      heartbeatInterval: 50,
-      electionTimeout: 500,
-      strictReconfigCheck: false,
-      ...more,
-    });
-    this.running.set(name, member);
-    return member;
-  }
-
-  async startAll(names: readonly string[], more: EtcdConfig = {}): Promise<void> {
-    await Promise.all(names.map((name) => this.start(name, names, more)));
-    await Promise.all(names.map((name) => this.member(name).ready));
-  }
-
-  member(name: string): EtcdServer {
-    return this.running.get(name) as EtcdServer;
-  }
-
-  async stop(name: string): Promise<void> {
-    await this.running.get(name)?.close();
-    this.running.delete(name);
+  startAmong(name: string, initial: readonly string[], more: EtcdConfig = {}): Promise<EtcdServer> {
+    return this.start(name, { initialCluster: this.initialCluster(initial), ...more });
   }
 
   wipe(name: string): void {
-    rmSync(this.dataDir(name), { recursive: true, force: true });
+    rmSync(this.directory(name), { recursive: true, force: true });
   }
 
   /** One request to one member. */
@@ -103,8 +68,8 @@ class Members {
     return String(BigInt(`0x${this.member(name).id}`));
   }
 
-  leader(): Promise<string> {
-    return eventually("a leader", () => [...this.running].find(([, member]) => member.isLeader)?.[0]);
+  async leaderName(): Promise<string> {
+    return (await this.leader()).name;
   }
 
   async add(by: string, name: string, options: { isLearner?: boolean } = {}): Promise<ListedMember> {
@@ -129,9 +94,9 @@ class Members {
 
   /** Raft's configuration and the table of members say the same on every member (BM5). */
   async expectOneView(): Promise<void> {
-    const leader = await this.leader();
+    const leader = await this.leaderName();
     const applied = this.member(leader).server.appliedIndex;
-    for (const [name, { server }] of this.running) {
+    for (const [name, { server }] of this.members) {
       await eventually(`${name} has applied it`, () => server.appliedIndex >= applied);
       const { confState, membership } = server.state;
       expect(confState.voters).toEqual(membership.voters().map((member) => member.id));
@@ -140,18 +105,13 @@ class Members {
       expect(membership.list()).toEqual(this.member(leader).server.state.membership.list());
     }
   }
-
-  async close(): Promise<void> {
-    await Promise.all([...this.running.keys()].map((name) => this.stop(name)));
-    rmSync(this.directory, { recursive: true, force: true });
-  }
 }
 
-let members = new Members();
-afterEach(async () => {
-  await members.close();
+let members: Members;
+beforeEach(() => {
   members = new Members();
 });
+afterEach(() => members.close());
 
 async function refusalOf(call: Promise<unknown>): Promise<EtcdError> {
   const error = await call.then(
@@ -161,8 +121,6 @@ async function refusalOf(call: Promise<unknown>): Promise<EtcdError> {
   if (!EtcdError.is(error)) throw error;
   return error;
 }
-
-const ABC = ["a", "b", "c"];
 
 test("a learner joins, is promoted and serves immediately; an original member goes; another takes its seat (BM4, BM5, BM7, BM11)", async () => {
   await members.startAll(ABC);
@@ -178,10 +136,10 @@ test("a learner joins, is promoted and serves immediately; an original member go
   expect((await members.list("b")).find(({ ID }) => ID === added.ID)).toMatchObject({ peerURLs: [other], isLearner: true });
   await members.call("b", "cluster/member/update", { ID: added.ID, peerURLs: added.peerURLs });
 
-  const learner = await members.start("d", [...ABC, "d"], { initialClusterState: "existing" });
+  const learner = await members.startAmong("d", [...ABC, "d"], { initialClusterState: "existing" });
   await learner.ready;
   expect((await members.put("d", "k", "2")).message).toBe("etcdserver: rpc not supported for learner");
-  expect((await members.call(await members.leader(), "maintenance/transfer-leadership", { targetID: added.ID })).message).toBe(
+  expect((await members.call(await members.leaderName(), "maintenance/transfer-leadership", { targetID: added.ID })).message).toBe(
     "etcdserver: bad leader transferee",
   );
   await members.expectOneView();
@@ -194,29 +152,29 @@ test("a learner joins, is promoted and serves immediately; an original member go
   await members.expectOneView();
 
   // The leader itself goes.
-  const leader = await members.leader();
+  const leader = await members.leaderName();
   const gone = members.member(leader);
   const removed = await members.call("d", "cluster/member/remove", { ID: members.id(leader) });
   expect(removed.members).toHaveLength(3);
   expect((await gone.failed).failure).toBe("removed");
   await members.stop(leader);
-  const rest = [...members.running.keys()];
+  const rest = [...members.members.keys()];
   expect(await members.put(rest[0] as string, "k", "3")).toMatchObject({ status: 200 });
   await members.expectOneView();
-  const { term } = members.member(await members.leader()).server;
+  const { term } = members.member(await members.leaderName()).server;
 
   // Started again it learns that it is out, and disturbs nobody.
-  const again = await members.start(leader, ABC);
+  const again = await members.startAmong(leader, ABC);
   expect((await again.failed).failure).toBe("removed");
   await members.stop(leader);
   members.wipe(leader);
-  expect((await refusalOf(members.start(leader, [...rest, leader], { initialClusterState: "existing" }))).message).toContain(
+  expect((await refusalOf(members.startAmong(leader, [...rest, leader], { initialClusterState: "existing" }))).message).toContain(
     "member count is unequal",
   );
-  expect(members.member(await members.leader()).server.term).toBe(term);
+  expect(members.member(await members.leaderName()).server.term).toBe(term);
   // Its id is used up; with a new one it is welcome, under its old name and URL.
   const back = await members.add(rest[0] as string, leader);
-  await (await members.start(leader, [...rest, leader], { initialClusterState: "existing" })).ready;
+  await (await members.startAmong(leader, [...rest, leader], { initialClusterState: "existing" })).ready;
   expect(members.id(leader)).toBe(back.ID);
   expect(await members.get(leader, "k")).toBe("3");
   await members.expectOneView();
@@ -247,10 +205,10 @@ test("with one of three dead a member can be added unless the strict check is on
   for (const name of ["a", "b"]) {
     await members.stop(name);
   }
-  for (const name of ["a", "b"]) await members.start(name, ABC);
+  for (const name of ["a", "b"]) await members.startAmong(name, ABC);
   await members.member("a").ready;
   const learner = await members.add("a", "d", { isLearner: true });
-  await (await members.start("d", [...ABC, "d"], { initialClusterState: "existing" })).ready;
+  await (await members.startAmong("d", [...ABC, "d"], { initialClusterState: "existing" })).ready;
   // The leader may not know yet how far it has come.
   await eventually("it is promoted", async () => (await members.call("a", "cluster/member/promote", { ID: learner.ID })).status === 200);
   expect(await members.put("d", "k", "1")).toMatchObject({ status: 200 });
@@ -278,7 +236,7 @@ test("a joining member uses the newest member list, not the first response", asy
   const c = createServer((_request, response) => response.writeHead(200, headers).end(list));
   await new Promise<void>((resolve) => c.listen(Number(new URL(members.peerUrl("c")).port), "127.0.0.1", resolve));
   try {
-    await (await members.start("d", ["c", "a", "b", "d"], { initialClusterState: "existing" })).ready;
+    await (await members.startAmong("d", ["c", "a", "b", "d"], { initialClusterState: "existing" })).ready;
     expect(await members.put("d", "k", "1")).toMatchObject({ status: 200 });
   } finally {
     c.closeAllConnections();
@@ -287,10 +245,10 @@ test("a joining member uses the newest member list, not the first response", asy
 }, 60_000);
 
 test("a member with a wrong token that happens to start first does not keep the others from forming their cluster", async () => {
-  const wrong = await members.start("c", ABC, { initialClusterToken: "another" });
+  const wrong = await members.startAmong("c", ABC, { initialClusterToken: "another" });
   await eventually("it has a list of members to tell", () => wrong.server.state.membership.voters().length === ABC.length);
-  await members.start("a", ABC);
-  await members.start("b", ABC);
+  await members.startAmong("a", ABC);
+  await members.startAmong("b", ABC);
   await members.member("a").ready;
   expect(await members.put("a", "k", "1")).toMatchObject({ status: 200 });
 });
@@ -299,53 +257,59 @@ test("mistakes at the start are rejected with the reason, and the others continu
   await members.startAll(ABC);
   await members.put("a", "k", "1");
   await members.stop("c");
-  const kept = `${members.dataDir("c")}.kept`;
-  cpSync(members.dataDir("c"), kept, { recursive: true });
+  const kept = `${members.directory("c")}.kept`;
+  cpSync(members.directory("c"), kept, { recursive: true });
 
   // A wiped directory: under the old identity it would vote without knowing what it had promised.
   members.wipe("c");
-  expect((await refusalOf(members.start("c", ABC))).message).toMatch(/^member [0-9a-f]+ has already been bootstrapped: .*add it again/);
+  expect((await refusalOf(members.startAmong("c", ABC))).message).toMatch(
+    /^member [0-9a-f]+ has already been bootstrapped: .*add it again/,
+  );
   members.wipe("c");
-  expect((await refusalOf(members.start("c", ABC, { initialClusterState: "existing" }))).message).toMatch(
+  expect((await refusalOf(members.startAmong("c", ABC, { initialClusterState: "existing" }))).message).toMatch(
     /^member [0-9a-f]+ has already been bootstrapped: .*add it again/,
   );
   // Another token, or other members: another cluster.
   members.wipe("c");
-  expect((await refusalOf(members.start("c", ABC, { initialClusterToken: "another" }))).message).toContain("check --initial-cluster and");
-  expect((await refusalOf(members.start("d", [...ABC, "d"]))).message).toMatch(
+  expect((await refusalOf(members.startAmong("c", ABC, { initialClusterToken: "another" }))).message).toContain(
+    "check --initial-cluster and",
+  );
+  expect((await refusalOf(members.startAmong("d", [...ABC, "d"]))).message).toMatch(
     /^cluster ID mismatch: .* --initial-cluster-state existing$/,
   );
-  expect((await refusalOf(members.start("c", [...ABC, "x"], { initialClusterState: "existing" }))).message).toContain(
+  expect((await refusalOf(members.startAmong("c", [...ABC, "x"], { initialClusterState: "existing" }))).message).toContain(
     "member count is unequal",
   );
-  expect((await refusalOf(members.start("c", ["a", "b", "x"]))).message).toContain('couldn\'t find local name "c"');
+  expect((await refusalOf(members.startAmong("c", ["a", "b", "x"]))).message).toContain('couldn\'t find local name "c"');
   expect(
     (
       await refusalOf(
-        members.start("c", ABC, {
-          initialCluster: `${members.clusterOf(["a", "b"])},c=http://127.0.0.1:1`,
+        members.startAmong("c", ABC, {
+          initialCluster: `${members.initialCluster(["a", "b"])},c=http://127.0.0.1:1`,
           initialClusterState: "existing",
         }),
       )
     ).message,
   ).toMatch(/--initial-cluster|no match found/);
   // A name that another member has: its URL is not this one's.
-  expect((await refusalOf(members.start("c", ABC, { name: "a", initialClusterState: "existing" }))).message).toMatch(
+  expect((await refusalOf(members.startAmong("c", ABC, { name: "a", initialClusterState: "existing" }))).message).toMatch(
     /initial-cluster|bootstrapped/,
   );
   // Another member's data.
   await members.stop("b");
-  cpSync(members.dataDir("b"), members.dataDir("c"), { recursive: true });
-  expect((await refusalOf(members.start("c", ABC))).message).toMatch(
+  cpSync(members.directory("b"), members.directory("c"), { recursive: true });
+  expect((await refusalOf(members.startAmong("c", ABC))).message).toMatch(
     /^the data directory is that of member [0-9a-f]+ \("b"\), but name and peer URLs/,
   );
   // A second process on the same data.
-  await members.start("b", ABC);
-  expect((await refusalOf(members.start("c", ABC, { dataDir: members.dataDir("b") }))).message).toMatch(/data directory|in use|lock/i);
+  await members.startAmong("b", ABC);
+  expect((await refusalOf(members.startAmong("c", ABC, { dataDir: members.directory("b") }))).message).toMatch(
+    /data directory|in use|lock/i,
+  );
 
   members.wipe("c");
-  cpSync(kept, members.dataDir("c"), { recursive: true });
-  await (await members.start("c", ABC)).ready;
+  cpSync(kept, members.directory("c"), { recursive: true });
+  await (await members.startAmong("c", ABC)).ready;
   expect(await members.get("c", "k")).toBe("1");
   await members.expectOneView();
 }, 60_000);

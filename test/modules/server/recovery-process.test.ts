@@ -1,60 +1,30 @@
 /**
  * The command in real processes: kill, damage, stop and continue, and one member instead of many.
  */
-import { spawnSync } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, readSync, rmSync, writeFileSync, writeSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync, readdirSync, readFileSync, readSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { prepareBuild, SERVER } from "../../support/built.ts";
 import { contentsOf } from "../../support/directory-contents.ts";
 import { freePorts } from "../../support/free-ports.ts";
-import { holdfastKind, type MemberSpec, memberFlags, postJson, ServerProcess, untilServing } from "../../support/server-process.ts";
+import { ProcessCluster } from "../../support/process-cluster.ts";
+import { holdfastKind, type MemberSpec, postJson, type ServerProcess, untilServing } from "../../support/server-process.ts";
 import { eventually } from "../../support/waiting.ts";
 
-const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
-const KIND = holdfastKind(join(ROOT, "dist/cli/holdfast.cjs"));
-const PORTS = await freePorts(6);
-const directory = mkdtempSync(join(tmpdir(), "holdfast-recovery-"));
 const ELECTION_MS = 1000;
-
-const members = ["n1", "n2", "n3"].map(
-  (name, at): MemberSpec => ({
-    name,
-    clientUrl: `http://127.0.0.1:${PORTS + at}`,
-    peerUrl: `http://127.0.0.1:${PORTS + 3 + at}`,
-    dataDir: join(directory, name),
-  }),
-);
-const processes = new Map<string, ServerProcess>();
-
-beforeAll(() => {
-  // A no-op under `npm test`, which has built already.
-  const prepare = "(await import('./scripts/lib/setup.mjs')).prepare()";
-  const { status, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", prepare], { cwd: ROOT, encoding: "utf8" });
-  if (status !== 0) throw new Error(`cannot build: ${stderr}`);
-}, 120_000);
-
-afterAll(async () => {
-  for (const one of processes.values()) await one.kill();
-  rmSync(directory, { recursive: true, force: true });
+const cluster = new ProcessCluster({
+  kind: holdfastKind(SERVER),
+  size: 3,
+  portBase: await freePorts(6),
+  flags: ["--heartbeat-interval", "100", "--election-timeout", String(ELECTION_MS)],
 });
+const members = cluster.list.map(({ spec }) => spec);
 
-function launch(member: MemberSpec, more: readonly string[] = []): ServerProcess {
-  const initialCluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
-  const flags = [
-    ...memberFlags(member, { token: "recovery", initialCluster, state: "new" }),
-    ...["--heartbeat-interval", "100", "--election-timeout", String(ELECTION_MS)],
-    ...more,
-  ];
-  const one = new ServerProcess(KIND, flags, join(directory, `${member.name}.log`));
-  processes.set(member.name, one);
-  return one;
-}
+beforeAll(prepareBuild, 120_000);
+afterAll(() => cluster.close());
 
-function processOf(member: MemberSpec): ServerProcess {
-  return processes.get(member.name) as ServerProcess;
-}
+const launch = ({ name }: MemberSpec, more: readonly string[] = []): ServerProcess => cluster.launch(cluster.member(name), more);
+const processOf = ({ name }: MemberSpec): ServerProcess => cluster.member(name).process as ServerProcess;
 
 function damageLog(member: MemberSpec): void {
   const wal = join(member.dataDir, "member", "wal");

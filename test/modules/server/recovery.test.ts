@@ -83,22 +83,21 @@ async function expectSame(members: TestCluster): Promise<void> {
 }
 
 test("a member with a flipped bit in its log heals from the others and is a full member again (BW20)", async () => {
-  const { directory, start, stop } = await three();
-  const members = cluster as TestCluster;
+  const members = await three();
   const lost = follower(members);
-  await stop(lost);
-  await damageLog(directory(lost));
-  const healed: EtcdServer = await start(lost);
+  await members.stop(lost);
+  await damageLog(members.directory(lost));
+  const healed: EtcdServer = await members.start(lost);
   await healed.ready;
-  expect(await readdir(join(directory(lost), "member"))).toContain("damaged-1");
+  expect(await readdir(join(members.directory(lost), "member"))).toContain("damaged-1");
   expect(await get(healed, "key/49")).toBe("value 49");
   await expectSame(members);
   // It counts and votes: without it there would be no majority now.
   const other = members.names.find((name) => name !== lost && !members.member(name).isLeader) as string;
-  await stop(other);
+  await members.stop(other);
   await put(await members.leader(), "after", "1");
-  await stop((await members.leader()).name === lost ? other : (await members.leader()).name);
-  await start(other);
+  await members.stop((await members.leader()).name === lost ? other : (await members.leader()).name);
+  await members.start(other);
   await put(await members.leader(), "later", "2");
 });
 

@@ -48,7 +48,7 @@ test("a second cluster stops when the first one returns, unless it holds data", 
   }));
   const logger = recordingLogger();
   for (const hasData of [false, true]) {
-    await Promise.all([..."abc"].map(cluster.stop));
+    await Promise.all([..."abc"].map((name) => cluster.stop(name)));
     const founders = await Promise.all([..."bc"].map((name) => cluster.start(name, { initialCluster, logger })));
     for (const founder of founders) await founder.ready;
     if (hasData) for (const founder of founders) await eventually("a write", () => put(founder, "key", "1"));
@@ -76,7 +76,7 @@ test("a member with emptied snap and wal heals under its id while the cluster li
 
 test("a member with emptied snap and wal joins a cluster with another ID that has added it", async () => {
   cluster = await startCluster(["a", "b"]);
-  await Promise.all(["a", "b"].map(cluster.stop));
+  await Promise.all(["a", "b"].map((name) => cluster.stop(name)));
   rmSync(cluster.directory("a"), { recursive: true });
   for (const name of ["snap", "wal"]) rmSync(join(cluster.directory("b"), "member", name), { recursive: true });
   const spared = join(cluster.directory("b"), "member/spared");
@@ -92,7 +92,7 @@ test("a member with emptied snap and wal joins a cluster with another ID that ha
 test("a wiped member that has gained client URLs starts only in quarantine", async () => {
   cluster = await startCluster(["a", "b", "c"], NO_CLIENT_URLS);
   await get(cluster.member("a"), "key");
-  await Promise.all(["b", "c"].map(cluster.stop));
+  await Promise.all(["b", "c"].map((name) => cluster.stop(name)));
   rmSync(cluster.directory("b"), { recursive: true });
   const wiped = await cluster.start("b", { initialClusterState: "existing", advertiseClientUrls: "http://b.test:2379" });
   expect(wiped.server.outage).toContain("is copying the data from the leader");
@@ -133,7 +133,7 @@ test("a member with an outdated WAL keeps its store after a crash that follows t
   const [wal, copy] = [join(cluster.directory("a"), "member/wal"), join(cluster.directory("a"), "copy")];
   cpSync(wal, copy, { recursive: true });
   await eventually("a write", () => put(cluster.member("a"), "key", "later"));
-  await Promise.all(cluster.names.map(cluster.stop));
+  await Promise.all(cluster.names.map((name) => cluster.stop(name)));
   // The second start finds the heal marker of the first, but not its WAL marker.
   for (let start = 0; start < 2; start++) {
     rmSync(wal, { recursive: true });

@@ -1,50 +1,55 @@
-/** Which clusters use store format 3, and how one of format 2 is converted. */
+/** Members write store format 3, and convert a store of format 2 while they serve. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { downgradeStore, storeOf } from "../../../src/add-ons/offline/tools/store-tools.ts";
 import * as api from "../../../src/api/index.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
-import type { EtcdConfig } from "../../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../../src/embed/start-etcd.ts";
-import { downgradeStoreDirectory } from "../../../src/storage/backend/index.ts";
+import type { FormatStatus } from "../../../src/storage/backend/backend.ts";
 import { hashOf, startCluster, type TestCluster } from "../../support/cluster.ts";
-import { foundWithFormat2, putDocuments, restoreBytes } from "../../support/store-formats.ts";
+import { putDocuments, restoreBytes, rewriteMemberAsFormat2 } from "../../support/store-formats.ts";
 import { eventually } from "../../support/waiting.ts";
-import { Deployment, LONG } from "../embed/deployment.ts";
-import { autoIn, crash, FAILOVER, untilFailoverIs, untilRecovered, wipe } from "../recovery/support.ts";
+
+const CONVERTED = { format: 3, brotliBytes: 0 };
 
 const urlOf = (name: string): string => `http://${name}.test:2380`;
-const listOf = (names: readonly string[]): string => names.map((name) => `${name}=${urlOf(name)}`).join(",");
 
-async function formatOf({ server: { state } }: Pick<EtcdServer, "server">): Promise<number | undefined> {
+async function statusOf({ server: { state } }: Pick<EtcdServer, "server">): Promise<FormatStatus | undefined> {
   await state.writer.flushed();
-  return state.backend.formatStatus?.().format;
+  return state.backend.formatStatus?.();
 }
 
-async function clusterOf(format: number, names: readonly string[]): Promise<TestCluster> {
-  const start = async (config: EtcdConfig = {}): Promise<EtcdServer> => {
-    const { name = "", dataDir = "" } = config;
-    if (format === 2 && isFounding)
-      await foundWithFormat2({ name, dataDir, initialCluster: listOf(names), initialAdvertisePeerUrls: [urlOf(name)] });
-    return startEtcd(config);
-  };
-  let isFounding = true;
-  const cluster = await startCluster(names, { strictReconfigCheck: false }, undefined, () => start);
-  isFounding = false;
+/** Its members are stopped. */
+async function clusterOfFormat2(names: readonly string[]): Promise<{ cluster: TestCluster; revision: number; hash: number }> {
+  const cluster = await startCluster(names, { strictReconfigCheck: false });
   onTestFinished(() => cluster.close());
-  await putDocuments(await cluster.leader(), 50);
-  return cluster;
+  const leader = await cluster.leader();
+  await putDocuments(leader, 50);
+  const { revision } = leader.server.store;
+  const hash = await hashOf(leader, revision);
+  for (const { server } of cluster.members.values()) await eventually("it has the documents", () => server.store.revision === revision);
+  for (const name of names) {
+    await cluster.stop(name);
+    await rewriteMemberAsFormat2(cluster.directory(name));
+  }
+  return { cluster, revision, hash };
 }
 
-test.for([2, 3])("a cluster of format %i keeps it through a restart, in a new member and in a restored backup", async (format) => {
-  const cluster = await clusterOf(format, ["a"]);
-  await cluster.stop("a");
+test("each member converts by itself, with or without --upgrade-store, and the hashes stay", async () => {
+  const { cluster, revision, hash } = await clusterOfFormat2(["a", "b", "c"]);
+  const members = await Promise.all([cluster.start("a"), cluster.start("b", { upgradeStore: true }), cluster.start("c")]);
+  await Promise.all(members.map(({ ready }) => ready));
+  for (const member of members) await expect.poll(() => statusOf(member), { timeout: 30_000 }).toEqual(CONVERTED);
+  for (const member of members) expect(await hashOf(member, revision)).toBe(hash);
+});
+
+test("a new member and a restored backup have format 3", async () => {
+  const { cluster } = await clusterOfFormat2(["a"]);
   const first = await cluster.start("a");
   await first.ready;
   await first.services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: [urlOf("b")], isLearner: true }), {});
-  const second = await cluster.start("b", { initialCluster: listOf(["a", "b"]), initialClusterState: "existing" });
+  const second = await cluster.start("b", { initialCluster: `a=${urlOf("a")},b=${urlOf("b")}`, initialClusterState: "existing" });
   await second.ready;
   const blobs: Uint8Array[] = [];
   for await (const { blob } of first.services.maintenance.snapshot(api.SnapshotRequest.create(), {})) blobs.push(blob);
@@ -53,59 +58,5 @@ test.for([2, 3])("a cluster of format %i keeps it through a restart, in a new me
   await restoreBytes(Buffer.concat(blobs), { dataDir });
   await using restored = await startEtcd({ dataDir, listenClientUrls: [], listenPeerUrls: [], logger: silentLogger });
   await restored.ready;
-  expect(await Promise.all([first, second, restored].map(formatOf))).toEqual([format, format, format]);
-});
-
-test.for(["downgrade-store", "the command of 0.7.0 and then downgrade-store"])("after %s, a start no longer converts", async (how) => {
-  const dataDir = mkdtempSync(join(tmpdir(), "holdfast-downgraded-"));
-  onTestFinished(() => rmSync(dataDir, { recursive: true }));
-  const run = async (config: EtcdConfig = {}): Promise<[format: number | undefined, keys: number]> => {
-    await using member = await startEtcd({ dataDir, listenClientUrls: [], listenPeerUrls: [], logger: silentLogger, ...config });
-    await member.ready;
-    await putDocuments(member, 20);
-    return [await formatOf(member), member.server.store.keyCount];
-  };
-  expect(await run({ upgradeStore: true })).toEqual([3, 20]);
-  if (how !== "downgrade-store") await downgradeStoreDirectory(storeOf(dataDir));
-  await downgradeStore(dataDir, { lockTimeoutMs: 0 });
-  expect(await run()).toEqual([2, 20]);
-  expect(await run()).toEqual([2, 20]);
-  expect(await run({ upgradeStore: true })).toEqual([3, 20]);
-});
-
-test("--upgrade-store on one member converts all, also one that is down meanwhile, and the hashes stay", async () => {
-  const cluster = await clusterOf(2, ["a", "b", "c"]);
-  const leader = await cluster.leader();
-  const { revision } = leader.server.store;
-  const hash = await hashOf(leader, revision);
-  expect((await leader.server.serviceCore.vitals()).store?.brotliBytes).toBeGreaterThan(50 * 8000);
-  await cluster.stop("a");
-  await cluster.stop("c");
-  await (await cluster.start("a", { upgradeStore: true })).ready;
-  await (await cluster.start("c")).ready;
-  for (const member of cluster.members.values()) {
-    await eventually(
-      "the store is converted",
-      async () => (await formatOf(member)) === 3 && member.server.state.backend.formatStatus?.().brotliBytes === 0,
-    );
-    expect(await hashOf(member, revision)).toBe(hash);
-  }
-});
-
-test("replicas that are founded empty use format 3, also after a failover and a restore from their bucket", LONG, async () => {
-  const deployment = await Deployment.create();
-  const start = (at: number) => deployment.start(at, [0, 1], { ...autoIn(deployment), ...FAILOVER });
-  const [survivor, other] = await Promise.all([start(0), start(1)]);
-  const old = survivor.clusterId;
-  await survivor.client.put("k", "v");
-  await untilFailoverIs("active", survivor);
-  await deployment.untilVoters(survivor, [0, 1]);
-  expect(await Promise.all([survivor, other].map(formatOf))).toEqual([3, 3]);
-  await crash(other);
-  await untilRecovered(old, survivor);
-  expect(await formatOf(survivor)).toBe(3);
-  await survivor.close();
-  for (const at of [0, 1]) wipe(deployment, at);
-  const restored = await Promise.all([start(0), start(1)]);
-  expect([(await restored[0].client.get("k"))?.value, ...(await Promise.all(restored.map(formatOf)))]).toEqual(["v", 3, 3]);
+  expect(await Promise.all([second, restored].map(statusOf))).toEqual([CONVERTED, CONVERTED]);
 });

@@ -83,7 +83,7 @@ describe.each(["Lock", "Campaign"] as const)("a waiting %s call", (call) => {
   it.each<[string, (auth: Services["auth"]) => Promise<unknown>, string]>([
     ["loses its role", (auth) => auth.userRevokeRole({ name: "alice", role: "jobs" }, ROOT), "permission denied"],
     ["may only read", (auth) => permit(auth, api.PermissionType.READ), "permission denied"],
-    ["is deleted", (auth) => auth.userDelete({ name: "alice" }, ROOT), "invalid auth token"],
+    ["is deleted", (auth) => auth.userDelete({ name: "alice" }, ROOT), "permission denied"],
     [
       "gets a new password",
       (auth) => auth.userChangePassword({ name: "alice", password: "new", hashedPassword: "" }, ROOT),

@@ -6,10 +6,10 @@ import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { type EtcdConfig, type EtcdServer, startEtcd } from "../../../src/index.ts";
+import type { EtcdConfig, EtcdServer } from "../../../src/index.ts";
 import { someOf } from "../../support/amounts.ts";
 import { store, TestAuthority, type TestCertificate } from "../../support/certificates.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import { DEFAULT_TIMEOUTS, loopbackUrls, TestCluster } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
 import { ask, type LoggedLine, recordingLogger } from "./support.ts";
 
@@ -29,24 +29,16 @@ interface Member {
 
 /** Members in memory with a URL each; closes all at the end. */
 async function withCluster(configs: readonly EtcdConfig[], run: (members: readonly Member[]) => Promise<void>): Promise<void> {
-  const port = await freePorts(configs.length);
-  const urls = configs.map((_, i) => `https://127.0.0.1:${port + i}`);
-  const initialCluster = urls.map((url, i) => `m${i}=${url}`).join(",");
+  const names = configs.map((_, i) => `m${i}`);
+  await using cluster = new TestCluster(names, { peerUrl: await loopbackUrls(names.length, "https") });
   const members: Member[] = [];
-  try {
-    for (const [i, config] of configs.entries()) {
-      const [lines, url]: [LoggedLine[], string] = [[], urls[i] ?? ""];
-      const server = await startEtcd({
-        ...{ name: `m${i}`, inMemory: true, listenPeerUrls: url, initialAdvertisePeerUrls: url, initialCluster, listenClientUrls: [] },
-        ...{ logger: recordingLogger(lines), ...config },
-      });
-      server.ready.catch(() => undefined);
-      members.push({ server, lines, url });
-    }
-    await run(members);
-  } finally {
-    await Promise.all(members.map(({ server }) => server.close()));
+  for (const [i, name] of names.entries()) {
+    const lines: LoggedLine[] = [];
+    const server = await cluster.start(name, { ...DEFAULT_TIMEOUTS, inMemory: true, logger: recordingLogger(lines), ...configs[i] });
+    server.ready.catch(() => undefined);
+    members.push({ server, lines, url: cluster.peerUrl(name) });
   }
+  await run(members);
 }
 
 function showing({ cert, key }: TestCertificate): EtcdConfig {

@@ -9,11 +9,11 @@ import { createServer as createTlsServer } from "node:tls";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { createClient, httpJson } from "../../../src/client/index.ts";
-import { type EtcdConfig, startEtcd } from "../../../src/index.ts";
-import { freePorts } from "../../support/free-ports.ts";
+import type { EtcdConfig } from "../../../src/index.ts";
+import { DEFAULT_TIMEOUTS, loopbackUrls, TestCluster } from "../../support/cluster.ts";
 import { ExtendedUsage, makeAuthority, makeOdd, type OddCertificate, type OddParts, Usage } from "../../support/odd-certificates.ts";
 import { failureOf } from "../client/support.ts";
-import { ask, recordingLogger, secureMember } from "./support.ts";
+import { ask, secureMember } from "./support.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "holdfast-trust-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -78,24 +78,11 @@ describe("members find each other", () => {
     ["with the system's authorities", {}, root.pem],
   ])("%s", async (_, config, system) => {
     if (system !== undefined) systemTrusts(system);
-    const port = await freePorts(2);
-    const urls = [port, port + 1].map((one) => `https://127.0.0.1:${one}`);
-    const servers = await Promise.all(
-      urls.map((url, i) =>
-        startEtcd({
-          ...{ name: `m${i}`, inMemory: true, listenPeerUrls: url, initialAdvertisePeerUrls: url, listenClientUrls: [] },
-          ...{ initialCluster: urls.map((one, at) => `m${at}=${one}`).join(","), logger: recordingLogger([]) },
-          ...{ peerCertFile: chain, peerKeyFile: leaf.keyPem, ...config },
-        }),
-      ),
-    );
-    try {
-      await Promise.all(servers.map((server) => server.ready));
-      await servers[0]?.client.put("a", "1");
-      expect((await servers[1]?.client.get("a"))?.value).toBe("1");
-    } finally {
-      await Promise.all(servers.map((server) => server.close()));
-    }
+    await using cluster = new TestCluster(["m0", "m1"], { peerUrl: await loopbackUrls(2, "https") });
+    const tls = { peerCertFile: chain, peerKeyFile: leaf.keyPem, ...config };
+    const servers = await cluster.startAll(cluster.names, { ...DEFAULT_TIMEOUTS, inMemory: true, ...tls });
+    await servers[0]?.client.put("a", "1");
+    expect((await servers[1]?.client.get("a"))?.value).toBe("1");
   });
 });
 

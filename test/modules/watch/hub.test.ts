@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { Event, FilterType, WatchResponse } from "../../../src/api/index.ts";
+import { rpcError } from "../../../src/api/rpc-errors.ts";
 import { type KeyString, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import { OPEN_END } from "../../../src/base/bytes/range-end.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
@@ -30,7 +31,7 @@ describe("creation", () => {
     s.create({ key: "a", end: "a" });
     s.create({ key: "a", id: 7n });
     s.create({ key: "b", id: 7n });
-    s.stream.refuse("rpc error: code = PermissionDenied desc = etcdserver: permission denied");
+    s.stream.refuse(rpcError("permission-denied"));
     s.create({ key: "c" });
     s.create({ key: "d" });
     expect(s.read()).toEqual([

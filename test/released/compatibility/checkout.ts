@@ -1,6 +1,6 @@
 /** A release's files from git, with the build under test in place of the release's own code. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { appendFileSync, cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { ROOT } from "../../support/built.ts";
 import type { Release } from "../releases.ts";
@@ -44,8 +44,7 @@ export function checkOut(release: Release, build: string, directory: string): st
     if (built === undefined) throw new Error(`the build lacks the entry point ${name} of ${release}`);
     entries[file.replace(/^\.\/dist(.*)\.js$/, "src$1.ts")] = built;
   }
-  const shared = Object.entries(SHARED).filter(([source]) => existsSync(join(directory, source)));
-  for (const [source, built] of [...Object.entries(entries), ...shared]) {
+  for (const [source, built] of Object.entries({ ...entries, ...SHARED })) {
     writeFileSync(join(directory, source), `export * from "${posix.relative(posix.dirname(source), built)}";\n`);
   }
   const commands = {

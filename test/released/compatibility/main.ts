@@ -1,12 +1,12 @@
 /**
- * `npm run suite -- compatibility [--short] [--release COMMIT] [--build CHECKOUT] [--only PATTERN]`.
+ * `npm run suite -- compatibility [--short] [--build CHECKOUT] [--only PATTERN]`.
  * docs/internals/compatibility.md describes it.
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { ROOT } from "../../support/built.ts";
-import { NEWEST_RELEASE, RELEASES, type Release } from "../releases.ts";
+import { NEWEST_RELEASE } from "../releases.ts";
 import { checkOut, isInClone } from "./checkout.ts";
 import { EXCEPTIONS } from "./exceptions.ts";
 import { runTests } from "./runner.ts";
@@ -17,11 +17,9 @@ const SHORT = /^test\/(client\/|docs\/|embed\/(client|join-cluster)\.)/;
 const SHOWN_ERROR_MAX = 4000;
 
 const { values: options } = parseArgs({
-  options: { short: { type: "boolean" }, release: { type: "string" }, build: { type: "string" }, only: { type: "string" } },
+  options: { short: { type: "boolean" }, build: { type: "string" }, only: { type: "string" } },
 });
 const build = resolve(options.build ?? ROOT);
-const releases = RELEASES.filter((release) => options.release?.startsWith(release) ?? (!options.short || release === NEWEST_RELEASE));
-if (releases.length === 0) throw new Error(`${options.release} is not a release; there are: ${RELEASES.join(", ")}`);
 
 // These variables turn on comparisons with other programs, and the exceptions would depend on them.
 for (const name of Object.keys(process.env)) if (name.startsWith("HOLDFAST_")) delete process.env[name];
@@ -35,47 +33,44 @@ function shortened(error: string): string {
   return error.length <= SHOWN_ERROR_MAX ? error : `${error.slice(0, SHOWN_ERROR_MAX / 2)}\n...\n${error.slice(-SHOWN_ERROR_MAX / 2)}`;
 }
 
-function count(release: Release, results: readonly Result[]): void {
+function count(results: readonly Result[]): void {
   for (const { name, state, errors } of results) {
     counts[state] += 1;
-    if (state === "failed") console.log(`FAIL ${release} ${name}\n${errors.map(shortened).join("\n").replace(/^/gm, "     ")}`);
+    if (state === "failed") console.log(`FAIL ${name}\n${errors.map(shortened).join("\n").replace(/^/gm, "     ")}`);
   }
 }
 
-async function runRelease(release: Release, directory: string): Promise<void> {
-  const all = publicTests(directory, checkOut(release, build, directory));
-  if (all.length === 0) throw new Error(`the rule selects no test of ${release}`);
+async function runRelease(directory: string): Promise<void> {
+  const all = publicTests(directory, checkOut(NEWEST_RELEASE, build, directory));
+  if (all.length === 0) throw new Error(`the rule selects no test of ${NEWEST_RELEASE}`);
   const files = all.filter((file) => new RegExp(options.only ?? "").test(file) && (!options.short || SHORT.test(ungrouped(file))));
   if (files.length === 0) return;
-  console.log(`== ${release}: ${files.length} of ${all.length} files`);
-  const failures = EXCEPTIONS.flatMap((exception) => exception.failures?.[release] ?? []);
+  console.log(`== ${NEWEST_RELEASE}: ${files.length} of ${all.length} files`);
+  const failures = EXCEPTIONS.flatMap((exception) => exception.failures);
   const seen: Result[] = [];
-  const skippedTitles = EXCEPTIONS.flatMap(({ notRun }) => notRun?.[release] ?? []);
-  await runTests(directory, files, skippedTitles, (title, results) => {
+  await runTests(directory, files, (title, results) => {
     seen.push(...results);
-    console.log(`ran  ${release} ${title}`);
+    console.log(`ran  ${title}`);
     const judged = results.map((result) => judge(result, failures));
-    count(release, judged);
+    count(judged);
   });
   const leftOut = all.filter((file) => !files.includes(file));
   const due = failures.filter((failure) => !leftOut.includes(fileOf(failure)));
-  count(release, staleExceptions(seen, due, leftOut.length === 0 ? skippedTitles : []));
+  count(staleExceptions(seen, due));
 }
 
 mkdirSync(join(ROOT, ".build"), { recursive: true });
-for (const release of releases) {
-  if (!isInClone(release)) {
-    console.log(`skip ${release}: this clone lacks the commit`);
-    counts.skipped += 1;
-    continue;
-  }
-  const directory = mkdtempSync(join(ROOT, `.build/compatibility-${release}-`));
+if (isInClone(NEWEST_RELEASE)) {
+  const directory = mkdtempSync(join(ROOT, ".build/compatibility-"));
   try {
-    await runRelease(release, directory);
+    await runRelease(directory);
   } finally {
     process.chdir(ROOT);
     rmSync(directory, { recursive: true, force: true });
   }
+} else {
+  console.log(`skip ${NEWEST_RELEASE}: this clone lacks the commit`);
+  counts.skipped += 1;
 }
 if (counts.passed + counts.failed + counts.skipped === 0) throw new Error(`no test file matches ${options.only}`);
 console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);

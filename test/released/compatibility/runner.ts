@@ -21,18 +21,8 @@ function resultsOf(module: TestModule): Result[] {
   return errors.length === 0 ? results : [...results, { name: file, state: "failed", errors }];
 }
 
-/** vitest reports a test as `suite > title`, but matches the pattern against `suite title`. */
-function allBut(titles: readonly string[]): RegExp {
-  return new RegExp(`^${titles.map((title) => `(?!.*${title.replaceAll(" > ", " ").replace(/\W/g, "\\$&")})`).join("")}`);
-}
-
 /** Calls `report` as each file ends, and for errors outside of tests. */
-export async function runTests(
-  root: string,
-  files: readonly string[],
-  skippedTitles: readonly string[],
-  report: (title: string, results: Result[]) => void,
-): Promise<void> {
+export async function runTests(root: string, files: readonly string[], report: (title: string, results: Result[]) => void): Promise<void> {
   const unfinished = new Set(files);
   const fail = (name: string, errors: string[]): void => report(name, [{ name, state: "failed", errors }]);
   const reporter: Reporter = {
@@ -54,7 +44,6 @@ export async function runTests(
       config: false,
       watch: false,
       include: [...files],
-      testNamePattern: allBut(skippedTitles),
       reporters: [reporter],
       pool: "forks",
       maxWorkers: 3,

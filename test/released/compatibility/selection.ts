@@ -14,7 +14,7 @@ const FILE_TOOLS = /^src\/((backend|backup|offline|mvcc|(etcd-compat\/)?bolt)\/i
 /** Today's tests replay the same recordings of etcd, and the same input. */
 const REPLAYS = /\/(ctl\/compare|utl\/tool|conformance|etcd-answers|real-input)\.test/;
 
-/** The path as in the releases up to 0.5.0, which had no groups of folders. */
+/** The path without its group of folders. */
 export const ungrouped = (file: string): string => file.replace(/^(src|test)\/(add-ons|net|storage|modules|suites)\//, "$1/");
 
 const RELATIVE_IMPORT = /^(?:import|export) (?!type )[^;]*? from "(\.[^"]+)"/gm;

@@ -15,8 +15,5 @@ it.each<[string, string[], Result["state"]]>([
 
 it("an exception that matches nothing fails", () => {
   const results: Result[] = [{ name: "test/a.test.ts > title", state: "failed", errors: ["known"] }];
-  expect(staleExceptions(results, FAILURES, ["title", "gone"])).toMatchObject([
-    { name: 'exception "a.test.ts:12"', state: "failed" },
-    { name: 'exception "gone"', state: "failed" },
-  ]);
+  expect(staleExceptions(results, FAILURES)).toMatchObject([{ name: 'exception "a.test.ts:12"', state: "failed" }]);
 });

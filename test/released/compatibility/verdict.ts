@@ -1,7 +1,4 @@
 /** Compares the results of a release's tests with its exceptions. */
-import type { Release } from "../releases.ts";
-
-type ByRelease = Readonly<Partial<Record<Release, readonly string[]>>>;
 
 export interface Exception {
   readonly reason: string;
@@ -9,9 +6,7 @@ export interface Exception {
    * `file:line` of the failing statement, which never moves in a release, or `file: text` with a
    * part of the error. Paths start below `test/`. Other failures of the same test still count.
    */
-  readonly failures?: ByRelease;
-  /** Titles of tests whose result varies. */
-  readonly notRun?: ByRelease;
+  readonly failures: readonly string[];
 }
 
 export interface Result {
@@ -38,10 +33,9 @@ export function judge(result: Result, failures: readonly string[]): Result {
   return isExpected ? { name, state: "skipped", errors: [] } : result;
 }
 
-/** A failed result for each expected failure that did not occur, and each title that no test has. */
-export function staleExceptions(results: readonly Result[], failures: readonly string[], titles: readonly string[]): Result[] {
-  return [
-    ...failures.filter((failure) => !results.some(({ name, errors }) => errors.some((error) => explains(failure, name, error)))),
-    ...titles.filter((title) => !results.some(({ name }) => name.includes(title))),
-  ].map((entry) => ({ name: `exception "${entry}"`, state: "failed", errors: ["it matches nothing; remove it from exceptions.ts"] }));
+/** A failed result for each expected failure that did not occur. */
+export function staleExceptions(results: readonly Result[], failures: readonly string[]): Result[] {
+  return failures
+    .filter((failure) => !results.some(({ name, errors }) => errors.some((error) => explains(failure, name, error))))
+    .map((entry) => ({ name: `exception "${entry}"`, state: "failed", errors: ["it matches nothing; remove it from exceptions.ts"] }));
 }

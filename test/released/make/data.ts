@@ -29,7 +29,7 @@ import { makeStoreOfFormat3 } from "./format-3.ts";
 import { makeInterruptedFounder } from "./founder.ts";
 import { makeFormerMixedMember, makeTakeovers } from "./from-etcd.ts";
 import { makeInSyncService } from "./in-sync.ts";
-import { makeKeyedJobs, makeOrderedJobs } from "./keyed-jobs.ts";
+import { makeAbortedJob, makeKeyedJobs, makeOrderedJobs } from "./keyed-jobs.ts";
 import { makeMemberWithLogDirectory } from "./log-directory.ts";
 import { makeLoneMember } from "./lone-member.ts";
 import { checkKinds } from "./record-kinds.ts";
@@ -60,6 +60,7 @@ export async function makeData(released: Released, scratch: string): Promise<voi
   write("recovered", ...(await makeRecoveredService(released, place("recovered"))));
   write("keyed-jobs", ...(await makeKeyedJobs(released, place("keyed-jobs"))));
   write("ordered-jobs", ...(await makeOrderedJobs(released, place("ordered-jobs"))));
+  write("aborted-job", ...(await makeAbortedJob(released, place("aborted-job"))));
   write("format-3", ...(await makeStoreOfFormat3(released, place("format-3"))));
   write("in-sync", ...(await makeInSyncService(released, place("in-sync"))));
 
@@ -218,7 +219,7 @@ function writeState({ message, info, bytes, holds }: StreamedState): void {
   const { metadata } = message.snapshot;
   const sample: StateSample = {
     id: info.id,
-    estimatedBytes: info.isEstimate ? info.sizeBytes : undefined,
+    estimatedBytes: info.sizeBytes,
     from: String(message.from),
     to: String(message.to),
     term: message.term,

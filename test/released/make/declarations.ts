@@ -37,9 +37,9 @@ const NAMES = Object.keys(ENTRIES) as EntryName[];
 const MADE = new Set(["TestCluster", "TestEtcd"]);
 
 const head = (release: string): string => `/**
- * The types of the package as commit ${release} released it, made of its declarations by make/main.ts, and their comparison with those of today. Compiling this tells
- * whether programs written against that commit still compile: nothing that it exported is missing, results have all that they had, and arguments may be all that
- * they could be. An error here is a break for users. Nobody edits this file.
+ * The types that commit ${release} exports, and their comparison with today's. make/main.ts writes
+ * this file. A compiler error here is a break for users. Edit the file only for a break that the
+ * changelog lists, or for a name that the release's manual does not show.
  */`;
 
 /** @param valuesOf what there is of an entry at run time */

@@ -48,6 +48,16 @@ export function makeOrderedJobs(released: Released, dataDir: string): Sample {
   });
 }
 
+/** The handler of an aborted job has not ended yet. */
+export function makeAbortedJob(released: Released, dataDir: string): Sample {
+  return makeCrashed(released, dataDir, async (queue, work) => {
+    await queue.add("to stubborn", { id: "stubborn" });
+    work();
+    await eventually("the job runs", async () => (await queue.get("stubborn"))?.state === "active");
+    await queue.abort("stubborn");
+  });
+}
+
 /** `work` starts a worker that fails `dead`, `failed` and `postponed`, and ends no other job. */
 async function makeCrashed(
   released: Released,
@@ -63,6 +73,7 @@ async function makeCrashed(
     if (id === "dead") throw withoutPaths(new NonRetryableError("no such account"));
     if (id === "failed") throw withoutPaths(new Error("the bank is closed"));
     if (id === "postponed") throw withoutPaths(new RetryAfterError("too many requests", { delayMs: HOUR_MS, usesAttempt: false }));
+    if (id === "stubborn") await new Promise(() => undefined);
     await new Promise((resolve) => signal.addEventListener("abort", resolve));
   };
   let worker: ReturnType<typeof queue.work> | undefined;

@@ -1,5 +1,5 @@
 /**
- * Records a release. Add its commit to `releases.ts`, then:
+ * Records a release. Add its commit to `releases.ts`, delete the previous one's `surface`, then:
  *
  *     git worktree add ../released COMMIT && (cd ../released && npm ci && npm run build)
  *     node --import tsx test/released/make/main.ts surface ../released

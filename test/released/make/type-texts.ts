@@ -4,6 +4,7 @@
  */
 import {
   type ClassDeclaration,
+  isCallSignatureDeclaration,
   isClassDeclaration,
   isExpressionWithTypeArguments,
   isFunctionDeclaration,
@@ -231,18 +232,19 @@ export class TypeTexts {
   #members(owner: string, members: readonly Member[]): string {
     // The overloads of a method become one property with the intersection of their signatures.
     const types = new Map<string, string[]>();
-    for (const member of members) {
+    const calls = members.filter(isCallSignatureDeclaration).map((call) => this.of(call));
+    for (const member of members.filter((one) => !isCallSignatureDeclaration(one))) {
       const [name, type] = this.#member(owner, member) ?? [];
       if (name !== undefined && type !== undefined) types.set(name, [...(types.get(name) ?? []), type]);
     }
-    return [...types].map(([name, overloads]) => `readonly ${name}: ${intersection(overloads)};`).join("\n");
+    return [...calls, ...[...types].map(([name, overloads]) => `readonly ${name}: ${intersection(overloads)};`)].join("\n");
   }
 
   #member(owner: string, member: Member): [name: string, type: string] | undefined {
     const own = member.getText().replace(/^(?:\/\*\*[\s\S]*?\*\/\s*)+/, "");
     if (/^(?:#|private |protected |static |constructor\()/.test(own)) return undefined;
     // The compiler cannot compare two copies of the recursive types in the overload of `commit` for
-    // operations with codecs. programs/codecs.ts calls it instead.
+    // operations with codecs. The compatibility run calls it instead.
     if (own.startsWith("commit(this:")) return undefined;
     const isMethod = isMethodDeclaration(member) || isMethodSignatureDeclaration(member);
     if (!isMethod && !isGetAccessorDeclaration(member) && !isPropertyDeclaration(member) && !isPropertySignatureDeclaration(member)) {

@@ -1,6 +1,6 @@
 /** What was written down of the released package, besides its types. */
 import { readFileSync } from "node:fs";
-import type { Release } from "../releases.ts";
+import { NEWEST_RELEASE } from "../releases.ts";
 import type { Answer } from "./calls.ts";
 import type { ToolCommand } from "./tool-commands.ts";
 
@@ -24,8 +24,8 @@ export interface ReleasedSettings {
 }
 
 export interface ReleasedTools {
-  /** The proxy subcommands of the server; from 5de6f9a on. */
-  readonly holdfast?: readonly ToolCommand[];
+  /** The proxy subcommands of the server. */
+  readonly holdfast: readonly ToolCommand[];
   readonly holdfastctl: readonly ToolCommand[];
   readonly holdfastutl: readonly ToolCommand[];
 }
@@ -37,10 +37,10 @@ export interface ReleasedCalls {
   readonly methods: readonly string[];
 }
 
-function read(release: Release, name: string): unknown {
-  return JSON.parse(readFileSync(new URL(`${release}/${name}.json`, import.meta.url), "utf8"));
+function read(name: string): unknown {
+  return JSON.parse(readFileSync(new URL(`${NEWEST_RELEASE}/${name}.json`, import.meta.url), "utf8"));
 }
 
-export const settings = (release: Release): ReleasedSettings => read(release, "settings") as ReleasedSettings;
-export const tools = (release: Release): ReleasedTools => read(release, "tools") as ReleasedTools;
-export const calls = (release: Release): ReleasedCalls => read(release, "calls") as ReleasedCalls;
+export const settings = (): ReleasedSettings => read("settings") as ReleasedSettings;
+export const tools = (): ReleasedTools => read("tools") as ReleasedTools;
+export const calls = (): ReleasedCalls => read("calls") as ReleasedCalls;

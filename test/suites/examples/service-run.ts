@@ -19,6 +19,7 @@ import { loopbackMachines, namedMachines } from "./machines.ts";
 
 const [scenario = "", service = "", directory = "", firstPort] = process.argv.slice(2);
 const PATIENCE_MS = 180_000;
+const CLUSTER_SECRET = randomBytes(32).toString("hex");
 const SETTINGS = { CRON: "* * * * * *", CONSOLE_PASSWORD: "secret", LOG_LEVEL: "info" };
 const machines = firstPort === undefined ? await namedMachines(directory) : loopbackMachines(Number(firstPort));
 const replicas = new Map<number, { readonly child: Program; readonly url: string }>();
@@ -48,7 +49,7 @@ const dataOf = (at: number): string => join(directory, `data-${at}`);
 
 async function start(at: number, settings: Readonly<Record<string, string>>): Promise<void> {
   const { command, environment, url } = await machines.boot(at);
-  const env = { ...process.env, ...SETTINGS, ...environment, ...settings, DATA: dataOf(at) };
+  const env = { ...process.env, ...SETTINGS, ...environment, ...settings, CLUSTER_SECRET, DATA: dataOf(at) };
   const child = new Program([...command, process.execPath, service], { env, logFile: join(directory, `${at}.log`) });
   void child.ended.then(() => assert(replicas.get(at)?.child !== child, `replica ${at} has ended by itself`));
   replicas.set(at, { child, url });
@@ -118,6 +119,17 @@ async function checkRateLimit(at: readonly string[]): Promise<void> {
   assert.deepEqual(statuses, [200, 200, 200, 200, 200, 429, 429, 429]);
 }
 
+/** With three peers, stopped replicas keep their votes. */
+async function removeUnlisted(): Promise<void> {
+  const api = `${urls()[0]}/holdfast/console/api/call/cluster/member`;
+  await until("the stopped replicas are removed", async () => {
+    const { members } = await call<{ members: { ID: string; peerURLs: string[] }[] }>(`${api}/list`, "POST", {});
+    const gone = members.filter(({ peerURLs }) => ![0, 1, 2].some((at) => peerURLs[0]?.includes(machines.peer(at))));
+    for (const { ID } of gone) await call(`${api}/remove`, "POST", { ID });
+    return gone.length === 0;
+  });
+}
+
 /** Like a StatefulSet: stable names and volumes. */
 async function withPeers(): Promise<void> {
   const three = { PEERS: [0, 1, 2].map(machines.peer).join(",") };
@@ -141,6 +153,7 @@ async function withPeers(): Promise<void> {
   for (const at of [3, 4]) await start(at, three);
   await check("scaled to five", 5);
   await Promise.all([3, 4].map((at) => stop(at, "SIGTERM")));
+  await removeUnlisted();
   await check("scaled to three again", 3);
   await start(3, three);
   await check("a removed replica returned", 4);
@@ -162,7 +175,7 @@ async function withDns(): Promise<void> {
 /** Destroys all processes and disks, and deploys the same settings again. `BACKUP_URL` is inherited. */
 async function withDisasters(): Promise<void> {
   const all = [0, 1, 2];
-  const settings = { PEERS: all.map(machines.peer).join(","), CLUSTER_SECRET: randomBytes(32).toString("hex") };
+  const settings = { PEERS: all.map(machines.peer).join(",") };
   for (const at of all) await start(at, settings);
   await check("three replicas", 3);
   for (let round = 1; round <= Number(process.env.DISASTERS ?? 1); round++) {

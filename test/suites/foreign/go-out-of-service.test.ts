@@ -70,7 +70,7 @@ it("etcd's Go client writes, watches, locks and keeps leases alive beside a memb
     await using _ = await deployment.waiting(0, peers, reason, { ...config, listenClientUrls: urlOf(sick) });
     await round(state);
   };
-  await roundWhile("waiting to join", deployment.address(7), [7], {});
+  await roundWhile("waiting to join", deployment.address(7), [0, 7], {});
   // A file in place of the bucket keeps the restore from ending.
   const bucket = `${deployment.root}/file`;
   writeFileSync(bucket, "");

@@ -9,7 +9,7 @@ import { ROOT } from "../../support/built.ts";
 import type { Metadata, Pod } from "./container.ts";
 
 const TOOLS = process.env.HOLDFAST_KUBERNETES;
-const PACKAGE_CHART = '(await import("./scripts/release/chart.mjs")).makeChart(process.argv[1])';
+const PACKAGE_CHART = 'await (await import("./scripts/release/chart.mjs")).makeChart(process.argv[1])';
 const CHART = join(ROOT, "deploy/helm/holdfast");
 
 interface Rendered {

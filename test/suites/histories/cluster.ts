@@ -1,4 +1,8 @@
-/** A cluster of real processes whose members, versions and data directories change over time. */
+/**
+ * A cluster of real processes whose members, versions and data directories change over time. It
+ * shares `ServerProcess` with `ProcessCluster`, whose members keep their ports, directories and
+ * founders.
+ */
 import { once } from "node:events";
 import { connect } from "node:net";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
-/** Three etcd members with kubeadm's certificates and manifests, filled with data. */
+/**
+ * Three etcd members with kubeadm's certificates and manifests, filled with data. The manifests
+ * choose the flags, so `ProcessCluster` cannot start them.
+ */
 import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { stringify } from "yaml";

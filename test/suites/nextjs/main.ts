@@ -76,8 +76,8 @@ try {
   );
   await step("next build starts no member", build);
   await step("the standalone server runs", () => serve(project, [STANDALONE], production, 1));
-  await step("a relative dataDir causes a warning", () =>
-    withServer(project, [STANDALONE], {}, ({ program }) => program.prints("[HOLDFAST_BUILD_OUTPUT]")),
+  await step("a relative dataDir is rejected", () =>
+    withServer(project, [STANDALONE], {}, ({ program }) => program.prints("which the next build deletes")),
   );
   await step("a second build starts no member", build);
   await step("the data survives the build", () => serve(project, [STANDALONE], production, 2));

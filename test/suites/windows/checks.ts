@@ -1,4 +1,7 @@
-/** What must work on Windows: everything that locks, renames, deletes or names files. */
+/**
+ * What must work on Windows: everything that locks, renames, deletes or names files. They start
+ * members of the installed package, which `TestCluster` does not load.
+ */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { closeSync, openSync, readdirSync, writeSync } from "node:fs";
@@ -153,7 +156,6 @@ export const CHECKS: Readonly<Record<string, (directory: string) => Promise<void
     await run([UTL, "salvage", join(directory, "salvaged.db"), "--data-dir", "data"], { cwd });
     await run([UTL, "hashkv", store], { cwd });
     await run([UTL, "defrag", "--data-dir", "data"], { cwd });
-    await run([UTL, "downgrade-store", "--data-dir", "data"], { cwd });
     await run([UTL, "snapshot", "restore", "backup.db", "--data-dir", "new\\restored"], { cwd });
     await run([UTL, "snapshot", "restore", "salvaged.db", "--data-dir", join(directory, "salvaged")], { cwd });
     for (const name of ["data", "new/restored", "salvaged"]) {

@@ -1,6 +1,6 @@
 /** Keys and signature algorithms, including those that must be rejected. */
 import { constants, createPublicKey, generateKeyPairSync, type KeyObject, sign } from "node:crypto";
-import { readDer } from "../../../src/net/tls/files/der.ts";
+import { DerReader } from "../../../src/net/tls/x509/der.ts";
 import type { Choices } from "./choices.ts";
 import { hex, nested, oid, sequence, type Value } from "./tree.ts";
 
@@ -47,8 +47,8 @@ export function keyOf(name: KeyName): Key {
   let key = made.get(name);
   if (key === undefined) {
     const secret = MAKERS[name]().privateKey;
-    const [info] = readDer(createPublicKey(secret).export({ type: "spki", format: "der" }));
-    const content = Buffer.from(info?.content ?? []);
+    const info = new DerReader(createPublicKey(secret).export({ type: "spki", format: "der" })).next();
+    const content = Buffer.from(info.content);
     key = { secret, pkcs8: secret.export({ type: "pkcs8", format: "der" }), info: { tag: 0x30, content, fixed: true } };
     made.set(name, key);
   }

@@ -18,11 +18,6 @@ export interface Bucket {
 export interface ConditionalBucket extends Bucket {
   /** The last read of an existing object showed that the bucket keeps overwritten versions. */
   readonly keepsVersions?: boolean;
-  /**
-   * Swaps use bare ETags or Google's generation numbers, which release 0.5.0 cannot do. It is final
-   * once `probeSwaps` has succeeded.
-   */
-  readonly usesDialect?: boolean;
   /** Undefined if the object does not exist. */
   read(path: string, signal: AbortSignal): Promise<VersionedText | undefined>;
   /**

@@ -37,12 +37,8 @@ class S3Bucket implements ConditionalBucket {
     this.#client = this.#createClient();
   }
 
-  get usesDialect(): boolean {
-    return this.#dialect.name !== "standard";
-  }
-
   useBareEtags(): void {
-    if (!this.usesDialect) this.#dialect.name = "bare-etag";
+    if (this.#dialect.name === "standard") this.#dialect.name = "bare-etag";
   }
 
   /** The SDK keeps the keys from a file forever, so a client whose keys are rejected is replaced. */

@@ -2,8 +2,8 @@
  * Determines which timelines of an archive continue or replace which others.
  *
  * Invariant: a timeline is replaced only by one that continues this archive's data, and only while
- * it still ends where that successor found it. So neither an empty redeployment nor a drill beside
- * a running cluster replaces anything.
+ * it still ends where that successor found it. After a manual restore, the successor must also have
+ * its peer URLs, or `--replace`. So neither an empty redeployment nor a drill replaces anything.
  *
  * Invariant: the retention deletes no change that exists only in an older timeline.
  */
@@ -33,7 +33,7 @@ export interface Summary extends Snapshots {
   readonly newest: ArchiveObject;
   /** Of `newest`. Undefined if it is damaged. */
   readonly header: Header | undefined;
-  /** Undefined for a timeline of release 0.3.0. */
+  /** Undefined for a timeline that has no `origin` object. */
   readonly origin: Origin | undefined;
 }
 
@@ -75,7 +75,7 @@ export function replaces(successor: Summary, { name, newest }: Summary): boolean
   return end !== undefined && (newest.sequence <= end || (newest.sequence === end + 1 && newest.timeMs < createdMs));
 }
 
-/** True if the retention of `successor` may delete `timeline`. Release 0.3.0 promised to keep its own. */
+/** True if the retention of `successor` may delete `timeline`. One without an origin is kept. */
 export function absorbs({ origin }: Pick<Summary, "origin">, timeline: Summary): boolean {
   if (origin?.parent === undefined || timeline.origin === undefined) return false;
   return origin.ancestors.includes(timeline.name) && timeline.newest.sequence <= (origin.replaces[timeline.name] ?? -1);

@@ -27,7 +27,7 @@ export interface Header {
   readonly changedBytes?: number;
   /** True for changes that were read from the store (see `upload/contents.ts`). */
   readonly bridge?: boolean;
-  /** True if the uploader archives the deadline rows of leases. Releases before 0.5.0 do not. */
+  /** True if the uploader archives the deadline rows of leases. */
   readonly deadlines?: boolean;
   /** The log entry at the point's index (see `upload/evidence.ts`). */
   readonly entry?: Fingerprint | undefined;
@@ -35,19 +35,19 @@ export interface Header {
   readonly row?: string | undefined;
   /** A digest of the public keys. */
   readonly recipients?: string | undefined;
-  /** A digest of the cluster id, and the voters' peer URLs. */
-  readonly cluster?: { readonly digest: string; readonly peerUrls: readonly string[] } | undefined;
+  /** A digest of the cluster id, the voters' peer URLs, and with loopback URLs the machine. */
+  readonly cluster?: { readonly digest: string; readonly peerUrls: readonly string[]; readonly machine?: string | undefined } | undefined;
   /** Only in a timeline's `origin` object. */
   readonly origin?: Origin;
 }
 
 /** See `lineage.ts`. */
 export interface Origin {
-  /** The timeline whose data this one continues. Release 0.4.0 has it in `ancestors` instead. */
+  /** The timeline whose data this one continues. */
   readonly parent?: string | undefined;
   /**
-   * The earlier timelines of which this one has all changes. Release 0.4.0 deletes all that are
-   * listed here, and itself also lists those that were restored only in part.
+   * The earlier timelines of which this one has all changes. Without `parent`, the list begins with
+   * the parent, and also has timelines that were restored only in part.
    */
   readonly ancestors: readonly string[];
   /** It has no parent, but began with a snapshot file or with `--force-new-cluster`. */

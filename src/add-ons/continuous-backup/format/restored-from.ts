@@ -7,15 +7,19 @@ export interface RestoredFrom {
   readonly endedAt?: Revision | undefined;
   /** Its newest log index at that time, if the restore left nothing out. */
   readonly wholeUpTo?: LogIndex | undefined;
+  /** `backup restore --replace`. */
+  readonly mustReplace?: boolean | undefined;
 }
 
-export function restoredFromText({ timeline, endedAt, wholeUpTo }: RestoredFrom): string {
-  return [timeline, endedAt ?? "-", wholeUpTo ?? "-"].join(" ");
+const REPLACE = "replace";
+
+export function restoredFromText({ timeline, endedAt, wholeUpTo, mustReplace }: RestoredFrom): string {
+  return [timeline, endedAt ?? "-", wholeUpTo ?? "-", ...(mustReplace === true ? [REPLACE] : [])].join(" ");
 }
 
-/** Release 0.4.0 wrote one or two words. */
+/** Only the first word is always present. */
 export function parseRestoredFrom(text: string): RestoredFrom {
   const [timeline = "", ...words] = text.split(" ");
   const [endedAt, wholeUpTo] = words.map((word) => (word === "-" ? undefined : Number(word)));
-  return { timeline, endedAt, wholeUpTo };
+  return { timeline, endedAt, wholeUpTo, mustReplace: words[2] === REPLACE };
 }

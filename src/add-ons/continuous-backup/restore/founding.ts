@@ -66,6 +66,12 @@ export async function restoreFounder(archive: Archive, config: BackupConfig, sit
   }
 }
 
+/** Without `--backup-restore`, the founder waits wherever it would restore. @throws the reason */
+export async function requireNoBackup({ bucket, signal }: Archive): Promise<void> {
+  const timelines = (await readSummaries(bucket, signal)).filter(hasData);
+  if (timelines.length > 0) throw new ArchiveError(`it has the data of timeline ${timelinesText(currentTimelines(timelines))}`);
+}
+
 export function backupOrigin({
   revision,
   timeMs,

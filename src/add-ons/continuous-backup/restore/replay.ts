@@ -151,7 +151,7 @@ export class ReplayState implements Replayed {
     if (this.#revision !== revision) throw new DamagedObjectError(path, `ends at revision ${this.#revision}`);
   }
 
-  /** An earlier release acknowledges keep-alives without moving a deadline, which is then too early. */
+  /** Objects without `deadlines` omit the keep-alives that moved a deadline, which is then too early. */
   dropDeadlines(): void {
     if (!this.#mayHaveDeadlines) return;
     this.#mayHaveDeadlines = false;

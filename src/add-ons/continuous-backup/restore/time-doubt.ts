@@ -13,7 +13,7 @@ export function timeDoubt(timeline: Timeline, { timeMs }: Target, last: ArchiveO
   if (timeMs > timeline.newest.timeMs + TOLERANCE_MS) {
     return `the backup ends at ${pointText(timeline.newest)}, before the requested time: it lacks any change that was made in between`;
   }
-  // In release 0.3.0, the times in names stood still after a clock was set back.
+  // In stored archives, the times in names may stand still after a clock was set back.
   const standsStill = timeline.objects.some((next) => next.kind === "changes" && next.parent === last.id && next.timeMs === last.timeMs);
   if (standsStill && last.timeMs > timeMs + TOLERANCE_MS) {
     return `a member's clock may have been ahead at ${pointText(last)}: changes from there on count as made after the requested time`;

@@ -5,7 +5,7 @@ import type { DiskFile } from "../../../base/disk.ts";
 import { systemDisk } from "../../../base/system/disk.ts";
 import type { BackupInput, Restored } from "../../offline/index.ts";
 import { type Patience, type RestoreSettings, restoreGenerated } from "../../offline/tools/store-tools.ts";
-import { restoredFromText } from "../format/restored-from.ts";
+import { type RestoredFrom, restoredFromText } from "../format/restored-from.ts";
 import { openTemporaryFile, sourceOf } from "../restore/spool.ts";
 import { type Choice, type RestoredPoint, writePoint } from "../restore/write-point.ts";
 import { type PointOptions, timelineFor, withArchive } from "./open-archive.ts";
@@ -34,7 +34,7 @@ export async function restoreToFile(path: string, options: RestorePointOptions):
 
 export async function restoreToDirectory(
   settings: Omit<RestoreSettings, "skipHashCheck" | "bumpRevision" | "markCompacted">,
-  options: RestorePointOptions,
+  options: RestorePointOptions & Pick<RestoredFrom, "mustReplace">,
   patience: Patience,
 ): Promise<RestoredPoint & { readonly restored: Restored }> {
   let point: RestoredPoint | undefined;
@@ -42,7 +42,8 @@ export async function restoreToDirectory(
     const file = await openTemporaryFile(systemDisk(), `${scratch}/snapshot`);
     try {
       point = await download(file, `${scratch}/revisions`, options);
-      return { source: await sourceOf(file), restoredFrom: restoredFromText(point), term: point.term, close: () => file.close() };
+      const restoredFrom = restoredFromText({ ...point, mustReplace: options.mustReplace });
+      return { source: await sourceOf(file), restoredFrom, term: point.term, close: () => file.close() };
     } catch (error) {
       await file.close();
       throw error;

@@ -54,13 +54,13 @@ export class Audit {
     const [current, byDefault] = [currentTimelines(all), defaultTimelines(all)];
     const isReplaced = own !== undefined && all.some((other) => other.origin !== undefined && replaces(other, own));
     if (isReplaced || (own !== undefined && current.includes(own) && !byDefault.includes(own))) this.#writer.requestMark();
-    const rivals = (config.restores ? current : byDefault).filter((one) => one !== own && one.newest.revision > 1);
+    const rivals = (config.restore === "auto" ? current : byDefault).filter((one) => one !== own && one.newest.revision > 1);
     this.#harmless = rivals.length === 0 ? names.join() : undefined;
     if (rivals.length === 0) return;
     throw new ArchiveError(
-      `${config.address.url} also has data that this cluster was not restored from: timeline ${timelinesText(rivals)}. ` +
-        "If this cluster should have that data, restore it with `holdfastutl backup restore --timeline`, and set --backup-restore auto " +
-        "for the future. Otherwise move that folder away or run `holdfastutl backup delete`, because a restore does not choose between the two",
+      `${config.address.url} also has data that this cluster has not replaced: timeline ${timelinesText(rivals)}. ` +
+        "If this cluster should have that data, restore it with `holdfastutl backup restore --timeline NAME --replace`. " +
+        "Otherwise move that folder away or run `holdfastutl backup delete`, because a restore does not choose between the two",
     );
   }
 }

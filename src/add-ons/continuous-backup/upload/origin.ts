@@ -3,18 +3,18 @@
 import { utf8Text } from "../../../base/bytes/bytes.ts";
 import { EMPTY_ORIGIN, entryAt, fingerprintOf, sameFingerprint } from "../../../server/history-identity/history-identity.ts";
 import { openRow } from "../../../server/state/checked-row.ts";
-import { RESTORED_FROM_KEY } from "../../../server/state/meta-rows.ts";
+import { RECOVERY_KEY, RESTORED_FROM_KEY } from "../../../server/state/meta-rows.ts";
 import { absorbs, BUMP_MARGIN, replaces, type Summary } from "../format/lineage.ts";
 import { historyIdentityOfTimeline } from "../format/names.ts";
 import type { Origin } from "../format/object.ts";
 import { parseRestoredFrom } from "../format/restored-from.ts";
 import type { UploaderParts } from "./context.ts";
-import { historyIdentityDigest, precedesIdentity } from "./evidence.ts";
+import { historyIdentityDigest, machineOf, precedesIdentity } from "./evidence.ts";
 
 export async function originOf(member: UploaderParts, timelines: readonly Summary[]): Promise<Origin> {
   const row = await member.state.backend.get(RESTORED_FROM_KEY);
   const text = row === undefined ? "" : utf8Text(openRow(RESTORED_FROM_KEY, row, "restored timeline"));
-  const { timeline: restoredFrom, endedAt, wholeUpTo = -1 } = parseRestoredFrom(text);
+  const { timeline: restoredFrom, endedAt, wholeUpTo = -1, mustReplace } = parseRestoredFrom(text);
   const { historyIdentity } = member.consensus.guard;
   const fork = timelines.findLast(
     ({ name }) => historyIdentity !== undefined && historyIdentityOfTimeline(name) === historyIdentityDigest(member),
@@ -27,7 +27,12 @@ export async function originOf(member: UploaderParts, timelines: readonly Summar
   const isRestored = isFirst && (parent !== undefined || isBumpedPast(member, timelines));
   // A data directory that was rolled back lacks changes of its fork, which is thus never deleted.
   const former = parent ?? (fork !== undefined && member.state.store.revision >= fork.newest.revision ? fork : undefined);
-  const replaced = timelines.filter((one) => isRestored || one === former || (former !== undefined && replaces(former, one)));
+  // Automatic restores and `recover` record themselves in the store.
+  const isManual = row === undefined ? (await member.state.backend.get(RECOVERY_KEY)) === undefined : endedAt !== undefined;
+  const mayBeDrill = isFirst && isManual && mustReplace !== true;
+  const chosen = timelines.filter((one) => !mayBeDrill || hasSamePeers(member, one));
+  const succeeded = isRestored ? chosen : timelines.filter((one) => one === former);
+  const replaced = timelines.filter((one) => succeeded.some((other) => other === one || replaces(other, one)));
   // A parent that has grown since the restore belongs to a cluster that kept running.
   const isDrill = isFirst && parent !== undefined && endedAt !== undefined && parent.newest.revision > endedAt;
   const isWhole = parent !== undefined && (!isFirst || parent.newest.index <= wholeUpTo);
@@ -36,9 +41,23 @@ export async function originOf(member: UploaderParts, timelines: readonly Summar
   return {
     parent: parent?.name,
     ancestors: [...(isWhole && parent.origin !== undefined ? [parent] : []), ...earlier].map(({ name }) => name),
-    isRecovered: beganWithData && parent === undefined && fork === undefined,
+    isRecovered: beganWithData && parent === undefined && fork === undefined && (chosen.length > 0 || timelines.length === 0),
     replaces: isDrill ? {} : Object.fromEntries(replaced.map(({ name, newest }) => [name, newest.sequence])),
   };
+}
+
+/**
+ * Whether all voters run at peer URLs of the timeline's cluster. They may be fewer, because replicas
+ * are restored as one, which the others join. The membership may not have this one's URLs yet.
+ */
+function hasSamePeers({ config, state, memberId }: UploaderParts, { header }: Summary): boolean {
+  const others = state.confState.voters.flatMap((id) => (id === memberId ? [] : (state.membership.get(id)?.peerUrls ?? [])));
+  // The scheme changes when a cluster moves to TLS.
+  const addressOf = (url: string): string => url.replace(/^\w+:/, "");
+  const known = header?.cluster?.peerUrls.map(addressOf) ?? [];
+  const own = [...config.initialAdvertisePeerUrls, ...others];
+  const machine = header?.cluster?.machine;
+  return own.every((url) => known.includes(addressOf(url))) && (machine === undefined || machine === machineOf(own));
 }
 
 /** True after `--force-new-cluster` on a current member, and after a first history identity. */

@@ -2,6 +2,7 @@
 
 import { pause } from "../../../base/async/waiting.ts";
 import { hexId } from "../../../base/ids.ts";
+import { ConfigError } from "../../../config/config-error.ts";
 import type { Announcement, PeerTransport } from "../../../net/peer/index.ts";
 import type { ServerConfig, ServerDependencies } from "../../../server/config/config.ts";
 import { clusterIdOf, memberIdOf } from "../../../server/config/ids.ts";
@@ -87,8 +88,6 @@ class Application {
   readonly #founders: RecentUrls;
   /** Other addresses at which a member may run. */
   readonly #leads: RecentUrls;
-  /** Members of 0.3.0 whose DNS name resolves to this process. */
-  readonly #announcers: RecentUrls;
   #contactedBy: string | undefined;
   /** The members that have made contact. Voters do so once a second. */
   readonly #voters: RecentUrls;
@@ -108,7 +107,6 @@ class Application {
     this.#founders = new RecentUrls(deps.clock, KEEP_MS);
     this.#leads = new RecentUrls(deps.clock, KEEP_MS);
     this.#voters = new RecentUrls(deps.clock, KEEP_MS);
-    this.#announcers = new RecentUrls(deps.clock, KEEP_MS);
   }
 
   async run(): Promise<Outcome> {
@@ -119,7 +117,7 @@ class Application {
     if (!joinClient.hasNetwork) throw new BootstrapError("a standby joins over the peer URLs, so it cannot use a custom transport");
     transport.serveApplicant?.({
       onJoinRequest: (json) => serveJoin(json, joinClient.instance, (request) => this.#respond(request), recovery),
-      onContact: (sender, how) => this.#onContact(sender, how),
+      onContact: (sender) => this.#onContact(sender),
     });
     const startedMs = deps.clock.monotonicMs();
     let step: ApplicantStep | undefined;
@@ -129,6 +127,7 @@ class Application {
       if (next === "recover") return { outcome: "recover" };
       step = next;
       const { record, action } = step;
+      if (record.pledge !== undefined) this.#rejectOpenFounder();
       // It prepares before the pledges, because a founder that is lost after them blocks the others.
       if (record.pledge?.to === record.id && this.#record.pledge === undefined && (await this.#prepare?.()) === false) continue;
       if (await this.#store(record)) progressMs = deps.clock.monotonicMs();
@@ -158,6 +157,8 @@ class Application {
     if (targets.length === 0) return { record: this.#record, action: { outcome: "wait" } };
     const received = await joinClient.send(targets, state);
     const responses: Responses = new Map([...received].map(([url, response]) => [url, this.#checked(url, response, seeds)]));
+    this.#rejectSinglePeer(responses, hasListened);
+    this.#rejectOpenJoiner(responses);
     for (const { cluster } of fromMembers(responses)) this.#leads.add(cluster.peerUrls);
     if (replica === undefined && fromMembers(responses).length === 0) {
       return { record: this.#record, action: { outcome: "wait", reason: "no member of --initial-cluster has responded" } };
@@ -184,6 +185,31 @@ class Application {
     return { ...step, action: { outcome: "wait", reason: ofMember === undefined ? verdict.reason : `${ofMember}; ${verdict.reason}` } };
   }
 
+  /**
+   * If the only listed peer loses its disk, no other founder keeps it from founding a second cluster.
+   * The entry may be another name for this process, which only its response shows.
+   */
+  #rejectSinglePeer(responses: Responses, hasListened: boolean): void {
+    const [peer, ...others] = this.#replica?.service.peers ?? [];
+    if (peer === undefined || others.length > 0 || this.#restored !== undefined) return;
+    if (hasAddress(this.#options.config.initialAdvertisePeerUrls, peer)) return;
+    const { outcome } = responses.get(peer) ?? { outcome: "silent" };
+    if (outcome === "self" || (outcome === "silent" && !hasListened)) return;
+    const risk = `peers has only ${peer}, which is not this replica and would create a second cluster if it lost its disk`;
+    throw new ConfigError([{ setting: "peers", message: `${risk}; list at least two replicas in peers, on all replicas` }]);
+  }
+
+  #rejectOpenJoiner(responses: Responses): void {
+    const open = this.#replica?.openClientPort;
+    if (open !== undefined && fromMembers(responses).some(({ cluster }) => cluster.hasAuthentication === false))
+      throw new ConfigError([open.problem]);
+  }
+
+  #rejectOpenFounder(): void {
+    const open = this.#replica?.openClientPort;
+    if (open !== undefined && !open.mayRestore && this.#restored === undefined) throw new ConfigError([open.problem]);
+  }
+
   /** Invariant: a round that may lead to a founding goes to all addresses. */
   #targets(founders: readonly string[], hasListened: boolean): readonly string[] {
     if (this.#leaderUrl !== undefined) return [this.#leaderUrl];
@@ -198,19 +224,14 @@ class Application {
     return recovery === undefined || this.#restored !== undefined ? { outcome: "no-record" } : recovery.withoutData(this.#record.clusters);
   }
 
-  /** etcd and earlier releases state no service, so several facts together must stand in for it. */
+  /** An unmanaged cluster states no service, so a list of peers must stand in for it. DNS cannot. */
   #checked(url: string, response: JoinResponse, seeds: readonly string[]): JoinResponse {
     if (!("cluster" in response)) return response;
     const { id, peerUrls, unchecked } = response.cluster;
     if (unchecked === undefined || this.#record.clusters.includes(id)) return response;
-    const isAnnounced = this.#announcers.urls().includes(url);
-    const isOwn =
-      this.#replica?.dns === undefined
-        ? seeds.every((seed) => peerUrls.includes(seed)) || (seeds.includes(url) && this.#isListed(id, peerUrls, seeds))
-        : isAnnounced && 2 * unchecked.voterUrls.filter((voter) => seeds.includes(voter)).length > unchecked.voterUrls.length;
-    if (isOwn) return response;
-    const reason = `it runs etcd or an earlier release, and has not shown that its cluster ${id} is this service's`;
-    return { outcome: isAnnounced ? "silent" : "other-service", reason };
+    const isListed = seeds.every((seed) => peerUrls.includes(seed)) || (seeds.includes(url) && this.#isListed(id, peerUrls, seeds));
+    if (this.#replica?.dns === undefined && isListed) return response;
+    return { outcome: "other-service", reason: `it is not a replica, and has not shown that its cluster ${id} is this service's` };
   }
 
   /** A few entries of a list may be reused addresses, so the token must not speak against them. */
@@ -239,11 +260,10 @@ class Application {
     return { outcome: "no-cluster", founder: { ...founder, knowsCluster: founder.knowsCluster || this.#contactedBy !== undefined } };
   }
 
-  #onContact({ clusterId, peerUrls }: Announcement, how: "dial" | "announcement"): void {
+  #onContact({ clusterId, peerUrls }: Announcement): void {
     // A standby states no service, so a stranger that knew this address would admit it.
     if (this.#replica === undefined && !this.#record.clusters.includes(hexId(clusterId))) return;
     this.#leads.add(peerUrls);
-    if (how === "announcement") this.#announcers.add(peerUrls);
   }
 
   async #foundAlone(): Promise<Outcome> {
@@ -256,6 +276,7 @@ class Application {
           : replica?.bootstrap === false && "bootstrap is disabled";
     if (because !== false && this.#restored === undefined)
       throw new BootstrapError(`${dataDirectory} has no data, and no new cluster is created because ${because}`);
+    this.#rejectOpenFounder();
     for (;;) {
       const verdict = await this.#verdict();
       if (verdict.outcome !== "wait") return verdict.outcome === "recover" ? verdict : this.#found();

@@ -120,6 +120,7 @@ export class Admissions {
       origin: settledHistoryIdentity(consensus.guard.historyIdentity)?.origin,
       peerUrls: [...config.initialAdvertisePeerUrls, ...state.confState.voters.flatMap((id) => (id === memberId ? [] : peers.urlsOf(id)))],
       fromLeader,
+      hasAuthentication: fromLeader ? state.auth.enabled : undefined,
       canKeepVoters: true,
       responder: { id: hexId(memberId), peerUrls: this.#replica === undefined ? [] : config.initialAdvertisePeerUrls },
     };

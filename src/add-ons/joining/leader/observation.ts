@@ -23,7 +23,7 @@ export interface Health {
   /** How long it has also been caught up and able to serve. */
   readonly readyMs: number;
   readonly runsAutopilot: boolean;
-  /** Undefined for etcd and earlier releases, and until it has responded. */
+  /** Undefined for etcd, and until it has responded. */
   readonly priority: number | undefined;
 }
 

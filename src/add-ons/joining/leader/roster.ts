@@ -34,13 +34,6 @@ function removeGone({ members, canDemote }: Observation, policy: Policy): Step |
     ({ isLearner, peerUrls, deadMs }) => (isLearner || !canDemote) && peerUrls.every(isPlaceholder) && deadMs >= policy.stableAfterMs,
   );
   if (displaced !== undefined) return { kind: "remove", member: displaced, reason: "it has lost its address and has not returned" };
-  // In a rollback, a replica of 0.3.0 removes one vanished member after 10 s. It must be the voter.
-  const stale = absent.find(
-    ({ isLearner, isDemoted, isReplica, deadMs }) => isLearner && (isDemoted || isReplica) && 2 * deadMs >= policy.stableAfterMs,
-  );
-  if (stale !== undefined && absent.some(({ isLearner }) => !isLearner)) {
-    return { kind: "remove", member: stale, reason: "it is unreachable, and a voter needs a replacement" };
-  }
   const longest = members.length < MEMBERS_MAX ? undefined : absent.find(({ isLearner }) => isLearner);
   return longest && { kind: "remove", member: longest, reason: `it is unreachable, and the cluster has ${MEMBERS_MAX} members` };
 }

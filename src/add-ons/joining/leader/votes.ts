@@ -28,7 +28,7 @@ export function hasQuorum(members: readonly ObservedMember[]): boolean {
   return 2 * voters.filter(isUp).length > voters.length;
 }
 
-/** A next leader of an earlier release would let the other replicas stop unchecked, so they go first. */
+/** A next leader that is no replica may let the other replicas stop unchecked, so they go first. */
 function mustLead(member: ObservedMember, { leader, members }: Observation): boolean {
   const others = members.filter((one) => one !== member && !one.isLearner && !one.isHealing && (isUp(one) || one.presence === "pending"));
   return member.id === leader && others.some(({ isReplica }) => !isReplica) && others.some((one) => one.isReplica || !isUp(one));
@@ -80,8 +80,6 @@ export function nextVote(observed: Observation, policy: Policy): Step | undefine
   const mustShrink = 2 * (up - 1) <= voters.length && mayShrink.some(({ isOverdue }) => isOverdue);
   // A leader that is stopping leaves its own vote to the next one.
   const absent = voters.find(({ id, presence, isHealing }) => id !== leader && (presence === "absent" || isHealing));
-  // The next leader may run an earlier release, which counts a demoted member as a voter for good.
-  const isRollback = closing.some(({ id }) => id === leader) && !members.some((one) => one.isReplica && stays(one));
   const demotion = (member: ObservedMember | undefined, reason: string): Step | undefined => {
     if (member === undefined || mustLead(member, observation) || !hasQuorum(voters.filter((one) => one !== member))) return undefined;
     if (canDemote) return { kind: "demote", member, reason };
@@ -101,7 +99,7 @@ export function nextVote(observed: Observation, policy: Policy): Step | undefine
       const giver = keeps && canDemote ? absent : undefined;
       return giver && { kind: "promote", member: spare, reason: `it takes the vote of ${describe(giver)}, which is unavailable` };
     }
-    if (isEven && hasSurplus && canDemote && closing.length > 0 && !isRollback) return undefined;
+    if (isEven && hasSurplus && canDemote && closing.length > 0) return undefined;
     const grows = isEven || voters.length === 1 || (spares.length > 1 && voters.length < policy.maxVoters);
     if (grows) return { kind: "promote", member: spare, reason: `the cluster has ${voters.length} of up to ${policy.maxVoters} voters` };
     // Any other member stops without notice.
@@ -111,17 +109,12 @@ export function nextVote(observed: Observation, policy: Policy): Step | undefine
       : { kind: "promote", member: spare, reason: `it takes the vote of ${describe(giver)}` };
   }
 
-  function removeDemoted(): Step | undefined {
-    const member = members.find((one) => isRollback && one.isDemoted && !stays(one) && one.presence !== "pending");
-    return member && { kind: "remove", member, reason: "it has no vote, and the last replica that could return it is closing" };
-  }
-
   function releaseClosing(): Step | undefined {
     const [successor] = voters.filter((one) => one.isReplica && stays(one)).sort(byPreference);
     if (successor !== undefined && closing.some(({ id }) => id === leader)) {
       return { kind: "transfer-leadership", member: successor, reason: "this member is closing" };
     }
-    // An earlier release would not return the vote, so the last replica keeps one that counts.
+    // A leader that is no replica may not return the vote, so the last replica keeps one that counts.
     const givesUp = (mustShrink && !keeps) || (hasSurplus && (isEven || successor !== undefined));
     const leaderLast = [...closing].sort((a, b) => Number(a.id === leader) - Number(b.id === leader));
     return demotion(
@@ -140,7 +133,7 @@ export function nextVote(observed: Observation, policy: Policy): Step | undefine
     return isEven && hasSurplus && !last.isReplica ? demotion(last, "it cannot hand its vote over, and a replica has taken it") : undefined;
   }
 
-  return releaseAbsent() ?? promote() ?? removeDemoted() ?? releaseClosing() ?? trim();
+  return releaseAbsent() ?? promote() ?? releaseClosing() ?? trim();
 }
 
 /**

@@ -202,9 +202,6 @@ export class JoinLoop {
         // The leader of a later term may count on this member already.
         if (response.hasLeft || response.term === consensus.driver.term || response.cluster.unchecked !== undefined) return response;
       }
-      // Such a leader would take this member's vote if it waited any longer.
-      const wouldShrink = response?.cluster.fromLeader === true && response.cluster.canKeepVoters !== true;
-      if (wouldShrink && intent === "close" && this.client.replica?.keepsVoters === true) break;
       const nowMs = deps.clock.monotonicMs();
       if (response !== undefined) heardMs = nowMs;
       // A vote that never returns may cost the quorum for good, so its holder waits as long as it may.
@@ -250,9 +247,9 @@ export class JoinLoop {
     this.#unsettled = response?.outcome === "wait" ? response.reason : undefined;
     if (response?.outcome !== "resume") return false;
     if (response.cluster.unchecked === undefined) return true;
-    // An earlier release never returns a vote. Any other learner is about to apply its promotion.
+    // An unmanaged leader never returns a vote. Any other learner is about to apply its promotion.
     if (isLearner(member)) return member.state.membership.isDemoted(member.memberId);
-    // A dead voter still counts under an earlier release, so this replica first tries to take over.
+    // A dead voter still counts under such a leader, so this replica first tries to take over.
     await this.#ensureManaged();
     return member.deps.clock.monotonicMs() - this.#tookOverMs > ELECTIONS_MAX * member.config.electionMs;
   }
@@ -323,7 +320,7 @@ export class JoinLoop {
     return [...seeds.filter((url) => !running.includes(url)), ...(isUnchecked ? own : [])];
   }
 
-  /** An earlier release cannot move votes, so a replica that votes requests the leadership. */
+  /** A leader without autopilot moves no votes, so a replica that votes requests the leadership. */
   async #ensureManaged(): Promise<void> {
     const { consensus, deps, memberId, transport } = this.#member;
     const { term, leader } = consensus.driver;

@@ -1,8 +1,6 @@
 /**
- * Responds to join requests on behalf of a member that does not speak the protocol: an earlier
- * release, etcd, or a member without autopilot. It uses the standby request of 0.3.0 where that
- * is served, and otherwise the member API, as an operator would. In an upgrade only the first new
- * replica needs this, because it then takes the leadership.
+ * Responds to join requests on behalf of a member that does not speak the protocol: etcd, or a
+ * member without autopilot. It uses the member API, as an operator would.
  */
 import { readFileSync } from "node:fs";
 import { type ClusterId, hexId, type MemberId } from "../../../base/ids.ts";
@@ -16,10 +14,9 @@ import {
   fetchMembers,
   JOIN_PATH,
   postJson,
-  STANDBY_PATH,
 } from "../../../net/peer/index.ts";
 import { identityToJson, idFromHex } from "../../../server/index.ts";
-import { type Decision, fromStandbyResponse, type JoinRequest, type JoinResponse, parseResponse, toStandbyRequest } from "../index.ts";
+import { type Decision, type JoinRequest, type JoinResponse, parseResponse } from "../index.ts";
 
 export interface MemberApiAccess {
   /** Root's credentials, if authentication is enabled. */
@@ -49,19 +46,11 @@ export class UnmanagedCluster {
     const id = hexId(found.clusterId);
     if (request.clusterId !== undefined && request.clusterId !== id) return { outcome: "other-service", reason: `it is in cluster ${id}` };
     const voterUrls = found.members.flatMap(({ isLearner, peerUrls }) => (isLearner ? [] : peerUrls));
-    const cluster = { id, peerUrls: voterUrls, fromLeader: false, unchecked: { voterUrls } };
+    const cluster = { id, peerUrls: voterUrls, fromLeader: false, unchecked: true as const };
     if (request.clusterId === undefined) return { ...wait("the leader has not responded"), cluster };
     if (request.restored !== undefined) return { ...wait("this member was restored from a backup, but its cluster is running"), cluster };
     if (request.member !== undefined && !isRemoved) return { ...(await this.#decideOnMember(found, request, options)), cluster };
     if (request.member?.intent !== undefined) return { outcome: "stop", term: 0, hasLeft: true, cluster };
-    const json = await postJson(url, STANDBY_PATH, toStandbyRequest(request), options);
-    if (json !== undefined) {
-      const { fromLeader, ...decision } = fromStandbyResponse(json);
-      // That leader frees a voter's URL only after --autopilot-dead-after, five minutes by default.
-      const isHeldUp = fromLeader && decision.outcome === "wait" && voterUrls.some((one) => request.peerUrls.includes(one));
-      const replacesVoter = isHeldUp && this.#access !== undefined && request.isStandby !== true && !isRemoved;
-      return { ...(replacesVoter ? await this.addAsRoot(url, request, options) : decision), cluster: { ...cluster, fromLeader } };
-    }
     if (this.#access !== undefined && !isRemoved) return { ...(await this.addAsRoot(url, request, options)), cluster };
     const reason = isRemoved ? "this member was removed, and its cluster cannot check its data; empty its data directory" : NO_AUTOPILOT;
     return { outcome: "wait", reason, isUnsupported: true, cluster };
@@ -136,7 +125,7 @@ async function fetchAsMember(
   const announcement = member && { clusterId: BigInt(`0x${clusterId}`) as ClusterId, memberId: idFromHex(member.id), peerUrls };
   try {
     const found = await fetchMembers(url, { ...options, announcement });
-    // etcd and releases up to 0.2.0 ignore the announcement.
+    // etcd ignores the announcement.
     const isUnlisted = member !== undefined && member.commitIndex > 0 && !found.members.some(({ id }) => hexId(id) === member.id);
     return { found, isRemoved: isUnlisted };
   } catch (error) {

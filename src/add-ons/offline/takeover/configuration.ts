@@ -6,7 +6,7 @@
  * 1. The log: the newest Raft snapshot, plus the configuration changes after it. etcd 3.5 and 3.6
  *    give this to Raft.
  * 2. The bucket `members`. etcd 3.7 gives this to Raft, and 3.6 lists its members from it. etcd 3.5
- *    never reads it, and older releases left removed members and promoted learners in it.
+ *    never reads it, and older versions of etcd left removed members and promoted learners in it.
  * 3. The record `meta/confState`. No etcd reads it, and `etcdutl snapshot restore` leaves the
  *    configuration of the old cluster there. We never read it either.
  *

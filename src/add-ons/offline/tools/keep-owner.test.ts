@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { createBatch, linkKey, openStoreDirectory } from "../../../storage/backend/index.ts";
-import { defragmentOffline, downgradeStore, storeOf } from "./store-tools.ts";
+import { defragmentOffline, storeOf } from "./store-tools.ts";
 
 const MEMBER = 12_345;
 
@@ -19,8 +19,6 @@ it("tools that root runs leave the store to its owner", async (context) => {
   await backend.close();
   const paths = (): string[] => readdirSync(store, { recursive: true, encoding: "utf8" }).map((name) => join(store, name));
   for (const path of [store, ...paths()]) lchownSync(path, MEMBER, MEMBER);
-  for (const tool of [defragmentOffline, downgradeStore]) {
-    await tool(dataDir, { lockTimeoutMs: 1000 });
-    expect(paths().filter((path) => statSync(path).uid !== MEMBER)).toEqual([]);
-  }
+  await defragmentOffline(dataDir, { lockTimeoutMs: 1000 });
+  expect(paths().filter((path) => statSync(path).uid !== MEMBER)).toEqual([]);
 });

@@ -6,17 +6,15 @@
 
 import { type FileHandle, open, realpath, stat } from "node:fs/promises";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
-import { type Logger, silentLogger } from "../../../base/logger.ts";
+import type { Logger } from "../../../base/logger.ts";
 import { systemClock } from "../../../base/system/clock.ts";
 import { readNow, systemDisk } from "../../../base/system/disk.ts";
 import { absolutePath } from "../../../base/system/paths.ts";
 import { parseInitialCluster } from "../../../config/addresses.ts";
 import { parseUrls } from "../../../config/urls.ts";
-import { readIdentity } from "../../../server/directory/identity-file.ts";
 import { DataDirectoryLockedError } from "../../../server/index.ts";
 import {
   type DirectoryLock,
-  downgradeStoreDirectory,
   lockDirectories,
   lockForReading,
   openStoreDirectory,
@@ -24,7 +22,6 @@ import {
 } from "../../../storage/backend/index.ts";
 import { whenUnlocked } from "../../../storage/backend/lock-wait.ts";
 import type { BoltSource } from "../../../storage/etcd-compat/bolt/index.ts";
-import { forgetFormat3, rejectForked } from "../data-directory.ts";
 import {
   type BackupStatus,
   backupHashKv,
@@ -34,7 +31,6 @@ import {
   inspectWal,
   type OfflineStoreOptions,
   type Restored,
-  requireStore,
   restoreBackup,
   StoreUnusableError,
   storeBackup,
@@ -146,23 +142,6 @@ export async function defragmentOffline(dataDir: string, patience: Patience): Pr
   const directory = storeOf(dataDir);
   if (!(await stat(directory)).isDirectory()) throw new StoreUnusableError(`${directory} is a database of etcd, not a store of holdfast`);
   return withStore(directory, patience, defragmentStore);
-}
-
-/**
- * Converts the store of a stopped member to the format of release 0.2.0, and removes its opt-in to
- * format 3. False if it has that format already.
- * @throws EtcdError when there is no store or it is in use for too long
- */
-export async function downgradeStore(dataDir: string, patience: Patience): Promise<boolean> {
-  const directory = storeOf(dataDir);
-  if (!(await stat(directory)).isDirectory()) throw new StoreUnusableError(`${directory} is a database of etcd, not a store of holdfast`);
-  return withStore(directory, patience, async (store) => {
-    await requireStore(store);
-    rejectForked(await readIdentity(store.disk, `${dataDir}/member`, silentLogger));
-    const isConverted = await downgradeStoreDirectory(directory);
-    await forgetFormat3(store);
-    return isConverted;
-  });
 }
 
 /**

@@ -24,15 +24,15 @@ export function agreementOf(own: LeaseReport, peers: readonly Peer[], formatLeve
   const didBefore = previous?.failover === true || previous?.inSync !== undefined;
   const obstacleOf = ({ name, report }: Peer): string | undefined => {
     if (report === undefined) return didBefore ? undefined : `${name} has not confirmed that it runs with it`;
-    if (!(report.failsOver ?? report.enforces)) return `${name} runs without it`;
+    if (!report.failsOver) return `${name} runs without it`;
     if (report.recordId !== own.recordId) return `${name} has another URL for the cluster record`;
     const isProven = report.contentId === undefined ? didBefore : report.contentId === own.contentId;
-    if (isProven || formatLevel < IN_SYNC_LIST) return undefined;
+    if (isProven) return undefined;
     return `${name} has not read the same record, so its bucket or directory is unreachable or not shared`;
   };
   const pauses = own.enforces && peers.every(({ report }) => report?.enforces ?? previous?.failover === true);
-  const isUpgraded = formatLevel >= (pauses ? 1 : IN_SYNC_LIST);
-  const obstacle = peers.map(obstacleOf).find(Boolean) ?? (isUpgraded ? undefined : "a member runs an earlier release");
-  const failsOver = own.failsOver === true && obstacle === undefined;
+  const isUpgraded = formatLevel >= IN_SYNC_LIST;
+  const obstacle = peers.map(obstacleOf).find(Boolean) ?? (isUpgraded ? undefined : "not all members have confirmed that they support it");
+  const failsOver = own.failsOver && obstacle === undefined;
   return { failsOver, pauses: failsOver && pauses, obstacle };
 }

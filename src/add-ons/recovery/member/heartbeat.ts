@@ -186,7 +186,7 @@ export class Heartbeat {
     if ((beat?.failover === true && !this.#pauses) || this.#proof.isOutdated) return true;
     if (!this.failsOver) return beat?.inSync !== undefined;
     const { state, consensus } = this.#member;
-    // A leader of 0.5.0, or one without failover, has no reason to remove the list soon.
+    // A leader without failover has no reason to remove the list soon.
     const leaderReport = this.reports.of(consensus.driver.leader);
     if (beat?.inSync !== undefined && leaderReport !== undefined && leaderReport.failsOver !== true) return true;
     return this.#awaitsUnlisted && state.inSync?.awaited !== undefined && !this.permit.synced.isWithin(REMOVE_AFTER_MS);

@@ -6,7 +6,6 @@ import { CallDeadline } from "../../../server/calls/call-deadline.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
 import { type Beat, Stopwatch } from "./lease.ts";
 
-/** Release 0.5.0 sends only the first three. */
 export interface LeaseReport {
   /** It serves only within a lease on the record. */
   readonly enforces: boolean;
@@ -14,7 +13,7 @@ export interface LeaseReport {
   /** See `Heartbeat.recordId`. */
   readonly recordId: string;
   /** It runs with failover, whether or not it pauses without the bucket. */
-  readonly failsOver?: boolean;
+  readonly failsOver: boolean;
   /** See `SharingProof.id`. */
   readonly contentId?: string | undefined;
   /** It lets no failover begin for `PROMISE_MS`. */
@@ -28,7 +27,7 @@ export interface LeaseReport {
 type Listener = (report: LeaseReport, since: Stopwatch, from: MemberId) => void;
 
 /** For a member without a record. */
-const NO_RECORD: LeaseReport = { enforces: false, beat: undefined, recordId: "" };
+const NO_RECORD: LeaseReport = { enforces: false, failsOver: false, beat: undefined, recordId: "" };
 
 export class PeerReports {
   readonly #member: ServingMember;
@@ -69,6 +68,7 @@ export class PeerReports {
     try {
       report = JSON.parse(utf8Text(await transport.request(id, "autopilot", EMPTY_BYTES, { signal: deadline.signal }))).lease ?? NO_RECORD;
     } catch (error) {
+      // etcd does not know the request.
       if (!(EtcdError.is(error) && error.reason === "unknown-method")) return;
     } finally {
       deadline.done();

@@ -44,7 +44,7 @@ export class Permit {
   get mayWrite(): boolean {
     const { state, consensus } = this.#member;
     if (this.isSynced) return true;
-    // The start of an earlier release ends the list in the log before that in the record.
+    // A lowered format level ends the list in the log before that in the record.
     const recorded = this.#lease.beat?.inSync;
     if ((state.inSync?.awaited ?? recorded ?? []).every((id) => id === this.#ownId)) return true;
     // A leader without failover keeps no list, and failover is then inactive.

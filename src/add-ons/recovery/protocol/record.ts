@@ -43,13 +43,9 @@ export interface ClusterRecord extends Owner {
 
 const FORMAT = 1;
 
-/**
- * `nonce` makes each version unique, because an ETag depends only on the bytes. Release 0.5.0 would
- * pause for good beside a record that it cannot write. It takes a nested one for missing.
- */
-export function recordText(record: ClusterRecord, nonce: string, isNested = false): string {
-  const fields = { ...record, format: FORMAT, nonce };
-  return `${JSON.stringify(isNested ? { nested: fields } : fields)}\n`;
+/** `nonce` makes each version unique, because an ETag depends only on the bytes. */
+export function recordText(record: ClusterRecord, nonce: string): string {
+  return `${JSON.stringify({ ...record, format: FORMAT, nonce })}\n`;
 }
 
 /**
@@ -59,6 +55,7 @@ export function parseRecord(text: string): ClusterRecord | undefined {
   let record: ClusterRecord & { readonly format: number };
   try {
     const fields = { ...JSON.parse(text) };
+    // A stored record may have its fields inside `nested`.
     record = { ...(fields.nested ?? fields) };
   } catch {
     return undefined;

@@ -40,7 +40,7 @@ export interface ReplicaData {
   readonly closedEarly: boolean;
   /** A release that ignores the lease has run as a member since all were last upgraded. */
   readonly hasEarlierRelease: boolean;
-  /** Its member ID, unless it has lost data. Release 0.5.0 lacks this field and the next ones. */
+  /** Its member ID, unless it has lost data. */
   readonly member?: string | undefined;
   /** It was running when it last lost its quorum. */
   readonly sawQuorumLoss?: boolean | undefined;
@@ -50,7 +50,7 @@ export interface ReplicaData {
   readonly lacksSpace?: boolean | undefined;
 }
 
-/** Undefined for anything else, such as the missing field of an earlier release. */
+/** Undefined for anything else, such as the missing field of a member that is no replica. */
 export function parseStatus(value: unknown): ReplicaStatus | undefined {
   const { instance, name, generation, successor, data } = (value ?? {}) as ReplicaStatus;
   const numbers = [data?.term, data?.index, data?.commit, data?.currentTerm, data?.revision];

@@ -51,7 +51,7 @@ export interface Claim {
   readonly restoredFrom: string | undefined;
   /** The number of the directory `kept-N` for the present data. Undefined if there is none. */
   readonly aside: number | undefined;
-  /** Release 0.5.0 has noted none. */
+  /** A stored claim may have none. */
   readonly report?: LastRecovery | undefined;
   readonly nextStep: "save" | "set-aside" | "write";
 }

@@ -70,7 +70,7 @@ export class RecordStore {
   /** Undefined after a conflict. @throws BucketError; the write may still take effect */
   async swap({ version }: RecordView, record: ClusterRecord, until?: AbortSignal): Promise<RecordView | undefined> {
     const nonce = this.#nonce();
-    const result = await this.#swap(RECORD_PATH, recordText(record, nonce, this.#bucket.usesDialect), version, until);
+    const result = await this.#swap(RECORD_PATH, recordText(record, nonce), version, until);
     return typeof result === "string" ? undefined : this.#see({ ...record, nonce }, result.version, 0);
   }
 

@@ -72,6 +72,6 @@ function doubtIn({ record }: RecoveryContext, response: JoinResponse, isSeed: bo
       return isOwn && status.successor === undefined ? `its cluster still runs, as another service (${response.reason})` : undefined;
     }
     default:
-      return status === undefined ? "a member responds that is no replica, or runs an earlier release" : undefined;
+      return status === undefined ? "a member responds that is no replica" : undefined;
   }
 }

@@ -40,7 +40,7 @@ export async function recoverAutomatically(context: RecoveryContext, access: Rec
     const advice = "correct the URL, or to start empty, delete cluster-record there and empty the data directories";
     throw new ArchiveError(`it has no data, but the cluster had reached revision ${record?.revision}; ${advice}`);
   }
-  // An earlier release uploads without a heartbeat.
+  // A cluster that keeps no record uploads without a heartbeat.
   if (
     timeline !== undefined &&
     record !== undefined &&

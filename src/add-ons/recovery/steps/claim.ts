@@ -103,7 +103,6 @@ export async function claimGeneration(
       // Otherwise the claim would be stale before the new cluster has started.
       await swapIn(context, access, { view: won.view }, claim);
     }
-    // Release 0.4.0 rewrites the record if it serves in another cluster, which drops the claim.
     await file.update(({ id, lasting }) => ({ id, lasting, clusters: [hexId(clusterId)], recovery: { successor: generation, claim } }));
   } catch (error) {
     local.isFounding = false;

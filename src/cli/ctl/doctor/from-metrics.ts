@@ -1,4 +1,4 @@
-/** Reads what `/metrics` offers for the health checks, on etcd and earlier releases of holdfast. */
+/** Reads what `/metrics` offers for the health checks, on etcd. */
 import type { Vitals } from "../../../api/diagnostics.contract.ts";
 import { p99Of, SLOW_FSYNC_SECONDS } from "../../../observability/doctor/index.ts";
 import type { MetricsPage } from "./probe.ts";

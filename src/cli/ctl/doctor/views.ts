@@ -10,7 +10,7 @@ import type { Probe } from "./probe.ts";
 
 type Headers = Readonly<Record<string, string>>;
 
-/** etcd and earlier releases have no report. Their view describes only themselves in detail. */
+/** etcd has no report. Its view describes only itself in detail. */
 export async function viewOf(probe: Probe, headers: Headers): Promise<ClusterReport | GrpcError> {
   const report = await probe.call(api.DiagnosticsService.report, {}, headers);
   if (!(report instanceof GrpcError)) return JSON.parse(report.json) as ClusterReport;
@@ -66,7 +66,7 @@ export function merge(views: readonly ClusterReport[]): ClusterReport {
   });
   const separatePeers = views.flatMap((view) => view.separatePeers ?? []);
   const isRestricted = views.some((view) => view.isRestricted);
-  // The most current view may be that of etcd or an earlier release, which do not report these.
+  // The most current view may be that of etcd, which does not report these.
   const migration = migrationIn(ordered);
   const conflictingRoles = ordered.find((view) => view.conflictingRoles !== undefined)?.conflictingRoles;
   return { ...main, members, separatePeers, isRestricted, migration, conflictingRoles };

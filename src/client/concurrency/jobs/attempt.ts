@@ -170,7 +170,7 @@ export class Attempt<V, K> {
     const txn = client
       .txn()
       .if(compare.modRevision(key, "=", revision))
-      .do(op.txn({ if: conditions, do: [...policy.layout.release(this.job), ...policy.finished(this.job, ops)] }))
+      .do(op.txn({ if: conditions, do: [...policy.layout.release(this.job), ...policy.finished(this.job, ops, client.coding.prefix)] }))
       .else(op.txn({ if: [compare.exists(workerKey)] }));
     const { succeeded, results } = await untilAnswered(client.clock, stopped, (options) => txn.commit(options));
     // If the claim is gone and the worker's key is not, no other process can have moved the job. An

@@ -3,7 +3,6 @@ import { isRpcError } from "../../../api/index.ts";
 import type { CallOptions } from "../../deadline.ts";
 import { op } from "../../txn.ts";
 import type { RecordClient } from "../records.ts";
-import { ignoreDenied, warnOfHiddenJobs } from "./denied.ts";
 import type { QueueLayout } from "./layout.ts";
 import { endOf, stateRanges } from "./states.ts";
 
@@ -32,17 +31,9 @@ export async function countJobs(client: RecordClient, layout: QueueLayout, optio
   };
   await add([...basic, ...keyed, ...ordered]).catch(async (error: unknown) => {
     // A queue without keys works with a limit of five operations.
-    if (!isRpcError(error, "too-many-ops")) ignoreDenied(error);
+    if (!isRpcError(error, "too-many-ops")) throw error;
     const revision = await add(basic);
-    const added = await Promise.all([keyed, ordered].map((some) => add(some, revision).catch(ignoreDenied)));
-    if (!added.includes(undefined)) return;
-    const payloads = await client.count(layout.jobs, { ...options, prefix: true, revision }).catch(ignoreDenied);
-    if ((payloads ?? 0) > counts.waiting + counts.delayed + counts.active + counts.dead) warnOfHiddenJobs(layout);
+    await Promise.all([keyed, ordered].map((some) => add(some, revision)));
   });
   return counts;
-}
-
-/** Call it when a read was denied. Only a count shows whether the role really hides a job. */
-export async function warnIfHidden(client: RecordClient, layout: QueueLayout, options: CallOptions | undefined): Promise<void> {
-  await countJobs(client, layout, options).catch(ignoreDenied);
 }

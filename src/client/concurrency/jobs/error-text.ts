@@ -101,11 +101,10 @@ export function propertyOf(error: unknown, name: PropertyKey): unknown {
 /**
  * Adds `stack` as on an Error: `console.log` shows it, but it is not enumerable. A program that
  * compares its dead letters, or serves them as JSON, therefore gets no stack traces unasked.
- * @param hidden further fields to treat like that, because earlier releases did not return them
  */
-export function withStack<T extends object>(failure: T, stack: unknown, ...hidden: (keyof T)[]): T & { readonly stack?: string } {
+export function withStack<T extends object>(failure: T, stack: unknown): T & { readonly stack?: string } {
   const fields: T = typeof stack === "string" ? { ...failure, stack: stack.replace(PADDING, "") } : failure;
   const result = { ...fields };
-  for (const name of ["stack", ...hidden]) if (name in result) Object.defineProperty(result, name, { enumerable: false });
+  if ("stack" in result) Object.defineProperty(result, "stack", { enumerable: false });
   return Object.defineProperty(result, Symbol.for("nodejs.util.inspect.custom"), { value: () => fields });
 }

@@ -2,7 +2,7 @@
 import { utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { decodeRecord } from "../records.ts";
 
-/** The fields that stay the same in every state. A worker of 0.6.0 or earlier drops them. */
+/** The fields that stay the same in every state. A stored job may lack them. */
 export interface Origin {
   readonly createdAt?: number | undefined;
   readonly metadata?: Readonly<Record<string, string>> | undefined;
@@ -53,12 +53,6 @@ export interface AbortRecord {
   readonly revision: number;
 }
 
-/**
- * What a worker obeys. Up to 0.6.0, it stores no level. At level 1, which is 0.7.0, it obeys a
- * pause and the notice of an abort. At level 2, it never returns an aborted job to the queue, and
- * can have a rate limit.
- */
-export const WORKER_LEVEL = 2;
 export const NEW: JobRecord = { attempt: 0, failures: 0 };
 const NEW_PREFIX = utf8Bytes('{"attempt":0,');
 
@@ -73,13 +67,4 @@ export function isNewRecord(value: Uint8Array): boolean {
 
 export function originOf({ createdAt, metadata, place }: Origin): Origin {
   return { createdAt, metadata, place };
-}
-
-export function levelOf(worker: Uint8Array): number {
-  return decodeRecord<WorkerRecord>(worker).level ?? 0;
-}
-
-/** Whether the worker ignores `pause` and `abort`. */
-export function isOutdatedWorker(worker: Uint8Array): boolean {
-  return levelOf(worker) < 1;
 }

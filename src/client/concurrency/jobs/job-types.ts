@@ -14,10 +14,7 @@ export interface JobOrigin {
   readonly ordered?: boolean;
   /** The option `metadata`, if the job was added with it. */
   readonly metadata?: Readonly<Record<string, string>>;
-  /**
-   * When the job was added, by its producer's clock. Missing if a release up to 0.6.0 has added or
-   * retried it. Not enumerable in the results of `get` and `deadLetters`.
-   */
+  /** When the job was added, by its producer's clock. Missing if its stored record has no time. */
   readonly createdAt?: Date;
 }
 

@@ -12,11 +12,11 @@
  *     limit/<window length>      the current window of the queue's rate limit
  *     suspended                  the queue is paused
  *
- * A worker watches the range from `ready` to `workers`, and roles grant that range. A key that
- * workers must notice therefore needs a name that sorts between those two.
+ * A worker watches the range from `ready` to `workers`. A key that workers must notice therefore
+ * needs a name that sorts between those two.
  *
  * The jobs that were added with the same option `key` form a line, which is named by that key. They
- * use folders that workers up to 0.5.0 do not read:
+ * have their own folders:
  *
  *     timed/<due>-<order>/<line>/<id>     a `ready` key: the job waits for its due time
  *     waiting/<line>/<due>-<order>/<id>   a `ready` key: the job is due, and waits in its line
@@ -24,8 +24,8 @@
  *     dead-keyed/<id>                     a `dead` key
  *     taken/<line>                        a job of the line is active
  *
- * The ordered jobs of a line use folders that workers up to 0.6.0 do not read. Their `<place>`
- * begins with the revision that added them. A producer cannot know that, so a worker sorts them in:
+ * The ordered jobs of a line have further folders. Their `<place>` begins with the revision that
+ * added them. A producer cannot know that, so a worker sorts them in:
  *
  *     unsorted/<due>-<order>/<line>/<id>        a `ready` key: the job was just added
  *     waiting-ordered/<line>/<place>/<id>       a `ready` key: the job waits in its line
@@ -49,13 +49,13 @@
  *    It gives `taken` up only when it is deleted, or returns to its place at the front of the line.
  *    A restore takes the line for a dead job. If another job has it, the next claim passes it on.
  * 6. `abort` writes "abort" to the `due` key of an active job. Every move from `active` to `ready`
- *    compares that key, and gives the job up instead. So an abort outlasts its worker. It has no
- *    folder of its own, because `retry` and `discard` of 0.7.0 must also clear it. A mark in the
- *    `active` key would change its revision, which the worker takes for its own commit.
+ *    compares that key, and gives the job up instead. So an abort outlasts its worker. A mark in
+ *    the `active` key would change its revision, which the worker takes for its own commit.
  *
  * The payload has its own key so that moves and watch events stay small. A generated ID ends with
  * the position of its first `ready` key, so that most jobs need no hint.
  */
+
 import { equalBytes, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import {
   asLine,
@@ -73,6 +73,7 @@ import {
 } from "../../../base/job-folders.ts";
 import { type KeyValue, verbatim } from "../../coding.ts";
 import { type Compare, compare, type Op, op, type TxnOp } from "../../txn.ts";
+import { deleteKey } from "../delete-key.ts";
 import { encodeRecord } from "../records.ts";
 import { type AbortRecord, type ActiveRecord, type DeadRecord, jobRecord, NEW, originOf, type ReadyRecord } from "./job-record.ts";
 
@@ -245,7 +246,7 @@ export class QueueLayout {
   placeOf(key: string, { place, failedAt, dueAt }: Partial<DeadRecord & ActiveRecord>): string {
     if (typeof place === "string" && PLACE.test(place)) return place;
     if (key.startsWith(this.waitingOrdered)) return this.#segment(key, 2);
-    // A worker of an earlier release has stored no place.
+    // A stored record may have no place.
     const time = failedAt ?? dueAt;
     if (typeof time === "number") return positionOf(time, 0);
     return this.#segment(key, key.startsWith(this.waiting) ? 2 : 1).slice(-POSITION_LENGTH);
@@ -281,9 +282,10 @@ export class QueueLayout {
     return op.txn({ if: [compare.absent(key)], do: [op.put(key, payload), ...ready] });
   }
 
-  /** The unconditional writes of `operation`, if {@link add} has made it for this ID. */
-  additionIn(operation: Op, id: string): readonly Op[] | undefined {
+  /** The unconditional writes of `operation`, if {@link add} has made it for this ID and namespace. */
+  additionIn(operation: Op, id: string, namespace: Uint8Array): readonly Op[] | undefined {
     if (operation.op !== "txn" || operation.if.length !== 1 || operation.if[0]?.key !== this.jobs + id) return undefined;
+    if (!equalBytes(operation.origin?.coding.prefix ?? namespace, namespace)) return undefined;
     const ops = operation.do as readonly Op[];
     return ops[0]?.op === "put" && ops[0].key === this.jobs + id ? ops : undefined;
   }
@@ -300,7 +302,7 @@ export class QueueLayout {
   revive(deadKey: string, value: Uint8Array, nowMs: number): Writes {
     const record = jobRecord<DeadRecord>(value);
     const ready = this.hinted(this.retryKey(deadKey, record, nowMs, false), { ...NEW, ...originOf(record) });
-    return [op.delete(deadKey), ...ready, ...this.unblock(deadKey, this.#lineIn(deadKey, record))];
+    return [deleteKey(deadKey), ...ready, ...this.unblock(deadKey, this.#lineIn(deadKey, record))];
   }
 
   /** Gives a `ready` key a new due time. Undefined for an ordered job that must keep its place. */
@@ -309,20 +311,20 @@ export class QueueLayout {
     const record = jobRecord<ReadyRecord>(value);
     const next = this.retryKey(key, record, dueAt, dueAt > nowMs);
     if (next === key) return [];
-    return [op.delete(key), ...this.hinted(next, record), ...(this.blocksLine(next) ? [] : this.unblock(key))];
+    return [deleteKey(key), ...this.hinted(next, record), ...(this.blocksLine(next) ? [] : this.unblock(key))];
   }
 
   /** Deletes a job that has this `ready` or `dead` key. */
   remove(key: string, value: Uint8Array): Writes {
     const id = this.idOf(key);
-    return [op.delete(key), op.delete(this.jobs + id), op.delete(this.due + id), ...this.unblock(key, this.lineOf(key, value))];
+    return [deleteKey(key), deleteKey(this.jobs + id), deleteKey(this.due + id), ...this.unblock(key, this.lineOf(key, value))];
   }
 
   /** Frees the line that `key` blocks. After a restore, `taken` can belong to another job. */
   unblock(key: string, line = this.lineOf(key)): Writes {
     if (!this.blocksLine(key)) return [];
     const [taken, id] = [this.taken + line, this.idOf(key)];
-    return [op.txn({ if: [compare.value(taken, "=", verbatim(utf8Bytes(id)))], do: [op.delete(taken)] })];
+    return [op.txn({ if: [compare.value(taken, "=", verbatim(utf8Bytes(id)))], do: [deleteKey(taken)] })];
   }
 
   /**
@@ -331,11 +333,11 @@ export class QueueLayout {
    */
   passLine(line: string, flag: Written, [next, later]: readonly Written[]): TxnOp {
     const taken = this.taken + line;
-    const ops: Op[] = later === undefined ? [op.delete(flag.key)] : [];
+    const ops: Op[] = later === undefined ? [deleteKey(flag.key)] : [];
     if (next !== undefined) {
       const id = this.idOf(next.key);
       const isDead = compare.modRevision(this.deadOrdered + id, "=", next.modRevision);
-      ops.push(op.delete(next.key), op.txn({ if: [isDead], do: [op.put(taken, verbatim(utf8Bytes(id)))] }));
+      ops.push(deleteKey(next.key), op.txn({ if: [isDead], do: [op.put(taken, verbatim(utf8Bytes(id)))] }));
     }
     return op.txn({ if: [compare.absent(taken), compare.modRevision(flag.key, "=", flag.modRevision)], do: ops });
   }
@@ -364,6 +366,6 @@ export class QueueLayout {
 
   /** The deletions that end a claim. */
   release({ key, line }: ActiveJob, keepsLine = false): Writes {
-    return line === undefined || keepsLine ? [op.delete(key)] : [op.delete(key), op.delete(this.taken + line)];
+    return line === undefined || keepsLine ? [deleteKey(key)] : [deleteKey(key), deleteKey(this.taken + line)];
   }
 }

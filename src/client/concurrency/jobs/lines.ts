@@ -1,11 +1,8 @@
 /** A worker's view of the jobs with a key. It moves them into their lines, and offers the heads. */
-import { isRpcError } from "../../../api/index.ts";
-import { op } from "../../txn.ts";
 import type { WatchEvent } from "../../watch.ts";
 import { untilAnswered } from "../outages.ts";
 import type { RecordClient } from "../records.ts";
 import { type Choice, type Demand, interleave, type ReadyJob } from "./choice.ts";
-import { warnOfHiddenJobs } from "./denied.ts";
 import type { QueueLayout } from "./layout.ts";
 import { LineHeads, type LineHost } from "./line-heads.ts";
 import type { Moves } from "./moves.ts";
@@ -30,11 +27,6 @@ interface Group {
   readonly heads: LineHeads;
   readonly windows: readonly ReadyWindow[];
   readonly promoters: readonly Promoter[];
-  readonly activeFolder: string;
-  /** The further folders that its moves write. */
-  readonly folders: readonly string[];
-  /** Without the permission, the claim of such a job would fail its whole batch. */
-  isPermitted: boolean;
 }
 
 export class Lines {
@@ -79,35 +71,17 @@ export class Lines {
       heads: new LineHeads(host, layout.waiting),
       windows: [timed],
       promoters: [promoter(timed, atDueTime)],
-      activeFolder: layout.activeKeyed,
-      folders: [layout.timed, layout.waiting, layout.deadKeyed, layout.taken],
-      isPermitted: false,
     };
     this.#ordered = {
       heads: new LineHeads(host, layout.waitingOrdered),
       windows: [unsorted.window, timedOrdered],
       promoters: [sorter, promoter(timedOrdered, atDueTime)],
-      activeFolder: layout.activeOrdered,
-      folders: [layout.unsorted, layout.timedOrdered, layout.waitingOrdered, layout.deadOrdered, layout.taken],
-      isPermitted: false,
     };
     this.#client = client;
     this.#layout = layout;
     this.#unsorted = unsorted;
     this.#groups = [keyed, this.#ordered];
     this.windows = this.#groups.flatMap(({ windows }) => windows);
-  }
-
-  /** The folders in which this worker may reclaim jobs. */
-  get activeFolders(): readonly string[] {
-    return this.#groups.flatMap(({ isPermitted, activeFolder }) => (isPermitted ? [activeFolder] : []));
-  }
-
-  async checkPermissions(signal: AbortSignal): Promise<void> {
-    const check = async (group: Group): Promise<void> => {
-      group.isPermitted = await this.#mayUse([group.activeFolder, ...group.folders], signal);
-    };
-    await Promise.all(this.#groups.map(check));
   }
 
   /** Call it once, before the events that follow `revision`. */
@@ -136,21 +110,15 @@ export class Lines {
   advance(rank: number, revision: number): void {
     this.#unsorted.advance(revision);
     this.#ordered.heads.onSorted();
-    for (const { heads, windows, promoters, isPermitted } of this.#groups) {
-      // Every worker may read the folders that it watches, so it also finds the jobs it cannot run.
+    for (const { heads, promoters } of this.#groups) {
       heads.refresh();
-      if (isPermitted) for (const promoter of promoters) promoter.wake(rank);
-      else if (windows.some((window) => window.first(1).length > 0)) warnOfHiddenJobs(this.#layout);
+      for (const promoter of promoters) promoter.wake(rank);
     }
   }
 
   /** Adds the heads of lines to `keyless`. The kinds of jobs alternate, so that none starves. */
   choose(demand: Demand, keyless: Choice): Choice {
-    const choices = this.#groups.flatMap(({ heads, isPermitted }) => {
-      if (heads.size === 0) return [];
-      if (!isPermitted) warnOfHiddenJobs(this.#layout);
-      return isPermitted ? [heads.choose(demand)] : [];
-    });
+    const choices = this.#groups.flatMap(({ heads }) => (heads.size === 0 ? [] : [heads.choose(demand)]));
     if (choices.length === 0) return keyless;
     const inLines = (this.#lastWasOrdered ? choices : choices.reverse()).reduce((first, second) => interleave(first, second));
     return this.#lastWasInLine ? interleave(keyless, inLines) : interleave(inLines, keyless);
@@ -165,18 +133,5 @@ export class Lines {
   /** Call it once `retired` is aborted. */
   stop(): void {
     for (const { promoters } of this.#groups) for (const promoter of promoters) promoter.stop();
-  }
-
-  async #mayUse(folders: readonly string[], signal: AbortSignal): Promise<boolean> {
-    // The deletions never run, but the server checks the permissions of both branches.
-    const txn = this.#client.txn().else(...folders.map((folder) => op.delete(folder, { previous: true })));
-    try {
-      await untilAnswered(this.#client.clock, signal, (options) => txn.commit(options));
-      return true;
-    } catch (error) {
-      if (isRpcError(error, "permission-denied")) return false;
-      if (!isRpcError(error, "too-many-ops") || folders.length === 1) throw error;
-      return (await Promise.all(folders.map((folder) => this.#mayUse([folder], signal)))).every(Boolean);
-    }
   }
 }

@@ -1,11 +1,9 @@
 /** Lists the jobs of a queue by state and by line, at one revision. */
-import { isRpcError } from "../../../api/index.ts";
 import type { State } from "../../../base/job-folders.ts";
 import type { KeyValue } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
 import { op } from "../../txn.ts";
 import type { RecordClient } from "../records.ts";
-import { warnIfHidden } from "./counts.ts";
 import { type DeadRecord, jobRecord } from "./job-record.ts";
 import type { QueueLayout } from "./layout.ts";
 import type { FoundJob } from "./lookup.ts";
@@ -30,19 +28,10 @@ export async function* listJobs(
 ): AsyncGenerator<Omit<FoundJob, "folder">> {
   const { revision } = await client.range(layout.jobs, { ...options, prefix: false });
 
-  async function* visibleIn(range: StateRange): AsyncGenerator<Entry> {
-    try {
-      yield* entriesIn(client, layout, range, filter.line, { ...options, revision });
-    } catch (error) {
-      if (!isRpcError(error, "permission-denied") || layout.folderOf(range[1])?.kind === "keyless") throw error;
-      await warnIfHidden(client, layout, options);
-    }
-  }
-
   async function* keysIn(range: StateRange): AsyncGenerator<string> {
     const [state, from] = range;
     const placed: [place: string, key: string][] = [];
-    for await (const { key, value, modRevision } of visibleIn(range)) {
+    for await (const { key, value, modRevision } of entriesIn(client, layout, range, filter.line, { ...options, revision })) {
       // These folders are not in the order of their jobs.
       if (state === "dead") placed.push([layout.placeOf(key, jobRecord<DeadRecord>(value)), key]);
       else if (from === layout.unsorted) placed.push([layout.waitingKey(key, modRevision), key]);

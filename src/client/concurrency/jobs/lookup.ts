@@ -4,7 +4,6 @@ import type { KeyValue } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
 import { compare, op } from "../../txn.ts";
 import type { RecordClient } from "../records.ts";
-import { ignoreDenied } from "./denied.ts";
 import type { QueueLayout, Writes } from "./layout.ts";
 
 const PAGE_SIZE = 10_000;
@@ -46,12 +45,12 @@ export class JobLookup {
       found("dead", letter) ??
       found("ready", first) ??
       found("ready", hint && (await this.#client.get(this.#layout.hintedKey(id, utf8Text(hint.value)), at))) ??
-      found("dead", await this.#client.get(deadKeyed + id, at).catch(ignoreDenied)) ??
-      found("dead", await this.#client.get(deadOrdered + id, at).catch(ignoreDenied)) ??
+      found("dead", await this.#client.get(deadKeyed + id, at)) ??
+      found("dead", await this.#client.get(deadOrdered + id, at)) ??
       found("active", await this.#search(active, id, at)) ??
-      found("active", await this.#search(activeKeyed, id, at).catch(ignoreDenied)) ??
-      found("active", await this.#search(activeOrdered, id, at).catch(ignoreDenied)) ??
-      // Earlier releases wrote no hint. Until its claim, the key has the payload's revision.
+      found("active", await this.#search(activeKeyed, id, at)) ??
+      found("active", await this.#search(activeOrdered, id, at)) ??
+      // A stored job may have no hint. Until its claim, the key has the payload's revision.
       found("ready", await this.#search(ready, id, { ...at, minModRevision: added, maxModRevision: added })) ??
       found("ready", await this.#search(ready, id, at)) ??
       // A restored job, or one from a very long transaction, has no hint either.
@@ -82,8 +81,8 @@ export class JobLookup {
     for (;;) {
       const entry =
         (await this.#client.get(dead + id, options)) ??
-        (await this.#client.get(deadKeyed + id, options).catch(ignoreDenied)) ??
-        (await this.#client.get(deadOrdered + id, options).catch(ignoreDenied));
+        (await this.#client.get(deadKeyed + id, options)) ??
+        (await this.#client.get(deadOrdered + id, options));
       if (entry === undefined) return false;
       if (await this.#writeIfUnchanged(entry, plan(entry), options)) return true;
     }

@@ -1,4 +1,5 @@
 /** A worker's requests that claim jobs and end claims. Concurrent ones share a transaction. */
+
 import { isRpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { QUEUE_KEYS } from "../../../base/job-folders.ts";
@@ -7,11 +8,12 @@ import type { CallOptions } from "../../deadline.ts";
 import { type Compare, compare, type Op, op, type PutOp, type TxnOp } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
 import { Counter } from "../counter.ts";
+import { deleteKey } from "../delete-key.ts";
 import { untilAnswered } from "../outages.ts";
 import { encodeRecord, type RecordClient } from "../records.ts";
 import type { ReadyJob } from "./choice.ts";
 import { type ActiveRecord, jobRecord, type ReadyRecord } from "./job-record.ts";
-import type { ActiveJob, QueueLayout } from "./layout.ts";
+import type { ActiveJob, QueueLayout, Written } from "./layout.ts";
 import type { Ending } from "./policy.ts";
 import { processStateOf } from "./process-state.ts";
 
@@ -78,8 +80,8 @@ export class Moves {
     const record: ActiveRecord = { attempt: attempt + 1, failures, returns, error, dueAt, from, createdAt, metadata, place };
     const key = layout.activeKey(ready.key, this.#worker, line);
     const payloadKey = layout.jobs + id;
-    const ops: Op[] = [op.get(payloadKey), op.delete(ready.key), op.put(key, encodeRecord(record))];
-    if (last.hinted === true) ops.push(op.delete(layout.due + id));
+    const ops: Op[] = [op.get(payloadKey), deleteKey(ready.key), op.put(key, encodeRecord(record))];
+    if (last.hinted === true) ops.push(deleteKey(layout.due + id));
     // Only a restore puts the record of a claim into a `ready` key.
     const isAborted = last.from !== undefined && (await this.#batcher.submit(op.txn({ if: [layout.isAborted(id)] }))).succeeded;
     const conditions = [compare.modRevision(ready.key, "=", from), compare.exists(layout.workers + this.#worker)];
@@ -116,7 +118,7 @@ export class Moves {
   /** Moves a due job into its line, without storing its stack trace a second time. */
   promote({ key, revision, record }: ReadyJob): Promise<unknown> {
     const waiting = this.#layout.hinted(this.#layout.waitingKey(key, revision), { ...jobRecord(record), stack: undefined });
-    const ops = [op.delete(key), ...waiting, ...this.#layout.unblock(key)];
+    const ops = [deleteKey(key), ...waiting, ...this.#layout.unblock(key)];
     return this.#batcher.submit(op.txn({ if: [compare.modRevision(key, "=", revision)], do: ops }));
   }
 
@@ -147,11 +149,19 @@ export class Moves {
     return succeeded ? ending : undefined;
   }
 
+  /** The revision of the abort of this `active` key. Undefined if it has none, or has changed. */
+  async abortOf({ key, modRevision }: Written): Promise<number | undefined> {
+    const id = this.#layout.idOf(key);
+    const conditions = [compare.modRevision(key, "=", modRevision), this.#layout.isAborted(id)];
+    const { results } = await this.#batcher.submit(op.txn({ if: conditions, do: [op.get(this.#layout.due + id)] }));
+    return (results[0] as KeyValue<Uint8Array> | undefined)?.modRevision;
+  }
+
   /** Deletes the abort with this revision, if the job's attempt has completed first. */
   clearAbort(id: string, revision: number): Promise<unknown> {
     const { jobs, due } = this.#layout;
     const conditions = [compare.absent(jobs + id), compare.modRevision(due + id, "=", revision)];
-    return this.#batcher.submit(op.txn({ if: conditions, do: [op.delete(due + id)] }));
+    return this.#batcher.submit(op.txn({ if: conditions, do: [deleteKey(due + id)] }));
   }
 
   /**
@@ -161,7 +171,7 @@ export class Moves {
   async acknowledgeLate({ job, payload }: Claim, ops: readonly Op[]): Promise<boolean> {
     const isSameJob = compare.modRevision(this.#layout.jobs + job.id, "=", payload?.modRevision ?? 0);
     for (const key of [this.#layout.frontKey(job), this.#layout.deadKey(job)]) {
-      const deletions = [op.delete(key), op.delete(this.#layout.due + job.id), ...this.#layout.unblock(key, job.line)];
+      const deletions = [deleteKey(key), deleteKey(this.#layout.due + job.id), ...this.#layout.unblock(key, job.line)];
       const removal = op.txn({ if: [compare.exists(key)], do: [...deletions, ...ops] });
       const { succeeded, results } = await this.#batcher.submit(op.txn({ if: [isSameJob], do: [removal] }));
       if (!succeeded || (results[0] as MoveResult).succeeded) return true;

@@ -1,8 +1,10 @@
 /** Decides where a job goes when an attempt ends. */
+
 import { backoffMs } from "../../../base/async/backoff.ts";
 import type { Clock } from "../../../base/clock.ts";
-import { type Op, op } from "../../txn.ts";
+import type { Op } from "../../txn.ts";
 import { warn } from "../../warning.ts";
+import { deleteKey } from "../delete-key.ts";
 import { callback, integer, milliseconds } from "../recipe-input.ts";
 import { padded, stackOf, summaryOf } from "./error-text.ts";
 import { decodeId } from "./job-input.ts";
@@ -164,13 +166,13 @@ export class JobPolicy {
   }
 
   succeeded(job: ActiveJob): readonly Op[] {
-    return [op.delete(this.layout.jobs + job.id), ...this.#kind.succeeded(job)];
+    return [deleteKey(this.layout.jobs + job.id), ...this.#kind.succeeded(job)];
   }
 
   /** The writes of `finish`. A successor with the job's own ID overwrites its payload. */
-  finished(job: ActiveJob, ops: readonly Op[]): readonly Op[] {
-    const hasSuccessor = ops.some((one) => this.layout.additionIn(one, job.id) !== undefined);
-    return hasSuccessor ? ops.flatMap((one) => this.layout.additionIn(one, job.id) ?? one) : [...this.succeeded(job), ...ops];
+  finished(job: ActiveJob, ops: readonly Op[], namespace: Uint8Array): readonly Op[] {
+    const successorIn = (one: Op) => this.layout.additionIn(one, job.id, namespace);
+    return ops.some(successorIn) ? ops.flatMap((one) => successorIn(one) ?? one) : [...this.succeeded(job), ...ops];
   }
 
   /** For how long the next attempt runs in isolation: see isolation.ts. 0 if it is no suspect. */

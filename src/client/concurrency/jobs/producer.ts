@@ -85,8 +85,7 @@ export class Producer {
     this.#steadyMs = Math.max(nowMs, this.#steadyMs + (this.#sequence === 0 ? 1 : 0));
     const readyKey =
       input.line === undefined ? this.#keyWithoutLine(input, dueAt, nowMs) : this.#keyInLine(input, input.line, dueAt, isDelayed);
-    // Release 0.4.0 also looks a delayed job up by its hint.
-    const isHinted = mayRepeatId || input.line !== undefined || isDelayed;
+    const isHinted = mayRepeatId || input.line !== undefined;
     const record: ReadyRecord = { attempt: 0, failures: 0, createdAt: nowMs, metadata: input.metadata };
     return { id: this.#layout.idOf(readyKey), operation: this.#layout.add(payload, readyKey, record, isHinted), bytes: payload.length };
   }

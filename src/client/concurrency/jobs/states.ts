@@ -12,7 +12,6 @@ export function endOf(folder: string): string {
   return `${folder.slice(0, -1)}0`;
 }
 
-/** A role of an earlier release may cover only the first group, or the first two. */
 export function stateRanges(layout: QueueLayout, nowMs: number): Record<JobFolder["kind"], readonly StateRange[]> {
   const ranges: Record<JobFolder["kind"], StateRange[]> = { keyless: [], keyed: [], ordered: [] };
   for (const folder of JOB_FOLDERS) {

@@ -1,6 +1,6 @@
 /** A durable job queue with acknowledgements, retries, delays and dead letters. */
 import { isRpcError } from "../../../api/index.ts";
-import { copyBytes, equalBytes, utf8Text } from "../../../base/bytes/bytes.ts";
+import { copyBytes } from "../../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../../client.ts";
 import { type ValueInput, verbatim } from "../../coding.ts";
 import { type CallOptions, Deadline } from "../../deadline.ts";
@@ -15,8 +15,7 @@ import { enlist } from "../replacement.ts";
 import type { WaitOptions } from "../session.ts";
 import { cancelLine } from "./cancel-line.ts";
 import { abortJob, pauseQueue } from "./control.ts";
-import { countJobs, type QueueCounts, warnIfHidden } from "./counts.ts";
-import { ignoreDenied } from "./denied.ts";
+import { countJobs, type QueueCounts } from "./counts.ts";
 import { type CloseOptions, Dispatcher, type Worker } from "./dispatcher.ts";
 import { type DueOptions, requiredDueTime } from "./due-time.ts";
 import { withStack } from "./error-text.ts";
@@ -122,8 +121,9 @@ export class WorkQueue<V = string, K = string> {
 
   /**
    * Returns an operation that adds a job, for `txn().do()` or `finish()`. The job is then added
-   * atomically with other writes. The transaction's client must have the queue's namespace.
-   * In `finish`, the new job may have the ID of the finished one.
+   * atomically with other writes. The transaction may have another namespace, if its client and the
+   * queue's are derived from one client. In `finish`, the new job may have the ID of the finished
+   * one.
    */
   addOp(value: ValueInput<V>, options: JobOptions = {}): Op<never, never> {
     JOB_OPTIONS.check("addOp", options);
@@ -131,7 +131,8 @@ export class WorkQueue<V = string, K = string> {
     const { operation } = this.#producer.job(verbatim(copyBytes(this.#client.encodeValue(value))), jobInput(options), true);
     // The hint must not make the caller's transaction too long. Without it, the claim clears an abort.
     const [payload, ready, hint] = operation.do as Op[];
-    return { ...operation, do: [payload, ready, { ...hint, isOptional: true }], checkNamespace: this.#checkNamespace };
+    const { coding, caller } = this.#records;
+    return { ...operation, do: [payload, ready, { ...hint, isOptional: true }], origin: { coding, caller } };
   }
 
   /**
@@ -170,7 +171,7 @@ export class WorkQueue<V = string, K = string> {
   async get(id: string, options?: CallOptions): Promise<JobStatus<V> | undefined> {
     CALL_OPTIONS.check("get", options);
     const job = await this.#lookup.find(encodeId(id), options);
-    return job && this.#statusOf(job, this.#client.clock.wallMs(), "createdAt");
+    return job && this.#statusOf(job, this.#client.clock.wallMs());
   }
 
   /**
@@ -212,7 +213,6 @@ export class WorkQueue<V = string, K = string> {
    * Aborts the signal of a running job, which then becomes a dead letter. No further attempt starts
    * until {@link retry}, but an attempt that completes first may still commit. False if the job is
    * not active.
-   * @throws OutdatedWorkerError if a release up to 0.6.0 runs the job
    */
   async abort(id: string, options?: CallOptions): Promise<boolean> {
     CALL_OPTIONS.check("abort", options);
@@ -222,7 +222,6 @@ export class WorkQueue<V = string, K = string> {
   /**
    * Keeps all workers from claiming jobs until {@link resume}. Running jobs continue, and jobs can
    * still be added.
-   * @throws OutdatedWorkerError if the queue has a worker of a release up to 0.6.0
    */
   async pause(options?: CallOptions): Promise<void> {
     CALL_OPTIONS.check("pause", options);
@@ -242,8 +241,6 @@ export class WorkQueue<V = string, K = string> {
 
   /** Gives a job a new due time. False unless it is delayed, or waiting and not ordered. */
   reschedule(id: string, options: RescheduleOptions | RescheduleAtOptions): Promise<boolean>;
-  // Types that programs derive from this method use its last signature.
-  reschedule(id: string, options: RescheduleOptions): Promise<boolean>;
   async reschedule(id: string, options: CallOptions & DueOptions): Promise<boolean> {
     RESCHEDULE_OPTIONS.check("reschedule", options);
     const { delayMs, runAt, ...call } = { ...options };
@@ -269,10 +266,9 @@ export class WorkQueue<V = string, K = string> {
     const first = after === undefined ? "" : `${encodeId(after)}\0`;
     const page = { ...call, limit: integer("limit", limit, 1) };
     const { kvs: keyless, revision } = await this.#records.range(dead + first, { ...page, end: `${dead}\x7f` });
-    const read = (folder: string) => this.#records.range(folder + first, { ...page, end: `${folder}\x7f`, revision }).catch(ignoreDenied);
+    const read = (folder: string) => this.#records.range(folder + first, { ...page, end: `${folder}\x7f`, revision });
     const inLines = await Promise.all([deadKeyed, deadOrdered].map(read));
-    if (inLines.includes(undefined)) await warnIfHidden(this.#records, this.#layout, call);
-    const kvs = [...keyless, ...inLines.flatMap((result) => result?.kvs ?? [])]
+    const kvs = [...keyless, ...inLines.flatMap((result) => result.kvs)]
       .sort((a, b) => (this.#layout.idOf(a.key) < this.#layout.idOf(b.key) ? -1 : 1))
       .slice(0, limit);
     const letters: DeadLetter<V>[] = [];
@@ -283,7 +279,7 @@ export class WorkQueue<V = string, K = string> {
       const payload = await this.#records.get(jobs + id, { ...call, revision });
       const letter = { id: decodeId(id), value: this.#decoded(payload?.value), attempts: attempt, error, failedAt: new Date(failedAt) };
       const origin = jobOrigin(this.#layout.lineOf(key, value), this.#layout.isOrdered(key), record);
-      letters.push(withStack({ ...letter, ...origin }, stack, "createdAt"));
+      letters.push(withStack({ ...letter, ...origin }, stack));
     }
     return letters;
   }
@@ -308,14 +304,6 @@ export class WorkQueue<V = string, K = string> {
     return this.#producer.job(payload, jobInput(options));
   }
 
-  readonly #checkNamespace = (namespace: Uint8Array): void => {
-    const own = this.#client.coding.prefix;
-    if (equalBytes(namespace, own)) return;
-    const [actual, expected] = [namespace, own].map((prefix) => JSON.stringify(utf8Text(prefix)));
-    const finding = `addOp was used in a transaction with the namespace ${actual}, but the queue has the namespace ${expected}`;
-    warnOnce("HOLDFAST_JOB_NAMESPACE", `queue ${this.name}: ${finding}, so its workers do not see the job; use the queue's client`);
-  };
-
   async #add(job: NewJob, check: DuplicateCheck, { signal, timeoutMs }: WaitOptions): Promise<boolean> {
     const deadline = signal === undefined && timeoutMs === undefined ? undefined : new Deadline(this.#client.clock, timeoutMs ?? 0, signal);
     try {
@@ -334,11 +322,7 @@ export class WorkQueue<V = string, K = string> {
     for await (const job of listJobs(this.#records, this.#layout, filter, nowMs, options)) yield this.#statusOf(job, nowMs);
   }
 
-  #statusOf(
-    { entry: { key, value }, payload, isAborted }: Omit<FoundJob, "folder">,
-    nowMs: number,
-    ...hidden: (keyof JobOrigin)[]
-  ): JobStatus<V> {
+  #statusOf({ entry: { key, value }, payload, isAborted }: Omit<FoundJob, "folder">, nowMs: number): JobStatus<V> {
     const layout = this.#layout;
     const record = jobRecord(value);
     const state = stateOf(layout, key, nowMs);
@@ -352,7 +336,7 @@ export class WorkQueue<V = string, K = string> {
       dueAt,
       ...(isAborted && state !== "dead" && { aborting: true }),
     };
-    return withStack({ ...status, ...jobOrigin(layout.lineOf(key, value), layout.isOrdered(key), record) }, record.stack, ...hidden);
+    return withStack({ ...status, ...jobOrigin(layout.lineOf(key, value), layout.isOrdered(key), record) }, record.stack);
   }
 
   #decoded(payload: Uint8Array | undefined): V | undefined {

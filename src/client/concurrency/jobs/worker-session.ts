@@ -4,17 +4,17 @@
  * Invariant: each `active` key of this worker belongs to a running `#process` call, or the session
  * is retired. A retired session claims nothing more and revokes its lease when its jobs have ended.
  * Any write whose outcome stays unknown retires the session, so a job cannot get stuck with a live
- * worker that does not know about it.
+ * worker that does not know about it. A retired session still follows the aborts of its jobs.
  */
-import { soon } from "../../../base/async/waiting.ts";
+import { pauseUnlessAborted, soon } from "../../../base/async/waiting.ts";
 import type { Timer } from "../../../base/clock.ts";
 import type { EtcdClient } from "../../client.ts";
+import type { KeyValue } from "../../coding.ts";
 import { type CallOptions, linked } from "../../deadline.ts";
 import { LeaseLostError } from "../../lease.ts";
 import { op } from "../../txn.ts";
-import { warnOnce } from "../../warning.ts";
 import type { WatchEvent } from "../../watch.ts";
-import { JobLostError, OutdatedWorkerError } from "../errors.ts";
+import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
 import type { Session } from "../session.ts";
@@ -22,15 +22,7 @@ import { Attempt, type AttemptHost } from "./attempt.ts";
 import type { ReadyJob } from "./choice.ts";
 import type { Consumer } from "./consumer.ts";
 import type { IsolatedWorker, Suspect } from "./isolation.ts";
-import {
-  type AbortRecord,
-  type ActiveRecord,
-  isOutdatedWorker,
-  jobRecord,
-  levelOf,
-  WORKER_LEVEL,
-  type WorkerRecord,
-} from "./job-record.ts";
+import { type AbortRecord, type ActiveRecord, jobRecord, type WorkerRecord } from "./job-record.ts";
 import type { ActiveJob, QueueLayout } from "./layout.ts";
 import { Lines } from "./lines.ts";
 import { type Claim, Moves } from "./moves.ts";
@@ -40,8 +32,10 @@ import { pollingClock } from "./polling-clock.ts";
 import { type ProcessState, processStateOf } from "./process-state.ts";
 import { ReadyWindow, SLEEP_MAX_MS, WINDOW_SIZE } from "./ready-window.ts";
 import type { Totals } from "./totals.ts";
+import { WORKER_LEVEL, warnOfOutdatedWorker } from "./worker-level.ts";
 
 const UNACKNOWLEDGED_MAX = 10_000;
+const ABORTS_PAUSE_MS = 500;
 
 /** How a schedule takes part in the list of workers. */
 interface Registration {
@@ -137,7 +131,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   async run(onReady: () => void): Promise<never> {
     const { signal, done } = linked(this.#retired.signal, this.stopped, this.#session.lost);
     try {
-      const [revision] = await Promise.all([this.#register(signal), this.#lines.checkPermissions(signal)]);
+      const revision = await this.#register(signal);
       const windows = [this.#window, ...this.#lines.windows];
       const fromRevision = revision + 1;
       // This range has the `ready`, `taken` and worker keys, but no payloads or `active` keys.
@@ -162,13 +156,34 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       this.#timer?.cancel();
       this.#lines.stop();
       done();
+      if (this.#held.size > 0) void this.#followAborts();
       this.#endIfDrained();
     }
   }
 
+  /** Replaces the watch of {@link run} until the lease ends. Never rejects. */
+  async #followAborts(): Promise<void> {
+    const { signal, done } = linked(this.stopped, this.#session.lost);
+    while (!signal.aborted) {
+      try {
+        // The `stop` key has only the latest abort, so the earlier ones are read from the jobs.
+        const { claims, revision } = await this.#claims(`${this.#session.suffix}/`, signal);
+        const aborts = await Promise.all(claims.map((claim) => this.#moves.abortOf(claim)));
+        for (const [at, { key, modRevision }] of claims.entries())
+          if (aborts[at] !== undefined) this.#abort({ id: this.#layout.idOf(key), revision: modRevision }, aborts[at]);
+        const watch = this.#records.watch(this.#layout.stop + this.#session.suffix, { fromRevision: revision + 1, signal });
+        for await (const { events } of watch) for (const event of events) this.#apply(event);
+      } catch {
+        // An error that lasts also stops the next session, which reports it.
+        await pauseUnlessAborted(this.client.clock, ABORTS_PAUSE_MS, signal);
+      }
+    }
+    done();
+  }
+
   /** Revokes the lease, even if jobs are still held. Other workers then take them. */
-  end(): Promise<void> {
-    return this.#session.end();
+  async end(): Promise<void> {
+    await Promise.all([this.#session.end(), this.#permits?.release()]);
   }
 
   dispatchSoon(): void {
@@ -193,7 +208,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       .do(op.put(this.workerKey, record, { lease: this.#session.lease.id }), op.range(workers, { prefix: true }), op.get(paused));
     const { results, revision } = await this.#request(signal, (options) => txn.commit(options));
     this.#workers = results[1]?.kvs.map(({ key }) => key) ?? [];
-    for (const { value } of results[1]?.kvs ?? []) this.#checkLimited(value);
+    warnOfOutdatedWorker(results[1]?.kvs ?? []);
     this.#isPaused = results[2] !== undefined;
     return revision;
   }
@@ -210,23 +225,13 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
       if (event.type === "put") this.#abort(decodeRecord<AbortRecord>(event.kv.value), event.kv.modRevision);
     } else if (key.startsWith(this.#layout.workers)) {
       this.#owner.registration?.onWorkersChanged();
-      if (event.type === "put") this.#checkLimited(event.kv.value);
-      if (this.#isPaused && event.type === "put" && isOutdatedWorker(event.kv.value))
-        this.policy.report(new OutdatedWorkerError("pause", key));
+      if (event.type === "put") warnOfOutdatedWorker([event.kv]);
       this.#workers = this.#workers.filter((other) => other !== key);
       if (event.type === "put") this.#workers = [...this.#workers, key].sort();
       else if (key === this.workerKey) this.#lose(new LeaseLostError({ lease: this.#session.lease.id, end: "expired" }));
       else return key.slice(this.#layout.workers.length);
     } else this.#lines.apply(event);
     return undefined;
-  }
-
-  #checkLimited(worker: Uint8Array): void {
-    if (this.#permits === undefined || levelOf(worker) >= WORKER_LEVEL) return;
-    warnOnce(
-      "HOLDFAST_OUTDATED_WORKER",
-      `${this.policy.title} has a worker of holdfast 0.7.0 or earlier, which ignores rateLimit; upgrade all workers`,
-    );
   }
 
   #abort({ id = "", revision }: Partial<AbortRecord>, abort: number): void {
@@ -250,12 +255,17 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
     this.dispatchSoon();
   }
 
+  /** Reads the `active` keys of the workers whose names have `prefix`. */
+  async #claims(prefix: string, signal: AbortSignal): Promise<{ claims: KeyValue<Uint8Array>[]; revision: number }> {
+    const folders = [this.#layout.active, this.#layout.activeKeyed, this.#layout.activeOrdered];
+    const txn = this.#records.txn().do(...folders.map((folder) => op.range(folder + prefix, { prefix: true })));
+    const { results, revision } = await this.#request(signal, (options) => txn.commit(options));
+    return { claims: results.flatMap((result) => ("kvs" in result ? result.kvs : [])), revision };
+  }
+
   /** Returns the jobs of dead workers whose names have `prefix`. Every live worker tries this. */
   async #reclaim(prefix: string, signal: AbortSignal): Promise<void> {
-    const folders = [this.#layout.active, ...this.#lines.activeFolders];
-    const txn = this.#records.txn().do(...folders.map((folder) => op.range(folder + prefix, { prefix: true })));
-    const { results } = await this.#request(signal, (options) => txn.commit(options));
-    const claims = results.flatMap((result) => ("kvs" in result ? result.kvs : []));
+    const { claims } = await this.#claims(prefix, signal);
     const orphans = claims.flatMap(({ key, value, modRevision }) => {
       const worker = this.#layout.workerKeyOf(key);
       if (this.#workers.includes(worker)) return [];
@@ -326,7 +336,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
         }
         if (claim === undefined) refund?.();
         const startedMs = this.client.clock.monotonicMs();
-        if (claim !== undefined) ending = await this.#attempt(claim, consumer);
+        if (claim !== undefined) ending = await this.#attempt(claim, consumer, refund);
         runMs = this.client.clock.monotonicMs() - startedMs;
       } finally {
         // The next claim can share a transaction with this job's last move.
@@ -348,15 +358,19 @@ export class WorkerSession<V, K> implements AttemptHost<V, K>, IsolatedWorker {
   }
 
   /** Returns undefined if the handler has ended the claim. */
-  async #attempt({ job, payload, isAborted }: Claim, consumer: Consumer<V, K>): Promise<Ending | undefined> {
+  async #attempt({ job, payload, isAborted }: Claim, consumer: Consumer<V, K>, refund?: () => void): Promise<Ending | undefined> {
+    const skip = (ending: Ending): Ending => {
+      refund?.();
+      return ending;
+    };
     // Deleting its payload cancels a job.
-    if (payload === undefined) return { ops: [] };
-    if (this.#owner.unacknowledged.get(job.id) === payload.modRevision) return { ops: this.policy.succeeded(job), result: "done" };
+    if (payload === undefined) return skip({ ops: [] });
+    if (this.#owner.unacknowledged.get(job.id) === payload.modRevision) return skip({ ops: this.policy.succeeded(job), result: "done" });
     await this.#shared.starts.wait();
     const { clock } = this.client;
-    if (isAborted || this.#aborted.get(job.id)?.claim === job.revision) return this.policy.aborted(job, clock.wallMs());
+    if (isAborted || this.#aborted.get(job.id)?.claim === job.revision) return skip(this.policy.aborted(job, clock.wallMs()));
     // After a pause of this process, the lease may be over before its timer has fired.
-    if (consumer.closing || this.#session.lease.safeForMs === 0) return this.policy.unstarted(job, clock.wallMs());
+    if (consumer.closing || this.#session.lease.safeForMs === 0) return skip(this.policy.unstarted(job, clock.wallMs()));
     const attempt = new Attempt(this, consumer.options, job, payload.value);
     this.#attempts.add(attempt);
     consumer.running.add(attempt);

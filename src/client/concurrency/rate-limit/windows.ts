@@ -8,9 +8,10 @@
 import type { EtcdClient } from "../../client.ts";
 import { type CallOptions, Deadline } from "../../deadline.ts";
 import { ExpiringLeases, type Lifetime } from "../../expiring-leases.ts";
-import { compare, type Op, op } from "../../txn.ts";
+import { type Op, op } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
 import { CONFLICT, untilNoConflict } from "../contention.ts";
+import { FairSwap } from "../fair-swap.ts";
 import { despiteOutages, untilAnswered } from "../outages.ts";
 import { milliseconds } from "../recipe-input.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
@@ -66,8 +67,12 @@ export class Windows {
     return this.change(key, (window) => window);
   }
 
-  refund(key: string, count: number): Promise<Changed> {
-    const apply: Change["apply"] = (window) => (window === undefined ? undefined : { ...window, count: Math.max(0, window.count - count) });
+  /** @param resetAt limits the refund to the window that ends then */
+  refund(key: string, count: number, resetAt?: number): Promise<Changed> {
+    const apply: Change["apply"] = (window) =>
+      window === undefined || window.resetAt !== (resetAt ?? window.resetAt)
+        ? window
+        : { ...window, count: Math.max(0, window.count - count) };
     return this.#submit(key, { apply, isRefund: true });
   }
 
@@ -107,12 +112,13 @@ export class Windows {
   }
 
   async #swap(key: string, changes: readonly Change[], signal: AbortSignal): Promise<Changed[]> {
-    let stored = await untilAnswered(this.#client.clock, signal, (call) => this.#client.get(key, call));
     // Writes get no short timeout, because a write that is only slow would then count twice.
     const options = { signal };
+    const swap = new FairSwap(this.#client, key, options);
+    swap.known = await untilAnswered(this.#client.clock, signal, (call) => this.#client.get(key, call));
     const attempt = async (): Promise<Changed[] | typeof CONFLICT> => {
       const nowMs = Math.floor(this.#client.clock.wallMs());
-      const { count = 0, resetAt = 0 } = stored === undefined ? {} : decodeRecord<Window>(stored.value);
+      const { count = 0, resetAt = 0 } = swap.known === undefined ? {} : decodeRecord<Window>(swap.known.value);
       const first = resetAt > nowMs ? { count, resetAt } : undefined;
       let last = first;
       const results = changes.map(({ apply }) => {
@@ -121,12 +127,8 @@ export class Windows {
         return { before, after: last, nowMs };
       });
       if (last === first) return results;
-      const unchanged = compare.modRevision(key, "=", stored?.modRevision ?? 0);
-      const commit = (write: Op<never, never>) => this.#client.txn().if(unchanged).do(write).else(op.get(key)).commit(options);
-      const result = await this.#write(key, first, last, nowMs, options, commit);
-      if (result.succeeded) return results;
-      stored = result.results[0];
-      return CONFLICT;
+      const revision = await this.#write(key, first, last, nowMs, options, (write) => swap.commit(write));
+      return revision === undefined ? CONFLICT : results;
     };
     // The first attempt does not queue, because a rejected hit writes nothing.
     const changed = await attempt();
@@ -142,7 +144,7 @@ export class Windows {
     options: CallOptions,
     commit: (write: Op<never, never>) => Promise<T>,
   ): Promise<T> {
-    if (window === undefined) return commit(op.delete(key));
+    if (window === undefined) return commit(op.delete(key, { prefix: false }));
     const value = encodeRecord(window);
     if (window.resetAt === old?.resetAt) return commit(op.put(key, value, { keepLease: true }));
     return this.#leases.use([lifetimeOf(window.resetAt - nowMs)], options, ([lease]) => commit(op.put(key, value, { lease })));

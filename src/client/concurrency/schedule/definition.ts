@@ -18,7 +18,7 @@ export interface Proposal {
   readonly timetable: Timetable;
   /** The process has just started. */
   readonly isNew: boolean;
-  /** The signatures of all running processes. Release 0.3.0 does not publish its own. */
+  /** The signatures of all running processes. */
   readonly running: readonly (string | undefined)[];
 }
 
@@ -30,7 +30,7 @@ export function redefined(state: ScheduleState | undefined, proposal: Proposal, 
   const { definition, timetable, isNew, running } = proposal;
   if (state === undefined) return movedTo({ runs: 0, startedAt: 0, oldest: 0, cursor: 0, next: null, ...definition }, timetable, nowMs);
   const [own, stored] = [signatureOf(definition), signatureOf(state)];
-  const isHeld = running.some((signature) => (signature ?? stored) === stored);
+  const isHeld = running.includes(stored);
   const before = state.replaced ?? [];
   if (isHeld && (!isNew || before.includes(own))) return undefined;
   const replaced = [...before.filter((one) => one !== own), ...(isHeld || isNew ? [stored] : [])].slice(-REPLACED_MAX);

@@ -1,10 +1,12 @@
 /** Cron jobs that run once per cluster. Each run is a job in a work queue of its own. */
+
 import type { EtcdClient } from "../../client.ts";
 import { verbatim } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
 import { ClosedError, InvalidUseError } from "../../errors.ts";
 import { CALL_OPTIONS, OptionNames } from "../../option-names.ts";
 import { type Op, op } from "../../txn.ts";
+import { deleteKey } from "../delete-key.ts";
 import type { AttemptContext } from "../jobs/attempt.ts";
 import { type CloseOptions, Dispatcher, type Worker } from "../jobs/dispatcher.ts";
 import { withStack } from "../jobs/error-text.ts";
@@ -17,7 +19,7 @@ import { enlist, type ReplaceOptions } from "../replacement.ts";
 import { signatureOf } from "./definition.ts";
 import { type Definition, type MissedPolicy, type OverlapPolicy, UNFINISHED_MAX } from "./plan.ts";
 import { stateIn, Ticker } from "./ticker.ts";
-import { standardCron, Timetable } from "./timetable.ts";
+import { rejectAmbiguousCron, standardCron, Timetable } from "./timetable.ts";
 
 /** A run, as its handler receives it. */
 export interface ScheduledRun<V = string, K = string> extends AttemptContext<V, K> {
@@ -101,6 +103,7 @@ export function schedule<V, K>(
 ): Schedule {
   OPTIONS.check("schedule", options);
   callback("the handler", handler);
+  rejectAmbiguousCron(cron);
   const definition: Definition = {
     cron: standardCron(cron),
     timeZone: options.timeZone ?? "UTC",
@@ -165,7 +168,7 @@ function runsOf(name: string, { clock }: RecordClient, layout: QueueLayout): Job
     title: `schedule ${name}`,
     describe: (id) => new Date(Number(id)).toJSON(),
     succeeded: (job) => [note("last-success", job)],
-    exhausted: (job, { error, stack }) => [op.delete(layout.jobs + job.id), note("last-failure", job, error, stack)],
+    exhausted: (job, { error, stack }) => [deleteKey(layout.jobs + job.id), note("last-failure", job, error, stack)],
   };
 }
 

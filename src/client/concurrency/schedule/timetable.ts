@@ -48,12 +48,32 @@ export class Timetable {
   }
 }
 
+/**
+ * Rejects the forms that other schedulers read differently. A stored definition is not checked, so
+ * that it keeps running.
+ * @throws InvalidUseError
+ */
+export function rejectAmbiguousCron(cron: string): void {
+  const fields = typeof cron === "string" ? cron.trim().split(/\s+/) : [];
+  if (fields.length < 6) return;
+  const [, , hour, day, month, weekday = ""] = fields;
+  const finding = `the cron expression ${JSON.stringify(cron)} is ambiguous`;
+  // AWS requires a "?" in one of its two day fields.
+  if (fields.length === 6 && (hour === "?" || month === "?")) {
+    const remedy = "if it is from AWS, drop the year and write weekdays as names, and otherwise replace ? by *";
+    throw new InvalidUseError(`${finding}: six fields begin with the seconds here, but end with the year in AWS; ${remedy}`);
+  }
+  // Quartz requires the "?", and has no weekday 0.
+  if (day === "?" && /(^|[,-])[1-7]/.test(weekday) && !/(^|,)0/.test(weekday))
+    throw new InvalidUseError(`${finding}: weekday 1 is Monday here, but Sunday in Quartz; write weekdays as names, such as MON`);
+}
+
 /** The greatest value of each field, from the seconds on. */
 const FIELD_ENDS = [59, 59, 23, 31, 12, 6, 9999];
 
 /**
  * Rewrites steps such as "0/5", which Quartz and Kubernetes accept, in the standard form. The stored
- * expression is also read by release 0.3.0, which rejects them.
+ * expression has that form, so that both spellings are one definition.
  */
 export function standardCron(cron: string): string {
   const fields = typeof cron === "string" ? cron.trim().split(/\s+/) : [];

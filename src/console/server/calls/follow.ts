@@ -3,10 +3,12 @@
  * Those that could not be delivered individually are counted.
  */
 import { abortError, rpcError } from "../../../api/rpc-errors.ts";
+import type { Permissions } from "../../../auth/index.ts";
 import { addAbortListener, removeAbortListener } from "../../../base/async/abort-listeners.ts";
 import type { KeyString } from "../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../base/bytes/range-end.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
+import type { Subscriber } from "../../../server/services/subscriptions.ts";
 import type { Tap } from "../../../watch/index.ts";
 import type { ChangeSubscriber, ConsoleContext } from "../console.contract.ts";
 import { withReadView } from "./call-budget.ts";
@@ -15,6 +17,7 @@ import { type ConsoleCore, Reader } from "./console-core.ts";
 
 /** Bounded because every change is matched against every subscriber. */
 const FOLLOWERS_MAX = 256;
+const FIRST_KEY = "\0" as KeyString;
 
 /**
  * Implements `ConsoleService.follow`, without converting errors. Counting missed changes is subject
@@ -30,7 +33,12 @@ export async function follow(
   const { taps } = core.member.hub;
   const from = subscriber.prefix;
   const to = endOfPrefix(from);
-  (await Reader.of(core, context)).require(from, to);
+  const { access } = core.member;
+  const { caller } = await Reader.of(core, context);
+  // The permissions may have changed since the lookup, and only later changes reach `restrict`.
+  const denialBy = (permissions: Permissions): EtcdError | undefined => permissions.readDenial(from === "" ? FIRST_KEY : from, to);
+  const denial = denialBy(access.userPermissions(caller));
+  if (denial !== undefined) throw denial;
   // The member may have stopped during the token lookup.
   core.member.admit(context, { learnerMay: true });
   if (signal?.aborted === true) throw abortError(signal);
@@ -46,7 +54,18 @@ export async function follow(
   };
   const tap: Tap = { from, to, hear: subscriber.onChange, missed, ended: () => end(rpcError("server-stopped")) };
   const leave = (): void => end(abortError(signal as AbortSignal));
+  const permitted: Subscriber = {
+    username: () => caller?.username ?? access.usernameWithoutToken(context),
+    restrict: (permissions) => {
+      const lost = denialBy(permissions);
+      if (lost === undefined) return;
+      // The next events come before `ended` settles.
+      taps.remove(tap);
+      end(lost);
+    },
+  };
   taps.add(tap);
+  access.subscriptions.add(permitted);
   addAbortListener(signal, leave);
   try {
     subscriber.began(taps.revision);
@@ -54,6 +73,7 @@ export async function follow(
     return await ended;
   } finally {
     taps.remove(tap);
+    access.subscriptions.delete(permitted);
     removeAbortListener(signal, leave);
   }
 }

@@ -79,9 +79,9 @@ export function PauseDialog({ queue, action, report, close }: DialogProps & { re
   const { verb, done, effect } = texts.pausing[action];
   const name = inWords(fromBase64(queue.name));
   const run = async (): Promise<void> => {
-    const { txn = {} } = await call("pauseTxn", { ...queue, paused: action === "pause" });
+    const { txn = {}, warning } = await call("pauseTxn", { ...queue, paused: action === "pause" });
     await callV3("kv/txn", txn);
-    report(`${done} ${name}.`);
+    report(`${done} ${name}.${warning === undefined ? "" : ` ${texts.warning(warning)}`}`);
   };
   return (
     <ConfirmDialog title={`${verb} ${name}?`} verb={verb} run={run} close={close}>

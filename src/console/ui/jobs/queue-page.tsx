@@ -21,7 +21,6 @@ const ALL_DEAD = ["retryAllTxn", "discardAllTxn"] as const;
 
 export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonly name: ByteText }) {
   const { tab, job, find } = route.value;
-  // In earlier releases, a queue's address had no tab and showed its dead jobs.
   const state = JOB_LISTS.find((one) => one === tab) ?? "dead";
   const queue: QueueName = { prefix: toBase64(prefix), name: toBase64(name) };
   const [position, setPosition] = useState({ state, rank: 0 });

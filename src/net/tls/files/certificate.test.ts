@@ -7,8 +7,8 @@ import { afterAll, describe, expect, it } from "vitest";
 import { TestAuthority } from "../../../../test/support/certificates.ts";
 import { integer } from "../../../../test/support/der.ts";
 import { silentLogger } from "../../../base/logger.ts";
+import { DerReader } from "../x509/der.ts";
 import { makeCertificate } from "./certificate.ts";
-import { readDer } from "./der.ts";
 import { revokedSerials } from "./revocation-list.ts";
 import { selfSigned } from "./self-signed.ts";
 
@@ -83,8 +83,8 @@ describe("a revocation list", () => {
   it("has numbers as they were written", () => {
     fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 2n ** 160n }), (value) => {
-        const [read] = readDer(integer(value));
-        expect(BigInt(`0x${Buffer.from(read?.content ?? []).toString("hex")}`)).toBe(value);
+        const read = new DerReader(integer(value)).next();
+        expect(BigInt(`0x${Buffer.from(read.content).toString("hex")}`)).toBe(value);
       }),
     );
   });

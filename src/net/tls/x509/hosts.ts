@@ -1,11 +1,12 @@
 /** Host name verification. Only subject alternative names count, not the common name. */
-import { ipBytes, ipText, isSameIp } from "../../../base/net/ip-address.ts";
+import { equalBytes } from "../../../base/bytes/bytes.ts";
+import { ipBytes, ipText } from "../../../base/net/ip-address.ts";
 import type { Certificate } from "./certificate.ts";
 
 /** `host` is a name or an address, the latter also in brackets. */
 export function isForHost({ names }: Pick<Certificate, "names">, host: string): boolean {
   const address = addressOf(host);
-  if (address !== undefined) return (names?.addresses ?? []).some((one) => isSameIp(address, asLong(one)));
+  if (address !== undefined) return (names?.addresses ?? []).some((one) => equalBytes(address, asLong(one)));
   const wanted = host.toLowerCase();
   return (names?.hosts ?? []).some((pattern) => matches(pattern.toLowerCase(), wanted));
 }

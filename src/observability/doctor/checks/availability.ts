@@ -27,7 +27,7 @@ const START = "If it runs, check its log, its disk space and the network. Otherw
 const quorum: Check = ({ voters, quorum: needed, hasQuorum, leaderId, read }) => {
   if (!hasQuorum) {
     const down = voters.filter(({ isUp }) => !isUp);
-    const summary = `Quorum is lost: ${voters.length - down.length} of ${voters.length} voting members can be reached, and ${needed} are needed.`;
+    const summary = `Quorum is lost: ${voters.length - down.length} of ${voters.length} voting members can be reached, and ${needed} are needed. Absent: ${namesOf(down)}.`;
     const remedy = down.some(({ problem }) => adviceForOutage(problem) !== undefined)
       ? "Follow the advice for each member that does not serve."
       : "Start the members that are down, or repair the network to them.";
@@ -72,6 +72,8 @@ function adviceForDown(member: DiagnosedMember, cluster: Subject): string {
   if (replica !== undefined) return `${risk} Unless it returns, the leader gives its vote to a replica such as ${nameOf(replica)}.`;
   const standby = hasAutopilot(cluster) ? members.find(({ isStandby, isUp }) => isStandby && isUp) : undefined;
   if (standby !== undefined) return `${risk} Unless it returns, autopilot replaces it with the standby ${nameOf(standby)}.`;
+  if (members.some(({ vitals }) => vitals?.isReplica === true))
+    return `${risk} ${START} If it was scaled away or is gone for good, it still counts as a voter until you remove it: ${remove}`;
   return `${risk} ${START} If it is gone for good, remove it and add a new member: ${remove}`;
 }
 

@@ -2,6 +2,7 @@
 
 import type { Exposure, Finding, MemberReport } from "../../../api/diagnostics.contract.ts";
 import { duration } from "../../../base/text/amounts.ts";
+import { isOldRelease, OLD_RELEASE_ADVICE } from "../old-release.ts";
 import { type Check, finding, hexOf, nameOf, namesOf } from "../subject.ts";
 
 /**
@@ -38,6 +39,14 @@ const versionSkew: Check = ({ members }) => {
   const summary = `The members run different versions: ${[...groups].map(([product, some]) => `${product} on ${namesOf(some)}`).join("; ")}.`;
   return [finding("version-skew", "note", members, summary, "This is expected during an upgrade or migration. Finish it on all members.")];
 };
+
+const oldReleases: Check = ({ members }) =>
+  members
+    .filter(({ vitals }) => isOldRelease(vitals?.release))
+    .map((member) => {
+      const summary = `${nameOf(member)} runs ${member.product}, which is too old to run beside this release.`;
+      return finding("old-release", "warning", [member], summary, OLD_RELEASE_ADVICE);
+    });
 
 const unfinishedMigration: Check = ({ migration, members }) => {
   if (migration === undefined) return [];
@@ -86,9 +95,7 @@ const partialAutopilot: Check = ({ voters }) => {
 const openToPages: Check = ({ members }) => {
   const open = members.filter(({ vitals }) => vitals?.openToPages === true);
   if (open.length === 0) return [];
-  const advice =
-    "This is etcd's default, and acceptable for local development. In production, use a cluster secret, enable authentication, " +
-    "or set --enable-grpc-gateway=false. --cors does not stop a page from writing or watching.";
+  const advice = "Replace * in --cors with the origins that need access, enable authentication, or set --enable-grpc-gateway=false.";
   return [finding("open-to-websites", "note", open, "Any website can read and write this cluster from a browser.", advice)];
 };
 
@@ -132,6 +139,7 @@ const openPorts: Check = ({ members }) => {
 export const SETUP_CHECKS: readonly Check[] = [
   certificates,
   versionSkew,
+  oldReleases,
   unfinishedMigration,
   clocks,
   evenVoters,

@@ -13,8 +13,6 @@ const FORECAST_WARNING_SECONDS = 7 * DAY_SECONDS;
 /** Kubernetes compacts every five minutes, so a shorter observation may not include a compaction. */
 const OBSERVED_MIN_SECONDS = 15 * 60;
 const FRAGMENTED_MIN_BYTES = 100e6;
-/** The caches hide the cost of reading less. */
-const SLOW_ROWS_MIN_BYTES = 50e6;
 const BACKUP_LAG_MAX_MS = 60_000;
 
 const COMPACT = "Compact the history (holdfastctl compact REVISION) or delete keys";
@@ -26,7 +24,7 @@ export function quotaOf({ status, vitals }: MemberReport): QuotaUsage | undefine
   return { usedBytes, limitBytes, fullInSeconds: seconds > 0 && seconds <= FORECAST_MAX_SECONDS ? Math.round(seconds) : undefined };
 }
 
-/** On etcd and earlier releases, a compaction frees no quota until the member is defragmented. */
+/** On etcd, a compaction frees no quota until the member is defragmented. */
 function needsDefragmentation({ vitals }: MemberReport): boolean {
   return vitals?.isComplete !== true;
 }
@@ -100,41 +98,20 @@ const fragmentation: Check = ({ members }) =>
     return [finding("fragmentation", "note", [member], summary, "Run holdfastctl defrag on it. It responds slowly meanwhile.")];
   });
 
-/** For the member whose files grow most. Empty until a member has sampled its values. */
-function conversionEstimate(members: readonly MemberReport[]): string {
-  const [worst] = members
-    .flatMap(({ vitals }) => {
-      const { brotliFileBytes: before, convertedFileBytes: after } = vitals?.store ?? {};
-      return before === undefined || after === undefined ? [] : [{ before, after }];
-    })
-    .sort((a, b) => b.after - b.before - (a.after - a.before));
-  return worst === undefined ? "" : ` Their files take ${size(worst.before)}, and will take about ${size(worst.after)} in format 3.`;
-}
-
-const storeFormat: Check = ({ members }) => {
+const storeConversion: Check = ({ members }) => {
   const slowBytes = ({ vitals }: MemberReport): number => vitals?.store?.brotliBytes ?? 0;
-  const most = (some: readonly MemberReport[]): string => size(Math.max(...some.map(slowBytes)));
-  const old = members.filter((member) => member.vitals?.store?.format === 2 && slowBytes(member) >= SLOW_ROWS_MIN_BYTES);
+  const awaitedBytes = ({ vitals }: MemberReport): number => vitals?.store?.awaitedFreeBytes ?? 0;
+  // A member that reports format 2 converts nothing until it is upgraded.
   const converting = members.filter((member) => member.vitals?.store?.format === 3 && slowBytes(member) > 0);
-  const findings: Finding[] = [];
-  if (old.length > 0) {
-    const summary = `The store on ${namesOf(old)} has format 2, in which ${most(old)} of values are slow to read.${conversionEstimate(old)}`;
-    const advice =
-      "When you no longer need a rollback to 0.6.0 or earlier, restart one member with --upgrade-store (upgradeStore: true). All members then convert online.";
-    findings.push(finding("store-format", "note", old, summary, advice));
+  if (converting.length === 0) return [];
+  const left = size(Math.max(...converting.map(slowBytes)));
+  const summary = `The store on ${namesOf(converting)} is being converted to format 3, and ${left} of values are left.`;
+  const waiting = converting.filter((member) => awaitedBytes(member) > 0);
+  if (waiting.length === 0) {
+    return [finding("store-conversion", "note", converting, summary, "If that amount does not fall, look for a warning in the log.")];
   }
-  if (converting.length > 0) {
-    const summary = `The store on ${namesOf(converting)} is being converted to format 3, and ${most(converting)} of values are left.${conversionEstimate(converting)}`;
-    const awaitedBytes = ({ vitals }: MemberReport): number => vitals?.store?.awaitedFreeBytes ?? 0;
-    const waiting = converting.filter((member) => awaitedBytes(member) > 0);
-    const wait = ` It waits until ${size(Math.max(0, ...waiting.map(awaitedBytes)))} of disk space are free on ${namesOf(waiting)}.`;
-    findings.push(
-      waiting.length > 0
-        ? finding("store-conversion", "note", converting, summary + wait, "Free some disk space. The conversion then resumes by itself.")
-        : finding("store-conversion", "note", converting, summary, "If that amount does not fall, look for a warning in the log."),
-    );
-  }
-  return findings;
+  const wait = ` It waits until ${size(Math.max(...waiting.map(awaitedBytes)))} of disk space are free on ${namesOf(waiting)}.`;
+  return [finding("store-conversion", "note", converting, summary + wait, "Free some disk space. The conversion then resumes by itself.")];
 };
 
 const backup: Check = ({ members, now }) => {
@@ -170,4 +147,4 @@ export function backupOf(members: readonly MemberReport[]): BackupState | undefi
   return { ...main, lagMs: Math.max(...states.map(({ lagMs }) => lagMs)), failing: worst?.failing === true, lastError: worst?.lastError };
 }
 
-export const STORAGE_CHECKS: readonly Check[] = [alarms, quota, fragmentation, storeFormat, backup];
+export const STORAGE_CHECKS: readonly Check[] = [alarms, quota, fragmentation, storeConversion, backup];

@@ -37,6 +37,7 @@ export interface BlockEncoder {
   encode(values: readonly Uint8Array[], frameOffset: number): Block[] | Promise<Block[]>;
 }
 
+/** For the merges that free disk space while a conversion waits (`merger.ts`). */
 export class BrotliEncoder implements BlockEncoder {
   readonly frameBytes: number = 2 << 20;
   readonly #codec: BlockCodec;

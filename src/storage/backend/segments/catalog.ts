@@ -27,7 +27,10 @@ export interface CatalogHead {
   readonly syncedBytes: number;
   /** No segment has this id or a higher one. */
   readonly nextId: number;
-  /** In store format 3, only segments with a lower id may have Brotli blocks. Undefined in format 2. */
+  /**
+   * Undefined in store format 2. Otherwise the first segment that was begun in format 3, or 0. A
+   * member that is rolled back converts those before it, so it never exceeds `activeId`.
+   */
   readonly lz4FromId: number | undefined;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Block compression with Brotli at its fastest setting, for store format 2.
+ * Block compression with Brotli at its fastest setting, for store format 2 and the continuous backup.
  *
  * Bulk work goes to one worker thread per process, many blocks to a message. zlib's asynchronous
  * functions would need one job per block in libuv's thread pool, where the WAL's fsync would wait

@@ -5,7 +5,6 @@ import { seededRandom } from "../../../base/random.ts";
 import type { Backend } from "../backend.ts";
 import { createBatch } from "../batch.ts";
 import { MemoryBackend } from "../memory.ts";
-import { FORMAT_3_KEY } from "../row-spaces.ts";
 import { recoverSegments } from "./recover.ts";
 
 const ROWS = 400;
@@ -23,12 +22,11 @@ async function write(backend: Backend, key: Uint8Array, value?: Uint8Array): Pro
 async function storeOf(format: 2 | 3): Promise<{ machine: Machine; backend: Backend }> {
   const machine = new Machine();
   const backend = await machine.open(Number.POSITIVE_INFINITY);
-  if (format === 3) await write(backend, FORMAT_3_KEY, Uint8Array.of(1));
   const random = seededRandom(1);
   for (let main = 1; main <= ROWS; main += 1) {
     await write(backend, revision(main), Buffer.concat([Buffer.from(main === 1 ? SECRET : ""), prose(random, ROW_BYTES)]));
   }
-  return { machine, backend };
+  return { machine, backend: format === 2 ? await machine.reopenAsFormat2(backend, Number.POSITIVE_INFINITY) : backend };
 }
 
 function secretsIn({ disk }: Machine): number {
@@ -50,7 +48,7 @@ it.for(["active", "sealed"])("a damaged spot in the %s segment costs only the ro
   if (kind === "sealed") await backend.defragment();
   const expected = await contentsOf(backend);
   await backend.close();
-  const path = machine.disk.filesBelow(DIRECTORY).at(-1) as string;
+  const path = machine.disk.filesBelow(DIRECTORY).find((file) => machine.disk.peek(file).length > 0) as string;
   const spot = new Uint8Array(16_384);
   let mostLost = 0;
   for (let at = 0; at < machine.fileBytes; at += spot.length) {
@@ -80,10 +78,8 @@ it("a damaged start of the active segment does not cost its later rows", async (
 
 it("reclaims convert a store of format 2, and wait while disk space is short", async () => {
   const { machine, backend } = await storeOf(2);
-  await backend.reclaim?.();
   expect(backend.formatStatus?.().format).toBe(2);
   expect(backend.getQuickly?.(revision(1))).toBeUndefined();
-  await write(backend, FORMAT_3_KEY, Uint8Array.of(1));
   const expected = await contentsOf(backend);
   machine.disk.faults.freeBytes = 64 << 20;
   await backend.reclaim?.();
@@ -97,36 +93,27 @@ it("reclaims convert a store of format 2, and wait while disk space is short", a
   expect(await contentsOf(converted)).toEqual(expected);
 });
 
-it("rows that are written after the choice of format 3 never count as unconverted", async () => {
+it("the first write switches to format 3, and its rows never count as unconverted", async () => {
   const { machine, backend } = await storeOf(2);
-  // This leaves an active segment without Brotli blocks.
-  await backend.defragment();
-  const before = backend.formatStatus?.().brotliBytes;
-  await write(backend, FORMAT_3_KEY, Uint8Array.of(1));
+  await backend.checkpoint();
+  const before = backend.formatStatus?.();
+  expect(before?.format).toBe(2);
   await write(backend, revision(ROWS + 1), prose(seededRandom(2), ROW_BYTES));
   await backend.close();
-  expect((await machine.open()).formatStatus?.()).toMatchObject({ format: 3, brotliBytes: before });
+  const reopened = await machine.open();
+  expect(reopened.formatStatus?.()).toEqual({ ...before, format: 3 });
+  expect(reopened.getQuickly?.(revision(ROWS + 1))).toHaveLength(ROW_BYTES);
 });
 
-it("a deletion of the row that chooses format 3 leaves a store in format 2", async () => {
+it("a new store needs no conversion", async () => {
   const backend = await new Machine().open();
-  await write(backend, FORMAT_3_KEY);
-  expect(backend.formatStatus?.().format).toBe(2);
-});
-
-it("a copy needs no conversion if its first batch has values and the row that chooses format 3", async () => {
-  const backend = await new Machine().open();
-  const batch = createBatch();
-  batch.put(FORMAT_3_KEY, Uint8Array.of(1));
-  batch.put(revision(1), prose(seededRandom(1), ROW_BYTES));
-  await backend.write(batch);
+  await write(backend, revision(1), prose(seededRandom(1), ROW_BYTES));
   expect(backend.formatStatus?.()).toEqual({ format: 3, brotliBytes: 0 });
 });
 
 it("does not rewrite a segment again because its dictionary is most of it", async () => {
   const machine = new Machine();
   const backend = await machine.open(Number.POSITIVE_INFINITY);
-  await write(backend, FORMAT_3_KEY, Uint8Array.of(1));
   for (let main = 1; main <= 50; main += 1) await write(backend, revision(main), Buffer.alloc(ROW_BYTES, main));
   await backend.defragment();
   const files = machine.disk.filesBelow(DIRECTORY);

@@ -32,8 +32,6 @@ const BLOCK_ENTRY_BYTES = 16;
 /** About a millisecond of work. */
 const STEP_SAMPLES = 64;
 const STEP_BYTES = 128 << 10;
-/** An estimate for a whole store samples at most so many windows. */
-const ESTIMATED_WINDOWS = 12;
 
 export interface PlannedSegment {
   readonly spans: Span[];
@@ -65,20 +63,6 @@ export async function planSegments(spans: readonly Span[], windowBytes: number, 
   const plan: PlannedSegment[] = [];
   for (const window of await inSteps(cutWindows(spans, windowBytes), () => pause(0))) await addWindow(plan, window, pause);
   return plan;
-}
-
-/** The size of these rows in format 3, as a share of their keys and values. */
-export async function estimateShare(spans: readonly Span[], windowBytes: number, pause: Pause): Promise<number> {
-  const windows = await inSteps(cutWindows(spans, windowBytes), () => pause(0));
-  const count = Math.min(windows.length, ESTIMATED_WINDOWS);
-  const plan: PlannedSegment[] = [];
-  let plainBytes = 0;
-  for (let i = 0; i < count; i += 1) {
-    const window = windows[Math.floor(((i + 0.5) * windows.length) / count)] as Window;
-    await addWindow(plan, window, pause);
-    plainBytes += window.plainBytes;
-  }
-  return plannedBytes(plan) / Math.max(1, plainBytes);
 }
 
 export function plannedBytes(plan: readonly PlannedSegment[]): number {

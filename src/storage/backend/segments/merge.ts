@@ -11,7 +11,7 @@
  * 2. The number of segments, each an open file, depends on the size of the store and not on the
  *    number of merges ({@link hasSpareFiles}).
  */
-import type { BackendOperation, StoreFormat } from "../backend.ts";
+import type { BackendOperation } from "../backend.ts";
 import type { Segment } from "./segment.ts";
 import { addFrames, type SegmentWriter } from "./segment-writer.ts";
 import { type Pause, readInSteps, rowsOf, type Span, STEP_BYTES, STEP_ROWS } from "./span.ts";
@@ -60,16 +60,18 @@ export function sparseShare(segments: readonly Segment[]): number {
 
 /**
  * The first run of segments to merge: a sparse one, and those of its neighbours that are sparse or
- * small, up to `bytesMax` of needed data. Empty if no segment is sparse.
+ * small, up to `bytesMax` of needed data. Empty if no segment is sparse. Either all or none of a
+ * run have Brotli blocks, so that a merge never undoes a conversion.
  */
 export function chooseRun(sealed: readonly Segment[], isSparse: (segment: Segment) => boolean, bytesMax: number): Segment[] {
   let from = sealed.findIndex(isSparse);
   if (from < 0) return [];
   let to = from + 1;
+  const { hasBrotli } = sealed[from] as Segment;
   let bytes = neededBytes(sealed[from] as Segment);
   let plainBytes = (sealed[from] as Segment).table.liveBytes;
   const joins = (segment: Segment | undefined): boolean => {
-    if (segment === undefined) return false;
+    if (segment?.hasBrotli !== hasBrotli) return false;
     const more = neededBytes(segment);
     // A dense neighbour joins only if it is tiny, so that it is not copied again and again.
     if (!isSparse(segment) && more > bytesMax / 16) return false;
@@ -85,21 +87,22 @@ export function chooseRun(sealed: readonly Segment[], isSparse: (segment: Segmen
 
 /**
  * False if there are more segments than half-full ones would make, plus {@link SPARE_SEGMENTS}, plus
- * one for each window in format 3.
+ * one for each window.
  */
-export function hasSpareFiles(sealed: readonly Segment[], segmentBytes: number, format: StoreFormat): boolean {
+export function hasSpareFiles(sealed: readonly Segment[], segmentBytes: number): boolean {
   const storeBytes = sealed.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-  const windows = format === 3 ? liveBytesOf(sealed) / windowBytesOf(sealed) : 0;
+  const windows = liveBytesOf(sealed) / windowBytesOf(sealed);
   return sealed.length <= SPARE_SEGMENTS + (2 * storeBytes) / segmentBytes + windows;
 }
 
 /** The two smallest neighbours, if there are too many segments. Otherwise empty. */
-export function choosePair(sealed: readonly Segment[], segmentBytes: number, format: StoreFormat): Segment[] {
-  if (hasSpareFiles(sealed, segmentBytes, format)) return [];
+export function choosePair(sealed: readonly Segment[], segmentBytes: number): Segment[] {
+  if (hasSpareFiles(sealed, segmentBytes)) return [];
   let pair: Segment[] = [];
   let leastBytes = segmentBytes;
   for (let i = 1; i < sealed.length; i += 1) {
     const [first, second] = [sealed[i - 1] as Segment, sealed[i] as Segment];
+    if (first.hasBrotli !== second.hasBrotli) continue;
     const bytes = neededBytes(first) + neededBytes(second);
     if (bytes > leastBytes || first.table.liveBytes + second.table.liveBytes > PLAIN_BYTES_MAX) continue;
     pair = [first, second];

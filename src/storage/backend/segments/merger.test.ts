@@ -1,14 +1,13 @@
 /** What merges promise about the size of a store, about free disk space, and about deleted bytes. */
 import { expect, it } from "vitest";
 import { importFaulty } from "../../../../test/support/faulty-code.ts";
-import { objectBursts } from "../../../../test/support/object-bursts.ts";
+import { objectBursts, randomHex } from "../../../../test/support/object-bursts.ts";
 import { contentsOf, DIRECTORY, Machine, noise, revision } from "../../../../test/support/segment-machine.ts";
 import { searchableBytes } from "../../../../test/support/store-search.ts";
 import { seededRandom } from "../../../base/random.ts";
 import type { Backend, BackendBatch } from "../backend.ts";
 import { createBatch } from "../batch.ts";
 import { BackendSpaceError } from "../errors.ts";
-import { FORMAT_3_KEY } from "../row-spaces.ts";
 
 const SECRET = "a secret 7f3c9e1d0b85a246";
 const RESERVE_BYTES = 128 << 20;
@@ -19,34 +18,28 @@ function write(backend: Backend, change: (batch: BackendBatch) => void): Promise
   return backend.write(batch);
 }
 
-const upgrade = (backend: Backend): Promise<void> => write(backend, (batch) => batch.put(FORMAT_3_KEY, Uint8Array.of(1)));
-
-async function storeOf(format: 2 | 3, values: readonly Uint8Array[], machine = new Machine()) {
-  const backend = await machine.open(4 << 20);
-  if (format === 3) await upgrade(backend);
+async function storeOf(format: 2 | 3, values: readonly Uint8Array[], machine = new Machine(), segmentBytes = 4 << 20) {
+  const backend = await machine.open(segmentBytes);
   for (let from = 0; from < values.length; from += 50) {
     await write(backend, (batch) => {
       for (const [i, value] of values.slice(from, from + 50).entries()) batch.put(revision(from + i + 1), value);
     });
   }
-  return { machine, backend, plainBytes: values.reduce((sum, { length }) => sum + length, 0) };
+  const plainBytes = values.reduce((sum, { length }) => sum + length, 0);
+  return { machine, backend: format === 2 ? await machine.reopenAsFormat2(backend, segmentBytes) : backend, plainBytes };
 }
 
 function hasSecret({ disk }: Machine): boolean {
   return disk.filesBelow(DIRECTORY).some((path) => searchableBytes(path, disk.peek(path)).includes(SECRET));
 }
 
-it("a conversion splits more kinds than one dictionary holds, and meets its estimate", async () => {
+it("a conversion splits more kinds than one dictionary holds", async () => {
   const { machine, backend, plainBytes } = await storeOf(2, objectBursts(seededRandom(1), 80, 120));
   const expected = await contentsOf(backend);
-  await backend.reclaim?.();
-  const estimate = backend.formatStatus?.().convertedFileBytes ?? 0;
-  await upgrade(backend);
   await backend.reclaim?.();
   expect(backend.formatStatus?.().brotliBytes).toBe(0);
   expect(machine.disk.filesBelow(DIRECTORY).length).toBeGreaterThan(2);
   expect(machine.fileBytes).toBeLessThan(plainBytes / 3);
-  expect(Math.abs(estimate / machine.fileBytes - 1)).toBeLessThan(0.2);
   await backend.close();
   const converted = await contentsOf(await machine.open());
   expect([...expected].filter(([key, checksum]) => converted.get(key) !== checksum)).toEqual([]);
@@ -81,7 +74,7 @@ it("a segment that no dictionary would improve is not rewritten", async () => {
 
 it("a conversion stops when the space for writes runs low, says what it needs, and resumes with that", async () => {
   const { machine, backend } = await storeOf(2, objectBursts(seededRandom(1), 2, 1000));
-  await upgrade(backend);
+  await write(backend, (batch) => batch.put(Buffer.from("M"), Uint8Array.of(1)));
   const { faults } = machine.disk;
   const files = machine.disk.filesBelow(DIRECTORY);
   await backend.reclaim?.((_busyMs, bytes) => {
@@ -95,6 +88,61 @@ it("a conversion stops when the space for writes runs low, says what it needs, a
   faults.freeBytes = (faults.freeBytes ?? 0) + (64 << 10);
   await backend.reclaim?.();
   expect(backend.formatStatus?.()).toEqual({ format: 3, brotliBytes: 0 });
+});
+
+it.for([
+  [2 ** 30, RESERVE_BYTES + 2 ** 30 / 10],
+  [2 ** 40, RESERVE_BYTES + 10 * 2 ** 30],
+] as const)("a conversion on a disk of %i bytes leaves %i bytes free", async ([totalBytes, reserveBytes]) => {
+  const { machine, backend } = await storeOf(2, objectBursts(seededRandom(1), 2, 300));
+  const { faults } = machine.disk;
+  Object.assign(faults, { totalBytes, freeBytes: reserveBytes + 50_000 });
+  await backend.reclaim?.();
+  await backend.defragment();
+  expect(backend.formatStatus?.().brotliBytes).toBeGreaterThan(0);
+  expect(backend.formatStatus?.().awaitedFreeBytes).toBeGreaterThan(reserveBytes);
+  faults.freeBytes = reserveBytes + (1 << 20);
+  await backend.reclaim?.();
+  expect(backend.formatStatus?.().brotliBytes).toBe(0);
+});
+
+/** Runs of values are alike, so Brotli's blocks take a fraction of what LZ4 does on single rows. */
+function growingValues(): Uint8Array[] {
+  const random = seededRandom(1);
+  const runs = Array.from({ length: 120 }, () => Buffer.from(randomHex(random, 1000)));
+  return runs.flatMap((value) => new Array<Uint8Array>(32).fill(value));
+}
+
+/** Removes three quarters of the rows. Returns the share of the files' size that is then left. */
+async function shareLeftWithoutReserve(machine: Machine, free: "reclaim" | "defragment"): Promise<number> {
+  const values = growingValues();
+  const { backend } = await storeOf(2, values, machine, 100_000);
+  const before = machine.fileBytes;
+  machine.disk.faults.freeBytes = 8 << 20;
+  await write(backend, (batch) => {
+    for (let at = 0; at < values.length; at += 1) if (at % 128 >= 32) batch.delete(revision(at + 1));
+  });
+  const expected = await contentsOf(backend);
+  await backend[free]?.();
+  const share = machine.fileBytes / before;
+  await backend.close();
+
+  const reopened = await machine.open();
+  expect(await contentsOf(reopened)).toEqual(expected);
+  expect(reopened.formatStatus?.().brotliBytes).toBeGreaterThan((values.length / 4) * 1000);
+  machine.disk.faults.freeBytes = undefined;
+  for (const _ of machine.disk.filesBelow(DIRECTORY)) await reopened.reclaim?.();
+  expect(reopened.formatStatus?.().brotliBytes).toBe(0);
+  expect(await contentsOf(reopened)).toEqual(expected);
+  return share;
+}
+
+it.for(["reclaim", "defragment"] as const)("%s frees space while a conversion waits, which finishes later", async (free) => {
+  expect(await shareLeftWithoutReserve(new Machine(), free)).toBeLessThan(0.5);
+  const faulty = await importFaulty<{ Machine: typeof Machine }>(["freeing-waits-for-conversion"], "test/support/segment-machine.ts");
+  expect(await shareLeftWithoutReserve(new faulty.Machine(), free).catch((error: { reason: string }) => error.reason)).toEqual(
+    free === "reclaim" ? expect.toSatisfy((share: number) => share > 0.9) : "no-disk-space",
+  );
 });
 
 it.for([2, 3] as const)("a defragmentation of format %i fails without disk space, and erases with it", async (format) => {
@@ -123,7 +171,6 @@ it.for([2, 3] as const)("a defragmentation of format %i erases a replaced row fr
 async function keepsSampledSecret(machine: Machine): Promise<boolean> {
   const values = objectBursts(seededRandom(1), 2, 1000).map((value, i) => (i < 1000 ? Buffer.concat([Buffer.from(SECRET), value]) : value));
   const { backend } = await storeOf(2, values, machine);
-  await upgrade(backend);
   let pauses = 0;
   await backend.reclaim?.(async () => {
     pauses += 1;

@@ -4,25 +4,19 @@
  *
  * Invariants:
  * 1. A merge stops before it fills the disk, however wrong the estimate of its size was.
- * 2. A merge that can wait, or that enlarges the store, leaves {@link WRITE_RESERVE_BYTES} free.
+ * 2. A merge that only improves a dictionary leaves {@link WRITE_RESERVE_BYTES} free.
  * 3. When `erase` resolves, each segment that was sealed at its call has been replaced, unless it
  *    had neither a deleted row nor the changes of a batch.
+ * 4. Format 3 may take several times the space of format 2. So a merge that converts rows leaves
+ *    {@link conversionReserve} free, also while it runs.
+ * 5. Freeing space and erasing never wait for that reserve. Without it, they rewrite a segment of
+ *    format 2 in that format, which needs no more space than its remaining rows take.
  */
 import { Serializer } from "../../../base/async/serializer.ts";
-import type { FormatStatus, MergeThrottle, StoreFormat } from "../backend.ts";
+import type { MergeThrottle, StoreFormat } from "../backend.ts";
 import { BackendSpaceError, DeletedFileError } from "../errors.ts";
-import {
-  choosePair,
-  chooseRun,
-  copyRows,
-  hasSpareFiles,
-  KEPT_SHARE,
-  liveBytesOf,
-  neededBytes,
-  sparseShare,
-  windowBytesOf,
-} from "./merge.ts";
-import { estimateShare, type PlannedSegment, plannedBytes, planSegments } from "./merge-plan.ts";
+import { choosePair, chooseRun, copyRows, hasSpareFiles, KEPT_SHARE, neededBytes, sparseShare, windowBytesOf } from "./merge.ts";
+import { type PlannedSegment, plannedBytes, planSegments } from "./merge-plan.ts";
 import type { Segment, SegmentDirectory } from "./segment.ts";
 import type { SegmentWriter } from "./segment-writer.ts";
 import { deletedSince, type Pause, spanOf } from "./span.ts";
@@ -36,8 +30,14 @@ const POOR_SHARE = 0.2;
 /** It is rewritten if that leaves at most this share of it, and frees at least so much. */
 const IMPROVED_SHARE = 0.7;
 const IMPROVED_BYTES_MIN = 256 << 10;
-/** The estimate for a conversion is renewed when the rows have changed by this share. */
-const ESTIMATE_DRIFT = 0.2;
+/** A conversion also leaves this share of the disk, up to a size that no member's writes need. */
+const CONVERSION_RESERVE_SHARE = 0.1;
+const CONVERSION_RESERVE_BYTES_MAX = 10 * 2 ** 30;
+
+/** No operator has asked for a conversion, so it must not bring a disk close to full. */
+function conversionReserve(diskBytes: number): number {
+  return WRITE_RESERVE_BYTES + Math.min(diskBytes * CONVERSION_RESERVE_SHARE, CONVERSION_RESERVE_BYTES_MAX);
+}
 
 export interface MergerOptions extends SegmentDirectory {
   readonly nowMs: () => number;
@@ -48,12 +48,11 @@ export interface MergerOptions extends SegmentDirectory {
 export interface MergedStore {
   /** In the order of their keys. */
   sealed(): Segment[];
-  /** Those with Brotli blocks, which in format 2 may include the active one. */
+  /** Those of them that have Brotli blocks. */
   unconverted(): Segment[];
-  format(): StoreFormat;
   segmentBytes(): number;
   deletedFile(): Promise<string | undefined>;
-  createSegment(dictionary: Uint8Array | undefined): Promise<SegmentWriter>;
+  createSegment(format: StoreFormat, dictionary: Uint8Array | undefined): Promise<SegmentWriter>;
   /**
    * Atomically replaces `run` with the segments that it removes from `copies`, and deletes the rows
    * of `deleted` in them.
@@ -69,30 +68,31 @@ interface ReclaimFacts {
   readonly keepsDictionaries: boolean;
 }
 
+interface MergeTerms {
+  readonly format: StoreFormat;
+  /** The disk space that must stay free. */
+  readonly reserveBytes: number;
+  /** The merge does nothing if the copies would take more. */
+  readonly bytesMax?: number;
+}
+
 export class Merger {
   readonly #options: MergerOptions;
   readonly #store: MergedStore;
   readonly #jobs = new Serializer();
   /** Segments whose dictionary was planned or examined since the store was opened. */
   readonly #examined = new WeakSet<Segment>();
-  /** The free disk space for which the conversion waits. */
-  #awaitedBytes: number | undefined;
-  /** See `estimateShare`. It was measured on so many bytes. */
-  #estimate: { readonly share: number; readonly liveBytes: number } | undefined;
+  /** The segment whose conversion waits, and the free disk space that it needs. */
+  #awaited: { readonly segment: Segment; readonly bytes: number } | undefined;
 
   constructor(options: MergerOptions, store: MergedStore) {
     this.#options = options;
     this.#store = store;
   }
 
-  status(): FormatStatus {
-    const unconverted = this.#store.unconverted();
-    const brotliBytes = liveBytesOf(unconverted);
-    const status = { format: this.#store.format(), brotliBytes };
-    if (brotliBytes === 0) return status;
-    const brotliFileBytes = unconverted.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    const convertedFileBytes = this.#estimate && Math.round(this.#estimate.share * brotliBytes);
-    return { ...status, brotliFileBytes, convertedFileBytes, awaitedFreeBytes: this.#awaitedBytes };
+  /** The free disk space for which the conversion waits. */
+  get awaitedFreeBytes(): number | undefined {
+    return this.#awaited?.bytes;
   }
 
   /** Leaves out the merges for which there is no disk space. */
@@ -104,8 +104,7 @@ export class Merger {
       const before = store.sealed();
       const share = sparseShare(before);
       await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share, pause);
-      if (store.format() === 2) await this.#estimateConversion(pause);
-      else await this.#convertOne(pause);
+      await this.#convertOne(pause);
       if (!keepsDictionaries) await this.#improveDictionaries(pause);
       // A store that only grows has no need to write its rows a second time.
       const after = new Set(store.sealed());
@@ -122,7 +121,7 @@ export class Merger {
         segment.table.liveRows < segment.table.rows || segment.hasChanges || neededBytes(segment) <= segment.sizeBytes * KEPT_SHARE;
       // The merges that succeed may free the space for the others.
       const skipped = new Set(await this.#mergeAll(isDue, pause));
-      for (const segment of this.#store.sealed().filter((one) => skipped.has(one))) await this.#merge([segment], pause);
+      for (const segment of this.#store.sealed().filter((one) => skipped.has(one))) await this.#shrink([segment], pause);
       await this.#improveDictionaries(pause);
       await this.#mergePairs(pause);
       await this.#store.removeUnusedFiles();
@@ -153,7 +152,7 @@ export class Merger {
     let run = store.sealed().filter((segment) => !left.has(segment));
     do {
       for (const segment of run) left.delete(segment);
-      if (run.length > 0 && !(await unlessPutOff(this.#merge(run, pause)))) skipped.push(...run.filter(isDue));
+      if (run.length > 0 && !(await unlessPutOff(this.#shrink(run, pause)))) skipped.push(...run.filter(isDue));
       const bytesMax = Math.min(store.segmentBytes(), ((await this.#freeBytes()) - FREE_BYTES_MIN) / 2);
       run = chooseRun(store.sealed(), isLeft, bytesMax);
     } while (run.length > 0);
@@ -163,63 +162,62 @@ export class Merger {
   async #mergePairs(pause: Pause): Promise<void> {
     const store = this.#store;
     for (let pairs = store.sealed().length; pairs > 0; pairs -= 1) {
-      const pair = choosePair(store.sealed(), store.segmentBytes(), store.format());
-      if (pair.length === 0 || !(await unlessPutOff(this.#merge(pair, pause)))) return;
+      const pair = choosePair(store.sealed(), store.segmentBytes());
+      if (pair.length === 0 || !(await unlessPutOff(this.#shrink(pair, pause)))) return;
     }
   }
 
   /** Converts the newest segment first, because its rows are read most. */
   async #convertOne(pause: Pause): Promise<void> {
     const segment = this.#store.unconverted().at(-1);
-    if (segment === undefined || (await this.#freeBytes()) < (this.#awaitedBytes ?? 0)) return;
-    this.#awaitedBytes = undefined;
-    await unlessPutOff(this.#merge([segment], pause, { canWait: true }), (error) => {
-      this.#awaitedBytes = error.neededBytes;
+    const awaitedBytes = this.#awaited?.segment === segment ? this.#awaited?.bytes : undefined;
+    if (awaitedBytes !== undefined && (await this.#freeBytes()) < awaitedBytes) return;
+    this.#awaited = undefined;
+    if (segment === undefined) return;
+    await unlessPutOff(this.#convert([segment], pause), (error) => {
+      this.#awaited = { segment, bytes: error.neededBytes };
     });
-    if (this.#awaitedBytes !== undefined) await this.#estimateConversion(pause);
   }
 
-  async #estimateConversion(pause: Pause): Promise<void> {
-    const segments = this.#store.unconverted();
-    const liveBytes = liveBytesOf(segments);
-    if (Math.abs(liveBytes - (this.#estimate?.liveBytes ?? 0)) <= liveBytes * ESTIMATE_DRIFT) return;
-    // Only merges close segments that have rows, so these stay open.
-    const share = await estimateShare(segments.map(spanOf), windowBytesOf(segments), pause);
-    this.#estimate = { share, liveBytes };
+  /** @throws as `#merge` */
+  async #convert(run: readonly Segment[], pause: Pause): Promise<void> {
+    const { disk, directory } = this.#options;
+    await this.#merge(run, pause, { format: 3, reserveBytes: conversionReserve((await disk.totalBytes?.(directory)) ?? 0) });
+  }
+
+  /** Rewrites a run without its garbage, and converts it if there is space. @throws as `#merge` */
+  async #shrink(run: readonly Segment[], pause: Pause): Promise<void> {
+    const format = run.some(({ hasBrotli }) => hasBrotli) ? 2 : 3;
+    const mayConvert = format === 2 && (await this.#freeBytes()) >= (this.#awaited?.bytes ?? 0);
+    if (mayConvert && (await unlessPutOff(this.#convert(run, pause)))) return;
+    await this.#merge(run, pause, { format, reserveBytes: FREE_BYTES_MIN });
   }
 
   /** The active segment samples its first rows, which need not resemble its later ones. */
   async #improveDictionaries(pause: Pause): Promise<void> {
-    if (this.#store.format() === 2) return;
-    const unconverted = new Set(this.#store.unconverted());
     for (const segment of this.#store.sealed()) {
       const { liveBlockBytes, liveBytes } = segment.table;
       const bytesMax = Math.min(neededBytes(segment) * IMPROVED_SHARE, neededBytes(segment) - IMPROVED_BYTES_MIN);
-      if (unconverted.has(segment) || this.#examined.has(segment) || liveBlockBytes <= liveBytes * POOR_SHARE || bytesMax <= 0) continue;
+      if (segment.hasBrotli || this.#examined.has(segment) || liveBlockBytes <= liveBytes * POOR_SHARE || bytesMax <= 0) continue;
       if ((await this.#freeBytes()) < WRITE_RESERVE_BYTES + bytesMax) return;
-      if (await unlessPutOff(this.#merge([segment], pause, { canWait: true, bytesMax }))) this.#examined.add(segment);
+      const terms = { format: 3, reserveBytes: WRITE_RESERVE_BYTES, bytesMax } as const;
+      if (await unlessPutOff(this.#merge([segment], pause, terms))) this.#examined.add(segment);
     }
   }
 
-  /**
-   * Does nothing if the copies would take more than `bytesMax`. A failure to write them leaves the
-   * store usable. @throws BackendSpaceError, DeletedFileError
-   */
-  async #merge(run: readonly Segment[], pause: Pause, { canWait = false, bytesMax = Number.POSITIVE_INFINITY } = {}): Promise<void> {
+  /** A failure to write the copies leaves the store usable. @throws BackendSpaceError, DeletedFileError */
+  async #merge(run: readonly Segment[], pause: Pause, { format, reserveBytes, bytesMax }: MergeTerms): Promise<void> {
     const store = this.#store;
-    const plan = await this.#plan(run, pause);
+    const plan = await this.#plan(run, format, pause);
     const bytes = plannedBytes(plan);
-    if (bytes > bytesMax) return;
-    const isConverted = store.format() === 3 && store.unconverted().some((segment) => run.includes(segment));
-    const enlarges = isConverted && bytes > run.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    const reserveBytes = canWait || enlarges ? WRITE_RESERVE_BYTES : FREE_BYTES_MIN;
+    if (bytesMax !== undefined && bytes > bytesMax) return;
     if (plan.length > 0) await this.requireSpace(bytes, reserveBytes);
     const copies: Segment[] = [];
     let writer: SegmentWriter | undefined;
     let deletedFile: string | undefined;
     try {
       for (const { spans, dictionary } of plan) {
-        writer = await store.createSegment(dictionary);
+        writer = await store.createSegment(format, dictionary);
         const { table } = writer.segment;
         copies.push(writer.segment);
         this.#examined.add(writer.segment);
@@ -244,13 +242,13 @@ export class Merger {
     }
   }
 
-  async #plan(run: readonly Segment[], pause: Pause): Promise<PlannedSegment[]> {
+  async #plan(run: readonly Segment[], format: StoreFormat, pause: Pause): Promise<PlannedSegment[]> {
     const store = this.#store;
     const spans = run.filter(({ table }) => table.liveRows > 0).map(spanOf);
     if (spans.length === 0) return [];
-    if (store.format() === 2) return [{ spans, dictionary: undefined, bytes: run.reduce((sum, one) => sum + neededBytes(one), 0) }];
+    if (format === 2) return [{ spans, dictionary: undefined, bytes: run.reduce((sum, one) => sum + neededBytes(one), 0) }];
     const sealed = store.sealed();
-    return planSegments(spans, hasSpareFiles(sealed, store.segmentBytes(), 3) ? windowBytesOf(sealed) : Number.POSITIVE_INFINITY, pause);
+    return planSegments(spans, hasSpareFiles(sealed, store.segmentBytes()) ? windowBytesOf(sealed) : Number.POSITIVE_INFINITY, pause);
   }
 
   #pauses(afterStep: MergeThrottle | undefined): Pause {

@@ -6,7 +6,6 @@ import { seededRandom } from "../../../base/random.ts";
 import type { Backend } from "../backend.ts";
 import { createBatch } from "../batch.ts";
 import { MemoryBackend } from "../memory.ts";
-import { FORMAT_3_KEY } from "../row-spaces.ts";
 import { recoverSegments } from "./recover.ts";
 
 const ROW_BYTES = 8000;
@@ -30,7 +29,7 @@ async function formatAfterPowerLoss(machine: Machine): Promise<number | undefine
   vi.spyOn(machine.catalog, "checkpointed").mockImplementationOnce(() => {
     throw new Error("killed");
   });
-  await expect(put(first, FORMAT_3_KEY, Uint8Array.of(1))).rejects.toMatchObject({ cause: { message: "killed" } });
+  await expect(put(first, Buffer.from("M"), Uint8Array.of(1))).rejects.toMatchObject({ cause: { message: "killed" } });
   machine.crash("kill", random);
 
   const second = await machine.open(Number.POSITIVE_INFINITY);
@@ -56,7 +55,6 @@ async function rowsLostWithOnlyCopy(machine: Machine): Promise<number> {
   const { disk, catalog } = machine;
   const random = seededRandom(1);
   const backend = await machine.open(Number.POSITIVE_INFINITY);
-  await put(backend, FORMAT_3_KEY, Uint8Array.of(1));
   await put(backend, revision(1), Buffer.concat([Buffer.from(MARK), prose(random, ROW_BYTES)]));
   const [path = ""] = disk.filesBelow(DIRECTORY);
   const copies = (): number[] =>

@@ -6,7 +6,6 @@ import {
   contentsOf,
   DIRECTORY,
   filled,
-  History,
   Machine,
   noise,
   revision,
@@ -20,7 +19,6 @@ import type { Backend, BackendBatch } from "../backend.ts";
 import { createBatch } from "../batch.ts";
 import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError } from "../errors.ts";
 import { MemoryBackend, MemoryStorage } from "../memory.ts";
-import { FORMAT_3_KEY } from "../row-spaces.ts";
 import { inThreadCodec, threadedCodec } from "./codec.ts";
 import { recoverSegments } from "./recover.ts";
 import { SegmentBackend } from "./segment-backend.ts";
@@ -34,6 +32,7 @@ describe("a store of segments", () => {
       let merges = 0;
       for (let seed = 0; seed < (IS_FULL ? 150 : 6); seed += 1) {
         const random = seededRandom(seed);
+        const mergesBefore = merges;
         const machine = new Machine(
           new ModelDisk({
             onEvent: ({ kind }) => {
@@ -41,8 +40,10 @@ describe("a store of segments", () => {
             },
           }),
         );
-        const history = new History(random, shape);
-        let durable = 0;
+        let durable = shape.format2Batches ?? 0;
+        const { backend: first, history } = await filled(machine, seed, durable, shape);
+        await first.close();
+        merges = mergesBefore;
         for (let start = 0; start < 12; start += 1) {
           const backend = await machine.open(segmentBytesOf(shape));
           const written = Number(latin1Text(backend.getSync(Buffer.from("M")) ?? Buffer.from("0")));
@@ -78,7 +79,7 @@ describe("a store of segments", () => {
     "returns what was written or reports damage, whichever bit is flipped, and then changes nothing (%s)",
     async ([, shape]) => {
       const machine = new Machine();
-      const { backend, history } = await filled(machine, 1, shape.isLarge === true ? 45 : 25, shape);
+      const { backend, history } = await filled(machine, 1, shape.isLarge === true ? 45 : 25 + (shape.format2Batches ?? 0), shape);
       const step = Math.ceil(machine.fileBytes / (IS_FULL ? 6000 : 150));
       await backend.checkpoint();
       // This frame proves that everything before it was durable.
@@ -339,7 +340,6 @@ describe("a store of segments", () => {
     const backend = await SegmentBackend.open({ disk, directory: DIRECTORY, catalog, codec: inThreadCodec, nowMs: () => 0, yieldNow });
     const keys = Array.from({ length: 1000 }, (_, n) => revision(n + 1));
     const batch = createBatch();
-    batch.put(FORMAT_3_KEY, Uint8Array.of(1));
     for (const key of keys) batch.put(key, Buffer.alloc(600, "v"));
     await backend.write(batch);
     yields = 0;
@@ -362,8 +362,11 @@ describe("a store of segments", () => {
       batch.put(revision(main), Buffer.from(`${Buffer.from(noise(random, 1000)).toString("hex")}`.repeat(5)));
       await backend.write(batch);
     }
-    await backend.defragment();
-    await backend.close();
+    // In format 3, the dictionaries would be read too.
+    const unconverted = await machine.reopenAsFormat2(backend, 50_000);
+    disk.faults.freeBytes = 100 << 20;
+    await unconverted.defragment();
+    await unconverted.close();
     expect(machine.fileBytes).toBeLessThan(200 * 3000);
     readBytes = 0;
     expect((await machine.open()).valueBytes(revision(7))).toBe(10_000);

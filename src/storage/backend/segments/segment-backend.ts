@@ -18,15 +18,15 @@
  *    rejects its data leaves it as it was.
  * 6. After a file was deleted from outside, sealing and reclaiming are put off. They would make the
  *    store fail, and the member could no longer copy it from the open files.
- * 7. An LZ4 block is written only after a durable catalog says format 3, which earlier releases
- *    reject. Until a batch has the row {@link FORMAT_3_KEY}, the store stays readable for them.
+ * 7. An LZ4 block is written only after a durable catalog says format 3. The first write or
+ *    reclaim makes it say so, and the active segment has no live Brotli block from then on.
  * 8. When `defragment` resolves, no file holds a row that was deleted or replaced before the call.
  */
 import { assert } from "../../../base/assert.ts";
 import { Serializer } from "../../../base/async/serializer.ts";
 import { ByteArena } from "../../../base/bytes/byte-arena.ts";
-import { bytesOfKey, compareBytes, EMPTY_BYTES, equalBytes, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
-import { compareBytes as compareShort } from "../../../base/bytes/bytes-portable.ts";
+import { bytesOfKey, compareBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
+import { compareShort } from "../../../base/bytes/short-bytes.ts";
 import type {
   Backend,
   BackendBatch,
@@ -42,13 +42,13 @@ import type {
 import { createBatch } from "../batch.ts";
 import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError, DeletedFileError, isReadFault } from "../errors.ts";
 import { MemoryBackend } from "../memory.ts";
-import { FORMAT_3_KEY, isSegmentKey, SEGMENT_KEYS } from "../row-spaces.ts";
+import { isSegmentKey, SEGMENT_KEYS } from "../row-spaces.ts";
 import { concatenated } from "../slices.ts";
 import { BlockReader, type BlockReaderOptions } from "./block-reader.ts";
 import { type CatalogHead, encodeChanges, loadCatalog } from "./catalog.ts";
 import type { Frame } from "./frame.ts";
 import { readJournal } from "./journal.ts";
-import { ACTIVE_GARBAGE_BYTES_MAX, neededBytes, PLAIN_BYTES_MAX } from "./merge.ts";
+import { ACTIVE_GARBAGE_BYTES_MAX, liveBytesOf, neededBytes, PLAIN_BYTES_MAX } from "./merge.ts";
 import { Merger } from "./merger.ts";
 import { rethrowFor, Segment, type SegmentDirectory, segmentId, segmentName } from "./segment.ts";
 import { SegmentIterator } from "./segment-iterator.ts";
@@ -123,11 +123,10 @@ export class SegmentBackend implements Backend {
     this.#reader = new BlockReader(options);
     this.#merger = new Merger(options, {
       sealed: () => this.#sealed,
-      unconverted: () => this.#segments.all.filter((segment) => this.#hasBrotli(segment)),
-      format: () => this.#format,
+      unconverted: () => this.#sealed.filter(({ hasBrotli }) => hasBrotli),
       segmentBytes: () => this.#segmentBytes,
       deletedFile: () => this.deletedFile(),
-      createSegment: (dictionary) => this.#createSegment(dictionary),
+      createSegment: (format, dictionary) => this.#createSegment(format, dictionary),
       replace: (run, copies, deleted) => this.#replace(run, copies, deleted),
       removeUnusedFiles: () => this.#requireFiles().then(() => this.#change(() => this.#removeUnusedFiles())),
       assertUsable: () => this.#assertUsable(),
@@ -153,6 +152,7 @@ export class SegmentBackend implements Backend {
     const opening = disk.open(`${directory}/${segmentName(activeId)}`, { create: head === undefined });
     const file = await opening.catch((error: unknown) => rethrowFor(activeId, error));
     this.#active = new Segment(options, activeId, file);
+    this.#active.format = this.#format;
     const journal = await readJournal(file, activeId, syncedBytes);
     this.#syncedAtOpen = journal.syncedBytes;
     for (const frames of journal.batches) await this.#apply(frames);
@@ -247,15 +247,12 @@ export class SegmentBackend implements Backend {
   }
 
   formatStatus(): FormatStatus {
-    return this.#merger.status();
+    const brotliBytes = liveBytesOf(this.#segments.all.filter(({ hasBrotli }) => hasBrotli));
+    return { format: this.#format, brotliBytes, awaitedFreeBytes: brotliBytes === 0 ? undefined : this.#merger.awaitedFreeBytes };
   }
 
   get #format(): StoreFormat {
     return formatOf(this.#lz4FromId);
-  }
-
-  #hasBrotli({ id, table }: Segment): boolean {
-    return id < (this.#lz4FromId ?? Number.POSITIVE_INFINITY) && table.hasCompressedBlock;
   }
 
   get #sealed(): Segment[] {
@@ -278,7 +275,7 @@ export class SegmentBackend implements Backend {
     if (batch.operations.length === 0) return;
     this.#isWriting = true;
     try {
-      if (this.#isUpgradeDue(batch)) await this.#change((writer) => this.#upgrade(writer));
+      if (this.#format === 2) await this.#upgrade();
       await this.#change(async (writer) => {
         await this.#apply(await writer.append(this.#ascending(batch.operations)));
         this.#bytesUntilReclaim -= batch.bytes;
@@ -291,20 +288,15 @@ export class SegmentBackend implements Backend {
     }
   }
 
-  /** The batch with the row already uses format 3, so that a copy of a store needs no conversion. */
-  #isUpgradeDue(batch: BackendBatch): boolean {
-    if (this.#format === 3) return false;
-    for (const { type, key } of batch.listedOperations ?? batch.operations)
-      if (type === "put" && equalBytes(key, FORMAT_3_KEY)) return true;
-    return this.#otherRows.valueBytes(FORMAT_3_KEY) !== undefined;
-  }
-
-  async #upgrade(writer: SegmentWriter): Promise<void> {
-    if ((await this.deletedFile()) !== undefined) return;
-    // Only its ID shows that a segment needs no conversion, so LZ4 rows begin a new one.
-    if (this.formatStatus().brotliBytes > 0) return this.#sealActive(writer, this.#nextId);
-    await this.#saveCatalog(writer, [], 0);
-    this.#writer = new SegmentWriter(this.#options, this.#active, 3);
+  /** Switches the catalog and the writer to format 3. It rewrites no row, so it needs little space. */
+  #upgrade(): Promise<void> {
+    return this.#change(async (writer) => {
+      if (this.#format === 3 || (await this.deletedFile()) !== undefined) return;
+      // Only sealed segments are converted, so LZ4 rows begin a new one.
+      if (this.#segments.all.some(({ hasBrotli }) => hasBrotli)) return this.#sealActive(writer, this.#nextId);
+      await this.#saveCatalog(writer, [], 0);
+      this.#writer = new SegmentWriter(this.#options, this.#active, 3);
+    });
   }
 
   *#ascending(operations: Iterable<BackendOperation>): Generator<BackendOperation, void, undefined> {
@@ -450,6 +442,7 @@ export class SegmentBackend implements Backend {
     this.#assertUsable();
     this.#bytesUntilReclaim = RECLAIM_BYTES;
     if ((await this.deletedFile()) !== undefined) return;
+    if (this.#format === 2) await this.#upgrade();
     const active = this.#active;
     const garbageBytes = active.sizeBytes - neededBytes(active);
     const sealsEarly = garbageBytes > ACTIVE_GARBAGE_BYTES_MAX && garbageBytes > active.sizeBytes / 4;
@@ -468,6 +461,7 @@ export class SegmentBackend implements Backend {
   async defragment(): Promise<void> {
     const { catalog } = this.#options;
     await this.#requireFiles();
+    if (this.#format === 2) await this.#upgrade();
     await this.#change(async (writer) => {
       if (this.#active.sizeBytes > 0) await this.#sealActive(writer);
     });
@@ -498,15 +492,14 @@ export class SegmentBackend implements Backend {
     }
   }
 
-  async #createSegment(dictionary: Uint8Array | undefined): Promise<SegmentWriter> {
+  async #createSegment(format: StoreFormat, dictionary: Uint8Array | undefined): Promise<SegmentWriter> {
     let id = 0;
-    let format = this.#format;
-    // As a change, so that it follows the repair, which deletes unknown files, and a running upgrade.
+    // As a change, so that it follows the repair, which deletes unknown files.
     await this.#change(async () => {
       id = this.#nextId++;
-      format = this.#format;
     });
-    return SegmentWriter.create(this.#options, id, format, dictionary);
+    // The store still has format 2 if a deleted file has put off its upgrade.
+    return SegmentWriter.create(this.#options, id, this.#format === 2 ? 2 : format, dictionary);
   }
 
   #replace(run: readonly Segment[], copies: Segment[], deleted: Iterable<Uint8Array>): Promise<void> {

@@ -27,6 +27,7 @@ export class SegmentWriter {
     this.#dictionary = new DictionaryWriter(segment, dictionary);
     this.#encoder = format === 2 ? new BrotliEncoder(place.codec) : new Lz4Encoder(this.#dictionary);
     this.segment = segment;
+    segment.format = format;
     this.#syncedBytes = segment.sizeBytes;
     this.#syncingBytes = segment.sizeBytes;
   }

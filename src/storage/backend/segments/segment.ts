@@ -2,7 +2,7 @@
 import { assert } from "../../../base/assert.ts";
 import { allocateBytes, crc32, EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import type { Disk, DiskFile } from "../../../base/disk.ts";
-import type { BackendRow } from "../backend.ts";
+import type { BackendRow, StoreFormat } from "../backend.ts";
 import { BackendCorruptError } from "../errors.ts";
 import { decodeBlock, isBrotli } from "./blocks.ts";
 import type { BlockCodec } from "./codec.ts";
@@ -57,6 +57,8 @@ export class Segment {
   footer: Footer | undefined;
   /** Empty if it has none. See `dictionary.ts`. */
   dictionary: Uint8Array = EMPTY_BYTES;
+  /** How its compressed blocks are encoded. Only merges depend on it: a read checks each block. */
+  format: StoreFormat = 3;
   readonly #place: SegmentDirectory;
   /** Reads that need the file to stay open. */
   #readers = 0;
@@ -69,7 +71,7 @@ export class Segment {
     this.table = table;
   }
 
-  /** Reads only the footer and the dictionary. @throws BackendCorruptError, the system's error */
+  /** Reads the footer, the dictionary and one more byte. @throws BackendCorruptError, the system's error */
   static async openSealed(place: SegmentDirectory, id: number, footer: Footer): Promise<Segment> {
     const path = `${place.directory}/${segmentName(id)}`;
     const file = await place.disk.open(path, { readOnly: true }).catch((error: unknown) => rethrowFor(id, error));
@@ -78,6 +80,7 @@ export class Segment {
       segment.sizeBytes = footer.offset + footer.length;
       segment.footer = footer;
       await segment.loadDictionary();
+      await segment.#loadFormat();
       return segment;
     } catch (error) {
       await file.close();
@@ -89,6 +92,21 @@ export class Segment {
   async loadDictionary(): Promise<void> {
     const [copy] = await this.stored(this.table.dictionaryBlocks().slice(0, 1));
     this.dictionary = copy ?? EMPTY_BYTES;
+  }
+
+  /** The last compressed block decides. Brotli blocks before an LZ4 block have only deleted rows. */
+  async #loadFormat(): Promise<void> {
+    const { table } = this;
+    if (!table.hasCompressedBlock) return;
+    let block = table.blocks - 1;
+    while (table.storedBytes(block) >= table.plainBytes(block)) block -= 1;
+    const mark = await readExactly(this.file, this.id, table.offset(block), 1);
+    this.format = isBrotli(mark, table.plainBytes(block)) ? 2 : 3;
+  }
+
+  /** True until it is converted. Blocks that are not compressed are the same in both formats. */
+  get hasBrotli(): boolean {
+    return this.format === 2 && this.table.hasCompressedBlock;
   }
 
   get path(): string {

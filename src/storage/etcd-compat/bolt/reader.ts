@@ -84,11 +84,6 @@ export class BoltFile {
     return file;
   }
 
-  /** The ID of the newest transaction. */
-  get transaction(): number {
-    return this.#meta.transaction;
-  }
-
   /** False once another process has committed a transaction to the file. @throws as `open` */
   async isNewest(): Promise<boolean> {
     return (await readMeta(this.#source)).transaction === this.#meta.transaction;

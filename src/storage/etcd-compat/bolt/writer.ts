@@ -11,7 +11,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
-import { compareBytes } from "../../../base/bytes/bytes-portable.ts";
+import { compareShort } from "../../../base/bytes/short-bytes.ts";
 import {
   BRANCH_ELEMENT_BYTES,
   BUCKET_FLAG,
@@ -120,7 +120,7 @@ export class BoltWriter {
   beginBucket(name: string): void {
     assert(this.#open === undefined, "another bucket is still open");
     this.#open = this.#left.shift();
-    assert(this.#open !== undefined && compareBytes(this.#open.name, utf8Bytes(name)) === 0, "bucket is not the next declared one", {
+    assert(this.#open !== undefined && compareShort(this.#open.name, utf8Bytes(name)) === 0, "bucket is not the next declared one", {
       name,
     });
   }
@@ -160,7 +160,7 @@ export class BoltWriter {
 
   /** One leaf with all buckets. Its size does not depend on where they begin. */
   #root(): Uint8Array {
-    const entries = this.#entries.sort((a, b) => compareBytes(a.name, b.name));
+    const entries = this.#entries.sort((a, b) => compareShort(a.name, b.name));
     const bytes = entries.reduce((sum, { name, value }) => sum + LEAF_ELEMENT_BYTES + name.length + value.length, PAGE_HEADER_BYTES);
     const page = new Uint8Array(wholePages(bytes));
     writeLeaf(
@@ -241,7 +241,7 @@ class TreeWriter {
 
   put(key: Uint8Array, value: Uint8Array): void {
     assert(key.length > 0 && key.length <= KEY_BYTES_MAX, "key is empty or too long for bbolt");
-    assert(compareBytes(this.#lastKey, key) < 0, "leaf keys are out of order");
+    assert(compareShort(this.#lastKey, key) < 0, "leaf keys are out of order");
     this.#keys.push(key);
     this.#values.push(value);
     this.#bytes += LEAF_ELEMENT_BYTES + key.length + value.length;

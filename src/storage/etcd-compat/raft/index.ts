@@ -8,7 +8,6 @@ export {
   FORMAT_LEVEL_FIELD,
   IN_SYNC_FIELD,
   LEADER_TERM_FIELD,
-  STORE_UPGRADE_FIELD,
   UNDATED_MARK,
   withEtcdRules,
 } from "./own-fields.ts";

@@ -11,7 +11,7 @@ import type { LogIndex, Term } from "../../../base/ids.ts";
 
 /** The term of the proposing leader: see `RaftRequestOf.leaderTerm`. */
 export const LEADER_TERM_FIELD = 20_000;
-/** See `RaftRequestOf.etcdMark`. Releases up to 0.5.0 read it as a boolean. */
+/** See `RaftRequestOf.etcdMark`. */
 export const ETCD_RULES_FIELD = 20_001;
 /**
  * The bytes that the entry has in etcd's log, where they are of the form that etcd 3.5 still
@@ -26,10 +26,10 @@ export const DEADLINE_FIELD = 20_004;
 export const IN_SYNC_FIELD = 20_005;
 /** See `RaftRequestOf.endsEtcdRules`. */
 export const ENDS_ETCD_RULES_FIELD = 20_006;
-/** See `RaftRequestOf.storeUpgrade`. */
-export const STORE_UPGRADE_FIELD = 20_007;
+/** A former opt-in to store format 3. Logs still have it, and members ignore it. */
+const STORE_UPGRADE_FIELD = 20_007;
 
-/** The mark of a request from etcd, or from a release up to 0.5.0. */
+/** The mark of a request from etcd, or from a log whose marks have no index. */
 export const UNDATED_MARK = 1;
 
 const COMPACTION_FIELD = 7;

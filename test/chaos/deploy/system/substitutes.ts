@@ -92,5 +92,6 @@ export class ClientListeners {
 export class HostDirectory {
   readonly tryToHost = async (): Promise<boolean> => true;
   readonly publish = (): void => undefined;
+  readonly setRequest = (): void => undefined;
   readonly release = async (): Promise<void> => undefined;
 }

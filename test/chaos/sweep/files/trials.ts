@@ -13,7 +13,7 @@ import type { EtcdConfig } from "../../../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../../../src/embed/start-etcd.ts";
 import { type CallContext, inThreadHasher } from "../../../../src/server/index.ts";
 import { startCluster, type TestCluster } from "../../../support/cluster.ts";
-import { foundWithFormat2, putDocuments } from "../../../support/store-formats.ts";
+import { putDocuments, rewriteMemberAsFormat2 } from "../../../support/store-formats.ts";
 import { eventually, settle } from "../../../support/waiting.ts";
 import { damageFile } from "./damage-file.ts";
 import { backupContents, fill, login, type Responses, responsesOf, type Span } from "./responses.ts";
@@ -44,9 +44,9 @@ const SHAPES = {
 } as const;
 type Shape = keyof typeof SHAPES;
 
-function startAlone(dataDir: string, shape: Shape, upgradeStore = shape === "conversion"): Promise<EtcdServer> {
+function startAlone(dataDir: string, shape: Shape): Promise<EtcdServer> {
   const { snapshotCount } = SHAPES[shape];
-  return startEtcd({ ...CONFIG, dataDir, listenClientUrls: [], listenPeerUrls: [], snapshotCount, upgradeStore });
+  return startEtcd({ ...CONFIG, dataDir, listenClientUrls: [], listenPeerUrls: [], snapshotCount });
 }
 
 /**
@@ -103,8 +103,7 @@ export function singleTrials(work: string, silently: boolean, shapes: readonly S
 async function makeSample(directory: string, shape: Shape): Promise<Expected> {
   // A process that was aborted may have left one.
   rmSync(directory, { recursive: true, force: true });
-  if (shape === "conversion") await foundWithFormat2({ dataDir: directory });
-  let member = await startAlone(directory, shape, false);
+  let member = await startAlone(directory, shape);
   try {
     await member.ready;
     const restart = async (): Promise<void> => {
@@ -112,13 +111,14 @@ async function makeSample(directory: string, shape: Shape): Promise<Expected> {
       // Seals the segment, so that a small store also has several, and tables in its catalog.
       await member.server.state.defragment();
       await member.close();
-      member = await startAlone(directory, shape, false);
+      member = await startAlone(directory, shape);
       await member.ready;
     };
     const span = await fill(() => member.services, SHAPES[shape].moreKeys, restart);
     return await expectedOf(member, span);
   } finally {
     await member.close();
+    if (shape === "conversion") await rewriteMemberAsFormat2(directory);
   }
 }
 

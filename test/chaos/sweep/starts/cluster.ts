@@ -1,4 +1,8 @@
-/** Real members on modelled machines, in simulated time. The sweep crashes the member `a`. */
+/**
+ * Real members on modelled machines, in simulated time. The sweep crashes the member `a`. It stops
+ * that member at each operation of its disk in turn, which the random faults of the simulator
+ * cannot do.
+ */
 import assert from "node:assert/strict";
 import { autopilotAndJoining } from "../../../../src/add-ons/autopilot/index.ts";
 import { type JoinNetwork, parseResponse } from "../../../../src/add-ons/joining/protocol.ts";

@@ -12,7 +12,7 @@ import { RejoiningError, RestartingError, shortageError, UnreadableDiskError } f
 import { startTestCluster } from "../../../../src/testing/index.ts";
 import { prepareBuild, SERVER } from "../../../support/built.ts";
 import { TestAuthority } from "../../../support/certificates.ts";
-import { put, startCluster, type TestCluster } from "../../../support/cluster.ts";
+import { loopbackUrls, put, TestCluster } from "../../../support/cluster.ts";
 import { ETCD_VERSIONS, ETCD_VERSIONS_MISSING, etcdOf } from "../../../support/etcd-versions.ts";
 import { freePorts } from "../../../support/free-ports.ts";
 import { ProcessCluster } from "../../../support/process-cluster.ts";
@@ -80,17 +80,19 @@ async function single(config: EtcdConfig = {}): ReturnType<typeof startEtcd> {
 
 /** Members "a" to "c" on loopback. `founders` are started, and the others list all three. */
 async function startFounders(founders: string): Promise<{ cluster: TestCluster; endpoints(names: string): string[] }> {
-  const port = await freePorts(6);
-  const urlOf = (name: string, offset = 0): string => `http://127.0.0.1:${port + offset + "abc".indexOf(name)}`;
-  const cluster = await startCluster([...founders], { transport: undefined }, (name) => ({
-    initialCluster: [...(founders.includes(name) ? founders : "abc")].map((one) => `${one}=${urlOf(one)}`).join(),
-    listenPeerUrls: urlOf(name),
-    initialAdvertisePeerUrls: urlOf(name),
-    listenClientUrls: urlOf(name, 3),
-    advertiseClientUrls: urlOf(name, 3),
-  }));
+  const peerUrl = await loopbackUrls(6);
+  const clientUrl = (name: string): string => peerUrl(`client port of ${name}`);
+  const cluster: TestCluster = new TestCluster([...founders], {
+    peerUrl,
+    config: (name) => ({
+      initialCluster: cluster.initialCluster([...(founders.includes(name) ? founders : "abc")]),
+      listenClientUrls: clientUrl(name),
+      advertiseClientUrls: clientUrl(name),
+    }),
+  });
   onTestFinished(() => cluster.close());
-  return { cluster, endpoints: (names) => [...names].map((name) => urlOf(name, 3)) };
+  await cluster.startAll();
+  return { cluster, endpoints: (names) => [...names].map(clientUrl) };
 }
 
 async function enableAuth({ auth }: EtcdClient): Promise<void> {
@@ -166,17 +168,13 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
     { founders: "abc", check: "split-brain" },
   ])("reports $check through one endpoint if a peer in --initial-cluster runs a separate cluster", async ({ founders, check }) => {
     const { cluster, endpoints } = await startFounders(founders);
-    const urlOf = (name: string): string =>
-      endpoints(name)
-        .join()
-        .replace(/\d+$/, (port) => String(Number(port) - 3));
-    const initialCluster = [..."abc"].map((name) => `${name}=${urlOf(name)}`).join();
+    const initialCluster = cluster.initialCluster([..."abc"]);
     for (const name of founders) await cluster.stop(name);
     await (await cluster.start("a", { initialCluster, forceNewCluster: true })).ready;
     await until([], endpoints("a"));
-    await (await cluster.start("b", { initialCluster: `b=${urlOf("b")}`, forceNewCluster: true })).ready;
+    await (await cluster.start("b", { initialCluster: cluster.initialCluster(["b"]), forceNewCluster: true })).ready;
     const { findings } = await until([check], endpoints("a"));
-    expect(findings.find((one) => one.check === check)?.summary).toContain(urlOf("b"));
+    expect(findings.find((one) => one.check === check)?.summary).toContain(cluster.peerUrl("b"));
   });
 
   it("does not take another name of a member in --initial-cluster for a separate cluster", async () => {
@@ -300,7 +298,7 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
 
   it("reports the error of a continuous backup until its destination works", async () => {
     const obstacle = file("archive", "not a directory");
-    await using server = await single({ backupUrl: pathToFileURL(join(obstacle, "cluster")).href });
+    await using server = await single({ backupUrl: pathToFileURL(join(obstacle, "cluster")).href, backupRestore: "off" });
     const { revision } = await server.client.put("saved", "");
     expect((await until(["backup-failing"], server.clientUrls)).findings[0]?.summary).toContain("archive");
     rmSync(obstacle);

@@ -113,13 +113,13 @@ test("txn stores the bytes of escapes that are not UTF-8", async () => {
 });
 
 test.each([
-  ["warns about an argument that is not UTF-8", `"$@" put text $'\\xe9'`, true],
-  ["warns about a line that is not UTF-8", `printf '\\nput text \\xe9\\n\\n\\n' | "$@" txn`, true],
-  ["does not warn about UTF-8", '"$@" put text é', false],
-  ["does not warn about a binary value on stdin", `printf '\\xe9' | "$@" put text`, false],
-])("the tool %s", async (_, script, warns) => {
+  ["rejects an argument that is not UTF-8", `"$@" put text $'\\xe9'`, true],
+  ["rejects a line that is not UTF-8", `printf '\\nput text \\xe9\\n\\n\\n' | "$@" txn`, true],
+  ["accepts UTF-8", '"$@" put text é', false],
+  ["accepts a binary value on stdin", `printf '\\xe9' | "$@" put text`, false],
+])("the tool %s", async (_, script, isRejected) => {
   const [status, output] = await outcomeOf(`${script} 2>&1`);
-  expect([status, output.includes("U+FFFD")]).toEqual([0, warns]);
+  expect([status, output.includes("U+FFFD")]).toEqual([isRejected ? 128 : 0, isRejected]);
 });
 
 test("get --stream prints a chunk with more keys than a function takes arguments", async () => {

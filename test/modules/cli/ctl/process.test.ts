@@ -215,6 +215,31 @@ describe("the packed tool", () => {
   );
 
   it(
+    "keeps the prefix when it resumes a mirror",
+    async () => {
+      const { revision } = await server.client.put("resumed/a", "1");
+      const mirror = ctl("make-mirror", otherEndpoint, "--prefix", "resumed/", "--rev", String(revision));
+      await eventually("the change", async () => (await keysOf(other, "resumed/")).join() === "resumed/a=1", 20_000);
+      mirror.signal("SIGTERM");
+      await mirror.ended;
+    },
+    TEST_MS,
+  );
+
+  it(
+    "fails if the lock was lost just before its command succeeded",
+    async () => {
+      const locking = ctl("lock", "lost", "--", "sh", "-c", 'trap "exit 0" USR1; echo $$; while kill -0 $PPID; do sleep 0.05; done');
+      await eventually("the command", () => locking.stdout.endsWith("\n"), 20_000);
+      await server.client.leases.revoke((await server.client.range("lost/", { prefix: true })).kvs[0]?.lease ?? 0n);
+      process.kill(Number(locking.stdout), "SIGUSR1");
+      expect(await locking.ended).toEqual({ code: 1, signal: null });
+      expect(locking.stderr).toContain("the lock was lost");
+    },
+    TEST_MS,
+  );
+
+  it(
     "saves a snapshot, readable by its owner only, and leaves nothing behind when it cannot",
     async () => {
       const path = join(directory, "backup.db");

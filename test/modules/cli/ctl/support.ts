@@ -160,9 +160,8 @@ export function normalised(text: string, places: Readonly<Record<string, string>
       .replace(/\b\d+(\.\d+)?(ns|µs|ms|s)\b(?!\))/g, "<time>")
       .replace(/\b\d+(\.\d+)? (kB|MB|GB|B)\b/g, "<size>")
       .replace(/\b\d+%/g, "<percent>")
-      // holdfast keeps two details of etcd 3.7.1: that patch number, and a repeated line in a status.
+      // The etcd under test may have another patch number.
       .replace(/\b3\.7\.[1-9]\d*\b/g, "3.7.x")
-      .replace(/^("RaftIndex" : \d+\n)"RaftTerm" : \d+\n/gm, "$1")
       .replace(/"(raft_term|raftTerm|raftIndex|raftAppliedIndex|dbSize|dbSizeInUse|dbSizeQuota)":\d+/g, '"$1":0')
       .replace(/"(RaftTerm|RaftIndex|RaftAppliedIndex|DBSize|DBSizeInUse|DBSizeQuota)" : \d+/g, '"$1" : 0')
       .replace(/(, (?:true|false), (?:true|false)), \d+, \d+, \d+,/g, "$1, 0, 0, 0,")

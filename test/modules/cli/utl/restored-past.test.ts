@@ -115,7 +115,6 @@ it("a member that stopped with a history mismatch is not converted for a server 
   const identity = { ...((await readIdentity(disk, member, silentLogger)) as Identity), fork: "the leader has another history" };
   await writeSnapshotFile(disk, member, IDENTITY_FILE, utf8Bytes(JSON.stringify(identityToJson(identity))));
   await expectRejection(migrate(), /history mismatch: the leader has another history/);
-  await expectRejection(["downgrade-store", "--data-dir", dataDir], /history mismatch: the leader has another history/);
   await run([], { forceNewCluster: true });
   expect(await utl(...migrate())).toMatchObject({ status: 0 });
 });

@@ -7,11 +7,11 @@ import * as api from "../../../../src/api/index.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { systemClock } from "../../../../src/base/system/clock.ts";
 import { systemDisk } from "../../../../src/base/system/disk.ts";
-import { type EtcdServer, startEtcd } from "../../../../src/embed/start-etcd.ts";
-import { MemoryNetwork } from "../../../../src/net/peer/index.ts";
+import type { EtcdServer } from "../../../../src/embed/start-etcd.ts";
 import type { CallContext } from "../../../../src/server/calls/services.contract.ts";
 import { lockDirectories, openStoreDirectory, systemFileLocks } from "../../../../src/storage/backend/index.ts";
 import type { BoltSource } from "../../../../src/storage/etcd-compat/bolt/reader.ts";
+import { TestCluster } from "../../../support/cluster.ts";
 
 export const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -40,7 +40,7 @@ function expectAtMost(value: number, limit: number): void {
 /** Directories and members of one test. */
 export class Bench {
   readonly directory: string;
-  readonly #members: EtcdServer[] = [];
+  readonly #clusters: TestCluster[] = [];
 
   private constructor(directory: string) {
     this.directory = directory;
@@ -55,28 +55,11 @@ export class Bench {
    * Resolves when all are ready.
    */
   async start(label: string, names: readonly string[], token = "token"): Promise<EtcdServer[]> {
-    const network = new MemoryNetwork({ clock: systemClock() });
-    const members = await Promise.all(
-      names.map((name) =>
-        startEtcd({
-          name,
-          dataDir: this.dataDirectory(label, name),
-          listenClientUrls: [],
-          listenPeerUrls: [],
-          advertiseClientUrls: `http://${name}.test:2379`,
-          initialAdvertisePeerUrls: urlOf(name),
-          initialCluster: names.map((one) => `${one}=${urlOf(one)}`).join(","),
-          initialClusterToken: token,
-          heartbeatInterval: 20,
-          electionTimeout: 200,
-          logger: silentLogger,
-          transport: network.transport(),
-        }),
-      ),
-    );
-    this.#members.push(...members);
-    await Promise.all(members.map((member) => member.ready));
-    return members;
+    const cluster = new TestCluster(names, {
+      config: (name) => ({ dataDir: this.dataDirectory(label, name), initialClusterToken: token }),
+    });
+    this.#clusters.push(cluster);
+    return cluster.startAll();
   }
 
   dataDirectory(label: string, name: string): string {
@@ -113,7 +96,7 @@ export class Bench {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#members.splice(0).map((member) => member.close()));
+    await Promise.all(this.#clusters.splice(0).map((cluster) => cluster.close()));
     await rm(this.directory, { recursive: true, force: true });
   }
 }

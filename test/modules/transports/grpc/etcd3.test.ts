@@ -185,7 +185,7 @@ describe.each([0, 1])("etcd3, %i threads for clients", (threads) => {
     const { members } = await client.cluster.memberList({});
     expect(members.map(({ name }) => name)).toEqual(["one"]);
     const status = await client.maintenance.status();
-    expect(status.version).toBe("3.7.1");
+    expect(status.version).toBe("3.7.5");
     expect(status.leader).toBe(members[0]?.ID);
     expect((await client.maintenance.alarm({ action: "Get" } as never)).alarms).toEqual([]);
   });

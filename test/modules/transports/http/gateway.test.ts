@@ -741,9 +741,9 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
   test.each([
     [undefined, undefined],
     ["http://good.example:80", "http://good.example:80"],
-    ["http://good.example", undefined],
+    ["http://good.example", "http://good.example"],
     ["null", undefined],
-  ])("origin %s is allowed as %s, and served either way", async (origin, allowed) => {
+  ])("origin %s is allowed as %s", async (origin, allowed) => {
     await using app = await testApp({ cors: ["http://good.example:80"] });
     const headers = origin === undefined ? {} : { Origin: origin };
     for (const [method, path, status] of [
@@ -755,7 +755,7 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
       ["GET", "/v3", 307],
     ] as const) {
       const answer = await ask(app.port, { method, path, headers, ...(method === "POST" ? { body: PUT } : {}) });
-      expect(answer.status).toBe(status);
+      expect(answer.status).toBe(origin === allowed || method === "OPTIONS" ? status : 403);
       expect(answer.headers["access-control-allow-origin"]).toBe(allowed);
       expect(answer.headers["access-control-allow-methods"]).toBe(allowed === undefined ? undefined : "POST, GET, OPTIONS, PUT, DELETE");
     }

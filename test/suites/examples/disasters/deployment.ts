@@ -1,4 +1,7 @@
-/** Replicas of examples/service. Each has a client that writes from its start on, ready or not. */
+/**
+ * Replicas of examples/service. Each has a client that writes from its start on, ready or not. They
+ * are a user's program, so they do not take the flags of `ProcessCluster`.
+ */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { mkdirSync } from "node:fs";

@@ -8,11 +8,11 @@ import { Deployment } from "./deployment.ts";
 import { SCENARIOS } from "./scenarios.ts";
 
 const [name = "", directory = "", released = ""] = process.argv.slice(2);
-const { release, generation = 2, run, ...mode } = SCENARIOS[name] ?? assert.fail(`there is no scenario ${name}`);
+const { needsRelease, generation = 2, run, ...mode } = SCENARIOS[name] ?? assert.fail(`there is no scenario ${name}`);
 const app = new Deployment(await namedMachines(directory), await startBucket(directory), directory, mode);
 const hasRecord = mode.isUnshared !== true;
-await app.deploy([0, 1, 2], release === undefined ? undefined : released);
-if (release === undefined && hasRecord) await app.untilRecorded({ size: 3, failover: mode.failover && mode.pauses !== false });
+await app.deploy([0, 1, 2], needsRelease ? released : undefined);
+if (!needsRelease && hasRecord) await app.untilRecorded({ size: 3, failover: mode.failover && mode.pauses !== false });
 await app.check("deployed");
 await run(app, released);
 await app.check(name);

@@ -3,15 +3,14 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Checkout } from "../../../released/checkouts.ts";
 import { ROOT } from "../../../support/built.ts";
 import { sleep } from "../../../support/waiting.ts";
 import { type Deployment, type Mode, until } from "./deployment.ts";
 import { ORDINARY_FAULTS } from "./ordinary-faults.ts";
 
 export interface Scenario extends Mode {
-  /** The first replicas run this release. */
-  readonly release?: Checkout;
+  /** The first replicas run the newest release. */
+  readonly needsRelease?: boolean;
   /** The generation at the end, 2 by default. */
   readonly generation?: number;
   run(app: Deployment, released: string): Promise<void>;
@@ -94,29 +93,6 @@ async function bucketOutage(app: Deployment): Promise<void> {
   await app.start(NEW);
 }
 
-/** The upgrade gets empty disks, and the rollback keeps the volumes. */
-async function upgrade(app: Deployment, released: string): Promise<void> {
-  assert.equal(await app.bucket.record(), undefined, "the release has written a record");
-  for (const at of OLD) {
-    await app.deploy([at + 3]);
-    const before = await app.bucket.record();
-    const record = await until("a heartbeat", () => app.bucket.record().then((now) => now?.timeMs !== before?.timeMs && now));
-    assert(!record.failover, "the record says failover while the release runs");
-    await app.stop([at]);
-  }
-  await app.untilRecorded({ size: 3, failover: true });
-  await app.check("upgraded");
-  await app.crash([3, 4], [5]);
-  await app.start([6, 7]);
-  await app.check("failed over");
-  await app.untilRecorded({ size: 3, failover: true });
-  for (const at of [5, 6, 7]) {
-    await app.stop([at]);
-    await app.deploy([at], released);
-    await app.untilRecorded({ failover: false });
-  }
-}
-
 /** From a release and back to it, on volumes, with a failover after each deploy. */
 async function roundTrip(app: Deployment, released: string, releasePauses = true): Promise<void> {
   for (const at of OLD) await app.stop([at]).then(() => app.deploy([at]));
@@ -142,17 +118,13 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   staging: { failover: false, run: staging },
   "bucket-outage": { failover: false, run: bucketOutage },
   "scale-up": { failover: false, generation: 1, run: (app) => app.start([3, 4, 5, 6, 7, 8, 9, 10, 11]) },
-  upgrade: { failover: true, release: "0.4", run: upgrade },
-  "round-trip-pause": { failover: true, release: "newest", generation: 3, run: roundTrip },
+  "round-trip-pause": { failover: true, needsRelease: true, generation: 3, run: roundTrip },
   "round-trip-promises": {
     failover: true,
     pauses: false,
-    release: "newest",
+    needsRelease: true,
     generation: 3,
     run: (app, released) => roundTrip(app, released, false),
   },
-  "round-trip-0.5-pause": { failover: true, release: "0.5", generation: 3, run: roundTrip },
-  // 0.5.0 ignores `pauseWithoutBucket`, so it pauses after the rollback.
-  "round-trip-0.5-promises": { failover: true, pauses: false, release: "0.5", generation: 3, run: roundTrip },
   ...ORDINARY_FAULTS,
 };

@@ -1,4 +1,7 @@
-/** An orchestrator for real processes. Like Kubernetes, it acts only on readiness and on exits. */
+/**
+ * An orchestrator for real processes. Like Kubernetes, it acts only on readiness and on exits. It
+ * runs a user's program, which does not take the flags of `ProcessCluster`.
+ */
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -28,8 +31,8 @@ const until = <T>(what: string, check: () => Promise<T | false>): Promise<T> => 
 
 export class Fleet {
   readonly load: Load;
-  /** For the replicas that start from now on. */
-  environment: Readonly<Record<string, string>> = {};
+  /** For the replicas that start from now on. Most scenarios have no secret. */
+  environment: Readonly<Record<string, string>> = { ALLOW_PLAINTEXT: "all" };
   readonly #machines: Machines;
   readonly #program: Program;
   readonly #directory: string;

@@ -35,7 +35,13 @@ export function joinCommand(...flags: readonly string[]): Program {
     words: (checkout, host, dataDirectory) => [
       ...[join(checkout, "dist/cli/holdfast.cjs"), "join", founders.join(), `--name=${host}`, `--data-dir=${dataDirectory}`],
       ...["--listen-peer-urls=http://0.0.0.0:2380", `--initial-advertise-peer-urls=http://${host}:2380`],
-      ...["--listen-client-urls=http://0.0.0.0:2379", `--advertise-client-urls=http://${host}:2379`, "--bcrypt-cost=4", ...flags],
+      ...[
+        "--listen-client-urls=http://0.0.0.0:2379",
+        `--advertise-client-urls=http://${host}:2379`,
+        "--bcrypt-cost=4",
+        "--insecure",
+        ...flags,
+      ],
     ],
     environment: () => ({ ETCDCTL_USER: `${ROOT_USER.name}:${ROOT_USER.password}` }),
     isReady: (endpoint) => endpoint.isMemberReady(),

@@ -1,7 +1,6 @@
 /** The scenarios of `npm run suite -- rollouts`. */
 
 import { randomUUID } from "node:crypto";
-import type { Checkout } from "../../../released/checkouts.ts";
 import { ROOT } from "../../../support/built.ts";
 import type { Fleet } from "./fleet.ts";
 import { note } from "./load.ts";
@@ -9,8 +8,8 @@ import { joinCommand, type Program, service } from "./programs.ts";
 
 export interface Scenario {
   readonly program: Program;
-  readonly release?: Checkout;
-  /** `released` is a built checkout of `release`. */
+  readonly needsRelease?: boolean;
+  /** `released` is a built checkout of the newest release. */
   run(fleet: Fleet, released: string): Promise<void>;
 }
 
@@ -100,7 +99,7 @@ function upgrade(program: Program, rollout: Rollout, { replicas = 3, hasAuthenti
     }
     await fleet.surviveFailures(toleranceOf(replicas));
   }
-  return { program, release: "newest", run };
+  return { program, needsRelease: true, run };
 }
 
 /** From plaintext to a secret, and on to another one. */

@@ -4,7 +4,7 @@
  * permissions, the read-only mode and the audit log apply as to any other write.
  */
 import { EMPTY_BYTES, type KeyString } from "../../../../base/bytes/bytes.ts";
-import { checkAbort, checkPause, type StoredWorker } from "../../../../client/concurrency/jobs/control.ts";
+import { outdatedWorkerIn, type StoredWorker } from "../../../../client/concurrency/jobs/worker-level.ts";
 import { op } from "../../../../client/txn.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
 import { JOB_ACTIONS, type JobAction, type JobState, type JobTxnResponse } from "../../../ui/contract.ts";
@@ -42,8 +42,7 @@ export const jobTxn: ConsoleHandler = async (core, request, context): Promise<Jo
     const entry = view.find(key);
     if (entry === undefined || entry.main !== modRevision) return {};
     if (action !== "abort") return { txn: guarded([entry], await writesOf(view, action, entry, view.nowMs)) };
-    const warning = checkAbort(layout, key, await workersOf(view));
-    return { txn: guarded([entry], layout.abort(key, entry.main)), ...(warning === undefined ? {} : { warning }) };
+    return { txn: guarded([entry], layout.abort(key, entry.main)), ...(await warningFor(view)) };
   });
 };
 
@@ -53,16 +52,17 @@ export const pauseTxn: ConsoleHandler = async (core, request, context): Promise<
   const paused = fields.flag("paused", true);
   fields.end();
   return withQueue(core, context, layout, async (view) => {
-    if (paused) checkPause(await workersOf(view));
-    return { txn: guarded([], [paused ? op.put(layout.paused, EMPTY_BYTES) : op.delete(layout.paused)]) };
+    if (!paused) return { txn: guarded([], [op.delete(layout.paused)]) };
+    return { txn: guarded([], [op.put(layout.paused, EMPTY_BYTES)]), ...(await warningFor(view)) };
   });
 };
 
-async function workersOf(view: QueueView): Promise<StoredWorker[]> {
+async function warningFor(view: QueueView): Promise<Pick<JobTxnResponse, "warning">> {
   const workers: StoredWorker[] = [];
   for (const worker of await view.keys(rangeOf(view.layout.workers), 0, Number.POSITIVE_INFINITY))
     workers.push({ key: worker.key, value: await view.recordAt(worker) });
-  return workers;
+  const warning = outdatedWorkerIn(workers);
+  return warning === undefined ? {} : { warning };
 }
 
 export function batchLimit(maxTxnOps: number): number {

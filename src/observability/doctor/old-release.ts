@@ -1,0 +1,9 @@
+/** Recognizes a member whose release is too old to run beside this one. */
+import { OLDEST_PEER_RELEASE } from "../../base/system/build-info.ts";
+
+export const OLD_RELEASE_ADVICE = `A rolling upgrade must start from ${OLDEST_PEER_RELEASE}. Upgrade that member now, or run ${OLDEST_PEER_RELEASE} on all members first.`;
+
+/** `release` is that of the member's vitals. etcd has none. */
+export function isOldRelease(release: string | undefined): boolean {
+  return release !== undefined && release.localeCompare(OLDEST_PEER_RELEASE, "en", { numeric: true }) < 0;
+}
