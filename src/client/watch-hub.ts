@@ -16,6 +16,7 @@ import { Ending } from "./ending.ts";
 import { BadAnswerError, ClosedError, errorOfCancelReason } from "./errors.ts";
 import { MemberProbes } from "./member-probes.ts";
 import type { Caller } from "./retrying-caller.ts";
+import { StallCheck } from "./stall-check.ts";
 import { isCertificateRefused } from "./tls.ts";
 import type { CallContext, Channel, WatchSession } from "./transport.ts";
 
@@ -231,6 +232,7 @@ class Stream {
   /** The number of consecutive checks without a response. */
   #unanswered = 0;
   #checker: Timer | undefined;
+  #stallCheck: StallCheck | undefined;
   /** Whether a watch was created on the current session. */
   #used = false;
   /** Set when the session is to be replaced, on the same member ("again") or another ("move"). */
@@ -286,20 +288,22 @@ class Stream {
     watch.pieces = undefined;
     this.#byId.set(id, watch);
     this.#creating.push({ id, watch });
-    const { key, rangeEnd, previous, filters, progressNotify } = watch.options;
-    this.#send(session, {
-      createRequest: {
-        key,
-        rangeEnd,
-        startRevision: watch.position,
-        // Without a heartbeat, only these notifications advance a quiet half-duplex watch.
-        progressNotify: progressNotify || this.#channel?.fullDuplex !== true,
-        filters: [...filters],
-        prevKv: previous,
-        watchId: this.#serverAssignsIds ? 0n : id,
-        fragment: true,
-      },
-    });
+    this.#send(session, { createRequest: this.#requestOf(watch, this.#serverAssignsIds ? 0n : id) });
+  }
+
+  #requestOf({ options, position }: Watch, watchId: bigint): api.WatchCreateRequest {
+    const { key, rangeEnd, previous, filters, progressNotify } = options;
+    return {
+      key,
+      rangeEnd,
+      startRevision: position,
+      // Without a heartbeat, only these notifications advance a quiet half-duplex watch.
+      progressNotify: progressNotify || this.#channel?.fullDuplex !== true,
+      filters: [...filters],
+      prevKv: previous,
+      watchId,
+      fragment: true,
+    };
   }
 
   /** Removes a watch from the session. It may be recreated under another ID. */
@@ -394,6 +398,7 @@ class Stream {
     this.#used = false;
     this.#asked = "nothing";
     this.#unanswered = 0;
+    this.#stallCheck = undefined;
     this.#creating = [];
     this.#later.clear();
     this.#byId.clear();
@@ -461,9 +466,13 @@ class Stream {
   #checkHalfDuplex(session: WatchSession, channel: Channel, streamSilentMs: number): void {
     const { silenceMs, caller, probes } = this.#hub;
     let silentMs = streamSilentMs;
-    if (session.hasHeartbeat !== true && this.#creating.length === 0 && silentMs < ETCD_SILENCE_MS_MAX) {
-      silentMs = Math.min(silentMs, caller.clock.monotonicMs() - probes.respondedMs(channel));
-      if (silentMs >= silenceMs * PROGRESS_AT) void probes.probe(channel);
+    const [watch] = this.#watches;
+    if (watch !== undefined && session.hasHeartbeat !== true && this.#creating.length === 0 && silentMs < ETCD_SILENCE_MS_MAX) {
+      const memberSilentMs = caller.clock.monotonicMs() - probes.respondedMs(channel);
+      if (Math.min(silentMs, memberSilentMs) >= silenceMs * PROGRESS_AT) void probes.probe(channel);
+      this.#stallCheck ??= new StallCheck(caller, silenceMs);
+      void this.#stallCheck.runIfDue(channel, this.#requestOf(watch, 0n), this.#lastResponseMs);
+      silentMs = Math.min(silentMs, Math.max(memberSilentMs, this.#stallCheck.behindMs(watch.position)));
     }
     if (silentMs >= silenceMs * COUNT_AT) this.#unansweredOnce();
     else this.#unanswered = 0;

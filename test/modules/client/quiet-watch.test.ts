@@ -1,5 +1,5 @@
 /** Watches that see no event for much longer than `watchSilenceMs`. */
-import { createServer, request } from "node:http";
+import { createServer, type IncomingMessage, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { grpc } from "../../../src/client/grpc/index.ts";
@@ -14,6 +14,8 @@ interface Gateway {
   readonly url: string;
   /** The number of watch requests that have arrived. */
   watches: number;
+  /** The responses to them. */
+  readonly streams: IncomingMessage[];
 }
 
 /** A reverse proxy. Without the `Accept` header, the member behind it responds as etcd does. */
@@ -25,6 +27,7 @@ async function gatewayTo(endpoint: string, { passesAccept = true, watchDelayMs =
     }
     const headers = { ...incoming.headers, ...(!passesAccept && { accept: "*/*" }) };
     const upstream = request(endpoint + incoming.url, { method: "POST", headers }, (response) => {
+      if (incoming.url === "/v3/watch") gateway.streams.push(response);
       response.pipe(outgoing.writeHead(response.statusCode ?? 502));
     });
     upstream.on("error", () => outgoing.destroy());
@@ -33,7 +36,7 @@ async function gatewayTo(endpoint: string, { passesAccept = true, watchDelayMs =
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   onTestFinished(() => void server.close().closeAllConnections());
-  const gateway = { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, watches: 0 };
+  const gateway: Gateway = { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, watches: 0, streams: [] };
   return gateway;
 }
 
@@ -55,6 +58,18 @@ describe.each([
     await etcd.client.put("quiet", "new");
     for (const watch of watches) expect((await watch.next()).value?.revision).toBe(5);
     expect(gateway.watches).toBe(0);
+  });
+
+  it("replaces its stream if only that stalls, as behind a load balancer", async () => {
+    await using etcd = await startTestEtcd({ listen: true });
+    const gateway = await gatewayTo(etcd.endpoints[0] as string, { passesAccept });
+    await using client = createClient({ endpoints: [gateway.url], watchSilenceMs: 250 });
+    await etcd.client.put("k", "v");
+    const watch = client.watch("k");
+    await watch.ready;
+    for (const stream of gateway.streams) stream.unpipe();
+    const { revision } = await etcd.client.delete("k");
+    expect((await watch.next()).value?.revision).toBe(revision);
   });
 
   it("leaves a member that freezes", async () => {
