@@ -1,7 +1,7 @@
 /** Thin wrappers around the Cluster, Maintenance and Auth services. IDs are bigints. */
 
 import * as api from "../api/index.ts";
-import { SELECTION_NAMES } from "./call-options.ts";
+import { requireSelectionOfFolder, SELECTION_NAMES } from "./call-options.ts";
 import type { KeyRange, KeySelection } from "./coding.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
@@ -246,6 +246,7 @@ export class AuthClient {
     permission: (KeyChoice & { readonly type: PermissionName }) | api.Permission,
     options?: CallOptions,
   ): Promise<void> {
+    if (!("permType" in permission)) requireSelectionOfFolder("grantPermission", permission.key, permission);
     const permType = "permType" in permission ? permission.permType : api.PermissionType[permission.type];
     const perm = api.Permission.create({ permType, ...this.#rangeOf("grantPermission", permission) });
     await this.#unary(api.AuthService.roleGrantPermission, { name: role, perm }, options, "write");

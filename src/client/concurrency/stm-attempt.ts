@@ -19,6 +19,7 @@ import { type Compare, compare, type Op, op } from "../txn.ts";
 import type { Isolation, RangeEntry, Transaction, WriteOptions } from "./stm.ts";
 import type { Footprint } from "./stm-locks.ts";
 
+const GET_OPTIONS = new OptionNames<{ codec: unknown }>({ codec: true });
 const RANGE_OPTIONS = new OptionNames<KeySelection & { codec: unknown }>({ ...SELECTION_NAMES, codec: true });
 /** The server's limit on comparisons is usually much lower, but only a commit can find it. */
 const RANGE_KEYS_MAX = 10_000;
@@ -125,6 +126,7 @@ export class Attempt<V, K> {
 
   async get(key: KeyInput<K>, options?: object): Promise<V | undefined> {
     this.#throwIfOver();
+    GET_OPTIONS.check("tx.get", options);
     const name = keyStringOf(this.#client.encodeKey(key));
     const coding = this.#coding.forOperation(options);
     return decodedValue(coding, name, this.#writes.get(name) ?? (await this.#read(name, key)));

@@ -31,6 +31,8 @@ describe("invalid options", () => {
     ["pass only one of lease and ttlSeconds", (client) => openSession(client, { lease: 1n, ttlSeconds: 5 })],
     ["isolation must be one of", (client) => stm(client, (tx) => tx.put("k", ""), { isolation: "snapshot" as never })],
     ["has no option ttl", (client) => stm(client, (tx) => tx.put("k", "", { ttl: 5 } as object))],
+    ["tx.get has no option revision", (client) => stm(client, (tx) => tx.get("k", { revision: 1 } as never))],
+    ['only the key "users/"', (client) => client.auth.grantPermission("r", { key: "users/", type: "READ" })],
     ["has no option timeout", (client) => new Counter(client, "n").add(1, { timeout: 5 } as object)],
   ])("reject the promise: %s", async (message, call) => {
     const { client } = etcd();
@@ -44,6 +46,7 @@ describe("invalid options", () => {
     ['only must be one of "puts", "deletes", not "put"', (client) => client.watch("k", { only: "put" as never })],
     ['must be one of "=", "!=", ">", "<", not "=="', () => compare.value("k", "==" as never, "")],
     ["compare has no option Prefix; did you mean prefix?", () => compare.absent("k", { Prefix: true } as object)],
+    ['compare.absent would select only the key "users/"', () => compare.absent("users/")],
     ["op.delete has no option prevKv; did you mean previous?", () => op.delete("k", { prevKv: true } as object)],
     ["op.txn has no option then; did you mean do?", () => op.txn(JSON.parse('{ "then": [] }'))],
     [ONE_LEASE, () => op.put("k", "", { ttlSeconds: 5, keepLease: true })],
