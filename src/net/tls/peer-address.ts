@@ -5,6 +5,7 @@ import { ipBytes, ipText } from "../../base/net/ip-address.ts";
 import { unmapped } from "../../base/net/remote-address.ts";
 import { SharedLookups } from "../../base/net/shared-lookups.ts";
 import { systemClock } from "../../base/system/clock.ts";
+import { queuedLookup } from "../../base/system/lookup.ts";
 import type { Certificate } from "./x509/certificate.ts";
 import { isForHost } from "./x509/hosts.ts";
 
@@ -80,8 +81,18 @@ async function systemResolver(): Promise<NameResolver> {
     return lookups.get(`${kind} ${subject}`, () => lookUp(subject).catch(() => []));
   };
   return {
-    primaryName: shared("name", async (address) => [(await dns.lookupService(address, 0)).hostname]),
+    primaryName: shared("name", (address) =>
+      queuedLookup(
+        async () => [(await dns.lookupService(address, 0)).hostname],
+        (resolver) => resolver.reverse(address),
+      ),
+    ),
     allNames: shared("names", (address) => new dns.Resolver({ timeout: 1000, tries: 2 }).reverse(address)),
-    addresses: shared("addresses", async (name) => (await dns.lookup(name, { all: true })).map((one) => one.address)),
+    addresses: shared("addresses", (name) =>
+      queuedLookup(
+        async () => (await dns.lookup(name, { all: true })).map((one) => one.address),
+        (resolver) => resolver.resolve4(name),
+      ),
+    ),
   };
 }
