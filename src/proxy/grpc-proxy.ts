@@ -16,6 +16,7 @@ import {
   ClientPort,
   ConnectionLimit,
   createGrpcServer,
+  EvictingConnectionLimit,
   type GrpcServer,
   type GrpcServerOptions,
   type HttpApp,
@@ -140,7 +141,7 @@ export class GrpcProxy {
     });
     await this.#listen(address, new ConnectionLimit(connectionsMax), { secure: true, grpc: true });
     if (metricsAddress !== undefined) {
-      await this.#listen(metricsAddress.address, new ConnectionLimit(OPERATOR_CONNECTIONS_MAX), {
+      await this.#listen(metricsAddress.address, new EvictingConnectionLimit(OPERATOR_CONNECTIONS_MAX, clock), {
         secure: metricsAddress.secure,
         grpc: false,
       });

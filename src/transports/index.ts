@@ -4,6 +4,7 @@ export { RequestLog } from "./calls/request-log.ts";
 export { ClientDescriptors } from "./client-descriptors.ts";
 export { ClientPort, type ClientPortOptions, type SocketHandler } from "./client-port.ts";
 export { ConnectionLimit } from "./connection-limit.ts";
+export { EvictingConnectionLimit } from "./evicting-limit.ts";
 export { createGrpcServer, type GrpcServer, type GrpcServerOptions } from "./grpc/index.ts";
 export {
   buildHttpApp,

@@ -3,7 +3,7 @@
 import { SERVER_VERSION } from "../../api/versions.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Services } from "../../server/index.ts";
-import { buildMetricsApp, ClientPort, ConnectionLimit, type HttpApp, http2Handler } from "../../transports/index.ts";
+import { buildMetricsApp, ClientPort, EvictingConnectionLimit, type HttpApp, http2Handler } from "../../transports/index.ts";
 import { type EmbedContext, httpBasics } from "../instance/context.ts";
 import { rejectingServices, switchingHealth } from "../instance/switching-services.ts";
 import { addressOf, handOver, portTls } from "./client-ports.ts";
@@ -34,7 +34,7 @@ export class MetricsListeners {
     const { listen } = this.#context.config;
     if (this.#http !== undefined || listen.metrics.length === 0) return;
     this.#http = await buildMetricsApp({ ...httpBasics(this.#context), health: switchingHealth(() => this.#health()) });
-    const forOperators = new ConnectionLimit(METRICS_CONNECTIONS_MAX);
+    const forOperators = new EvictingConnectionLimit(METRICS_CONNECTIONS_MAX, clock);
     for (const url of listen.metrics) {
       const port = new ClientPort({
         clock,

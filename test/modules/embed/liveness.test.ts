@@ -1,5 +1,6 @@
 /** `/livez` fails only when a restart would help. The deployment test covers long recoveries. */
 import { mkdtempSync, rmSync } from "node:fs";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
@@ -36,6 +37,21 @@ async function probe(url: string): Promise<string> {
   const response = await fetch(url, { signal: AbortSignal.timeout(20_000) });
   return `${response.status} ${(await response.text()).trim()}`;
 }
+
+it.each([
+  ["after a request", "GET /livez HTTP/1.1\r\nHost: member\r\n\r\n"],
+  ["within a request", "GET /livez HTTP/1.1\r\n"],
+  ["from the start", ""],
+])("/livez passes beside 40 connections that are idle %s", { timeout: 60_000 }, async (_, sent) => {
+  const { metricsUrl, start } = await trial({});
+  await using _member = await start();
+  for (let n = 0; n < 40; n++) {
+    const socket = connect(Number(new URL(metricsUrl).port), "127.0.0.1").on("error", () => undefined);
+    onTestFinished(() => void socket.destroy());
+    await new Promise((resolve) => socket.resume().write(sent, resolve));
+  }
+  expect(await probe(`${metricsUrl}/livez`)).toBe("200 ok");
+});
 
 describe.each([0, 1])("/livez with %i client threads", { timeout: 120_000 }, (threads) => {
   it("passes on both ports while the start waits for the disk", async () => {
