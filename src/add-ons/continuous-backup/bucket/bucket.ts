@@ -7,8 +7,11 @@ export interface Bucket {
   put(path: string, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>;
   /** The object's bytes from `offset` on. @throws DamagedObjectError if it does not exist */
   get(path: string, signal: AbortSignal, offset?: number): AsyncIterable<Uint8Array>;
-  /** The names of the objects and folders directly in `folder`, which is "" or ends with `/`. */
-  list(folder: string, signal: AbortSignal): Promise<string[]>;
+  /**
+   * The names of the objects and folders directly in `folder`, which is "" or ends with `/`.
+   * `onNextPage` is called before each further request of a listing.
+   */
+  list(folder: string, signal: AbortSignal, onNextPage?: () => void): Promise<string[]>;
   /** Does nothing if the object does not exist. */
   remove(path: string, signal: AbortSignal): Promise<void>;
   close(): void;

@@ -119,7 +119,7 @@ class S3Bucket implements ConditionalBucket {
     );
   }
 
-  async list(folder: string, abortSignal: AbortSignal): Promise<string[]> {
+  async list(folder: string, abortSignal: AbortSignal, onNextPage?: () => void): Promise<string[]> {
     const { bucket, prefix } = this.#address;
     const start = prefix + folder;
     const names: string[] = [];
@@ -129,6 +129,8 @@ class S3Bucket implements ConditionalBucket {
       const { Contents = [], CommonPrefixes = [], IsTruncated, NextContinuationToken } = await this.#client.send(command, { abortSignal });
       for (const { Key = "" } of Contents) names.push(Key.slice(start.length));
       for (const { Prefix = "" } of CommonPrefixes) names.push(Prefix.slice(start.length, -1));
+      // A server that repeats a page makes no progress, so the deadline ends its listing.
+      if (IsTruncated === true && NextContinuationToken !== token) onNextPage?.();
       token = IsTruncated === true ? NextContinuationToken : undefined;
     } while (token !== undefined);
     return names;

@@ -64,7 +64,7 @@ export class TimedBucket implements Bucket {
   }
 
   list(folder: string, signal: AbortSignal): Promise<string[]> {
-    return this.#request("list", signal, (request) => this.#bucket.list(folder, request.signal));
+    return this.#request("list", signal, (request) => this.#bucket.list(folder, request.signal, () => request.allow(STALL_MS)));
   }
 
   remove(path: string, signal: AbortSignal): Promise<void> {
