@@ -57,6 +57,12 @@ describe("JWT tokens", () => {
     for (const other of others) expect(await who(other, token)).toEqual({ username: "ü", revision: 7 });
   });
 
+  it("name the size of an RSA key that is too short", async () => {
+    const keys = pems(generateKeyPairSync("rsa", { modulusLength: 1024 }));
+    for (const privateKey of [keys.privateKey, undefined])
+      await expect(create({ method: "RS256", ...keys, privateKey })).rejects.toThrow("has 1024 bits, but must have at least 2048");
+  });
+
   it("are not issued with a public key alone", async () => {
     const { publicKey } = keysFor("RS256");
     const tokens = await create({ method: "RS256", publicKey, privateKey: undefined });

@@ -48,6 +48,7 @@ export class JwtKeyError extends EtcdError {
   }
 }
 
+const RSA_BITS_MIN = 2048;
 const TOKEN_CHARS_MAX = 65_536;
 /** Stricter than the decoder below, which forgives padding. */
 const TOKEN_FORM = /^[\w-]+\.[\w-]+\.[\w-]+$/;
@@ -92,6 +93,7 @@ export class JwtTokens implements TokenProvider {
    */
   static async create(options: JwtTokensOptions): Promise<JwtTokens> {
     const { verifyKey, signKey } = keysOf(options);
+    rejectShortKey(verifyKey);
     // Loaded lazily, because it is slow to load and most members never need it.
     const jose = await import("jose");
     const tokens = new JwtTokens(jose, options, verifyKey, signKey);
@@ -174,6 +176,14 @@ function keysOf({ method, publicKey, privateKey }: JwtTokensOptions): { verifyKe
     throw new JwtKeyError(`auth: cannot read the keys for the sign-method ${method}`, { cause: error });
   }
   throw new JwtKeyError("auth: missing key data");
+}
+
+/** etcd accepts such a key, but RFC 7518 and the library do not. */
+function rejectShortKey(key: Key): void {
+  const bits = key instanceof Uint8Array ? undefined : key.asymmetricKeyDetails?.modulusLength;
+  if (bits === undefined || bits >= RSA_BITS_MIN) return;
+  const remedy = "create a new pair with `openssl genrsa 2048`, and give it to all members; clients then log in again";
+  throw new JwtKeyError(`auth: the RSA key of --auth-token has ${bits} bits, but must have at least ${RSA_BITS_MIN}; ${remedy}`);
 }
 
 function pem(bytes: Uint8Array): string {
