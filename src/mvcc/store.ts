@@ -36,7 +36,7 @@ import { COMPACT_ASKED_KEY, Compactor, encodeMark } from "./history/compaction.t
 import { type HistoryLimits, type HistoryPage, type HistoryParts, hashHistory, readHistory } from "./history/history.ts";
 import { type HistorySize, measureHistory } from "./history/history-sizes.ts";
 import { HistoryView } from "./history/history-view.ts";
-import { readKeyHistory } from "./history/key-history.ts";
+import { readKeyHistory, readSparseHistory, type SparseRange } from "./history/key-history.ts";
 import { Readers } from "./history/readers.ts";
 import { measureDeletions, NO_DELETIONS, type RetainedDeletions } from "./history/retained-deletions.ts";
 import { RevisionView, type RevisionViewInterface } from "./history/revision-view.ts";
@@ -278,6 +278,20 @@ export class MvccStore {
     try {
       if (limits.key !== undefined) return await readKeyHistory(this.#history, limits.key, begin, end, this.#compactRevision, limits);
       return await readHistory(this.#history, begin, end, this.#compactRevision, limits, this.#backgroundSlicer());
+    } finally {
+      this.#readers.leave(pinned);
+    }
+  }
+
+  /**
+   * Returns all events of a range in [from, upTo] if the index finds them cheaply, and otherwise
+   * undefined. @throws CompactedError
+   */
+  async sparseHistory(from: Revision, upTo: Revision, range: SparseRange): Promise<HistoryPage["events"] | undefined> {
+    if (from < this.#compactRevision) throw new CompactedError({ requested: from, compacted: this.#compactRevision });
+    const pinned = this.#pinChanges(Math.max(from - 1, this.#compactRevision));
+    try {
+      return await readSparseHistory(this.#history, range, from, Math.min(upTo, this.#revision), this.#compactRevision);
     } finally {
       this.#readers.leave(pinned);
     }

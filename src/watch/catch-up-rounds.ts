@@ -1,7 +1,18 @@
-/** Serves lagging watchers in rotation, from the cache of recent revisions or from the store. */
+/**
+ * Serves lagging watchers. After a restart, thousands resume from different revisions, in any
+ * order. Together they should cost about one pass over the history, plus their events.
+ *
+ * 1. The cache of recent revisions serves the watchers near the present.
+ * 2. The store's index finds the events of a small range with few changes, without a pass.
+ * 3. All other watchers share reads of the history. Most reads start at the oldest watcher, so they
+ *    form one pass that takes the other watchers along as it reaches them.
+ * 4. Every third read goes to the stream that has waited longest, so a watcher far behind cannot
+ *    hold up the others. These reads add at most half a pass. Rotation alone would cost a pass for
+ *    each watcher, because watchers that advance equally fast never meet.
+ */
 
 import { assert } from "../base/assert.ts";
-import { inSteps, STEP_ITEMS, type Steps } from "../base/async/steps.ts";
+import { atOnce, inSteps, STEP_ITEMS, type Steps } from "../base/async/steps.ts";
 import { EtcdError } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
 import type { HistoryLimits, MvccEvent } from "../mvcc/index.ts";
@@ -18,6 +29,13 @@ import type { WatcherSet } from "./watcher-set.ts";
 
 /** Reads of the store in one call of `catchUp`. */
 const READS_PER_ROUND = 16;
+/** One in so many reads goes to the stream that has waited longest. */
+const ROTATION_PERIOD = 3;
+/** Searches of the index that count as one read, and how many of them load rows concurrently. */
+const SEARCHES_PER_READ = 256;
+const CONCURRENT_SEARCHES = 8;
+/** The cost of a search without its events, in the units of {@link SLICE_WORK}. */
+const SEARCH_WORK = 20;
 /** If more watchers lag, they share reads of the whole history instead of reading their own keys. */
 const KEY_READERS_MAX = 256;
 /** A small read blocks the event loop for about a millisecond at a time. */
@@ -48,6 +66,12 @@ export interface CatchUpParts {
   readonly flush: () => void;
 }
 
+/** The result of a search of the index, for watchers of the same range. */
+interface Found {
+  readonly batch: HistoryBatch;
+  readonly watchers: readonly Watcher[];
+}
+
 export class CatchUpRounds {
   readonly #size = new CatchUpSize();
   readonly #options: WatchHubOptions;
@@ -58,6 +82,8 @@ export class CatchUpRounds {
   readonly #large: LargeRevisions;
   readonly #flush: () => void;
   #reads = 0;
+  /** The work since the last yield. */
+  #work = 0;
 
   constructor(options: WatchHubOptions, parts: CatchUpParts) {
     this.#options = options;
@@ -76,7 +102,7 @@ export class CatchUpRounds {
       // Serve watchers from the cache first. They need no read and should not wait for those far
       // behind.
       if (this.#someAreRecent()) {
-        await this.#serve(this.#recent.batch(), generation, true);
+        await this.#serve(this.#recent.batch(), this.#watchers.lagging, generation, true);
         if (this.#state.generation !== generation) return;
       }
       const head = this.#nextInTurn();
@@ -85,10 +111,12 @@ export class CatchUpRounds {
         return;
       }
       if (!this.#recent.covers(head.next)) {
-        await this.#serveFromStore(head);
+        if (this.#watchers.unsearched.size > 0) await this.#serveFromIndex(head);
+        if (this.#state.generation !== generation) return;
+        if (head.state === "lagging" && !this.#watchers.unsearched.has(head)) await this.#serveFromStore(head);
         if (this.#state.generation !== generation) return;
       }
-      await this.#options.yieldNow();
+      await this.#pause();
     }
   }
 
@@ -98,13 +126,15 @@ export class CatchUpRounds {
   }
 
   /**
-   * Returns the first lagging watcher of the stream that has waited longest for a read. Watchers
-   * that cannot be served are cancelled (compacted) or stalled (their stream is full).
+   * Returns the oldest lagging watcher, or the first of the stream that has waited longest for a
+   * read. Watchers that cannot be served are cancelled (compacted) or stalled (their stream is
+   * full).
    */
   #nextInTurn(): Watcher | undefined {
+    const rotates = this.#reads % ROTATION_PERIOD === ROTATION_PERIOD - 1;
     let head: Watcher | undefined;
     for (const watcher of this.#watchers.lagging) {
-      if (head !== undefined && watcher.stream.lastRead >= head.stream.lastRead) continue;
+      if (head !== undefined && (rotates ? watcher.stream.lastRead >= head.stream.lastRead : watcher.next >= head.next)) continue;
       if (watcher.next < this.#state.source.compactRevision) this.#watchers.cancelCompacted(watcher, this.#state.source.compactRevision);
       else if (watcher.stream.full) this.#watchers.stall(watcher);
       else head = watcher;
@@ -115,6 +145,57 @@ export class CatchUpRounds {
     }
     this.#flush();
     return head;
+  }
+
+  /** Searches the index for unsearched watchers, beginning with `head`. */
+  async #serveFromIndex(head: Watcher): Promise<void> {
+    const { generation } = this.#state;
+    const { unsearched } = this.#watchers;
+    const waiting = unsearched.values();
+    for (let searches = 0; searches < SEARCHES_PER_READ && unsearched.size > 0; searches += CONCURRENT_SEARCHES) {
+      const running = unsearched.has(head) && searches === 0 ? [this.#search(head)] : [];
+      while (running.length < CONCURRENT_SEARCHES) {
+        const watcher = waiting.next().value;
+        if (watcher === undefined) break;
+        running.push(this.#search(watcher));
+      }
+      for (const found of await Promise.all(running)) {
+        if (this.#state.generation !== generation) return;
+        this.#work += SEARCH_WORK;
+        if (found === undefined) continue;
+        await this.#serve(found.batch, found.watchers, generation, false);
+        // Their queue was full, or writes have arrived meanwhile.
+        for (const watcher of found.watchers) if (watcher.state === "lagging") unsearched.add(watcher);
+      }
+      if (this.#work >= SLICE_WORK) await this.#pause();
+      if (this.#state.generation !== generation) return;
+    }
+  }
+
+  /** Searches once for all unsearched watchers of the same range as `first`. */
+  async #search(first: Watcher): Promise<Found | undefined> {
+    const { source, notified, generation } = this.#state;
+    const { start, end, stream, bucket } = first;
+    const watchers: Watcher[] = [];
+    for (const watcher of bucket?.items ?? [first]) {
+      if (!this.#watchers.unsearched.delete(watcher) || watcher.next < source.compactRevision) continue;
+      // Events that do not fit in the queue would be read again whenever the stream resumes.
+      if (watcher.stream.full || watcher.stream.stalled.size > 0) this.#watchers.stall(watcher);
+      else watchers.push(watcher);
+    }
+    if (watchers.length === 0) return undefined;
+    const from = watchers.reduce((oldest, { next }) => Math.min(oldest, next), notified);
+    const bytesMax = Math.min(SMALL_READ.bytesMax, this.#options.revisionBytesMax ?? Number.POSITIVE_INFINITY);
+    try {
+      const events = await source.sparseHistory(from, notified, { start, end, eventsMax: this.#options.catchUpRevisionsMax, bytesMax });
+      if (events === undefined) return undefined;
+      stream.onHistoryRead(events.length);
+      return { watchers, batch: new HistoryBatch(atOnce(watchEventsOf(events)), from, notified + 1) };
+    } catch (error) {
+      // The store was closed, as in `#read`.
+      if (this.#state.generation !== generation) return undefined;
+      throw error;
+    }
   }
 
   /** Reads the next batch of `head`, and serves all watchers that it covers. */
@@ -134,7 +215,7 @@ export class CatchUpRounds {
     if (batch === "large") await this.#large.serve(from, this.#watchers.lagging);
     else {
       this.#size.onRead(batch.next - batch.from);
-      await this.#serve(batch, generation, false);
+      await this.#serve(batch, this.#watchers.lagging, generation, false);
     }
   }
 
@@ -162,11 +243,10 @@ export class CatchUpRounds {
     }
   }
 
-  /** Serves the watchers whose next revision is in the batch. */
-  async #serve(batch: HistoryBatch, generation: number, recent: boolean): Promise<void> {
+  /** Serves those of `candidates` whose next revision is in the batch. */
+  async #serve(batch: HistoryBatch, candidates: Iterable<Watcher>, generation: number, recent: boolean): Promise<void> {
     const waiting: Watcher[] = [];
-    for (const watcher of this.#watchers.lagging) if (batch.covers(watcher)) waiting.push(watcher);
-    let work = 0;
+    for (const watcher of candidates) if (batch.covers(watcher)) waiting.push(watcher);
     let at = 0;
     while (at < waiting.length) {
       const watcher = waiting[at] as Watcher;
@@ -195,15 +275,19 @@ export class CatchUpRounds {
       // It may have been cancelled meanwhile.
       if (watcher.state === "lagging") this.#handOutHistory(watcher, portion, excess ?? batch.next);
       at += 1;
-      work += 1 + matching.length;
-      if (work >= SLICE_WORK) {
-        this.#flush();
-        await this.#options.yieldNow();
+      this.#work += 1 + matching.length;
+      if (this.#work >= SLICE_WORK) {
+        await this.#pause();
         if (this.#state.generation !== generation || (recent && batch.next <= this.#state.notified)) return;
-        work = 0;
       }
     }
     this.#flush();
+  }
+
+  #pause(): Promise<void> {
+    this.#work = 0;
+    this.#flush();
+    return this.#options.yieldNow();
   }
 
   /**
@@ -231,6 +315,7 @@ export class CatchUpRounds {
     assert(next >= watcher.next, "a watcher's next revision decreased");
     watcher.next = next;
     this.#watchers.lagging.delete(watcher);
+    this.#watchers.unsearched.delete(watcher);
     if (watcher.next > this.#state.notified) this.#watchers.sync(watcher);
     else if (eventCount === 0 && waits !== undefined && !watcher.stream.nothingUnread) this.#watchers.setAside(watcher);
     else this.#watchers.lagging.add(watcher);

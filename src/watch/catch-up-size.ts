@@ -2,8 +2,8 @@
  * Keeps a watcher that reads a long history from delaying writes. A write waits for a step of the
  * catch-up in each of several event-loop iterations, so the reads are small while writes arrive.
  *
- * Invariant: small reads never keep a watcher from catching up. They are used only while every
- * lagging watcher can advance at least GAIN times as fast as the store.
+ * Invariant: small reads never keep a watcher from catching up. They are used only while the reads
+ * advance at least GAIN times as fast as the store, for each lagging watcher.
  */
 import type { Revision } from "../base/ids.ts";
 

@@ -13,7 +13,7 @@ import type { Taps } from "./taps.ts";
 
 export type WatchSource = Pick<
   MvccStoreInterface,
-  "revision" | "compactRevision" | "history" | "viewRevision" | "bytesAt" | "rowNow" | "rowsAt" | "pin"
+  "revision" | "compactRevision" | "history" | "sparseHistory" | "viewRevision" | "bytesAt" | "rowNow" | "rowsAt" | "pin"
 >;
 
 /** The state that a hub shares with its parts. */

@@ -14,6 +14,8 @@ export class WatcherSet {
   readonly index = new WatchIndex<Watcher>();
   /** The lagging watchers, in the order in which they will be served. */
   readonly lagging = new Set<Watcher>();
+  /** Lagging watchers whose events have not been searched in the store's index yet. */
+  readonly unsearched = new Set<Watcher>();
   #stalledCount = 0;
   #readingCount = 0;
   /** The memory of the watchers in `index`. */
@@ -39,7 +41,7 @@ export class WatcherSet {
     if (watcher.state !== "compacted") this.bytes -= bytesOf(watcher);
     if (watcher.state !== "synced") watcher.stream.unsynced -= 1;
     if (watcher.state === "reading") this.#readingCount -= 1;
-    this.lagging.delete(watcher);
+    this.#leaveLagging(watcher);
     if (watcher.stream.stalled.delete(watcher)) this.#stalledCount -= 1;
   }
 
@@ -48,6 +50,7 @@ export class WatcherSet {
     for (const watcher of stream.stalled) {
       watcher.state = "lagging";
       this.lagging.add(watcher);
+      this.unsearched.add(watcher);
     }
     this.#stalledCount -= stream.stalled.size;
     stream.stalled.clear();
@@ -59,6 +62,7 @@ export class WatcherSet {
     watcher.state = "lagging";
     watcher.stream.unsynced += 1;
     this.lagging.add(watcher);
+    this.unsearched.add(watcher);
     if (idle) this.#onLagging?.();
   }
 
@@ -68,7 +72,7 @@ export class WatcherSet {
   }
 
   startReading(watcher: Watcher): void {
-    this.lagging.delete(watcher);
+    this.#leaveLagging(watcher);
     watcher.state = "reading";
     this.#readingCount += 1;
   }
@@ -76,14 +80,14 @@ export class WatcherSet {
   /** Moves a lagging or reading watcher to `next`. If it still lags, it is served last. */
   advance(watcher: Watcher, next: Revision, notified: Revision): void {
     if (watcher.state === "reading") this.#readingCount -= 1;
-    this.lagging.delete(watcher);
+    this.#leaveLagging(watcher);
     watcher.next = next;
     this.sync(watcher);
     if (next <= notified) this.lag(watcher);
   }
 
   stall(watcher: Watcher): void {
-    this.lagging.delete(watcher);
+    this.#leaveLagging(watcher);
     this.setAside(watcher);
   }
 
@@ -103,11 +107,16 @@ export class WatcherSet {
   }
 
   cancelCompacted(watcher: Watcher, compactRevision: Revision): void {
-    this.lagging.delete(watcher);
+    this.#leaveLagging(watcher);
     this.index.remove(watcher);
     this.bytes -= bytesOf(watcher);
     watcher.state = "compacted";
     watcher.stream.pushCompacted(watcher, compactRevision);
+  }
+
+  #leaveLagging(watcher: Watcher): void {
+    this.lagging.delete(watcher);
+    this.unsearched.delete(watcher);
   }
 
   check(streams: Iterable<WatchStream>, notified: Revision): void {
@@ -134,6 +143,7 @@ export class WatcherSet {
       stalled += stream.stalled.size;
     }
     assert(this.index.size === indexed && this.lagging.size === lagging && this.#stalledCount === stalled, "a watcher count is wrong");
+    for (const watcher of this.unsearched) assert(this.lagging.has(watcher), "an unsearched watcher is not lagging");
     assert(this.#readingCount === reading, "the count of reading watchers is wrong");
     assert(indexed > 0 || this.bytes === 0, "memory is counted for watchers that have ended");
     this.index.check();

@@ -122,6 +122,11 @@ export class MemberSource implements WatchSource {
     return { events, next };
   }
 
+  /** Searches of the index are tested over the real store. */
+  async sparseHistory(): Promise<undefined> {
+    return undefined;
+  }
+
   viewRevision(): RevisionViewInterface {
     throw new Error("large revisions are tested over the real store");
   }

@@ -104,6 +104,14 @@ class Member {
     if (events.length > 0) this.hub.notify(store.revision, events);
   }
 
+  /** Writes before any watcher exists, so the hub's cache has none of it. */
+  async fill(keys: readonly string[]): Promise<void> {
+    const batch = createBatch();
+    for (const key of keys) this.store.put(this.#put(key), NO_LEASES, batch);
+    await this.#backend.write(batch);
+    this.store.written(batch);
+  }
+
   #put(key = this.pick(KEYS)): PutRequest {
     return PutRequest.create({ key: utf8Bytes(key), value: utf8Bytes("v".repeat(this.random.below(60))) });
   }
@@ -211,5 +219,51 @@ describe.each([false, true])("the hub over the store (streams revisions: %s)", (
     expect(events.length).toBeGreaterThan(1000);
     // Keys of the model are those of the events, byte for byte.
     expect(events.some((event) => event.kv !== undefined && keyStringOf(event.kv.key) === ("\xc3\xbe" as KeyString))).toBe(true);
+  });
+});
+
+describe("watchers of small ranges", () => {
+  const keys = Array.from({ length: 6000 }, (_, n) => `${1000 + (n % 300)}/${n}`);
+
+  async function resuming(streamBytesMax: number): Promise<{ hub: WatchHub; stream: RecordedStream; eventsRead: () => number }> {
+    const member = new Member(1, false);
+    await member.open();
+    await member.fill(keys);
+    const limits = { streamBytesMax, fragmentBytes: 1 << 20, catchUpRevisionsMax: 1000, watchersPerStreamMax: 1000 };
+    const hub = new WatchHub({ source: member.store, ...limits, yieldNow });
+    let eventsRead = 0;
+    const onHistoryRead = (events: number): void => {
+      eventsRead += events;
+    };
+    return { hub, stream: new RecordedStream(hub, { onHistoryRead }), eventsRead: () => eventsRead };
+  }
+
+  const keysOf = (stream: RecordedStream): string[] =>
+    stream.drain().flatMap(({ events }) => events.map(({ kv }) => keyStringOf(kv?.key as Uint8Array)));
+
+  it("read only their own events, even if they resume one after another", async () => {
+    const { hub, stream, eventsRead } = await resuming(1 << 20);
+    let delivered = 0;
+    for (let n = 0; n < 300; n += 1) {
+      const skipped = 5990 - 19 * n;
+      stream.create({ key: `${1000 + n}/`, end: `${1000 + n}0`, from: 2 + skipped });
+      while (hub.lagging) await hub.catchUp();
+      const expected = keys.slice(skipped).filter((key) => key.startsWith(`${1000 + n}/`));
+      expect(keysOf(stream)).toEqual(expected);
+      delivered += expected.length;
+    }
+    expect(eventsRead()).toBe(delivered);
+  });
+
+  it("are not read again and again while their stream is full", async () => {
+    const { hub, stream, eventsRead } = await resuming(200_000);
+    for (let n = 0; n < 300; n += 1) stream.create({ key: `${1000 + n}/`, end: `${1000 + n}0`, from: 2 });
+    const delivered: string[] = [];
+    while (hub.stats.slowWatchers > 0) {
+      while (hub.lagging) await hub.catchUp();
+      delivered.push(...keysOf(stream));
+    }
+    expect(delivered.sort()).toEqual([...keys].sort());
+    expect(eventsRead()).toBeLessThan(1.5 * keys.length);
   });
 });

@@ -318,10 +318,25 @@ describe("history", () => {
     const seen = new Map<bigint, number>();
     for (const response of s.drain()) for (const event of response.events) seen.set(response.watchId, event.kv?.modRevision ?? 0);
     expect(seen.get(2n)).toBe(2002);
-    expect(seen.get(0n)).toBe(81);
-    expect(seen.get(1n)).toBe(1069);
+    expect(seen.get(0n)).toBe(111);
+    expect(seen.get(1n)).toBe(1039);
     await t.settle();
     s.drain();
+    expect(t.check(t.history.revision)).toEqual([]);
+  });
+
+  it.each([
+    ["newest first", (n: number) => 499 - n],
+    ["oldest first", (n: number) => n],
+    ["in no order", (n: number) => (n * 193) % 500],
+  ])("watchers that resume from scattered revisions, %s, share one and a half passes", async (_order, placeOf) => {
+    const t = new HubHarness({ catchUpRevisionsMax: 50 });
+    for (let n = 0; n < 3000; n += 1) t.put(`k${n % 700}/`);
+    const streams = Array.from({ length: 10 }, () => t.open());
+    for (let n = 0; n < 500; n += 1) streams[n % 10]?.create({ key: `k${n}/`, end: `k${n}0`, from: 2 + 6 * placeOf(n) });
+    await t.settle();
+    expect(t.member.reads).toBeLessThanOrEqual((1.5 * 3000) / 50);
+    for (const stream of streams) stream.drain();
     expect(t.check(t.history.revision)).toEqual([]);
   });
 
