@@ -4,6 +4,7 @@
  * docs/reference/semantics.md has the rules. Tokens are local to each member (simple-tokens.ts,
  * jwt-tokens.ts).
  */
+
 import {
   type AuthRoleGrantPermissionRequest,
   type AuthRoleRevokePermissionRequest,
@@ -27,6 +28,7 @@ import {
   utf8Text,
 } from "../base/bytes/bytes.ts";
 import { endOf } from "../base/bytes/range-end.ts";
+import { TextMap } from "../base/collections/text-map.ts";
 import type { Revision } from "../base/ids.ts";
 import type { BackendBatch, BackendRow } from "../storage/backend/backend.ts";
 import { type AuthImage, FIRST_AUTH_REVISION, readAuthRows, roleRow, roleRowKey, switchRow, userRow, userRowKey } from "./auth-rows.ts";
@@ -84,8 +86,8 @@ const ROOT_PERMISSION = Permission.create({ permType: PermissionType.READWRITE, 
 export class AuthStore {
   #enabled = false;
   #revision: Revision = FIRST_AUTH_REVISION;
-  readonly #users = new Map<string, UserEntry>();
-  readonly #roles = new Map<string, RoleEntry>();
+  readonly #users = new TextMap<string, UserEntry>();
+  readonly #roles = new TextMap<string, RoleEntry>();
   readonly #userNames = new NameList();
   readonly #roleNames = new NameList();
 
@@ -365,7 +367,7 @@ export class AuthStore {
   /** The roles that have several types for one range, in byte order. */
   rolesWithConflicts(): string[] {
     return this.roleNames().filter((name) => {
-      const types = new Map<string, number>();
+      const types = new TextMap<string, number>();
       return this.#role(name).permissions.some(({ key, rangeEnd, permType }) => {
         const range = `${key.length} ${keyStringOf(key)}${keyStringOf(rangeEnd)}`;
         const earlier = types.get(range) ?? permType;

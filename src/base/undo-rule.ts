@@ -3,6 +3,7 @@
  * Keys have one character per byte, and may begin with a client's namespace. The keys of a job are
  * described in client/concurrency/jobs/layout.ts.
  */
+import { TextMap } from "./collections/text-map.ts";
 import { asLine, FOLDERS, folderNamed, isReady, type JobFolder, placeAt, QUEUE_KEYS, sortableTime } from "./job-folders.ts";
 
 export const LEFT_OUT = {
@@ -98,11 +99,11 @@ function lineIn(deadRecord: string): string | undefined {
 export class JobFates {
   /** True once all deletions up to the present are known. A job without one has then not finished. */
   isComplete = false;
-  readonly #deletedAt = new Map<string, number>();
+  readonly #deletedAt = new TextMap<string, number>();
   /** These three are by the key of the payload. */
-  readonly #lastClaims = new Map<string, { readonly worker: string; readonly endedAt: number }>();
-  readonly #withPayload = new Set<string>();
-  readonly #withState = new Set<string>();
+  readonly #lastClaims = new TextMap<string, { readonly worker: string; readonly endedAt: number }>();
+  readonly #withPayload = new TextMap<string, true>();
+  readonly #withState = new TextMap<string, true>();
 
   onDeleted(key: string, revision: number): void {
     const job = jobKeyOf(key);
@@ -115,7 +116,7 @@ export class JobFates {
 
   onExisting(key: string): void {
     const job = jobKeyOf(key);
-    if (job !== undefined && job.role !== "due") (job.role === "jobs" ? this.#withPayload : this.#withState).add(job.payload);
+    if (job !== undefined && job.role !== "due") (job.role === "jobs" ? this.#withPayload : this.#withState).set(job.payload, true);
   }
 
   /** With `deletedAt`, the key is one of all that its job ever had, and only the last one counts. */

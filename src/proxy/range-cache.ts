@@ -2,9 +2,11 @@
  * A short-lived cache for serializable reads. Such reads may be stale anyway, but the cache never
  * returns data older than a write made through this proxy.
  */
+
 import * as api from "../api/index.ts";
 import { compareBytes, latin1Text } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
+import { TextMap } from "../base/collections/text-map.ts";
 import type { Revision } from "../base/ids.ts";
 
 export interface RangeCacheOptions {
@@ -39,7 +41,7 @@ const OPEN_END_BYTES = 1;
 export class RangeCache {
   readonly #options: RangeCacheOptions;
   /** Oldest first. */
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new TextMap<string, Entry>();
   readonly #readings = new Set<Reading>();
   #bytes = 0;
   /** Responses older than this revision are not cached. */

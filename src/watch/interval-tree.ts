@@ -4,8 +4,10 @@
  * largest end in its subtree (Cormen et al., "Introduction to Algorithms", 14.3). Watchers of the
  * same range share a node, so a thousand watchers of one prefix cost one step.
  */
+
 import { assert } from "../base/assert.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
+import { TextMap } from "../base/collections/text-map.ts";
 
 /** Fields that the index stores in each item, so that removal needs no search. */
 export interface IndexedItem<T> {
@@ -43,7 +45,7 @@ class RangeNode<T> extends Bucket<T> {
 }
 
 export class WatchIndex<T extends IndexedItem<T>> {
-  readonly #exact = new Map<KeyString, Bucket<T>>();
+  readonly #exact = new TextMap<KeyString, Bucket<T>>();
   #root: RangeNode<T> | undefined;
   #size = 0;
 

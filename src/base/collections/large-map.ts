@@ -1,14 +1,16 @@
 /**
  * A map for tens of millions of entries. A built-in Map copies all entries when it grows, which
  * blocks the event loop for 100 ms at a million entries, and is limited to 2^24. This one starts as
- * a single Map and splits into shards that grow independently.
+ * a single Map and splits into shards that grow independently. It stays fast with long keys.
  */
+import { TextMap } from "./text-map.ts";
+
 const SHARDS = 256;
 const SPLIT_AT = 32_768;
 
 export class LargeMap<Key, Value> {
   readonly #hash: (key: Key) => number;
-  #maps: Map<Key, Value>[] = [new Map()];
+  #maps: TextMap<Key, Value>[] = [new TextMap()];
   #size = 0;
 
   /** `hash` must be well distributed in its low eight bits. */
@@ -43,7 +45,7 @@ export class LargeMap<Key, Value> {
   }
 
   clear(): void {
-    this.#maps = [new Map()];
+    this.#maps = [new TextMap()];
     this.#size = 0;
   }
 
@@ -61,25 +63,25 @@ export class LargeMap<Key, Value> {
 
   /** All keys as of now, many times faster than by iterating. */
   allKeys(): Key[] {
-    return this.#all((map) => map.keys());
+    return this.#all((map) => map.allKeys());
   }
 
   allValues(): Value[] {
-    return this.#all((map) => map.values());
+    return this.#all((map) => [...map.values()]);
   }
 
-  #all<Item>(itemsOf: (map: Map<Key, Value>) => Iterable<Item>): Item[] {
-    return ([] as Item[]).concat(...this.#maps.map((map) => [...itemsOf(map)]));
+  #all<Item>(itemsOf: (map: TextMap<Key, Value>) => Item[]): Item[] {
+    return ([] as Item[]).concat(...this.#maps.map(itemsOf));
   }
 
-  #mapOf(key: Key): Map<Key, Value> {
+  #mapOf(key: Key): TextMap<Key, Value> {
     const maps = this.#maps;
-    return (maps.length === 1 ? maps[0] : maps[this.#hash(key) & (SHARDS - 1)]) as Map<Key, Value>;
+    return (maps.length === 1 ? maps[0] : maps[this.#hash(key) & (SHARDS - 1)]) as TextMap<Key, Value>;
   }
 
   #split(): void {
-    const entries = this.#maps[0] as Map<Key, Value>;
-    this.#maps = Array.from({ length: SHARDS }, () => new Map());
+    const entries = this.#maps[0] as TextMap<Key, Value>;
+    this.#maps = Array.from({ length: SHARDS }, () => new TextMap());
     for (const [key, value] of entries) this.#mapOf(key).set(key, value);
   }
 }

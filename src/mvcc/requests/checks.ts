@@ -3,6 +3,7 @@
  * (docs/reference/semantics.md: "Checks before a request is replicated"). Quota, sizes and
  * permissions are checked elsewhere.
  */
+
 import {
   type DeleteRangeRequest,
   type PutRequest,
@@ -14,6 +15,7 @@ import {
   type TxnRequest,
 } from "../../api/index.ts";
 import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
+import { TextMap } from "../../base/collections/text-map.ts";
 import { NO_LEASE } from "../../base/ids.ts";
 import { KeyRanges } from "./key-ranges.ts";
 
@@ -80,8 +82,10 @@ function checkOp(op: RequestOp, opsMax: number, depth: number): void {
   else throw rpcError("key-not-found");
 }
 
+type Keys = TextMap<KeyString, true>;
+
 interface Writes {
-  puts: Set<KeyString>;
+  puts: Keys;
   deletes: KeyRanges;
 }
 
@@ -92,7 +96,7 @@ interface Writes {
  * does not cost a pass over all keys per level.
  */
 function collectWrites(ops: readonly RequestOp[], amongEtcd: boolean): Writes {
-  const writes: Writes = { puts: new Set(), deletes: new KeyRanges() };
+  const writes: Writes = { puts: new TextMap(), deletes: new KeyRanges() };
   for (const { requestDeleteRange } of ops) {
     if (requestDeleteRange === undefined) continue;
     const from = keyStringOf(requestDeleteRange.key);
@@ -118,23 +122,23 @@ function collectWrites(ops: readonly RequestOp[], amongEtcd: boolean): Writes {
     if (requestPut === undefined) continue;
     const key = keyStringOf(requestPut.key);
     if (writes.puts.has(key) || writes.deletes.has(key)) throw rpcError("duplicate-key");
-    writes.puts.add(key);
+    writes.puts.set(key, true);
   }
   return writes;
 }
 
-function refuseOverlap(a: ReadonlySet<KeyString>, b: ReadonlySet<KeyString>): void {
+function refuseOverlap(a: Keys, b: Keys): void {
   const [small, large] = a.size < b.size ? [a, b] : [b, a];
-  for (const key of small) if (large.has(key)) throw rpcError("duplicate-key");
+  for (const key of small.keys()) if (large.has(key)) throw rpcError("duplicate-key");
 }
 
-function refuseDeleted(puts: ReadonlySet<KeyString>, deletes: KeyRanges): void {
+function refuseDeleted(puts: Keys, deletes: KeyRanges): void {
   if (deletes.isEmpty) return;
-  for (const key of puts) if (deletes.has(key)) throw rpcError("duplicate-key");
+  for (const key of puts.keys()) if (deletes.has(key)) throw rpcError("duplicate-key");
 }
 
-function union(a: Set<KeyString>, b: Set<KeyString>): Set<KeyString> {
+function union(a: Keys, b: Keys): Keys {
   const [small, large] = a.size < b.size ? [a, b] : [b, a];
-  for (const key of small) large.add(key);
+  for (const key of small.keys()) large.set(key, true);
   return large;
 }

@@ -2,9 +2,11 @@
  * Compares of transactions (docs/reference/semantics.md). All are evaluated on one state, before
  * anything of the request is executed.
  */
+
 import { type Compare, CompareResult, CompareTarget, type TxnRequest } from "../../api/index.ts";
 import type { Slicer } from "../../base/async/slicer.ts";
 import { compareBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
+import { TextMap } from "../../base/collections/text-map.ts";
 import { NO_LEASE } from "../../base/ids.ts";
 import { PositionList } from "../key-index/position-list.ts";
 import type { TreeIndex } from "../key-index/tree-index.ts";
@@ -128,7 +130,7 @@ export async function allHold(
   revision: number,
   slicer: Slicer,
 ): Promise<boolean> {
-  const byRange = new Map<string, Compare[]>();
+  const byRange = new TextMap<string, Compare[]>();
   for (const compare of compares) {
     const range = `${compare.key.length} ${keyStringOf(compare.key)}${keyStringOf(compare.rangeEnd)}`;
     const same = byRange.get(range);

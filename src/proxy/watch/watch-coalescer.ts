@@ -5,10 +5,12 @@
  * Invariant: a watcher gets events only from an upstream watch with its own token, because only the
  * cluster knows when that token's user loses its permission.
  */
+
 import { type CompactedError, isRpcError } from "../../api/index.ts";
 import { bytesOfKey, type KeyString } from "../../base/bytes/bytes.ts";
 import { OPEN_END } from "../../base/bytes/range-end.ts";
 import type { Timer } from "../../base/clock.ts";
+import { TextMap } from "../../base/collections/text-map.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { WatchStream } from "../../watch/stream.ts";
 import type { Watcher } from "../../watch/watcher.ts";
@@ -50,7 +52,7 @@ export class WatchCoalescer {
   readonly #upstream: WatchedCluster;
   readonly #namespace: Namespace;
   readonly #onShared: BroadcastOwner["onShared"];
-  readonly #ranges = new Map<string, SharedRange>();
+  readonly #ranges = new TextMap<string, SharedRange>();
   readonly #places = new Map<Watcher, Place>();
   /** Watches with the same token share one upstream stream. */
   readonly #hubs = new Map<string | undefined, { readonly hub: WatchOpener; uses: number }>();

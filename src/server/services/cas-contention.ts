@@ -9,10 +9,12 @@
  * Correctness does not depend on this. Every wait is bounded, and a client that does not retry
  * delays the others only briefly.
  */
+
 import { abortError } from "../../api/rpc-errors.ts";
 import { addAbortListener, type Ending, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
+import { TextMap } from "../../base/collections/text-map.ts";
 
 /** This many failed transactions within a second make a key contended. */
 const LOSSES_MIN = 8;
@@ -33,7 +35,7 @@ interface Waiter {
 
 export class ContentionTracker {
   readonly #clock: Clock;
-  readonly #keys = new Map<KeyString, KeyQueue>();
+  readonly #keys = new TextMap<KeyString, KeyQueue>();
 
   constructor(clock: Clock) {
     this.#clock = clock;

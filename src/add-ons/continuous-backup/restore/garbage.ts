@@ -7,6 +7,7 @@
  */
 
 import type { KeyString } from "../../../base/bytes/bytes.ts";
+import { TextMap } from "../../../base/collections/text-map.ts";
 import type { Revision } from "../../../base/ids.ts";
 import { staysAtCompaction } from "../../../mvcc/key-index/key-index.ts";
 import { isTombstoneKey, mainOf } from "../../../mvcc/rows/revision.ts";
@@ -38,7 +39,7 @@ export class Garbage {
     bytesMax: number = MEMORY_BYTES_MAX,
   ): Promise<Garbage> {
     const garbage = new Garbage(rows);
-    const slots = new Map<KeyString, number>();
+    const slots = new TextMap<KeyString, number>();
     /** For each key, the number and the size of its newest row. */
     const newest: number[] = [];
     let [row, memory] = [NONE, 0];

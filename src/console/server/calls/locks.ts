@@ -6,7 +6,9 @@
  * leases, without scanning the store. etcd's recipes and our client's use the same layout. Our
  * client's `identity` option adds the key `__NAME/candidates/IDENTITY` to the same lease.
  */
+
 import { base64Text, type KeyString } from "../../../base/bytes/bytes.ts";
+import { TextMap } from "../../../base/collections/text-map.ts";
 import { hexId, type LeaseId } from "../../../base/ids.ts";
 import type { Lessor } from "../../../lease/index.ts";
 import type { KnownChange, StoreBrowser } from "../../../mvcc/index.ts";
@@ -42,7 +44,7 @@ export const locks: ConsoleHandler = async (core, request, context) => {
   const readsAll = reader.mayReadPrefix(prefix);
   return withReadView(core, context, undefined, async (browser, budget): Promise<LocksResponse> => {
     const names = new FirstNames(page?.key ?? prefix, prefix, limit);
-    const identities = new Map<string, KeyString>();
+    const identities = new TextMap<string, KeyString>();
     await budget.each(leasedKeys(core.member.state.lessor), ([key, lease, end]) => {
       const bare = key.endsWith(end) ? (key.slice(0, -end.length) as KeyString) : undefined;
       // An embedded client's record ends with its lease ID, like a claim.
@@ -91,7 +93,7 @@ class FirstNames {
   readonly #from: KeyString;
   readonly #prefix: KeyString;
   readonly #limit: number;
-  readonly #names = new Map<KeyString, [KeyString, LeaseId][]>();
+  readonly #names = new TextMap<KeyString, [KeyString, LeaseId][]>();
   /** This name and greater ones belong to later pages. */
   #end: KeyString | undefined;
 
@@ -130,7 +132,7 @@ async function describeLocks(
   browser: StoreBrowser,
   budget: CallBudget,
   names: readonly (readonly [KeyString, readonly [KeyString, LeaseId][]])[],
-  identities: ReadonlyMap<string, KeyString>,
+  identities: TextMap<string, KeyString>,
   left: RemainingTtls,
 ): Promise<Lock[]> {
   const locks: (Lock & { readonly claims: Claim[] })[] = [];
