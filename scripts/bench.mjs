@@ -31,6 +31,10 @@ const { args, options } = chooseProgram("bench", {
     about: "the slowest puts of a light load during compactions, backups and restarts",
     args: typescript("test/bench/tail/main.ts", ...server),
   },
+  resume: {
+    about: "5,000 watchers that resume from scattered revisions after a restart",
+    args: typescript("test/bench/resume/main.ts", ...server),
+  },
   everyday: {
     about: "mean and peak memory of a small cluster under a light load",
     args: typescript("test/bench/everyday/main.ts", ...server),
