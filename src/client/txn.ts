@@ -64,10 +64,8 @@ type OwnKey<K> = K extends string | Uint8Array ? never : K;
 /** Builds transaction conditions. */
 export const compare = {
   /** True if the key does not exist or, with a selection, if no selected key exists. */
-  absent: <K>(key: KeyInput<K>, selection?: KeySelection<K>): Compare<never, OwnKey<K>> => {
-    requireSelectionOfFolder("compare.absent", key, selection);
-    return condition<never, K>("createRevision", key, "=", 0, selection);
-  },
+  absent: <K>(key: KeyInput<K>, selection?: KeySelection<K>): Compare<never, OwnKey<K>> =>
+    condition<never, K>("createRevision", key, "=", 0, selection),
   exists: <K>(key: KeyInput<K>): Compare<never, OwnKey<K>> => condition<never, K>("createRevision", key, "!=", 0, undefined),
   /** A missing key has version 0. */
   version: <K>(key: KeyInput<K>, relation: Relation, to: number, selection?: KeySelection<K>): Compare<never, OwnKey<K>> =>

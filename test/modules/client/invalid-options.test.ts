@@ -46,7 +46,6 @@ describe("invalid options", () => {
     ['only must be one of "puts", "deletes", not "put"', (client) => client.watch("k", { only: "put" as never })],
     ['must be one of "=", "!=", ">", "<", not "=="', () => compare.value("k", "==" as never, "")],
     ["compare has no option Prefix; did you mean prefix?", () => compare.absent("k", { Prefix: true } as object)],
-    ['compare.absent would select only the key "users/"', () => compare.absent("users/")],
     ["op.delete has no option prevKv; did you mean previous?", () => op.delete("k", { prevKv: true } as object)],
     ["op.txn has no option then; did you mean do?", () => op.txn(JSON.parse('{ "then": [] }'))],
     [ONE_LEASE, () => op.put("k", "", { ttlSeconds: 5, keepLease: true })],
