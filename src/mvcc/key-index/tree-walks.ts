@@ -62,6 +62,25 @@ function seekInLeaf(leaf: Leaf, from: KeyString, to: KeyString | undefined, revi
 }
 
 /**
+ * A key of [from, to) before which nothing in that range has changed after `revision`: the start of
+ * the first leaf that may have. Undefined if there is no such leaf.
+ */
+export function firstChangedAfter(node: Node, from: KeyString, to: KeyString | undefined, revision: number): KeyString | undefined {
+  if (node.lastMain <= revision) return undefined;
+  if (node.isLeaf) {
+    const slot = lowerBound(node, from);
+    const key = slot < node.size ? keyAt(node, slot) : undefined;
+    return key === undefined || to === undefined || key < to ? key : undefined;
+  }
+  const last = to === undefined ? node.children.length - 1 : childSlot(node, to);
+  for (let slot = childSlot(node, from); slot <= last; slot += 1) {
+    const key = firstChangedAfter(node.children[slot] as Node, from, to, revision);
+    if (key !== undefined) return key;
+  }
+  return undefined;
+}
+
+/**
  * Visits up to `leavesMax` leaves of [from, to) with their slot ranges, until `visit` returns true.
  * Returns the key to resume from, or undefined if the range is finished or `visit` stopped.
  */

@@ -15,7 +15,8 @@ import { NO_LEASE } from "../../base/ids.ts";
 import { AnswerBudget, PAIR_OVERHEAD_BYTES } from "../answer-budget.ts";
 import { PositionList } from "../key-index/position-list.ts";
 import { NEWEST, type TreeIndex } from "../key-index/tree-index.ts";
-import { type Seek, seekKey } from "../key-index/tree-walks.ts";
+import { LEAF_KEYS_MAX } from "../key-index/tree-node.ts";
+import { firstChangedAfter, type Seek, seekKey } from "../key-index/tree-walks.ts";
 import type { StoredPair } from "../rows/row.ts";
 import { LOAD_CHUNK_ROWS, type Rows } from "../rows/rows.ts";
 import { loadLeases } from "./key-leases.ts";
@@ -109,11 +110,12 @@ export class RangeRead {
   #next: KeyString | undefined;
   /** Key-values visited by the walk. */
   #found = 0;
-  /** For the last page of a range: the search for its first key, and the keys before that. */
+  /** For the last page of a range: the search for its first key. */
   #seeksPage: boolean;
   #seek: Seek | undefined;
+  /** Key-values that the walk has counted without a visit. */
   #skipped = 0;
-  /** Those of them that pass the filters. */
+  /** The visited key-values that pass the filters. */
   readonly #positions = new PositionList();
   /**
    * Where counting resumes, and the count so far. Used only if the walk stops before the range
@@ -273,8 +275,26 @@ export class RangeRead {
   #walk(lengthMax: number, keysMax: number): boolean {
     if (this.#seeksPage && !this.#seekPage(keysMax === ALL ? ALL : COUNT_LEAVES)) return false;
     if (this.#next === undefined || this.#found >= lengthMax) return true;
+    if (this.#request.minModRevision > 1) return this.#walkChanged(lengthMax, keysMax);
+    return this.#collect(this.#next, lengthMax, keysMax);
+  }
+
+  /** Like `#walk`, but only counts the subtrees whose keys are all too old for the filter. */
+  #walkChanged(lengthMax: number, keysMax: number): boolean {
+    const unchangedSince = Math.min(this.#request.minModRevision - 1, this.#revision);
+    for (let looked = 0; this.#next !== undefined && this.#found < lengthMax; looked += LEAF_KEYS_MAX) {
+      if (looked >= keysMax) return false;
+      const changed = firstChangedAfter(this.#index.root, this.#next, this.#to, unchangedSince);
+      if (changed !== this.#next) this.#skipped += this.#index.count(this.#next, changed ?? this.#to);
+      if (changed === undefined) this.#next = undefined;
+      else this.#collect(changed, lengthMax, 1);
+    }
+    return true;
+  }
+
+  #collect(from: KeyString, lengthMax: number, keysMax: number): boolean {
     const into = this.#filtered ? new PositionList() : this.#positions;
-    this.#next = this.#index.collectSlice(this.#next, this.#to, this.#revision, into, lengthMax, keysMax);
+    this.#next = this.#index.collectSlice(from, this.#to, this.#revision, into, lengthMax, keysMax);
     if (this.#filtered) {
       this.#found += into.length;
       this.#filter(into);

@@ -1,8 +1,9 @@
-/** Descending pages and one key's history, which both skip what they do not return. */
-import { expect, test } from "vitest";
+/** Descending pages, recent keys and one key's history, which all skip what they do not return. */
+import { expect, onTestFinished, test, vi } from "vitest";
 import { SortOrder } from "../../../src/api/index.ts";
 import type { KeyString } from "../../../src/base/bytes/bytes.ts";
 import { seededRandom } from "../../../src/base/random.ts";
+import { PositionList } from "../../../src/mvcc/key-index/position-list.ts";
 import { seeds } from "../../support/amounts.ts";
 import { MvccHarness, putOp, rangeOf, rangeOp } from "../../support/mvcc-harness.ts";
 
@@ -36,6 +37,38 @@ test.each(seeds(20))("a descending page equals that of the general path at any r
     }).response;
     expect(responses[1]).toEqual(responses[2]);
   }
+});
+
+test.each(seeds(10))("a read of recent keys equals a filtered read of all keys at any revision, seed %i", async (seed) => {
+  const random = seededRandom(seed);
+  const harness = await filled();
+  const first = harness.store.revision;
+  for (let step = 0; step < 20; step += 1) {
+    for (let puts = 0; puts < 3; puts += 1) harness.put(`${keyOf(random.below(KEYS))}${"+".repeat(random.below(2))}`);
+    const deleted = random.below(KEYS);
+    harness.delete(keyOf(deleted), keyOf(deleted + 1 + random.below(600)));
+    const from = random.below(2) * random.below(KEYS);
+    const [key, end] = [keyOf(from), ["\0", keyOf(deleted + 300), keyOf(from + random.below(300))][random.below(3)]];
+    const anyRevision = (): number => first - 20 + random.below(harness.store.revision - first + 21);
+    const [revision, minModRevision] = [random.below(2) * anyRevision(), anyRevision() + random.below(2)];
+    const all = await harness.range(key, end, { revision, keysOnly: true });
+    const recent = { revision, keysOnly: true, minModRevision };
+    const expected = { count: all.count, kvs: all.kvs.filter(({ modRevision }) => modRevision >= minModRevision) };
+    const { count, kvs } = await harness.range(key, end, recent);
+    expect({ count, kvs }).toEqual(expected);
+    const inWrite = harness.txn({ success: [putOp("a", "own"), rangeOp(key, end, recent)] }).response.responses[1]?.responseRange;
+    expect({ count: inWrite?.count, kvs: inWrite?.kvs }).toEqual(expected);
+  }
+});
+
+test("a read of recent keys visits only their leaves", async () => {
+  const harness = await filled();
+  harness.put(keyOf(7000));
+  const visits = vi.spyOn(PositionList.prototype, "push");
+  onTestFinished(() => visits.mockRestore());
+  const { kvs, count } = await harness.range("k", "l", { minModRevision: harness.store.revision });
+  expect([kvs.length, count]).toEqual([1, KEYS]);
+  expect(visits.mock.calls.length).toBeLessThan(1000);
 });
 
 test("a descending page examines as many keys as an ascending one", async () => {
