@@ -6,7 +6,7 @@
 import * as api from "../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
 import { backoffMs } from "../base/async/backoff.ts";
-import { compareBytes, copyBytes, type KeyString, keyStringOf, utf8Text } from "../base/bytes/bytes.ts";
+import { type KeyString, keyStringOf, utf8Text } from "../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Coding, KeyInput, KeyRange, KeySelection, KeyValue } from "./coding.ts";
 import { type CallOptions, Deadline, pause } from "./deadline.ts";
@@ -16,6 +16,7 @@ import { WAIT_OPTIONS } from "./option-names.ts";
 import { PAGE_SIZE, rawPages } from "./pages.ts";
 import { headerOf } from "./results.ts";
 import type { Caller } from "./retrying-caller.ts";
+import { SortedValues } from "./sorted-values.ts";
 import { warn } from "./warning.ts";
 import { type WatchEvent, watchEvent } from "./watch.ts";
 import type { WatchHandle, WatchHub } from "./watch-hub.ts";
@@ -50,11 +51,6 @@ const NUDGE_FIRST_MS = 5;
 const NUDGE_MAX_MS = 500;
 /** The number of unanswered progress requests after which the range is read instead. */
 const NUDGES_BEFORE_READ = 3;
-
-interface Entry<V, K> {
-  readonly raw: Uint8Array;
-  readonly kv: KeyValue<V, K>;
-}
 
 interface Waiter {
   readonly revision: number;
@@ -91,8 +87,8 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   /** Keys whose latest value cannot be decoded. The view holds an older value for them, or none. */
   readonly #undecodable = new Set<KeyString>();
   readonly #onUndecodable: (error: EtcdError) => void;
-  #entries = new Map<KeyString, Entry<V, K>>();
-  #sorted: readonly KeyValue<V, K>[] | undefined;
+  #entries = new Map<KeyString, KeyValue<V, K>>();
+  #sorted: SortedValues<KeyValue<V, K>> | undefined;
   #revision = 0;
   #handle: WatchHandle | undefined;
   #nudging = false;
@@ -151,7 +147,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   }
 
   get(key: KeyInput<K>): KeyValue<V, K> | undefined {
-    return this.#loaded.get(keyStringOf(this.#coding.key(key)))?.kv;
+    return this.#loaded.get(keyStringOf(this.#coding.key(key)));
   }
 
   has(key: KeyInput<K>): boolean {
@@ -160,8 +156,8 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
 
   /** Returns a snapshot of all key-values in key order. Later changes do not affect it. */
   list(): readonly KeyValue<V, K>[] {
-    this.#sorted ??= [...this.#loaded.values()].sort((a, b) => compareBytes(a.raw, b.raw)).map(({ kv }) => kv);
-    return this.#sorted;
+    this.#sorted ??= new SortedValues(this.#loaded);
+    return this.#sorted.snapshot();
   }
 
   [Symbol.iterator](): IterableIterator<KeyValue<V, K>> {
@@ -169,7 +165,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   }
 
   /** Before the initial load, an empty result would report existing keys as absent. */
-  get #loaded(): ReadonlyMap<KeyString, Entry<V, K>> {
+  get #loaded(): ReadonlyMap<KeyString, KeyValue<V, K>> {
     if (this.#revision > 0) return this.#entries;
     throw this.#end ?? new InvalidUseError("the view has not loaded yet; await its ready property before you read it");
   }
@@ -284,8 +280,8 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     }
   }
 
-  async #read(): Promise<{ entries: Map<KeyString, Entry<V, K>>; revision: number }> {
-    const entries = new Map<KeyString, Entry<V, K>>();
+  async #read(): Promise<{ entries: Map<KeyString, KeyValue<V, K>>; revision: number }> {
+    const entries = new Map<KeyString, KeyValue<V, K>>();
     let revision = 0;
     const request = api.RangeRequest.create({ ...this.#range, limit: PAGE_SIZE });
     for (;;) {
@@ -309,8 +305,8 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   }
 
   /** Returns undefined, and reports the error to the application, if `kv` cannot be decoded. */
-  #entry(kv: api.KeyValue): Entry<V, K> | undefined {
-    return this.#readable(kv.key, () => ({ raw: copyBytes(kv.key), kv: this.#coding.pair(kv) }));
+  #entry(kv: api.KeyValue): KeyValue<V, K> | undefined {
+    return this.#readable(kv.key, () => this.#coding.pair(kv));
   }
 
   #readable<T>(key: Uint8Array, read: () => T): T | undefined {
@@ -339,7 +335,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     }
   }
 
-  #install(entries: Map<KeyString, Entry<V, K>>, revision: number, again: boolean): void {
+  #install(entries: Map<KeyString, KeyValue<V, K>>, revision: number, again: boolean): void {
     if (this.#end !== undefined) throw this.#end;
     const before = this.#entries;
     this.#entries = entries;
@@ -411,14 +407,14 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
           continue;
         }
         applied.push(change);
-        if (change.type === "put") this.#entries.set(name, { raw: copyBytes(kv.key), kv: change.kv });
+        if (change.type === "put") this.#entries.set(name, change.kv);
         else this.#entries.delete(name);
+        this.#sorted?.onChanged(name);
       }
     } catch (error) {
       this.#finish(asEtcdError(error));
       return;
     }
-    if (applied.length > 0) this.#sorted = undefined;
     if (revision > this.#revision) this.#revision = revision;
     if (applied.length > 0) this.#notify({ events: applied, revision: this.#revision, resynchronized: false });
     this.#settle();
@@ -530,18 +526,18 @@ function asEtcdError(error: unknown): EtcdError {
 
 /** The events that turn `before` into `after`. Deletions are attributed to `revision`. */
 function differences<V, K>(
-  before: ReadonlyMap<KeyString, Entry<V, K>>,
-  after: ReadonlyMap<KeyString, Entry<V, K>>,
+  before: ReadonlyMap<KeyString, KeyValue<V, K>>,
+  after: ReadonlyMap<KeyString, KeyValue<V, K>>,
   revision: number,
 ): WatchEvent<V, K>[] {
   const events: WatchEvent<V, K>[] = [];
-  for (const [name, { kv }] of after) {
-    const old = before.get(name)?.kv;
+  for (const [name, kv] of after) {
+    const old = before.get(name);
     if (old?.modRevision === kv.modRevision) continue;
     const created = old?.createRevision !== kv.createRevision;
     events.push({ type: "put", key: kv.key, revision: kv.modRevision, kv, created, previous: old });
   }
-  for (const [name, { kv }] of before) {
+  for (const [name, kv] of before) {
     if (!after.has(name)) events.push({ type: "delete", key: kv.key, revision, previous: kv });
   }
   return events;
