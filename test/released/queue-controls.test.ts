@@ -5,7 +5,7 @@ import { describe, expect, it, type TestContext } from "vitest";
 import { WorkQueue } from "../../src/client/concurrency/index.ts";
 import type { createClient } from "../../src/client/index.ts";
 import { startTestEtcd } from "../../src/testing/index.ts";
-import { hang, obey, quiet } from "../modules/client/job-support.ts";
+import { hang, listed, obey, quiet } from "../modules/client/job-support.ts";
 import { warningsOf } from "../modules/client/support.ts";
 import { eventually } from "../support/waiting.ts";
 import { RELEASED_CHECKOUT, RELEASED_MISSING } from "./checkout.ts";
@@ -87,6 +87,21 @@ describe("a queue with a worker of the newest release", { timeout: 120_000 }, ()
     await old.add("", { id: "last", ...ordered });
     await reaches("last", undefined);
     expect(ran).toEqual(["last"]);
+  });
+
+  it("lists and cancels the jobs of a key that that release has added, moved and failed since the last call", async (context) => {
+    const { queue, old, reaches } = await queues(context, "by key");
+    const later = { delayMs: 3_600_000 };
+    await Promise.all(Array.from({ length: 100 }, (_, at) => queue.add("", { id: `job ${at}`, key: `k${at}`, ...later })));
+    expect(await queue.cancelKey("k0")).toBe(1);
+    await old.add("", { id: "added", key: "k1", ...later });
+    await old.add("", { id: "failed", key: "k1", delayMs: 1 });
+    await old.reschedule("job 1", { delayMs: 60_000 });
+    await old.cancel("job 2");
+    old.work(() => Promise.reject(new Error("down")));
+    await reaches("failed", "dead");
+    expect((await listed(queue, { key: "k1" })).map(({ id }) => id)).toEqual(["failed", "job 1", "added"]);
+    expect([await queue.cancelKey("k1"), await queue.cancelKey("k2")]).toEqual([3, 0]);
   });
 
   it("keeps the order of an import that both releases add, sort and run", async (context) => {

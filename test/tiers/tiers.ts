@@ -46,6 +46,7 @@ const FROM_CI = [
   "test/modules/client/browser.test.ts",
   "test/modules/client/fairness.test.ts",
   "test/modules/client/job-abort.test.ts",
+  "test/modules/client/job-by-key.test.ts",
   "test/modules/client/job-control.test.ts",
   "test/modules/client/job-faults.test.ts",
   "test/modules/client/job-keys.test.ts",

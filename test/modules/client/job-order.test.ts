@@ -205,6 +205,27 @@ describe("an ordered key", () => {
     }),
   );
 
+  it.each([
+    [300, 30],
+    [9000, 1],
+  ])("runs before most of an import into %i keys with %i jobs each, which also advances", { timeout: 120_000 }, (keys, each) =>
+    simulated(async (run) => {
+      const queue = new WorkQueue(run.client(), "q");
+      const importJob = (_: unknown, n: number) => queue.add("import", { key: String(Math.floor(n / each)), ordered: true });
+      await Promise.all(Array.from({ length: keys * each }, importJob));
+      await queue.add("live", { key: "early", ordered: true });
+      const log: string[] = [];
+      queue.work(({ value, key }) => run.sleep(10).then(() => log.push(value === "live" ? value : (key as string))), { concurrency: 4 });
+      while (log.length < 200) await run.sleep(10);
+      await queue.add("live", ordered);
+      const added = log.length;
+      await run.sleep(200);
+      expect(log.slice(0, 50)).toEqual(expect.arrayContaining(["live"]));
+      expect(log.slice(added, added + 50)).toEqual(expect.arrayContaining(["live"]));
+      expect(log).toContain("0");
+    }),
+  );
+
   it("keeps the order of an import that is longer than a worker remembers, from wrong clocks", { timeout: 120_000 }, () =>
     simulated(async (run) => {
       const values = numbers(3000);

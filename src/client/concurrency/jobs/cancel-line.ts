@@ -9,9 +9,8 @@ import { FOLDERS } from "../../../base/job-folders.ts";
 import type { KeyValue } from "../../coding.ts";
 import type { CallOptions } from "../../deadline.ts";
 import { compare, op, type TxnOp } from "../../txn.ts";
-import type { RecordClient } from "../records.ts";
 import type { QueueLayout, Written } from "./layout.ts";
-import { entriesIn, rangesFor } from "./listing.ts";
+import { entriesIn, type JobReader, rangesFor } from "./listing.ts";
 
 /** With their nested operations, they fit the default limit of 128. */
 const BATCH_MAX = 100;
@@ -23,12 +22,12 @@ interface Removed {
 }
 
 /** Returns the number of deleted jobs. */
-export async function cancelLine(client: RecordClient, layout: QueueLayout, line: string, options: CallOptions): Promise<number> {
-  const { revision } = await client.range(layout.jobs, { ...options, prefix: false });
+export async function cancelLine(reader: JobReader, line: string, options: CallOptions): Promise<number> {
+  const { client, layout } = reader;
+  const finder = await reader.lines.now(options);
   const entries: KeyValue<Uint8Array>[] = [];
   for (const range of rangesFor(layout, { state: undefined, line }, client.clock.wallMs()))
-    if (range[0] !== "active")
-      for await (const entry of entriesIn(client, layout, range, line, { ...options, revision })) entries.push(entry);
+    if (range[0] !== "active") for await (const entry of entriesIn(reader, range, line, finder, options)) entries.push(entry);
   const sorted = lastFirst(layout, entries);
   let removed = 0;
   for (let at = 0, size = BATCH_MAX; at < sorted.length; ) {

@@ -4,7 +4,8 @@
  *
  * Watch events only mark a line as stale, and a read then finds its first job. If the list is full,
  * the event is dropped, and a sweep over all lines finds that line later. The sweep skips the rest
- * of each line, and advances only as the list drains.
+ * of each line, and advances only as the list drains. A few new ordered lines are listed even then:
+ * see `newest-lines.ts`.
  *
  * Invariant: a line that has a job and is not taken is listed, stale, being read, ahead of a sweep,
  * or waits for an earlier job. Mutual exclusion does not depend on this class: the claim's
@@ -25,10 +26,13 @@ import { Batcher } from "../batcher.ts";
 import { type Choice, chooseAmong, type Demand, type ReadyJob, readyJob } from "./choice.ts";
 import type { JobRecord } from "./job-record.ts";
 import type { QueueLayout } from "./layout.ts";
+import { NewestLines } from "./newest-lines.ts";
 
 export const LINES_MAX = 2048;
 /** A sweep advances while fewer lines are known. Events fill only half, or it could starve. */
 const SWEEP_BELOW = 1024;
+/** With fewer lines, a round is short, and a new line waits for its end. */
+const CROWDED = 16;
 /** Keys per step of a sweep. Long lines get small pages, because only their names are needed. */
 const PAGE = { perLine: 8, max: 512 } as const;
 const READ_LINES_MAX = 64;
@@ -76,6 +80,7 @@ export class LineHeads {
   readonly #taken = new Set<string>();
   /** No job of the line sorts before this. Reads start here, to skip tombstones. */
   readonly #floors = new Map<string, string>();
+  readonly #newest = new NewestLines();
   #sweep: Sweep | undefined;
   #needsSweep = true;
   #isBusy = false;
@@ -101,13 +106,14 @@ export class LineHeads {
   }
 
   /** Call {@link refresh} after a batch of events. */
-  apply({ type, key }: WatchEvent<Uint8Array>): void {
+  apply({ type, key, revision }: WatchEvent<Uint8Array>): void {
     const { layout } = this.#host;
     if (key.startsWith(layout.taken)) {
       const line = key.slice(layout.taken.length);
       if (this.#taken.size >= LINES_MAX) this.#taken.clear();
       if (type === "put") this.#taken.add(line);
       else this.#taken.delete(line);
+      if (type === "put") this.#newest.onClaimed(line);
       if (this.#hasSeenJobs) this.#invalidate(line);
     } else if (key.startsWith(this.#folder)) {
       this.#hasSeenJobs = true;
@@ -117,7 +123,10 @@ export class LineHeads {
       if (this.#reading.has(line)) {
         // Reading again for every event would never end while a producer appends to the line.
         if (key <= (this.#reading.get(line) ?? key)) this.#reading.set(line, key);
-      } else if (head === undefined ? type === "put" && !this.#early.has(line) : key <= head.key) this.#invalidate(line);
+      } else if (head === undefined ? type === "put" && !this.#early.has(line) : key <= head.key) {
+        if (head === undefined && this.#isOrdered) this.#noteIfNew(line, key, Math.min(layout.revisionIn(key), revision));
+        this.#invalidate(line);
+      }
     } else if (this.#hasSeenJobs && type === "delete" && key.startsWith(layout.waiting)) {
       // An ordered job may have waited for this one.
       this.#invalidate(layout.lineOf(key) as string);
@@ -144,7 +153,34 @@ export class LineHeads {
 
   /** A job in a line is due, whatever this worker's clock shows. */
   choose(demand: Demand): Choice {
-    return chooseAmong(this.#heads.values(), { ...demand, wallMs: Number.POSITIVE_INFINITY });
+    return chooseAmong(this.#newest.isDue ? this.#newestFirst() : this.#heads.values(), { ...demand, wallMs: Number.POSITIVE_INFINITY });
+  }
+
+  *#newestFirst(): Generator<ReadyJob> {
+    const newest = this.#heads.get(this.#newest.lines.find((line) => this.#heads.has(line)) ?? "");
+    if (newest !== undefined) yield newest;
+    for (const head of this.#heads.values()) if (head !== newest) yield head;
+  }
+
+  /** The read of the line shows whether `key` is really its first job. */
+  #noteIfNew(line: string, key: string, revision: number): void {
+    if (this.size < CROWDED || this.#taken.has(line) || this.#stale.has(line)) return;
+    const displaced = this.#newest.add({ line, key, revision });
+    if (displaced !== undefined) this.#dropIfFull(displaced);
+  }
+
+  /** For a line that is no longer among the newest. Returns true if it is left to a sweep. */
+  #dropIfFull(line: string): boolean {
+    if (this.#hasSpace) return false;
+    const head = this.#heads.get(line);
+    if (head !== undefined) head.tried = true;
+    for (const lines of [this.#heads, this.#stale, this.#reading, this.#early]) lines.delete(line);
+    this.#needsSweep = true;
+    return true;
+  }
+
+  get #hasSpace(): boolean {
+    return this.size < (this.#isIncomplete ? SWEEP_BELOW / 2 : LINES_MAX);
   }
 
   get #isIncomplete(): boolean {
@@ -161,13 +197,14 @@ export class LineHeads {
     // Removing it from `#reading` discards a result that may be older than the event.
     const wasKnown = this.#heads.delete(line) || this.#reading.delete(line) || this.#early.delete(line) || this.#stale.has(line);
     if (this.#taken.has(line)) this.#stale.delete(line);
-    else if (wasKnown || this.size < (this.#isIncomplete ? SWEEP_BELOW / 2 : LINES_MAX)) this.#stale.add(line);
+    else if (wasKnown || this.#hasSpace || this.#newest.keyOf(line) !== undefined) this.#stale.add(line);
     else this.#needsSweep = true;
   }
 
   async #read(): Promise<void> {
     if (this.#maySweep) await this.#sweepOn();
-    const lines = [...this.#stale].slice(0, READ_LINES_MAX);
+    const newest = this.#newest.lines.filter((line) => this.#stale.has(line));
+    const lines = [...new Set([...newest, ...this.#stale])].slice(0, READ_LINES_MAX);
     await Promise.all(lines.map((line) => this.#readHead(line)));
   }
 
@@ -185,6 +222,7 @@ export class LineHeads {
     if (!this.#reading.delete(line) || taken !== undefined) return;
     if (changed !== undefined && (first === undefined || changed <= first.key)) return void this.#stale.add(line);
     if (first === undefined) return;
+    if (this.#newest.keyOf(line) !== first.key && this.#newest.delete(line) && this.#dropIfFull(line)) return;
     // A key that was restored from another cluster can name a future revision.
     const added = this.#isOrdered ? Math.min(layout.revisionIn(first.key), first.modRevision) : 0;
     // When a program begins to order a key, the jobs that are already waiting go first. One that was

@@ -6,32 +6,37 @@ import { op } from "../../txn.ts";
 import type { RecordClient } from "../records.ts";
 import { type DeadRecord, jobRecord } from "./job-record.ts";
 import type { QueueLayout } from "./layout.ts";
+import { type LineFinder, type LineMap, PAGE_SIZE } from "./line-map.ts";
 import type { FoundJob } from "./lookup.ts";
 import { endOf, STATES, type StateRange, stateRanges } from "./states.ts";
-
-/** Records with stack traces keep a page below 2 MiB. */
-const PAGE_SIZE = 256;
 
 export interface JobFilter {
   readonly state: State | "blocking" | undefined;
   readonly line: string | undefined;
 }
 
+export interface JobReader {
+  readonly client: RecordClient;
+  readonly layout: QueueLayout;
+  readonly lines: LineMap;
+}
+
 type Entry = KeyValue<Uint8Array>;
 
 export async function* listJobs(
-  client: RecordClient,
-  layout: QueueLayout,
+  reader: JobReader,
   filter: JobFilter,
   nowMs: number,
   options: CallOptions,
 ): AsyncGenerator<Omit<FoundJob, "folder">> {
-  const { revision } = await client.range(layout.jobs, { ...options, prefix: false });
+  const { client, layout } = reader;
+  const finder = await reader.lines.now(options);
+  const { revision } = finder;
 
   async function* keysIn(range: StateRange): AsyncGenerator<string> {
     const [state, from] = range;
     const placed: [place: string, key: string][] = [];
-    for await (const { key, value, modRevision } of entriesIn(client, layout, range, filter.line, { ...options, revision })) {
+    for await (const { key, value, modRevision } of entriesIn(reader, range, filter.line, finder, options)) {
       // These folders are not in the order of their jobs.
       if (state === "dead") placed.push([layout.placeOf(key, jobRecord<DeadRecord>(value)), key]);
       else if (from === layout.unsorted) placed.push([layout.waitingKey(key, modRevision), key]);
@@ -52,16 +57,18 @@ export async function* listJobs(
 }
 
 export async function* entriesIn(
-  client: RecordClient,
-  layout: QueueLayout,
-  [, first, end]: StateRange,
+  { client, layout }: JobReader,
+  [, ...range]: StateRange,
   line: string | undefined,
-  options: CallOptions & { readonly revision: number },
+  { revision, narrow }: LineFinder,
+  options: CallOptions,
 ): AsyncGenerator<Entry> {
-  for (let from = first, more = true; more; ) {
-    const page = await client.range(from, { ...options, end, limit: PAGE_SIZE });
-    yield* page.kvs.filter(({ key, value }) => line === undefined || layout.lineOf(key, value) === line);
-    [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];
+  for (const [first, end] of line === undefined ? [range] : await narrow(range, line)) {
+    for (let from = first, more = true; more; ) {
+      const page = await client.range(from, { ...options, revision, end, limit: PAGE_SIZE });
+      yield* page.kvs.filter(({ key, value }) => line === undefined || layout.lineOf(key, value) === line);
+      [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];
+    }
   }
 }
 

@@ -6,6 +6,9 @@
  * A window on the front of the folder would hide the lines behind an import. The worker therefore
  * counts every key, from one scan and then from its watch. It remembers the jobs of short backlogs,
  * and sorts those round-robin. It only counts the other jobs, which the window finds later.
+ *
+ * An import into many lines fills that memory, and makes a round long. The newest backlogs are
+ * therefore always remembered, and get a share of each batch.
  */
 import type { KeyValue } from "../../coding.ts";
 import { hashOf, type ReadyJob, readyJob } from "./choice.ts";
@@ -17,6 +20,8 @@ const BACKLOGS_MAX = 2 ** 18;
 const REMEMBERED_MAX = 8192;
 /** One backlog may take this share of the free memory, which leaves some for the next one. */
 const SHARE = 1 / 8;
+/** The number of newest backlogs, and the jobs that each remembers even without free memory. */
+const NEWEST = { backlogs: 256, jobs: 8 } as const;
 
 interface Backlog {
   /** The remembered jobs, by key. */
@@ -33,6 +38,8 @@ export class UnsortedJobs {
   readonly #backlogs = new Map<number, Backlog>();
   /** The `jobs` of all backlogs that have any. A backlog moves to the end when a job is sorted. */
   readonly #remembered = new Set<Map<string, ReadyJob>>();
+  /** Oldest first. */
+  readonly #newest = new Set<Backlog>();
   #rememberedJobs = 0;
   /** All events up to this revision are applied. */
   #revision = 0;
@@ -47,9 +54,10 @@ export class UnsortedJobs {
   add(kv: KeyValue<Uint8Array>): void {
     const slot = slotOf(this.#layout.lineOf(kv.key) as string);
     const backlog = this.#backlogs.get(slot) ?? { jobs: undefined, others: 0, othersSince: Number.POSITIVE_INFINITY };
-    this.#backlogs.set(slot, backlog);
+    if (!this.#backlogs.has(slot)) this.#open(slot, backlog);
     if (backlog.jobs?.delete(kv.key) === true) this.#rememberedJobs -= 1;
-    if (backlog.others === 0 && (backlog.jobs?.size ?? 0) < SHARE * (REMEMBERED_MAX - this.#rememberedJobs)) {
+    const jobsMax = Math.max(SHARE * (REMEMBERED_MAX - this.#rememberedJobs), this.#newest.has(backlog) ? NEWEST.jobs : 0);
+    if (backlog.others === 0 && (backlog.jobs?.size ?? 0) < jobsMax) {
       const job = readyJob(this.#layout, kv, () => 0);
       backlog.jobs ??= new Map();
       this.#remembered.add(backlog.jobs.set(kv.key, job));
@@ -58,6 +66,19 @@ export class UnsortedJobs {
       backlog.others += 1;
       backlog.othersSince = Math.min(backlog.othersSince, kv.modRevision);
     }
+  }
+
+  #open(slot: number, backlog: Backlog): void {
+    this.#backlogs.set(slot, backlog);
+    if (this.#newest.add(backlog).size <= NEWEST.backlogs) return;
+    const oldest = this.#newest.values().next().value as Backlog;
+    this.#newest.delete(oldest);
+    if (oldest.jobs === undefined || this.#rememberedJobs <= REMEMBERED_MAX) return;
+    for (const { revision } of oldest.jobs.values()) oldest.othersSince = Math.min(oldest.othersSince, revision);
+    oldest.others += oldest.jobs.size;
+    this.#rememberedJobs -= oldest.jobs.size;
+    this.#remembered.delete(oldest.jobs);
+    oldest.jobs = undefined;
   }
 
   delete(key: string): void {
@@ -70,6 +91,7 @@ export class UnsortedJobs {
     if (backlog.jobs !== undefined) this.#remembered.delete(backlog.jobs);
     if (backlog.jobs?.size === 0) backlog.jobs = undefined;
     if (backlog.jobs !== undefined) this.#remembered.add(backlog.jobs);
+    if (backlog.jobs === undefined) this.#newest.delete(backlog);
     if (backlog.jobs === undefined && backlog.others === 0) this.#backlogs.delete(slot);
   }
 
@@ -94,6 +116,12 @@ export class UnsortedJobs {
       return same.tried ? [] : [same];
     });
     const chosen = new Set(front.slice(0, count >> 1));
+    const newestEnd = chosen.size + (count >> 2);
+    for (const { jobs } of newestEnd > chosen.size ? [...this.#newest].reverse() : []) {
+      if (chosen.size >= newestEnd) break;
+      const end = Math.min(newestEnd, chosen.size + NEWEST.jobs);
+      for (const job of jobs?.values() ?? []) if (!job.tried && chosen.add(job).size === end) break;
+    }
     const perBacklog = Math.ceil((count - chosen.size) / this.#remembered.size);
     for (const jobs of this.#remembered) {
       const end = Math.min(count, chosen.size + perBacklog);

@@ -35,7 +35,8 @@ import type {
   WorkQueueOptions,
 } from "./job-types.ts";
 import { QueueLayout } from "./layout.ts";
-import { type JobFilter, listJobs } from "./listing.ts";
+import { LineMap } from "./line-map.ts";
+import { type JobFilter, type JobReader, listJobs } from "./listing.ts";
 import { type FoundJob, JobLookup } from "./lookup.ts";
 import { checkedRateLimit, type QueueRateLimit } from "./permits.ts";
 import { type JobKind, JobPolicy, RETRY_NAMES } from "./policy.ts";
@@ -69,6 +70,7 @@ export class WorkQueue<V = string, K = string> {
   readonly #policy: JobPolicy;
   readonly #producer: Producer;
   readonly #lookup: JobLookup;
+  readonly #reader: JobReader;
   readonly #rateLimit: QueueRateLimit | undefined;
   #dispatcher: Dispatcher<V, K> | undefined;
   #retriedAtMs = Number.NEGATIVE_INFINITY;
@@ -89,6 +91,7 @@ export class WorkQueue<V = string, K = string> {
     this.#policy = new JobPolicy(layout, kind, options);
     this.#rateLimit = options?.rateLimit === undefined ? undefined : checkedRateLimit(options.rateLimit);
     this.#lookup = new JobLookup(this.#records, layout);
+    this.#reader = { client: this.#records, layout, lines: new LineMap(this.#records, layout) };
     this.#producer = new Producer(this.#records, layout);
   }
 
@@ -206,7 +209,7 @@ export class WorkQueue<V = string, K = string> {
    */
   async cancelKey(key: string, options?: CallOptions): Promise<number> {
     CALL_OPTIONS.check("cancelKey", options);
-    return cancelLine(this.#records, this.#layout, encodeLine(key), options ?? {});
+    return cancelLine(this.#reader, encodeLine(key), options ?? {});
   }
 
   /**
@@ -319,7 +322,7 @@ export class WorkQueue<V = string, K = string> {
 
   async *#list(filter: JobFilter, options: CallOptions): AsyncGenerator<JobStatus<V>> {
     const nowMs = this.#client.clock.wallMs();
-    for await (const job of listJobs(this.#records, this.#layout, filter, nowMs, options)) yield this.#statusOf(job, nowMs);
+    for await (const job of listJobs(this.#reader, filter, nowMs, options)) yield this.#statusOf(job, nowMs);
   }
 
   #statusOf({ entry: { key, value }, payload, isAborted }: Omit<FoundJob, "folder">, nowMs: number): JobStatus<V> {
