@@ -110,6 +110,7 @@ export interface Vitals {
         readonly awaitedFreeBytes?: number | undefined;
       }
     | undefined;
+  readonly compactionDelay?: CompactionDelay | undefined;
   /** Absent until enough samples exist. */
   readonly growth?: Growth | undefined;
   readonly autoCompaction?: AutoCompaction | undefined;
@@ -220,6 +221,12 @@ export interface Growth {
   /** 0 if the store does not grow steadily. */
   readonly bytesPerSecond: number;
   readonly overSeconds: number;
+}
+
+/** A slow backup or snapshot has kept a compaction from removing rows. */
+export interface CompactionDelay {
+  readonly seconds: number;
+  readonly heldBytes: number;
 }
 
 export type AutoCompaction =

@@ -1,6 +1,6 @@
 /** This member's measurements for the health checks. */
 
-import type { AutoCompaction, Vitals } from "../../api/diagnostics.contract.ts";
+import type { AutoCompaction, CompactionDelay, Vitals } from "../../api/diagnostics.contract.ts";
 import type { ServerConfig } from "../../server/config/config.ts";
 import type { Parts } from "../../server/member/parts.ts";
 import type { Peers } from "../../server/member/peers.ts";
@@ -8,7 +8,7 @@ import type { Pressure } from "../../server/space/pressure.ts";
 
 export interface VitalsParts extends Parts<"backup" | "consensus"> {
   readonly peers: Peers;
-  readonly background: { readonly space: { readonly pressure: Pressure } };
+  readonly background: { readonly space: { readonly pressure: Pressure; readonly compactionDelay: CompactionDelay | undefined } };
 }
 
 /** Measures the process and its history. */
@@ -29,6 +29,7 @@ export async function vitalsHere(member: VitalsParts, processVitals: ProcessVita
     foreignFounders: member.consensus.secondCluster.foreignFounders.map(String),
     splitFrom: member.consensus.spared.running.map(String),
     memory: member.background.space.pressure.memory,
+    compactionDelay: member.background.space.compactionDelay,
     autoCompaction: autoCompactionOf(config),
     autopilot: config.autopilot === true ? { actions: member.autopilotActions.recent() } : undefined,
     backup: member.backup?.status,

@@ -102,6 +102,7 @@ describe("one member of three", () => {
     [{ status: { storeBytes: 7.9e8, storeBytesInUse: 7.9e8 } }, undefined],
     [{ status: { storeBytes: 8e8, storeBytesInUse: 8e8 } }, "warning quota", "80 % of its quota on n3 (800 MB of 1.0 GB)"],
     [{ status: { storeBytes: 5e8 } }, "note fragmentation"],
+    [{ vitals: { compactionDelay: { seconds: 45, heldBytes: 14e7 } } }, "warning compaction-delayed", "holds 140 MB"],
     [{ vitals: { store: { format: 2, brotliBytes: 6e7 } } }, undefined],
     [{ vitals: { store: { format: 3, brotliBytes: 6e6 } } }, "note store-conversion", "6"],
     [{ vitals: { store: { format: 3, brotliBytes: 6e6, awaitedFreeBytes: 14e7 } } }, "note store-conversion", "until 140 MB of disk space"],

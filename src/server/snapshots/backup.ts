@@ -55,12 +55,14 @@ export async function* sendBackup(
   };
   addAbortListener(signal, onAbort);
   try {
+    copy.sentBytes = 0;
     hash = await sha256Of(writer.sizeBytes);
     let remainingBytes = writer.sizeBytes;
     for await (const blob of blobsOf(copy, writer, defer)) {
       if (signal.aborted) throw abortError(signal);
       await hash.update(blob);
       remainingBytes -= blob.length;
+      copy.sentBytes += blob.length;
       yield { blob, remainingBytes };
     }
     yield { blob: await hash.digest(), remainingBytes: 0 };

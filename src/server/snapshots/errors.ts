@@ -27,10 +27,10 @@ export class SnapshotSwapError extends EtcdError {
   }
 }
 
-/** A copy kept compacted rows for which the member has no space. The reader may retry. */
+/** A copy kept compacted rows that the member can keep no longer. The reader may retry. */
 export class CopyAbortedError extends EtcdError {
-  constructor(lacking: "disk space" | "memory") {
-    const message = `the snapshot was read too slowly, and the member lacks the ${lacking} to keep its compacted revisions any longer; try again`;
+  constructor(why: string) {
+    const message = `the snapshot was read too slowly while a compaction waited for its end: ${why}; try again`;
     super("copy-too-slow", GrpcCode.Aborted, message);
     this.name = "CopyAbortedError";
   }

@@ -34,6 +34,8 @@ export class StateCopy {
   readonly position: BackendPosition;
   readonly confState: ConfState;
   readonly deadlineCount: number;
+  /** The progress of a backup that a client reads. Undefined for snapshots and uploads. */
+  sentBytes: number | undefined;
   readonly #state: State;
   readonly #isCompacting: boolean;
   readonly #history: HistoryView;

@@ -12,6 +12,7 @@
  * one, a write that does not fit waits instead.
  */
 
+import type { CompactionDelay } from "../../api/diagnostics.contract.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { addAbortListener, endingOf } from "../../base/async/abort-listeners.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -100,6 +101,10 @@ export class SpaceGuard {
 
   get pressure(): Pressure {
     return { quota: this.#quota, memory: this.#memory?.usage() };
+  }
+
+  get compactionDelay(): CompactionDelay | undefined {
+    return this.#held.delay;
   }
 
   /**

@@ -84,6 +84,13 @@ const BASE_SIZE_BYTES = 16_384;
 
 export const EMPTY_CONF_STATE: ConfState = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
+/** An open `StateCopy`. */
+export interface OpenCopy {
+  readonly holdsUp: boolean;
+  readonly sentBytes: number | undefined;
+  close(reason: Error): void;
+}
+
 export class State {
   readonly backend: Backend;
   readonly writer: BackendWriter;
@@ -92,8 +99,7 @@ export class State {
   readonly membership: Membership;
   readonly alarms: Alarms;
   readonly auth: AuthStore;
-  /** The open `StateCopy`s. */
-  readonly copies = new Set<{ readonly holdsUp: boolean; close(reason: Error): void }>();
+  readonly copies = new Set<OpenCopy>();
   appliedIndex: LogIndex;
   appliedTerm: Term;
   confState: ConfState;

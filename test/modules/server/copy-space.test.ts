@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, expect, onTestFinished, test } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { backupHashKv } from "../../../src/add-ons/offline/backup-file.ts";
 import * as api from "../../../src/api/index.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
@@ -136,8 +136,14 @@ test("with a fifth of the store's size free, under writes, a backup is made and 
 const QUOTA_BYTES = 4 << 20;
 const SMALL_VALUE_BYTES = 100_000;
 
+interface StalledBackup {
+  readonly member: EtcdServer;
+  readBlob(): Promise<void>;
+  finish(): Promise<Uint8Array>;
+}
+
 /** A member with a small quota and 2 MB of keys, and a backup whose client has stopped reading. */
-async function stalledBackup(config: EtcdConfig): Promise<{ member: EtcdServer; finish: () => Promise<Uint8Array> }> {
+async function stalledBackup(config: EtcdConfig): Promise<StalledBackup> {
   cluster = await startCluster(["a"], { quotaBackendBytes: QUOTA_BYTES, ...config });
   const member = cluster.member("a");
   for (let i = 0; i < 20; i++) await overwrite(member, i);
@@ -147,7 +153,8 @@ async function stalledBackup(config: EtcdConfig): Promise<{ member: EtcdServer; 
     for (let next = await backup.next(); next.done !== true; next = await backup.next()) blobs.push(next.value.blob);
     return Buffer.concat(blobs);
   };
-  return { member, finish };
+  const readBlob = async (): Promise<void> => void blobs.push((await backup.next()).value.blob);
+  return { member, readBlob, finish };
 }
 
 function overwrite(member: EtcdServer, n: number): Promise<unknown> {
@@ -189,24 +196,74 @@ test("live data still meets the quota during a backup", async () => {
   expect(member.server.store.keyCount).toBeGreaterThan(38);
 });
 
-test("a stalled backup is aborted only when the disk would fill, and nothing stays behind", async () => {
-  const clock = new VirtualClock();
-  let freeBytes = 100 << 20;
-  const { member, finish } = await stalledBackup({ clock, disk: { ...systemDisk(), freeBytes: async () => freeBytes } });
-  const { store, state } = member.server;
-  for (let i = 0; i < 10; i++) await overwrite(member, i);
-  await compact(member);
-  await clock.advance(180_000);
-  expect([store.isRemovalHeldUp, state.copies.size]).toEqual([true, 1]);
+/** A backup that holds 1 MB of compacted rows, on a virtual clock and a disk of the given size. */
+async function holdingBackup(space = { free: 1e12, total: 1e12 }): Promise<StalledBackup & { clock: VirtualClock; lines: string[] }> {
+  const [clock, lines] = [new VirtualClock(), [] as string[]];
+  const disk = { ...systemDisk(), freeBytes: async () => space.free, totalBytes: async () => space.total };
+  const backup = await stalledBackup({ clock, disk, logger: recording(lines) });
+  for (let i = 0; i < 10; i++) await overwrite(backup.member, i);
+  await compact(backup.member);
+  await eventually("the held rows are measured", async () => {
+    await clock.advance(100);
+    return backup.member.server.store.compactedBytes > 0;
+  });
+  return { ...backup, clock, lines };
+}
 
-  freeBytes = 5 * SMALL_VALUE_BYTES;
+async function expectAbort({ member, finish, clock }: StalledBackup & { clock: VirtualClock }, why: string): Promise<void> {
+  const { store, state } = member.server;
   await eventually("the compaction ends", async () => {
-    await clock.advance(1000);
+    await clock.advance(100);
     return !store.compactionPending;
   });
-  await expect(finish()).rejects.toMatchObject({ reason: "copy-too-slow", message: expect.stringContaining("disk space") });
+  await expect(finish()).rejects.toMatchObject({ reason: "copy-too-slow", message: expect.stringContaining(why) });
   expect([store.readerCount, state.copies.size]).toEqual([0, 0]);
   expect((await backupOf(member)).length).toBeGreaterThan(0);
+}
+
+test("a slow backup continues and is reported, until it makes no progress for a minute", async () => {
+  const backup = await holdingBackup();
+  const { member, clock, lines } = backup;
+  for (let i = 0; i < 4; i++) {
+    await backup.readBlob();
+    await clock.advance(55_000);
+  }
+  expect(member.server.state.copies.size).toBe(1);
+  expect(lines.filter((line) => line.startsWith("a slow backup or snapshot delays a compaction"))).toHaveLength(1);
+  const delay = async (): Promise<unknown> => (await member.server.serviceCore.vitals()).compactionDelay;
+  expect(await delay()).toEqual({ seconds: expect.closeTo(220, -1), heldBytes: member.server.store.compactedBytes });
+
+  await clock.advance(7000);
+  expect(member.server.state.copies.size).toBe(0);
+  await expectAbort(backup, "has read nothing for a minute");
+  expect(await delay()).toBeUndefined();
+}, 60_000);
+
+test("a stalled backup that delays no compaction has no time limit", async () => {
+  const clock = new VirtualClock();
+  const { finish } = await stalledBackup({ clock });
+  await clock.advance(180_000);
+  expect((await finish()).length).toBeGreaterThan(20 * SMALL_VALUE_BYTES);
+}, 60_000);
+
+test.for([
+  { when: "the disk would fill", total: 1e12, enough: 100e6, short: 0.5e6 },
+  { when: "a kubelet would soon evict the pod", total: 50e6, enough: 11e6, short: 9e6 },
+])("a backup is aborted when $when, and nothing stays behind", { timeout: 60_000 }, async ({ total, enough, short }) => {
+  const space = { free: enough, total };
+  const backup = await holdingBackup(space);
+  await backup.clock.advance(5000);
+  expect(backup.member.server.state.copies.size).toBe(1);
+  space.free = short;
+  await expectAbort(backup, "disk space");
+});
+
+test("a backup is aborted when it holds more than its limit", async () => {
+  const backup = await holdingBackup();
+  const held = vi.spyOn(backup.member.server.store, "compactedBytes", "get").mockReturnValue(257 << 20);
+  await backup.clock.advance(1000);
+  held.mockRestore();
+  await expectAbort(backup, "exceed the space quota");
 }, 60_000);
 
 test("the gauges for files follow the disk, and the database size stays logical", async () => {

@@ -98,6 +98,15 @@ const fragmentation: Check = ({ members }) =>
     return [finding("fragmentation", "note", [member], summary, "Run holdfastctl defrag on it. It responds slowly meanwhile.")];
   });
 
+const compactionDelay: Check = ({ members }) =>
+  members.flatMap((member) => {
+    const delay = member.vitals?.compactionDelay;
+    if (delay === undefined) return [];
+    const summary = `A slow backup or snapshot has delayed a compaction on ${nameOf(member)} for ${duration(delay.seconds)}, and holds ${size(delay.heldBytes)}.`;
+    const advice = "Check the destination of the backup, or the member that receives the snapshot. The compaction continues when it ends.";
+    return [finding("compaction-delayed", "warning", [member], summary, advice)];
+  });
+
 const storeConversion: Check = ({ members }) => {
   const slowBytes = ({ vitals }: MemberReport): number => vitals?.store?.brotliBytes ?? 0;
   const awaitedBytes = ({ vitals }: MemberReport): number => vitals?.store?.awaitedFreeBytes ?? 0;
@@ -147,4 +156,4 @@ export function backupOf(members: readonly MemberReport[]): BackupState | undefi
   return { ...main, lagMs: Math.max(...states.map(({ lagMs }) => lagMs)), failing: worst?.failing === true, lastError: worst?.lastError };
 }
 
-export const STORAGE_CHECKS: readonly Check[] = [alarms, quota, fragmentation, storeConversion, backup];
+export const STORAGE_CHECKS: readonly Check[] = [alarms, quota, fragmentation, compactionDelay, storeConversion, backup];
