@@ -262,7 +262,8 @@ export class Liveness {
     };
     const voters = conf.voters.length === 0 ? world.machines.slice(0, world.plan.members) : conf.voters.map((id) => this.#machineOf(id));
     // A rollback that lost nothing is never healed. Such voters may be needed after others were demoted.
-    const damaged = conf.voters.map((id) => world.byMember.get(id)).filter((one) => one?.damaged === true && one.life?.ready === true);
+    // They need not be ready: a replica outside the core cannot become ready without its leader.
+    const damaged = conf.voters.map((id) => world.byMember.get(id)).filter((one) => one?.damaged === true && one.server !== undefined);
     let grew = false;
     for (const machine of [...this.#dice.shuffled(voters), ...damaged]) {
       if (conf.voters.length > 0 && isQuorum(conf, has)) break;
