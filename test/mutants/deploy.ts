@@ -97,6 +97,11 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     edits: [{ file: "src/add-ons/recovery/member/fence.ts", from: "if (heartbeat.enforces) return NO_LEASE;", to: "" }],
   },
   {
+    name: "deploy-slow-bucket-pauses",
+    breaks: "a slow bucket pauses no cluster that a dead bucket does not",
+    edits: [{ file: "src/add-ons/recovery/member/fence.ts", from: "attempts.areTooSlow = heartbeat.isOverdue;", to: "void 0;" }],
+  },
+  {
     name: "deploy-ready-on-ending-lease",
     breaks: "without failover, a deploy while the bucket hangs fails no write",
     edits: [{ file: "src/add-ons/recovery/member/recovering-member.ts", from: "if (mayCloseSoon)", to: "if (false)" }],

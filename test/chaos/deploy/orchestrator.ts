@@ -3,7 +3,7 @@
 import type { JoinConfig } from "../../../src/embed/start.ts";
 import { totalLoss } from "./scenarios/disaster.ts";
 import { crashDuringUpdate, crashLoop, loseVolumes, partition, reschedule } from "./scenarios/faults.ts";
-import { automaticRestore, failover } from "./scenarios/generations.ts";
+import { automaticRestore, failover, shortLease } from "./scenarios/generations.ts";
 import { blueGreen, dnsOutage, evict, rollback, rollingUpdate, scale, stopAll } from "./scenarios/graceful.ts";
 import { forcedMinority, forgottenCluster, founding, neighbour, partialDns, restoreEach, wipedFounder } from "./scenarios/identity.ts";
 import { blockingJobs, changingCron, drainingJobs, fullQuota, poisonJob } from "./scenarios/jobs.ts";
@@ -50,6 +50,8 @@ const SCENARIOS = {
   "forced-minority": { weight: 1, run: forcedMinority },
   "total-loss": { weight: 1, run: totalLoss },
   failover: { weight: 1, run: failover },
+  // Runs only with `--only`.
+  "short-lease": { weight: 0, run: shortLease },
   "automatic-restore": { weight: 1, run: automaticRestore },
   "slow-recovery": { weight: 1, run: slowRecovery },
   "blocking-jobs": { weight: 1, run: blockingJobs },
@@ -107,5 +109,6 @@ function nextScenario(service: Service, names: readonly ScenarioName[]): Scenari
   const fitting = names.filter((name) => (SCENARIOS[name] as Scenario).fits?.(service) ?? true);
   // A large service is expensive to simulate, so it soon shrinks again.
   if (fitting.length === 0 || (service.pods.length > 5 && dice.percent(40))) return "scale";
-  return dice.weighted<ScenarioName>(Object.fromEntries(fitting.map((name) => [name, SCENARIOS[name].weight])));
+  const weights = fitting.map((name) => [name, SCENARIOS[name].weight || Number(fitting.length === 1)]);
+  return dice.weighted<ScenarioName>(Object.fromEntries(weights));
 }

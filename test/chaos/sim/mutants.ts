@@ -64,6 +64,7 @@ const HUNTS: readonly Hunt[] = [
   { name: "deploy-backup-keeps-hole", deploy: deploying(10, "total-loss") },
   { name: "deploy-serves-without-lease", deploy: deploying(4, "failover") },
   { name: "deploy-ready-on-ending-lease", deploy: deploying(1, "automatic-restore") },
+  { name: "deploy-slow-bucket-pauses", deploy: deploying(1, "short-lease") },
   { name: "deploy-only-leader-beats", deploy: deploying(4, "failover") },
   { name: "deploy-drops-log-tail", deploy: deploying(4, "failover") },
   { name: "deploy-term-falls", deploy: deploying(4, "failover") },

@@ -66,6 +66,18 @@ test.each([
   expect(member.whyClosed).toBe(whyClosed);
 });
 
+test.each([
+  ["does not pause after a slow heartbeat", undefined, true, true, undefined],
+  ["does not pause after a slow conflict within the lease", CONFLICT, true, true, undefined],
+  ["checks after a slow conflict outside the lease, which may be a claim", CONFLICT, false, true, fence.CHECKING],
+  ["checks after a timely heartbeat, because only a pause can have ended the lease", undefined, true, false, fence.CHECKING],
+])("when its lease ends, a member %s", async (_, problem, isValid, isOverdue, whyClosed) => {
+  const heartbeat = { lease: { isValid }, isOverdue, problem, renew: async () => undefined };
+  const { member } = await runFence(heartbeat);
+  heartbeat.lease.isValid = false;
+  expect(member.whyClosed).toBe(whyClosed);
+});
+
 test("a member with a short lease gives the bucket the documented third of that lease", async () => {
   const leaseMs = 4800;
   const heartbeat = { lease: { isValid: true }, intervalMs: leaseMs / 6, renew: () => new Promise(() => undefined) };

@@ -3,7 +3,8 @@
  *
  * Invariant: a superseded member never serves. With failover, any other one serves only within its
  * lease. Without failover, or on the promises of the in-sync replicas, it also serves after it has
- * tried the bucket and its peers in vain, since its start and since its last long pause.
+ * tried the bucket and its peers in vain, since its start and since its last long pause. An attempt
+ * that ends with an overdue heartbeat is in vain too: the bucket is too slow to keep the lease valid.
  */
 import { pause, settlesWithin } from "../../../base/async/waiting.ts";
 import { NEW_MEMBER } from "../../../server/directory/heal-marker.ts";
@@ -36,6 +37,14 @@ const STARTING_TICK_MS = 25;
 /** After a failure, each member asks all others, so a larger cluster retries less often. */
 const RETRY_MS_PER_MEMBER = 100;
 
+interface Attempts {
+  haveFailed: boolean;
+  /** The last one has left the heartbeat overdue, even if it has succeeded. */
+  areTooSlow: boolean;
+}
+
+const noAttempts = (): Attempts => ({ haveFailed: false, areTooSlow: false });
+
 export class Fence {
   readonly heartbeat: Heartbeat | undefined;
   readonly #context: RecoveryContext;
@@ -47,7 +56,7 @@ export class Fence {
   /** A request has named a successor, which no response has confirmed yet. */
   #isSuspected = false;
   /** Replaced whenever earlier attempts stop counting. */
-  #attempts = { haveFailed: false };
+  #attempts = noAttempts();
 
   constructor(context: RecoveryContext, member: ServingMember, view: MemberView) {
     this.#context = context;
@@ -66,7 +75,7 @@ export class Fence {
     if (heartbeat.enforces) return NO_LEASE;
     if (this.#sinceTick.elapsedMs > PAUSE_MS) this.tick();
     // As in etcd, a member without a leader serves serializable reads.
-    return this.#surveys > 0 || (this.#view.hasLeader && !this.#attempts.haveFailed) ? CHECKING : undefined;
+    return this.#surveys > 0 || (this.#view.hasLeader && !this.#hasTriedInVain) ? CHECKING : undefined;
   }
 
   /**
@@ -76,7 +85,11 @@ export class Fence {
   get mayCloseSoon(): boolean {
     const { heartbeat } = this;
     if (heartbeat === undefined || heartbeat.isUnsupported || heartbeat.enforces || !heartbeat.lease.isValid) return false;
-    return heartbeat.isOverdue && !this.#hasRenewed && (this.#surveys > 0 || !this.#attempts.haveFailed);
+    return heartbeat.isOverdue && !this.#hasRenewed && (this.#surveys > 0 || !this.#hasTriedInVain);
+  }
+
+  get #hasTriedInVain(): boolean {
+    return this.#attempts.haveFailed || this.#attempts.areTooSlow;
   }
 
   /** To be called about once a second. */
@@ -85,9 +98,10 @@ export class Fence {
     this.#sinceTick = new Stopwatch(this.#member);
     if (!wasPaused || this.heartbeat === undefined || this.heartbeat.lease.isValid) return;
     const { record } = this.#context;
+    // A bucket that is only slow can still show a successor, so it gets the full time.
     if (this.#attempts.haveFailed && record !== undefined) void this.#survey(RECHECK_MS, readRecord(this.#context, record));
     else {
-      this.#attempts = { haveFailed: false };
+      this.#attempts = noAttempts();
       void this.#survey(RECORD_TIMEOUT_MS);
     }
   }
@@ -110,7 +124,7 @@ export class Fence {
       if (heartbeat.failsOver && heartbeat.problem === undefined && this.#member.consensus.driver.isLeader) pauseMs = LEADER_TICK_MS;
       if (!this.#view.hasLeader) {
         // Another replica may claim the record just as the quorum returns.
-        if (this.#context.record?.store.problem === undefined) this.#attempts = { haveFailed: false };
+        if (this.#context.record?.store.problem === undefined) this.#attempts = noAttempts();
       } else if (publisher.published && quarantine.healer === undefined && heartbeat.isDue) {
         await this.#renew(heartbeat, signal);
         if (heartbeat.problem !== undefined) pauseMs += RETRY_MS_PER_MEMBER * this.#member.state.membership.size;
@@ -130,6 +144,8 @@ export class Fence {
     this.#hasRenewed ||= heartbeat.problem === undefined;
     // After a conflict, the next read may show a successor.
     if (heartbeat.problem !== CONFLICT) attempts.haveFailed = heartbeat.problem !== undefined;
+    // Within the lease, a conflict is with a peer's heartbeat.
+    if (heartbeat.problem !== CONFLICT || heartbeat.lease.isValid) attempts.areTooSlow = heartbeat.isOverdue;
   }
 
   async #survey(withinMs: number, reading?: Promise<unknown>): Promise<void> {

@@ -2,7 +2,9 @@
  * Partial disasters of a service with a cluster record. With failover, none of them has an
  * operator. Without it, an operator runs the recovery command where data survives without a quorum.
  */
+
 import type { EtcdClient } from "../../../../src/client/index.ts";
+import type { JoinConfig } from "../../../../src/embed/start.ts";
 import { DATA } from "../../sim/machine.ts";
 import { BackedService, RECORD } from "../backed-service.ts";
 import type { Pod } from "../pod.ts";
@@ -11,12 +13,16 @@ import { deployWithoutBucket, loseAfterStall } from "./combined.ts";
 import { DEATHS } from "./faults.ts";
 import { secondService } from "./identity.ts";
 import { type Disasters, LONG_MS, WITH_FAILOVER } from "./in-sync.ts";
+import { SLOW_BUCKET } from "./slow-bucket.ts";
 
 const DISASTERS_PER_DEPLOY = 10;
+/** A short lease has more heartbeats to simulate. */
+const SHORT_LEASE_DISASTERS = 4;
+/** Every run begins with the first disasters of its list. */
+const FIXED_DISASTERS = 2;
 
 const PROXY_STATUSES = [503, 503, 503, 502, 404, 302];
 
-/** Every run begins with these. */
 const COMBINED: Disasters = {
   "loss after a stall": [15, loseAfterStall],
   "deploy without the bucket": [10, deployWithoutBucket],
@@ -38,22 +44,36 @@ const DISASTERS: Disasters = {
   staging: [2, staging],
 };
 
-export const failover = (main: Service): Promise<void> => run(main, true);
-export const automaticRestore = (main: Service): Promise<void> => run(main, false);
+/** For a lease that a slow bucket cannot keep valid. */
+const WITH_SHORT_LEASE: Disasters = {
+  ...SLOW_BUCKET,
+  pause: [15, pauseSome],
+  partition: [15, cutOff],
+  "bucket outage": [5, bucketOutage],
+};
 
-async function run(main: Service, hasFailover: boolean): Promise<void> {
+export const failover = (main: Service): Promise<void> => run(main, true, { ...DISASTERS, ...WITH_FAILOVER });
+export const automaticRestore = (main: Service): Promise<void> => run(main, false, DISASTERS);
+export const shortLease = (main: Service): Promise<void> =>
+  run(main, true, WITH_SHORT_LEASE, {
+    failoverLease: main.world.dice.pick([5000, 5000, 10_000]),
+    electionTimeout: 500,
+    pauseWithoutBucket: false,
+  });
+
+async function run(main: Service, hasFailover: boolean, disasters: Disasters, settings: JoinConfig = {}): Promise<void> {
   const { world } = main;
   const { dice } = world;
   const founders = dice.pick([2, 3, 3, 3, 5]);
-  const disasters = { ...DISASTERS, ...(hasFailover && WITH_FAILOVER) };
-  const mode = { failover: hasFailover, pauseWithoutBucket: dice.percent(50) };
+  const mode = { failover: hasFailover, pauseWithoutBucket: dice.percent(50), ...settings };
   const options = { backupUrl: "s3://backup", backupRestore: "auto", ...mode, shrinkOnClose: dice.percent(50) } as const;
   const site = new BackedService(secondService(main, { hasVolumes: false, founders, options }));
   await site.service.launch(site.service.createMany(founders));
   await site.settle();
+  const count = disasters === WITH_SHORT_LEASE ? SHORT_LEASE_DISASTERS : DISASTERS_PER_DEPLOY;
   const weights = Object.fromEntries(Object.entries(disasters).map(([key, [weight]]) => [key, weight]));
-  for (let number = 0; number < DISASTERS_PER_DEPLOY; number++) {
-    const name = Object.keys(COMBINED)[number] ?? dice.weighted(weights);
+  for (let number = 0; number < count; number++) {
+    const name = Object.keys(disasters).slice(0, FIXED_DISASTERS)[number] ?? dice.weighted(weights);
     const proxyStatus = dice.percent(35) ? dice.pick(PROXY_STATUSES) : undefined;
     world.network.proxyStatus = proxyStatus;
     world.trace("orchestrator", `== disaster: ${name} ${JSON.stringify({ ...site.service.config, proxyStatus })}`);
