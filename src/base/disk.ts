@@ -39,10 +39,10 @@ export interface Disk {
    * `0`. Absent if the implementation cannot tell.
    */
   fileId?(path: string): Promise<string>;
-  /** The free space on the file system of `path`. Absent if the implementation cannot tell. */
-  freeBytes?(path: string): Promise<number>;
-  /** The size of that file system. Absent if the implementation cannot tell. */
-  totalBytes?(path: string): Promise<number>;
+  /** The free space on the file system of `path`. Absent or undefined if it is unknown. */
+  freeBytes?(path: string): Promise<number | undefined>;
+  /** The size of that file system. Absent or undefined if it is unknown. */
+  totalBytes?(path: string): Promise<number | undefined>;
 }
 
 /** True if two results of {@link Disk.fileId} differ in a part that both know. */

@@ -1,11 +1,27 @@
 import { closeSync, existsSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
-import { cachedReadWith, systemCachedRead } from "./cached-read.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { CACHESTAT, CachedReads, CHECKS_PER_SURVEY, FilePages, KNOWN_MS, MISSES_MAX, systemCachedReads } from "./cached-read.ts";
 import type { Koffi } from "./koffi.ts";
 
 const ERRNO = { EINTR: 4, EAGAIN: 11, EOPNOTSUPP: 95 };
+const PREADV2 = 0;
+
+/** `cachedPages` is undefined for a kernel without `cachestat`. */
+function fakeKernel(kernel: { count: number; errno?: number; cachedPages?: number | undefined }, mayUseCachestat = true) {
+  const calls = { preadv2: 0, cachestat: 0 };
+  const syscall = (number?: unknown, _fd?: unknown, _range?: unknown, counts?: unknown): number => {
+    if (number === undefined) return 4096;
+    calls[number === CACHESTAT ? "cachestat" : "preadv2"] += 1;
+    if (number === PREADV2) return kernel.count;
+    (counts as Uint32Array)[0] = kernel.cachedPages ?? 0;
+    return kernel.cachedPages === undefined ? -1 : 0;
+  };
+  const func = () => Object.assign(syscall, { async: syscall });
+  const koffi: Koffi = { load: () => ({ func }), errno: () => kernel.errno ?? 0, address: () => 0n, os: { errno: ERRNO } };
+  return { calls, reads: new CachedReads(koffi, PREADV2, mayUseCachestat) };
+}
 
 test.for([
   { count: 8, errno: 0, outcome: "read" },
@@ -14,11 +30,58 @@ test.for([
   { count: -1, errno: ERRNO.EAGAIN, outcome: "miss" },
   { count: -1, errno: ERRNO.EOPNOTSUPP, outcome: "unsupported" },
 ])("a result of $count with errno $errno for 8 bytes is $outcome", ({ count, errno, outcome }) => {
-  const koffi: Koffi = { load: () => ({ func: () => () => count }), errno: () => errno, address: () => 0n, os: { errno: ERRNO } };
-  expect(cachedReadWith(koffi, 0)(3, 0, new Uint8Array(8))).toBe(outcome);
+  expect(fakeKernel({ count, errno }).reads.read(3, new FilePages(), 0, new Uint8Array(8))).toBe(outcome);
 });
 
-const read = systemCachedRead();
+test.for([
+  { position: 4088, cachedPages: 0, preadv2: 0 },
+  { position: 4088, cachedPages: 1, preadv2: 1 },
+  { position: 4089, cachedPages: 1, preadv2: 0 },
+  { position: 4089, cachedPages: 2, preadv2: 1 },
+])("8 bytes at $position with $cachedPages cached pages take $preadv2 reads", ({ position, cachedPages, preadv2 }) => {
+  const { reads, calls } = fakeKernel({ count: 8, cachedPages });
+  expect(reads.read(3, new FilePages(), position, new Uint8Array(8))).toBe(preadv2 === 0 ? "miss" : "read");
+  expect(calls.preadv2).toBe(preadv2);
+});
+
+test.for([true, false])("without cachestat (allowed: %s), misses stay few reads ahead of the thread pool", (mayUseCachestat) => {
+  const kernel = { count: -1, errno: ERRNO.EAGAIN };
+  const { reads, calls } = fakeKernel(kernel, mayUseCachestat);
+  const readMany = (): string[] => Array.from({ length: 100 }, (_, fd) => reads.read(fd, new FilePages(), 0, new Uint8Array(8)));
+  readMany();
+  expect(calls.preadv2).toBe(MISSES_MAX);
+  reads.onPoolRead();
+  readMany();
+  expect(calls.preadv2).toBe(MISSES_MAX + 1);
+  reads.onPoolRead();
+  kernel.count = 8;
+  expect(readMany()).not.toContain("miss");
+  expect(calls.cachestat > 0).toBe(mayUseCachestat);
+});
+
+test("a file that is wholly cached needs no checks, until a read misses or time has passed", () => {
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  onTestFinished(() => now.mockRestore());
+  const kernel = { count: 8, cachedPages: 1 };
+  const { reads, calls } = fakeKernel(kernel);
+  const pages = new FilePages();
+  const checksOf = (count: number): number => {
+    calls.cachestat = 0;
+    for (let n = 0; n < count; n += 1) reads.read(3, pages, 0, new Uint8Array(8));
+    return calls.cachestat;
+  };
+  checksOf(CHECKS_PER_SURVEY);
+  expect(checksOf(10)).toBe(0);
+  now.mockReturnValue(KNOWN_MS);
+  expect(checksOf(10)).toBe(10);
+  checksOf(CHECKS_PER_SURVEY);
+  Object.assign(kernel, { count: 0, cachedPages: 0 });
+  calls.preadv2 = 0;
+  expect([checksOf(1000), calls.preadv2]).toEqual([999, 1]);
+});
+
+const reads = systemCachedReads();
+const read = reads?.read.bind(reads);
 
 test.for([tmpdir(), "/dev/shm"].filter(existsSync))(
   "a file in %s gives exactly the requested bytes, or none if it rejects the flag",
@@ -30,7 +93,7 @@ test.for([tmpdir(), "/dev/shm"].filter(existsSync))(
     const fd = openSync(join(directory, "file"), "r");
     onTestFinished(() => closeSync(fd));
     const buffer = Buffer.from("........");
-    const outcomes = [read?.(fd, 3, buffer.subarray(2, 6)), buffer.toString(), read?.(fd, 8, new Uint8Array(4))];
+    const outcomes = [read?.(fd, new FilePages(), 3, buffer.subarray(2, 6)), buffer.toString(), read?.(fd, new FilePages(), 8, new Uint8Array(4))];
     expect(outcomes).toEqual(outcomes[0] === "read" ? ["read", "..3456..", "miss"] : ["unsupported", "........", "unsupported"]);
   },
 );

@@ -1,8 +1,9 @@
 import * as fs from "node:fs";
-import { type FileHandle, link, mkdir, readdir, rename, rm, stat, statfs } from "node:fs/promises";
+import { type FileHandle, link, mkdir, readdir, rename, rm, stat } from "node:fs/promises";
 import type { Disk, DiskFile } from "../disk.ts";
-import { systemCachedRead } from "./cached-read.ts";
+import { FilePages, onPoolRead, systemCachedReads } from "./cached-read.ts";
 import { fileIdOf } from "./file-id.ts";
+import { fileSystemSpace } from "./file-system-space.ts";
 import { openFile } from "./open-file.ts";
 import { systemReadSlots } from "./read-slots.ts";
 import { flushDirectory, IS_WINDOWS, rejectDirectory, retryWhileShared } from "./windows.ts";
@@ -78,12 +79,10 @@ export function systemDisk(): Disk {
       }
     },
     async freeBytes(path) {
-      const { bavail, bsize } = await statfs(path);
-      return bavail * bsize;
+      return (await fileSystemSpace(path))?.freeBytes;
     },
     async totalBytes(path) {
-      const { blocks, bsize } = await statfs(path);
-      return blocks * bsize;
+      return (await fileSystemSpace(path))?.totalBytes;
     },
   };
 }
@@ -105,6 +104,7 @@ export function readNow(fd: number, position: number, into: Uint8Array): number 
 
 class SystemFile implements DiskFile {
   readonly #handle: FileHandle;
+  readonly #pages = new FilePages();
   #hasCachedReads = true;
 
   constructor(handle: FileHandle) {
@@ -126,6 +126,7 @@ class SystemFile implements DiskFile {
       return buffer.subarray(0, done);
     } finally {
       readSlots.release();
+      onPoolRead();
     }
   }
 
@@ -134,7 +135,7 @@ class SystemFile implements DiskFile {
   }
 
   readCached(position: number, into: Uint8Array): boolean {
-    const outcome = this.#hasCachedReads ? systemCachedRead()?.(this.#handle.fd, position, into) : undefined;
+    const outcome = this.#hasCachedReads ? systemCachedReads()?.read(this.#handle.fd, this.#pages, position, into) : undefined;
     if (outcome === "unsupported") this.#hasCachedReads = false;
     return outcome === "read";
   }

@@ -224,7 +224,7 @@ export class IndexSaver {
 }
 
 async function lacksSpace({ disk, directory }: IndexPlace, keys: number): Promise<boolean> {
-  return disk.freeBytes !== undefined && (await disk.freeBytes(directory)) < FREE_BYTES + keys * KEY_BYTES;
+  return ((await disk.freeBytes?.(directory)) ?? Number.POSITIVE_INFINITY) < FREE_BYTES + keys * KEY_BYTES;
 }
 
 function rowsIn({ rows, bytes }: RowTotals): number {

@@ -28,7 +28,7 @@ export async function requireSpace(
     const file = await disk.open(path, { readOnly: true });
     needed += await file.sizeBytes().finally(() => file.close());
   }
-  if ((await disk.freeBytes(config.dataDirectory)) >= needed) return;
+  if (((await disk.freeBytes(config.dataDirectory)) ?? needed) >= needed) return;
   const advice = "enlarge the volume, or delete member/kept-N folders that you no longer need";
   throw new ArchiveError(`the recovery needs ${Math.ceil(needed / 1e6)} MB of free space in ${config.dataDirectory}; ${advice}`);
 }
