@@ -44,3 +44,22 @@ test("a former leader waits for its transferee only while that is connected", as
   expect(timers).toHaveLength(0);
   await expect(transfer).rejects.toMatchObject({ reason: "leader-transfer-timeout" });
 });
+
+test.for([false, true])("a transfer succeeds if its target leads only between two checks (untilAborted: %s)", async (untilAborted) => {
+  const timers: (() => void)[] = [];
+  let nowMs = 0;
+  const leadership = new Leadership({
+    clock: { monotonicMs: () => nowMs, timer: (_ms: number, run: () => void) => void timers.push(run) },
+    driver: { isLeader: true, transferLeader: () => undefined, status: () => ({ transferee: 2n }) },
+    requestTimeoutMs: 7000,
+    stopped: () => undefined,
+  } as unknown as LeadershipOptions);
+  const transfer = leadership.transfer(2n as MemberId, { untilAborted });
+  for (const leader of [2n, 3n]) {
+    leadership.follow(leader as MemberId);
+    leadership.notifyListeners();
+  }
+  nowMs = 7000;
+  timers.pop()?.();
+  await expect(transfer).resolves.toBeUndefined();
+});

@@ -118,31 +118,36 @@ export class Leadership {
   }
 
   /**
-   * Resolves when `to` leads. `untilAborted`: gives up as soon as raft has (after an election
+   * Resolves when `to` has led. `untilAborted`: gives up as soon as raft has (after an election
    * timeout) or `to` has gone, instead of waiting for the request timeout.
    * @throws leader-transfer-timeout, the signal's error, why the member ended
    */
   transfer(to: MemberId, options: { signal?: AbortSignal | undefined; untilAborted?: boolean } = {}): Promise<void> {
     const { clock, driver, heartbeatMs, requestTimeoutMs } = this.#options;
-    return new Promise((resolve, reject) => {
+    let stopListening = (): void => undefined;
+    return new Promise<void>((resolve, reject) => {
       const started = clock.monotonicMs();
       let timer: Timer | undefined;
+      let hasLed = false;
       const check = (): void => {
         const stopped = this.#options.stopped();
-        if (this.#leader === to) resolve();
+        timer?.cancel();
+        if (hasLed || this.#leader === to) resolve();
         else if (stopped !== undefined) reject(stopped);
         else if (options.signal?.aborted === true) reject(abortError(options.signal));
         else if (clock.monotonicMs() - started >= requestTimeoutMs) reject(rpcError("leader-transfer-timeout"));
         else if (options.untilAborted === true && this.#hasTransferFailed(to)) reject(rpcError("leader-transfer-timeout"));
-        else {
-          timer = clock.timer(heartbeatMs, check);
-          return;
-        }
-        timer?.cancel();
+        else timer = clock.timer(heartbeatMs, check);
       };
+      // `to` may lead only between two checks.
+      stopListening = this.onChanged((leader) => {
+        hasLed ||= leader === to;
+        // A closing member keeps the rest of the interval, to forward the writes that it has held.
+        if (hasLed && options.untilAborted !== true) check();
+      });
       driver.transferLeader(to);
       check();
-    });
+    }).finally(() => stopListening());
   }
 
   #hasTransferFailed(to: MemberId): boolean {

@@ -3,7 +3,8 @@
  * files while the member serves.
  *
  * Invariant: after a successful call, no file of the store holds what a compaction or an auth
- * request removed before the call. A member without a leader knows only those that it has applied.
+ * request removed before the call. A member without a leader may not know them all. It still
+ * defragments, because that can free the space that it needs to recover, but the call then fails.
  */
 import * as api from "../../api/index.ts";
 import { pause } from "../../base/async/waiting.ts";
@@ -18,6 +19,8 @@ import type { ServiceCore } from "./core.ts";
 /** A defragmentation fails if a compaction is held up for so long. */
 const HELD_UP_MS_MAX = 30_000;
 const POLL_MS = 20;
+const WITHOUT_LEADER =
+  "holdfast: this member has defragmented its store, but has no leader and may still hold data that the cluster has removed; to erase that data, defragment again when it has a leader";
 
 type DefragmentCore = Pick<ServiceCore, "clock" | "access" | "admit" | "leader" | "linearizable" | "reading" | "onTimed" | "logger">;
 
@@ -82,20 +85,29 @@ export function createDefragment(core: DefragmentCore, deps: DefragmentDependenc
     }
   }
 
+  /** A compaction may have gone through another member. False if there is no leader to confirm it. */
+  async function catchUp(signal: AbortSignal | undefined): Promise<boolean> {
+    if (core.leader === NO_MEMBER) return false;
+    try {
+      await core.linearizable(signal);
+      return true;
+    } catch (error) {
+      if (core.leader !== NO_MEMBER) throw error;
+      return false;
+    }
+  }
+
   return async (_request, context) => {
     core.admit(context);
     await core.access.requireRoot(context);
-    // The compaction may have gone through another member. As in etcd, no quorum is required.
-    if (core.leader !== NO_MEMBER) {
-      await core.linearizable(context.signal)?.catch((error: unknown) => {
-        if (core.leader !== NO_MEMBER) throw error;
-      });
-    }
-    if (core.leader === NO_MEMBER) logger.warn({}, "defragmenting without a leader; data that other members have removed may remain");
+    const isCurrent = await catchUp(context.signal);
+    if (!isCurrent) logger.warn({}, "defragmenting without a leader; data that other members have removed may remain");
     next ??= last.then(run);
     const result = next;
     last = Promise.allSettled([result]);
     await result;
+    // Not `Unavailable`, which etcd's client would retry until it reports only its deadline.
+    if (!isCurrent) throw new EtcdError("not-erased", GrpcCode.FailedPrecondition, WITHOUT_LEADER);
     return api.DefragmentResponse.create();
   };
 }

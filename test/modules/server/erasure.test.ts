@@ -227,7 +227,7 @@ test("a defragmentation does not share a run that began before its compaction", 
   expect(findMarkers(storeIn(dataDir), [SECRET])).toEqual([]);
 });
 
-test("a follower first applies a compaction that went through the leader, and needs no quorum", LONG, async () => {
+test("a follower first applies a compaction that went through the leader, and reports the lack of a leader", LONG, async () => {
   const cluster = await startCluster(["a", "b", "c"]);
   onTestFinished(() => cluster.close());
   const leader = await cluster.leader();
@@ -245,6 +245,7 @@ test("a follower first applies a compaction that went through the leader, and ne
   await defragmenting;
   expect(findMarkers(storeIn(cluster.directory(name)), [SECRET])).toEqual([]);
   for (const other of cluster.names) if (other !== name) await cluster.stop(other);
-  await defragment(follower);
+  await eventually("it has no leader", () => follower.services.health.leader() === 0n);
+  await expect(defragment(follower)).rejects.toThrow("has defragmented its store, but has no leader");
   expect(runs).toHaveBeenCalledTimes(2);
 });
