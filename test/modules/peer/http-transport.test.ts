@@ -166,7 +166,8 @@ describe("raft messages", () => {
 });
 
 describe("connections", () => {
-  test("use the configured source address", async () => {
+  test("use the configured source address", async ({ skip }) => {
+    skip(process.platform === "darwin", "the loopback interface of macOS has only 127.0.0.1");
     let from: string | undefined;
     const listener = net.createServer((socket) => {
       from = socket.remoteAddress;

@@ -13,6 +13,9 @@
  *    version_set.cc: LogAndApply fsyncs the directory and the manifest).
  * 2. Make a sync write. The compaction reports no errors, but LevelDB rejects writes after a failed
  *    flush.
+ *
+ * On macOS, LevelDB's fsync leaves the data in the drive's cache. Node's fsync uses `F_FULLFSYNC`,
+ * which empties that cache, so a checkpoint ends with one there.
  */
 
 import { mkdir, readdir, stat } from "node:fs/promises";
@@ -226,6 +229,7 @@ export class LevelBackend implements Backend {
       // An empty range: nothing is compacted, the memtable is written out all the same. See above.
       await this.#db.compactRange(EMPTY_BYTES, EMPTY_BYTES);
       await this.#proveWritable();
+      if (process.platform === "darwin") await systemDisk().syncDirectory(this.#directory);
       this.#checkpoints += 1;
     } catch (error) {
       throw this.#poison(error);
