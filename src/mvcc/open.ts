@@ -77,6 +77,7 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   const index = new TreeIndex(tree);
   const wire = new RangeCache(options.rangeCacheBytesMax ?? options.cacheBytesMax, index);
   const rows = new Rows({
+    nowMs: options.nowMs,
     backend,
     index,
     list,

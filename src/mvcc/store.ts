@@ -44,7 +44,7 @@ import { checkRows, readUnread } from "./history/unread-rows.ts";
 import type { TreeIndex } from "./key-index/tree-index.ts";
 import { FIRST_REVISION, type Opened, type RowTotals, readAll } from "./open.ts";
 import { Estimates } from "./requests/estimates.ts";
-import { knownLeases } from "./requests/key-leases.ts";
+import { knownLeases, PastLeases } from "./requests/key-leases.ts";
 import { LongTxn } from "./requests/long-txn.ts";
 import { Prefetcher } from "./requests/prefetch.ts";
 import { ReadRoutes } from "./requests/read-routes.ts";
@@ -57,7 +57,7 @@ import type { ChangeList } from "./rows/changes.ts";
 import { CompactionHashes, HistoryHash, type RevisionHash } from "./rows/hash.ts";
 import { RecentChanges } from "./rows/recent-changes.ts";
 import type { RevisionPosition } from "./rows/revision.ts";
-import { Rows } from "./rows/rows.ts";
+import { type RowLoad, Rows } from "./rows/rows.ts";
 import { ValueCache } from "./rows/value-cache.ts";
 import { saveIndex } from "./saved-index.ts";
 import { StoreBrowser, type Turn } from "./store-browser.ts";
@@ -70,6 +70,8 @@ const RECENT_REVISIONS_MAX = 256;
 const RECENT_SHARE = 8;
 /** The free buffers for responses take up to 1/BUFFERS_SHARE of the value cache's size. */
 const BUFFERS_SHARE = 16;
+/** Likewise, for the leases of keys-only lists at past revisions. */
+const PAST_LEASES_SHARE = 8;
 /** Hashing this much takes a fraction of a second. */
 const HASHED_BYTES_MAX = 64 << 20;
 
@@ -136,6 +138,7 @@ export class MvccStore {
       revisionsMax: RECENT_REVISIONS_MAX,
     });
     this.#rows = new Rows({
+      nowMs: options.nowMs,
       backend: options.backend,
       index: opened.index,
       list: opened.list,
@@ -153,6 +156,7 @@ export class MvccStore {
       readers: this.#readers,
       stretch: new Stretch(this.#history),
       buffers: new ResponseBuffers(options.cacheBytesMax / BUFFERS_SHARE),
+      pastLeases: new PastLeases(options.cacheBytesMax / PAST_LEASES_SHARE),
       pieceBytes: options.pieceBytes,
     };
     this.reads = new ReadRoutes(this, cursorParts, options.answerBytesMax);
@@ -168,6 +172,15 @@ export class MvccStore {
       removeLinks: options.removeLinks,
     });
     if (opened.compactRevision > opened.compactFinished) this.#compactor.add(opened.compactRevision, opened.compactFinished, false);
+  }
+
+  /**
+   * The load that the applier waits for. A request that is executed in slices loads its response
+   * like any reader, so the oldest load stands in for it.
+   */
+  applierLoad(isLongRequest: boolean): RowLoad | undefined {
+    const loads = [...this.#rows.loads];
+    return loads.find(({ isUrgent }) => isUrgent) ?? (isLongRequest ? loads[0] : undefined);
   }
 
   /** Lets keys-only reads take current leases from the lessor. Until then they read the rows. */

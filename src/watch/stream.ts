@@ -285,6 +285,13 @@ export class WatchStream implements WatchStreamInterface {
     return this.#controlUnread >= CONTROL_UNREAD_CONGESTED;
   }
 
+  /** True if a watcher catches up, or the next response waits for a read of the store. */
+  get needsStore(): boolean {
+    const next = this.#queue[this.#head];
+    if (next instanceof LargeAnswer || (next !== undefined && hasPending(next))) return true;
+    return this.unsynced > 0 && [...this.#watchers.values()].some(({ state }) => state !== "synced" && state !== "compacted");
+  }
+
   /** Bytes waiting unread. */
   get queuedBytes(): number {
     return this.#budget.bytes;

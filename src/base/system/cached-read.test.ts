@@ -93,7 +93,11 @@ test.for([tmpdir(), "/dev/shm"].filter(existsSync))(
     const fd = openSync(join(directory, "file"), "r");
     onTestFinished(() => closeSync(fd));
     const buffer = Buffer.from("........");
-    const outcomes = [read?.(fd, new FilePages(), 3, buffer.subarray(2, 6)), buffer.toString(), read?.(fd, new FilePages(), 8, new Uint8Array(4))];
+    const outcomes = [
+      read?.(fd, new FilePages(), 3, buffer.subarray(2, 6)),
+      buffer.toString(),
+      read?.(fd, new FilePages(), 8, new Uint8Array(4)),
+    ];
     expect(outcomes).toEqual(outcomes[0] === "read" ? ["read", "..3456..", "miss"] : ["unsupported", "........", "unsupported"]);
   },
 );

@@ -2,27 +2,24 @@
  * Compares of transactions (docs/reference/semantics.md). All are evaluated on one state, before
  * anything of the request is executed.
  */
-
 import { type Compare, CompareResult, CompareTarget, type TxnRequest } from "../../api/index.ts";
-import type { Slicer } from "../../base/async/slicer.ts";
 import { compareBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
-import { TextMap } from "../../base/collections/text-map.ts";
 import { NO_LEASE } from "../../base/ids.ts";
 import { PositionList } from "../key-index/position-list.ts";
 import type { TreeIndex } from "../key-index/tree-index.ts";
 import type { StoredPair } from "../rows/row.ts";
-import { LOAD_CHUNK_ROWS, type Rows } from "../rows/rows.ts";
+import type { Rows } from "../rows/rows.ts";
 import { endOf, RANGE_NOW_PAIRS_MAX } from "./range.ts";
 
-/** The values that a compare over a range loads at a time. */
-const COMPARED_BYTES_MAX = 4 << 20;
+/** More compares over the rows of ranges are evaluated in slices, where they share a scan. */
+const ROW_SCANS_NOW_MAX = 2;
 
 /** True if the target is stored in the row rather than in the index. */
-function needsRow(compare: Compare): boolean {
+export function needsRow(compare: Compare): boolean {
   return compare.target === CompareTarget.VALUE || compare.target === CompareTarget.LEASE;
 }
 
-function relation(result: number, order: number): boolean {
+export function relation(result: number, order: number): boolean {
   switch (result) {
     case CompareResult.EQUAL:
       return order === 0;
@@ -42,7 +39,7 @@ function relation(result: number, order: number): boolean {
  * Orders the stored value against the given one. An unset oneof field counts as 0 or empty, and an
  * unknown target as equal. `pair` is needed only for VALUE and LEASE.
  */
-function order(compare: Compare, main: number, create: number, version: number, pair: StoredPair | undefined): number {
+export function order(compare: Compare, main: number, create: number, version: number, pair: StoredPair | undefined): number {
   switch (compare.target) {
     case CompareTarget.VERSION:
       return version - (compare.version ?? 0);
@@ -63,7 +60,7 @@ function order(compare: Compare, main: number, create: number, version: number, 
 }
 
 /** With no key in its range, a compare of values is false. Any other is evaluated against zeros. */
-function holdsForNone(compare: Compare): boolean {
+export function holdsForNone(compare: Compare): boolean {
   return compare.target !== CompareTarget.VALUE && relation(compare.result, order(compare, 0, 0, 0, undefined));
 }
 
@@ -112,100 +109,14 @@ export function allHoldNow(
   revision: number,
   load: boolean,
 ): boolean | undefined {
+  let scans = 0;
   for (const compare of compares) {
+    if (!load && compare.rangeEnd.length > 0 && needsRow(compare)) scans += 1;
+    if (scans > ROW_SCANS_NOW_MAX) return undefined;
     const holds = holdsNow(index, rows, compare, revision, load);
     if (holds !== true) return holds;
   }
   return true;
-}
-
-/**
- * `allHoldNow` in slices. The revision must be pinned. Compares over the same range share one scan,
- * because a hundred full scans would block all writes for that long.
- */
-export async function allHold(
-  index: TreeIndex,
-  rows: Rows,
-  compares: readonly Compare[],
-  revision: number,
-  slicer: Slicer,
-): Promise<boolean> {
-  const byRange = new TextMap<string, Compare[]>();
-  for (const compare of compares) {
-    const range = `${compare.key.length} ${keyStringOf(compare.key)}${keyStringOf(compare.rangeEnd)}`;
-    const same = byRange.get(range);
-    if (same === undefined) byRange.set(range, [compare]);
-    else if (!same.some((one) => isSame(one, compare))) same.push(compare);
-  }
-  for (const some of byRange.values()) if (!(await allHoldInRange(index, rows, some, revision, slicer))) return false;
-  return true;
-}
-
-function isSame(a: Compare, b: Compare): boolean {
-  return (
-    a.target === b.target &&
-    a.result === b.result &&
-    a.version === b.version &&
-    a.createRevision === b.createRevision &&
-    a.modRevision === b.modRevision &&
-    a.lease === b.lease &&
-    compareBytes(a.value ?? EMPTY_BYTES, b.value ?? EMPTY_BYTES) === 0
-  );
-}
-
-/** All are of the same range. */
-async function allHoldInRange(
-  index: TreeIndex,
-  rows: Rows,
-  compares: readonly Compare[],
-  revision: number,
-  slicer: Slicer,
-): Promise<boolean> {
-  const { key, rangeEnd } = compares[0] as Compare;
-  const from = keyStringOf(key);
-  const to = endOf(rangeEnd, from);
-  const byRow = compares.some(needsRow);
-  let seen = false;
-  let next: KeyString | undefined = from;
-  while (next !== undefined) {
-    const positions = new PositionList();
-    next = index.collectSlice(
-      next,
-      to,
-      revision,
-      positions,
-      byRow ? rowsFitting(index, rows, next, to, revision) : LOAD_CHUNK_ROWS,
-      LOAD_CHUNK_ROWS,
-    );
-    let pairs: StoredPair[] | undefined;
-    if (byRow) {
-      const mains: number[] = [];
-      const subs: number[] = [];
-      const places: number[] = [];
-      positions.appendTo(mains, subs, places);
-      pairs = await rows.loadMany(mains, subs, false, places);
-    }
-    seen ||= positions.length > 0;
-    for (const compare of compares) {
-      for (let i = 0; i < positions.length; i += 1) {
-        const holds = order(compare, positions.mainAt(i), positions.createAt(i), positions.versionAt(i), pairs?.[i]);
-        if (!relation(compare.result, holds)) return false;
-      }
-      if (slicer.due) await slicer.pause();
-    }
-  }
-  return seen || compares.every(holdsForNone);
-}
-
-/** How many rows from `from` on may be in memory together. At least one. */
-function rowsFitting(index: TreeIndex, rows: Rows, from: KeyString, to: KeyString | undefined, revision: number): number {
-  const positions = new PositionList();
-  index.collectSlice(from, to, revision, positions, LOAD_CHUNK_ROWS, LOAD_CHUNK_ROWS);
-  for (let i = 0, bytes = 0; i < positions.length; i += 1) {
-    bytes += rows.bytesAt(positions.mainAt(i), positions.subAt(i));
-    if (bytes > COMPARED_BYTES_MAX) return Math.max(1, i);
-  }
-  return LOAD_CHUNK_ROWS;
 }
 
 /** Rows that the evaluation would read: what a prefetch must have. */
@@ -236,17 +147,5 @@ export function decide(request: TxnRequest, holds: (compares: readonly Compare[]
     for (const { requestTxn } of taken ? txn.success : txn.failure) if (requestTxn !== undefined) visit(requestTxn);
   };
   visit(request);
-  return path;
-}
-
-/** `decide` for compares that are evaluated in slices. */
-export async function decideLater(request: TxnRequest, holds: (compares: readonly Compare[]) => Promise<boolean>): Promise<boolean[]> {
-  const path: boolean[] = [];
-  const visit = async (txn: TxnRequest): Promise<void> => {
-    const taken = await holds(txn.compare);
-    path.push(taken);
-    for (const { requestTxn } of taken ? txn.success : txn.failure) if (requestTxn !== undefined) await visit(requestTxn);
-  };
-  await visit(request);
   return path;
 }

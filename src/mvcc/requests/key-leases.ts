@@ -18,6 +18,36 @@ import type { LeaseView } from "../types.ts";
 /** Values are dropped after each load, so this bounds the memory. A load has at least one row. */
 const LOAD_BYTES = 1 << 20;
 
+/** A map entry, its key and its lease. */
+const ENTRY_BYTES = 80;
+
+/**
+ * Leases that lists have read from rows, by `cacheKey`. A list needs each twice, to measure and to
+ * encode its response. Rows never change, so an entry stays valid.
+ */
+export class PastLeases {
+  readonly #leases = new Map<number | string, bigint>();
+  readonly #sizeMax: number;
+
+  constructor(bytesMax: number) {
+    this.#sizeMax = bytesMax / ENTRY_BYTES;
+  }
+
+  get(key: number | string): bigint | undefined {
+    return this.#leases.get(key);
+  }
+
+  /** It evicts nothing, or a long list would lose each entry just before it needs it again. */
+  offer(key: number | string, lease: bigint): void {
+    if (this.#leases.size < this.#sizeMax) this.#leases.set(key, lease);
+  }
+
+  /** Call it before a list. */
+  clearIfFull(): void {
+    if (this.#leases.size >= this.#sizeMax) this.#leases.clear();
+  }
+}
+
 export function knownLeases(
   index: TreeIndex,
   store: { readonly revision: Revision },

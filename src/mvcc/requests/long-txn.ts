@@ -27,7 +27,7 @@ import { DeletedKeys, ManyChanges, ManyRows } from "../rows/changes.ts";
 import { DeletionList } from "../rows/deletion-list.ts";
 import { SUB_MAX, TOMBSTONE_KEY_BYTES } from "../rows/revision.ts";
 import type { LeaseView } from "../types.ts";
-import { allHold, decideLater } from "./compare.ts";
+import { decideInSlices } from "./compare-scan.ts";
 import { endOf, RangeRead, responseHeader } from "./range.ts";
 import { emptyResponseOp, rowBytes, WriteTxn, type WriteTxnParts } from "./write-txn.ts";
 
@@ -67,9 +67,7 @@ export class LongTxn extends WriteTxn {
 
   /** As `txn`. */
   async transact(request: TxnRequest): Promise<TxnResponse> {
-    const { index, rows } = this.parts;
-    const path = await decideLater(request, (compares) => allHold(index, rows, compares, NEWEST, this.#slicer));
-    this.follow(request, path);
+    this.follow(request, await decideInSlices(this.parts, request, NEWEST, this.#slicer));
     return this.#run(request, true);
   }
 

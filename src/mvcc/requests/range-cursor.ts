@@ -19,7 +19,7 @@ import type { HistoryParts } from "../history/history.ts";
 import type { Readers } from "../history/readers.ts";
 import type { Gaps } from "../rows/rows.ts";
 import { cacheKey } from "../rows/value-cache.ts";
-import { loadLeases } from "./key-leases.ts";
+import { loadLeases, type PastLeases } from "./key-leases.ts";
 import { endOf, hasFilters, responseHeader } from "./range.ts";
 import type { ResponseBuffers } from "./response-buffers.ts";
 import { type RangeAt, STRETCH_PAIRS_MAX, type Stretch } from "./stretch.ts";
@@ -34,6 +34,7 @@ export interface CursorParts extends HistoryParts {
   readonly readers: Readers;
   readonly stretch: Stretch;
   readonly buffers: ResponseBuffers;
+  readonly pastLeases: PastLeases;
   /** Default: 256 KiB. */
   readonly pieceBytes: number | undefined;
 }
@@ -99,7 +100,9 @@ export class RangeCursor {
     this.#parts = parts;
     this.#unreadKey = keyStringOf(request.key);
     this.#leases = request.keysOnly ? new Map() : undefined;
-    this.#range = { to: endOf(request.rangeEnd, this.#unreadKey), revision, keysOnly: request.keysOnly, leases: this.#leases };
+    if (request.keysOnly) parts.pastLeases.clearIfFull();
+    const leases = this.#leases && { get: (key: number | string) => parts.pastLeases.get(key) ?? this.#leases?.get(key) };
+    this.#range = { to: endOf(request.rangeEnd, this.#unreadKey), revision, keysOnly: request.keysOnly, leases };
     this.#limit = limitOf(request);
     this.#headerRevision = headerRevision;
     parts.readers.enter(revision);
@@ -234,7 +237,11 @@ export class RangeCursor {
     }
     const { mains, subs } = stretch.unknownLeases;
     return loadLeases(rows, mains, subs, slicer).then((leases) => {
-      for (const [i, lease] of leases.entries()) this.#leases?.set(cacheKey(mains[i] as number, subs[i] as number), lease);
+      for (const [i, lease] of leases.entries()) {
+        const key = cacheKey(mains[i] as number, subs[i] as number);
+        this.#leases?.set(key, lease);
+        this.#parts.pastLeases.offer(key, lease);
+      }
     });
   }
 

@@ -5,7 +5,8 @@ import type { Slicer } from "../../base/async/slicer.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { AnswerBudget } from "../answer-budget.ts";
 import type { HistoryParts } from "../history/history.ts";
-import { allHold, allHoldNow } from "./compare.ts";
+import { allHoldNow } from "./compare.ts";
+import { decideInSlices } from "./compare-scan.ts";
 import { RangeRead, rangeSingle, responseHeader } from "./range.ts";
 import { checkTxnRevision } from "./write-txn.ts";
 
@@ -45,7 +46,7 @@ export async function readOnlyTxn(
   slicer: Slicer,
   budget: AnswerBudget,
 ): Promise<TxnResponse> {
-  const succeeded = await allHold(index, rows, request.compare, revision, slicer);
+  const [succeeded = false] = await decideInSlices({ index, rows }, request, revision, slicer);
   const responses: ResponseOp[] = [];
   for (const range of checkedRanges(request, succeeded, revision, compacted)) {
     responses.push(rangeOp(await new RangeRead(index, rows, range, revisionOf(range, revision)).sliced(revision, slicer, budget)));

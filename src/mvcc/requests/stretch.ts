@@ -34,7 +34,7 @@ export interface RangeAt {
   readonly revision: number;
   readonly keysOnly: boolean;
   /** Leases that were read from rows, by `cacheKey`. */
-  readonly leases?: ReadonlyMap<number | string, bigint> | undefined;
+  readonly leases?: { get(key: number | string): bigint | undefined } | undefined;
 }
 
 export class Stretch {
@@ -127,7 +127,8 @@ export class Stretch {
   /** Finds the lease of key-value `i`, and returns the length of its field. */
   #planLease(i: number, leaf: Leaf, slot: number, main: number, sub: number): number {
     const isCurrent = leaf.columns[leaf.base + slot * QUAD + MAIN] === main;
-    const lease = this.#parts.rows.knownLease(keyAt(leaf, slot), main, isCurrent) ?? this.#range.leases?.get(cacheKey(main, sub));
+    const read = isCurrent ? undefined : this.#range.leases?.get(cacheKey(main, sub));
+    const lease = read ?? this.#parts.rows.knownLease(keyAt(leaf, slot), main, isCurrent) ?? this.#range.leases?.get(cacheKey(main, sub));
     if (lease === undefined) {
       this.unknownLeases ??= { mains: [], subs: [] };
       this.unknownLeases.mains.push(main);

@@ -46,7 +46,16 @@ export class Gaps {
   }
 }
 
+/** One call to the backend, which may wait for the disk. */
+export interface RowLoad {
+  readonly keys: readonly Uint8Array[];
+  readonly isUrgent: boolean;
+  readonly startMs: number;
+  endMs: number | undefined;
+}
+
 export interface RowsOptions {
+  readonly nowMs: () => number;
   readonly backend: Backend;
   readonly index: TreeIndex;
   readonly list: RowList;
@@ -77,6 +86,9 @@ export class Rows {
    * `isCurrent` saves a lookup, if the caller knows that the store's revision sees that put.
    */
   knownLease: (key: KeyString, main: number, isCurrent?: boolean) => bigint | undefined = () => undefined;
+  /** The running loads, oldest first. */
+  readonly loads = new Set<RowLoad>();
+  readonly #nowMs: () => number;
   readonly #index: TreeIndex;
   readonly #onBlockingRead: (() => void) | undefined;
   /** The rows that the `Prefetcher` holds. */
@@ -87,6 +99,7 @@ export class Rows {
   readonly #key = this.#keys.take(ROW_KEY_BYTES);
 
   constructor(options: RowsOptions) {
+    this.#nowMs = options.nowMs;
     this.#index = options.index;
     this.#onBlockingRead = options.onBlockingRead;
     this.backend = options.backend;
@@ -239,10 +252,16 @@ export class Rows {
     const absent: number[] = [];
     for (let i = 0; i < pairs.length; i += 1) if (pairs[i] === undefined) absent.push(i);
     if (absent.length === 0) return;
-    const rows = await this.backend.getMany(
-      absent.map((i) => rowKeyIn(this.#keys, mains[i] as number, subs[i] as number)),
-      isUrgent,
-    );
+    const keys = absent.map((i) => rowKeyIn(this.#keys, mains[i] as number, subs[i] as number));
+    const load: RowLoad = { keys, isUrgent, startMs: this.#nowMs(), endMs: undefined };
+    this.loads.add(load);
+    let rows: (Uint8Array | undefined)[];
+    try {
+      rows = await this.backend.getMany(keys, isUrgent);
+    } finally {
+      load.endMs = this.#nowMs();
+      this.loads.delete(load);
+    }
     for (let n = 0; n < absent.length; n += 1) {
       const i = absent[n] as number;
       const row = rows[n];

@@ -27,7 +27,7 @@ interface Sample {
 }
 
 /** With group commit, an entry can wait for two fsyncs here and for one on an equal disk. */
-const SLOWER_BY = 3;
+export const SLOWER_BY = 3;
 const SAMPLES_MAX = 256;
 
 export class DiskLag {

@@ -10,11 +10,13 @@ import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import { hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { RowLoad } from "../../mvcc/index.ts";
 import type { PeerTransport } from "../../net/peer/index.ts";
 import { CallDeadline } from "../calls/call-deadline.ts";
 import { DiskLag } from "./disk-lag.ts";
 import type { Leadership } from "./leadership.ts";
 import type { RaftDriver } from "./raft-driver.ts";
+import { ReadComparison } from "./read-comparison.ts";
 import { chooseSuccessor } from "./successor-choice.ts";
 import { HELPED_AFTER, TransferBackoff } from "./transfer-backoff.ts";
 
@@ -32,6 +34,12 @@ export interface DiskWatchdogOptions {
   appliedIndex(): LogIndex;
   /** The apply loop is busy with one large request, and no read waits for the disk. */
   appliesLongRequest(): boolean;
+  /** The rows that the apply loop waits for. */
+  applierLoad(): RowLoad | undefined;
+  /** See `Backend.tickReads`. */
+  tickReads(): number;
+  /** Called once per election timeout while a read of the store hangs. */
+  onHungRead(problem: string): void;
   onSlowDisk(slow: boolean): void;
   onTransfer(): void;
 }
@@ -41,6 +49,8 @@ const SLOW_DISK = "slow disk: ";
 const HUNG_DISK = `${SLOW_DISK}no WAL fsync has completed`;
 /** Election timeouts without a completed WAL write, after which the disk counts as hung. */
 const HUNG_AFTER = 2;
+/** The same for one read of the store, which may be much larger than a write. */
+const READ_HUNG_AFTER = 5;
 /** Election timeouts between two transfers. A transfer that fails blocks writes for one. */
 const TRANSFER_EVERY = 5;
 /** Heartbeat intervals for which a leader waits for the status of a possible successor. */
@@ -61,6 +71,8 @@ export class DiskWatchdog {
   readonly #store: DiskLag;
   /** The applied index that each peer reported last. */
   readonly #peersApplied = new Map<MemberId, LogIndex>();
+  readonly #reads: ReadComparison;
+  #hungReadTicks = 0;
   readonly #fetching = new Set<MemberId>();
   #tickedMs = Number.NEGATIVE_INFINITY;
   #commitAtTick: LogIndex = 0;
@@ -80,6 +92,10 @@ export class DiskWatchdog {
     this.#wal = new DiskLag(options.electionTicks);
     this.#backoff = new TransferBackoff(options.electionTicks);
     this.#store = new DiskLag(options.electionTicks);
+    this.#reads = new ReadComparison({
+      nowMs: () => options.clock.monotonicMs(),
+      readOn: async (id, rows) => (await this.#statusOf(id, READ_HUNG_AFTER * options.electionTicks, rows)) !== undefined,
+    });
   }
 
   /** Why this member is not ready; undefined while its disk keeps up. */
@@ -100,7 +116,9 @@ export class DiskWatchdog {
     // An entry that is committed but not durable here is durable on a quorum of the others.
     this.#wal.tick({ given: appendedIndex, done: durableIndex, doneByOthers: commit });
     this.#watchStore(Math.min(commit, durableIndex));
+    this.#hungReadTicks = this.#options.tickReads();
     this.#report();
+    if (this.#hungRead !== undefined && this.#hungReadTicks % this.#options.electionTicks === 0) this.#options.onHungRead(this.#hungRead);
     this.#watchLeadership();
 
     if (this.#ticksUntilTransfer > 0) this.#ticksUntilTransfer -= 1;
@@ -149,9 +167,16 @@ export class DiskWatchdog {
     const done = options.appliesLongRequest() ? applicable : options.appliedIndex();
     const peers = options.driver.isLeader && done < applicable ? options.leadership.successors() : [];
     const applied = peers.map(({ id }) => this.#peersApplied.get(id) ?? 0).sort((a, b) => b - a);
-    this.#store.tick({ given: applicable, done, doneByOthers: applied[this.#quorum - 1] ?? 0 });
-    if (peers.length === 0) this.#peersApplied.clear();
-    for (const { id } of peers) void this.#fetchApplied(id);
+    const ids = peers.map(({ id }) => id);
+    const load = ids.length === 0 ? undefined : options.applierLoad();
+    // The others may have skipped these rows. So the wait counts only if they read them faster.
+    if (load === undefined || this.#reads.fasterPeers(load, ids) >= this.#quorum)
+      this.#store.tick({ given: applicable, done, doneByOthers: applied[this.#quorum - 1] ?? 0 });
+    if (ids.length === 0) {
+      this.#peersApplied.clear();
+      this.#reads.clear();
+    }
+    for (const id of ids) void this.#fetchApplied(id);
   }
 
   async #fetchApplied(id: MemberId): Promise<void> {
@@ -163,11 +188,16 @@ export class DiskWatchdog {
     this.#peersApplied.set(id, status === undefined || reportsSlowDisk(status) ? 0 : status.raftAppliedIndex);
   }
 
-  async #statusOf(id: MemberId, withinTicks: number = this.#options.electionTicks): Promise<api.StatusResponse | undefined> {
+  /** The peer first reads the rows with the keys in `rows`. Releases up to 0.8.0 ignore them. */
+  async #statusOf(
+    id: MemberId,
+    withinTicks: number = this.#options.electionTicks,
+    rows: Uint8Array = EMPTY_BYTES,
+  ): Promise<api.StatusResponse | undefined> {
     const { clock, transport, heartbeatMs } = this.#options;
     const deadline = new CallDeadline(clock, withinTicks * heartbeatMs, undefined);
     try {
-      return api.StatusResponse.decode(await transport.request(id, "status", EMPTY_BYTES, { signal: deadline.signal }));
+      return api.StatusResponse.decode(await transport.request(id, "status", rows, { signal: deadline.signal }));
     } catch {
       // It is down or healing, or it runs etcd, which does not serve this request.
       return undefined;
@@ -201,9 +231,18 @@ export class DiskWatchdog {
     const { electionTicks, heartbeatMs } = this.#options;
     const hungTicks = HUNG_AFTER * electionTicks;
     if (this.#wal.stuckTicks >= hungTicks) return `${HUNG_DISK} for more than ${hungTicks * heartbeatMs} ms`;
+    if (this.#hungRead !== undefined) return this.#hungRead;
     if (this.#wal.lagging) return `${SLOW_DISK}WAL fsyncs take much longer than on the other members`;
     if (this.#store.lagging) return `${SLOW_DISK}applying entries to the store takes much longer than on the other members`;
     return undefined;
+  }
+
+  get #hungRead(): string | undefined {
+    const { electionTicks, heartbeatMs } = this.#options;
+    const hungTicks = READ_HUNG_AFTER * electionTicks;
+    return this.#hungReadTicks < hungTicks
+      ? undefined
+      : `${SLOW_DISK}a read of the store has not completed for ${hungTicks * heartbeatMs} ms`;
   }
 
   async #transfer(): Promise<void> {

@@ -117,6 +117,7 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
     getQuickly: (key) => backend.getQuickly?.(key),
     getMany: (keys, isUrgent) => backend.getMany(keys, isUrgent),
     isWaitingForDisk: () => backend.isWaitingForDisk?.() === true,
+    tickReads: () => backend.tickReads?.() ?? 0,
     ...(backend.readRows === undefined ? {} : { readRows: backend.readRows.bind(backend) }),
     valueBytes: (key) => backend.valueBytes(key),
     tableBytes: () => backend.tableBytes?.() ?? 0,

@@ -17,6 +17,8 @@ import { createWatchService } from "./watch.ts";
 export interface ServerServices extends Services {
   /** Ends every stream with `error`. */
   stop(error: EtcdError): void;
+  /** Ends the watch streams that need a read of the store, so that their clients resume elsewhere. */
+  endWatchesOnDisk(error: EtcdError): void;
 }
 
 export interface ServicesDependencies {
@@ -75,6 +77,7 @@ export function createServices(core: ServiceCore, deps: ServicesDependencies): S
       versions: () => deps.versions(),
     },
     stop: (error) => watch.stop(error),
+    endWatchesOnDisk: (error) => watch.endOnDisk(error),
   };
 }
 

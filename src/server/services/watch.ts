@@ -30,7 +30,10 @@ const HISTORY_EVENT_MS = 0.004;
 const FIRST_KEY = new Uint8Array(1);
 
 /** The Watch service: sessions over the hub. Rules: docs/reference/semantics.md, "Watches". */
-export function createWatchService(core: WatchCore, progressJitter: () => number): WatchService & { stop(error: EtcdError): void } {
+export function createWatchService(
+  core: WatchCore,
+  progressJitter: () => number,
+): WatchService & Record<"stop" | "endOnDisk", (error: EtcdError) => void> {
   const sessions = new Set<Session>();
   return {
     watch(context: CallContext): WatchSession {
@@ -42,6 +45,9 @@ export function createWatchService(core: WatchCore, progressJitter: () => number
     /** The member stops: every stream ends with `error`. */
     stop(error: EtcdError): void {
       for (const session of [...sessions]) session.end(error);
+    },
+    endOnDisk(error: EtcdError): void {
+      for (const session of [...sessions]) if (session.needsStore) session.end(error);
     },
   };
 }
@@ -168,6 +174,10 @@ class Session implements WatchSession, Subscriber {
 
   next(bytesMax?: number): Promise<readonly api.WatchResponse[] | undefined> {
     return this.#reader.next(bytesMax);
+  }
+
+  get needsStore(): boolean {
+    return this.#stream.needsStore;
   }
 
   get congested(): boolean {

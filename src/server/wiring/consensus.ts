@@ -2,6 +2,7 @@
  * Builds Raft, its driver, and the components that propose, read and track leadership through it.
  */
 
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, NO_MEMBER, type Term } from "../../base/ids.ts";
 import { RawNode, type SoftState } from "../../raft/index.ts";
 import { DiskWatchdog } from "../consensus/disk-watchdog.ts";
@@ -82,6 +83,13 @@ export function createConsensus(member: Earlier, assembled: Assembled): Consensu
     voterCount: () => member.state.confState.voters.length,
     appliedIndex: () => member.state.appliedIndex,
     appliesLongRequest: () => assembled().applyLoop.appliesLongRequest && member.state.backend.isWaitingForDisk?.() !== true,
+    applierLoad: () => member.state.store.applierLoad(assembled().applyLoop.appliesLongRequest),
+    tickReads: () => member.state.backend.tickReads?.() ?? 0,
+    onHungRead: (problem) => {
+      // The clients of a single-node cluster would come back, and might find their history compacted.
+      if (member.state.confState.voters.every((id) => id === member.memberId)) return;
+      assembled().requests.services.endWatchesOnDisk(new EtcdError("slow-disk", GrpcCode.Unavailable, problem));
+    },
     onSlowDisk: (slow) => observer.onSlowDisk?.(slow),
     onTransfer: () => observer.onSlowDiskTransfer?.(),
   });

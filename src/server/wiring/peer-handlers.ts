@@ -12,6 +12,7 @@ import { withEtcdRules } from "../../storage/etcd-compat/raft/index.ts";
 import { hasMoved } from "../config/advertised-urls.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 import { encodeRaftRequest, raftRequest } from "../consensus/raft-request.ts";
+import { ComparedReads } from "../consensus/read-comparison.ts";
 import { encodeAdmission, type Healer, HealingError, HealRejectedError } from "../healing/healer.ts";
 import { type HistoryGuard, OtherHistoryError } from "../history-identity/history-guard.ts";
 import type { SecondClusterDetector } from "../history-identity/second-cluster.ts";
@@ -50,6 +51,7 @@ export interface PeerHandlerOptions {
 
 export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
   const { driver, snapshots, guard } = options;
+  const comparedReads = new ComparedReads();
 
   function onRequest(
     from: MemberId,
@@ -86,6 +88,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
         return api.HashKVResponse.encode(api.HashKVResponse.create({ header: core.header(revision), ...result }));
       }
       case "status":
+        if (body.length > 0 && !(await comparedReads.read(core.state.backend, body))) throw rpcError("too-many-requests");
         return api.StatusResponse.encode(statusHere(core));
       case "vitals":
         return utf8Bytes(JSON.stringify(await core.vitals()));

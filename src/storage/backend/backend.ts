@@ -21,6 +21,11 @@ export interface Backend {
   getMany(keys: readonly Uint8Array[], isUrgent?: boolean): Promise<(Uint8Array | undefined)[]>;
   /** True while `getMany` or `readRows` waits for a row that may not be in the page cache. */
   isWaitingForDisk?(): boolean;
+  /**
+   * To be called at a fixed interval. Returns for how many calls the disk has left one read
+   * unfinished. Time in a queue does not count.
+   */
+  tickReads?(): number;
   /** Like `getMany` for revisions, without a copy of each. Left out where that saves nothing. */
   readRows?(wanted: WantedRows): Promise<void>;
   /** The length of a row's value. A store of segments knows it without reading the row. */

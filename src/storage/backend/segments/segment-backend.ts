@@ -50,6 +50,7 @@ import type { Frame } from "./frame.ts";
 import { readJournal } from "./journal.ts";
 import { ACTIVE_GARBAGE_BYTES_MAX, liveBytesOf, neededBytes, PLAIN_BYTES_MAX } from "./merge.ts";
 import { Merger } from "./merger.ts";
+import { PendingReads } from "./pending-reads.ts";
 import { rethrowFor, Segment, type SegmentDirectory, segmentId, segmentName } from "./segment.ts";
 import { SegmentIterator } from "./segment-iterator.ts";
 import { type RowPlace, SegmentList } from "./segment-list.ts";
@@ -83,6 +84,7 @@ export class SegmentBackend implements Backend {
   readonly #segments = new SegmentList();
   readonly #otherRows: MemoryBackend;
   readonly #reader: BlockReader;
+  readonly #pendingReads = new PendingReads();
   readonly #arena = new ByteArena();
   /** Everything that changes the active segment or the list of segments. */
   readonly #changes = new Serializer();
@@ -118,7 +120,7 @@ export class SegmentBackend implements Backend {
   }
 
   private constructor(options: SegmentBackendOptions) {
-    this.#options = options;
+    this.#options = { ...options, pendingReads: this.#pendingReads };
     this.#otherRows = new MemoryBackend(undefined, options.yieldNow);
     this.#reader = new BlockReader(options);
     this.#merger = new Merger(options, {
@@ -187,6 +189,10 @@ export class SegmentBackend implements Backend {
 
   isWaitingForDisk(): boolean {
     return this.#reader.poolReads > 0;
+  }
+
+  tickReads(): number {
+    return this.#pendingReads.tick();
   }
 
   async getMany(keys: readonly Uint8Array[], isUrgent = false): Promise<(Uint8Array | undefined)[]> {

@@ -7,6 +7,7 @@ import { BackendCorruptError } from "../errors.ts";
 import { decodeBlock, isBrotli } from "./blocks.ts";
 import type { BlockCodec } from "./codec.ts";
 import { HEADER_BYTES, isIntactBlock, storedBlock } from "./frame.ts";
+import type { PendingReads } from "./pending-reads.ts";
 import { COUNTS_BYTES, RowTable } from "./row-table.ts";
 
 /** What all segments of a store share. */
@@ -15,6 +16,8 @@ export interface SegmentDirectory {
   readonly disk: Disk;
   readonly directory: string;
   readonly codec: BlockCodec;
+  /** Left out by offline tools. */
+  readonly pendingReads?: PendingReads;
 }
 
 /** Where a sealed segment stores its row table: after its frames, up to the end of the file. */
@@ -192,7 +195,10 @@ export class Segment {
       while (to < blocks.length && this.isNear(blocks[to - 1] as number, blocks[to] as number)) to += 1;
       const offset = table.offset(blocks[from] as number);
       const length = endOf(blocks[to - 1] as number) - offset;
-      const run = await this.file.read(offset, length, isUrgent).catch((error: unknown) => rethrowFor(this.id, error));
+      const reading = this.file.read(offset, length, isUrgent);
+      const run = await (this.#place.pendingReads?.track(reading, isUrgent) ?? reading).catch((error: unknown) =>
+        rethrowFor(this.id, error),
+      );
       for (const block of blocks.slice(from, to)) result.push(this.#verified(block, storedBlock(table, block, run, -offset)));
     }
     return result;
