@@ -21,6 +21,7 @@ import { PAUSE_SCENARIOS } from "./scenarios/pause.ts";
 import { REPLACE_SCENARIOS } from "./scenarios/replace.ts";
 import { RESTART_SCENARIOS } from "./scenarios/restart.ts";
 import { SECURE_SCENARIOS } from "./scenarios/secure.ts";
+import { SLOW_DEVICE_SCENARIO } from "./scenarios/slow-device.ts";
 import { SLOW_DISK_SCENARIOS } from "./scenarios/slow-disk.ts";
 import { SLOW_READ_SCENARIOS } from "./scenarios/slow-reads.ts";
 import { THROUGHPUT_SCENARIOS } from "./scenarios/throughput.ts";
@@ -33,6 +34,7 @@ const SCENARIOS: readonly Scenario[] = [
   ...DISK_FULL_SCENARIOS,
   ...SLOW_DISK_SCENARIOS,
   ...SLOW_READ_SCENARIOS,
+  SLOW_DEVICE_SCENARIO,
   ...MEMBERSHIP_SCENARIOS,
   ...RESTART_SCENARIOS,
   ...MISTAKE_SCENARIOS,
@@ -46,7 +48,7 @@ const SCENARIOS: readonly Scenario[] = [
 ];
 
 const USAGE = `npm run chaos -- [options]
-  --all             every scenario
+  --all             every scenario except slow-device
   --long            every scenario, with more rounds
   --only A,B        these scenarios (their names, or parts of them)
   --part K/N        every Nth scenario of the selection, from the Kth on
@@ -204,8 +206,8 @@ async function main(): Promise<void> {
     return;
   }
   const [share = 1, shares = 1] = options.part;
-  const chosen = SCENARIOS.filter(({ name, quick }) =>
-    options.only.length > 0 ? options.only.some((part) => selects(part, name)) : quick || options.all || options.long,
+  const chosen = SCENARIOS.filter(({ name, quick, onlyByName = false }) =>
+    options.only.length > 0 ? options.only.some((part) => selects(part, name)) : !onlyByName && (quick || options.all || options.long),
   ).filter((_, at) => at % shares === share - 1);
   if (chosen.length === 0) throw new Error("--only and --part select no scenario; --list prints them");
   console.log(`Node ${process.version}, client threads: ${process.env.ETCD_THREADS ?? "default"}`);

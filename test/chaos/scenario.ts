@@ -13,6 +13,8 @@ export interface Scenario {
   readonly about: string;
   /** Part of the bounded selection of `npm run chaos`. */
   readonly quick: boolean;
+  /** Left out of `--all` and `--long`, because it needs more of the machine. */
+  readonly onlyByName?: boolean;
   run(stage: Stage): Promise<void>;
 }
 

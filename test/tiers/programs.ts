@@ -56,7 +56,12 @@ const FOR_RELEASE = {
   namespaces: (env) => (env.HOLDFAST_NAMESPACES ? undefined : "they need root, unshare and ip"),
 } satisfies Record<string, Check>;
 
-const PROGRAMS = { ...FOR_RELEASE, QEMU: onPath("qemu-system-x86_64", "mke2fs"), Wine: onPath("wine") };
+const blockDevices: Check = (env) => {
+  const absent = ["/dev/fuse", "/dev/loop-control"].find((path) => !existsSync(path));
+  return absent === undefined ? onPath("mkfs.ext4")(env) : `${absent} does not exist`;
+};
+
+const PROGRAMS = { ...FOR_RELEASE, "block devices": blockDevices, QEMU: onPath("qemu-system-x86_64", "mke2fs"), Wine: onPath("wine") };
 
 export type Program = keyof typeof PROGRAMS;
 

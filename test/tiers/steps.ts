@@ -91,6 +91,7 @@ const FULL: Steps = {
   mutants: { run: "mutants --only vote", seconds: 15 },
   "damaged-files": { run: "sweep --fresh --files 50 --budget 30", seconds: 36, countsAsOne: true },
   chaos: { run: `chaos --all --budget 900 ${EXECUTABLE}`, seconds: 1013 },
+  "slow-device": { run: `chaos --only slow-device ${EXECUTABLE}`, seconds: 12, needs: ["block devices"] },
   memory: { run: `suite memory --mode standalone ${EXECUTABLE}`, seconds: 298 },
   "memory-embedded": { run: `suite memory --mode embedded --skip-restarts ${shapes("long-keys", "lists", "puts")}`, seconds: 45 },
   "memory-threads": {

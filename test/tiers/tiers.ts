@@ -125,6 +125,7 @@ const FROM_CI = [
   "test/modules/server/retained-deletions.test.ts",
   "test/modules/server/slow-apply.test.ts",
   "test/modules/server/slow-disk.test.ts",
+  "test/modules/server/slow-reads.test.ts",
   "test/modules/server/snapshot-install.test.ts",
   "test/modules/server/space.test.ts",
   "test/modules/server/start-checks.test.ts",
