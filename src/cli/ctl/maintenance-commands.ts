@@ -88,10 +88,6 @@ export const defrag: Command<ToolIo> = {
         try {
           await client.call(api.MaintenanceService.defragment, api.DefragmentRequest.create(), { timeoutMs });
           io.stdout(`Finished defragmenting etcd member[${endpoint}]. took ${took()}\n`);
-          // The defragmentation has succeeded, whatever becomes of this call.
-          const status = await client.call(api.MaintenanceService.status, api.StatusRequest.create(), { timeoutMs }).catch(() => undefined);
-          if (status?.leader === 0n)
-            io.stderr(`Warning: member[${endpoint}] has no leader, so it may keep data that others have removed.\n`);
         } catch (error) {
           if (!(error instanceof GrpcError)) throw error;
           io.stderr(`Failed to defragment etcd member[${endpoint}]. took ${took()}. (${error.message})\n`);

@@ -66,7 +66,8 @@ test("a snapshot installation is safe against defragmentation, compaction, anoth
   const { services } = all.member(name);
   const before = all.member(name).server.state;
   await whileDoing(
-    () => services.maintenance.defragment(api.DefragmentRequest.create({}), {}),
+    // It has no leader while it is cut off.
+    () => services.maintenance.defragment({}, {}).catch((error: unknown) => expect(error).toMatchObject({ reason: "not-erased" })),
     async () => {
       for (let round = 0; round < 2; round++) {
         await behind(round);

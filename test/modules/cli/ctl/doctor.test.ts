@@ -130,7 +130,7 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
     await cluster.kill(second);
     expect(await until(["quorum", "member-down", "member-down"], endpoints)).toMatchObject({ status: 2, health: "critical" });
     const defrag = await runCtl(["defrag", `--endpoints=${endpoints[0]}`, ...PATIENT]);
-    expect(defrag).toMatchObject({ status: 0, stderr: expect.stringContaining("has no leader, so it may keep data") });
+    expect(defrag).toMatchObject({ status: 1, stderr: expect.stringContaining("has no leader and may still hold data") });
   });
 
   it("reports separate members that have the same IDs, but not one member at two endpoints", async () => {
