@@ -8,12 +8,11 @@ import { type CallOptions, Deadline, pause } from "../deadline.ts";
 import { ClientError, canceledError, InvalidUseError, isDeadlineExceeded, UnavailableError } from "../errors.ts";
 import { describeNumber } from "../ids.ts";
 import { CALL_OPTIONS, OptionNames, WAIT_OPTIONS } from "../option-names.ts";
-import type { RangeOptions } from "../requests.ts";
-import type { RangeResult } from "../results.ts";
 import { compare, op } from "../txn.ts";
 import { CONFLICT, untilNoConflict } from "./contention.ts";
 import { ConnectionMutexes, KeyedMutex } from "./keyed-mutex.ts";
 import { despiteOutages } from "./outages.ts";
+import { type ItemOrder, QueueFront } from "./queue-front.ts";
 import type { Session, WaitOptions } from "./session.ts";
 import { uniqueNanos } from "./unique-key.ts";
 
@@ -25,8 +24,6 @@ export interface QueueItem<V = string> {
   readonly revision: number;
 }
 
-/** The number of items read at a time, since other consumers may take the first ones. */
-const LOOK_AHEAD = 8;
 const CREATE_ATTEMPTS = 10;
 
 /** The delay between retries of a dequeue whose outcome is unknown. */
@@ -41,8 +38,6 @@ const NON_RETRYABLE_CODES: ReadonlySet<number> = new Set([
   GrpcCode.Unimplemented,
   GrpcCode.FailedPrecondition,
 ]);
-
-type Order = Pick<RangeOptions<string>, "sort">;
 
 // With `Extract`, because the published `Session` lacks the internal `over`.
 type SessionParts = Extract<keyof Session, "lease" | "lost" | "over">;
@@ -71,16 +66,16 @@ abstract class Queued<V, K> {
   protected readonly client: EtcdClient<V, string>;
   /** The prefix of all item keys. */
   protected readonly prefix: string;
-  readonly #order: Order;
+  readonly #front: QueueFront<V>;
   readonly #receipts: Receipts | undefined;
   readonly #localLocks = new KeyedMutex();
 
-  constructor(client: EtcdClient<V, K>, name: string, order: Order, options: QueueOptions) {
+  constructor(client: EtcdClient<V, K>, name: string, order: ItemOrder, options: QueueOptions) {
     new OptionNames<QueueOptions>({ session: true }).check("Queue", options);
     const { session } = options;
     this.client = client.withTextKeys();
     this.prefix = `${name}/`;
-    this.#order = order;
+    this.#front = new QueueFront(this.client, this.prefix, order);
     // The receipt is outside the item prefix, so it is not mistaken for an item.
     this.#receipts = session === undefined ? undefined : { session, key: `__${name}/taken/${uniqueNanos(client.clock)}`, taken: 0 };
   }
@@ -106,7 +101,7 @@ abstract class Queued<V, K> {
       deadline.throwIfOver();
       leave = await consumers.of(this.client).take(keyStringOf(this.client.encodeKey(this.prefix)), signal);
       for (;;) {
-        const { kvs, revision } = await despiteOutages(this.client.clock, signal, () => this.#front({ signal })).catch(failWait);
+        const { kvs, revision } = await despiteOutages(this.client.clock, signal, () => this.#front.read({ signal })).catch(failWait);
         const item = await this.#takeOne(kvs, signal);
         if (item !== undefined) return item;
         if (kvs.length === 0) await this.#untilPut(revision + 1, signal).catch(failWait);
@@ -121,7 +116,7 @@ abstract class Queued<V, K> {
   async tryDequeue(options?: CallOptions): Promise<QueueItem<V> | undefined> {
     CALL_OPTIONS.check("tryDequeue", options);
     return untilNoConflict<QueueItem<V> | undefined>(this.client, this.prefix, options, async (call) => {
-      const { kvs } = await this.#front(call.options());
+      const { kvs } = await this.#front.read(call.options());
       return kvs.length === 0 ? undefined : ((await this.#takeOne(kvs, options?.signal)) ?? CONFLICT);
     });
   }
@@ -129,10 +124,6 @@ abstract class Queued<V, K> {
   /** Returns the number of items. */
   size(options?: CallOptions): Promise<number> {
     return this.client.count(this.prefix, { ...options, prefix: true });
-  }
-
-  #front(options: CallOptions | undefined): Promise<RangeResult<V, string>> {
-    return this.client.range(this.prefix, { ...options, ...this.#order, prefix: true, limit: LOOK_AHEAD });
   }
 
   async #takeOne(kvs: readonly KeyValue<V, string>[], signal: AbortSignal | undefined): Promise<QueueItem<V> | undefined> {
@@ -215,7 +206,7 @@ function itemOf<V>(kv: KeyValue<V, string>): QueueItem<V> {
 /** A FIFO queue. Items are keys `name/<nanoseconds>`, ordered by revision. */
 export class Queue<V = string, K = string> extends Queued<V, K> {
   constructor(client: EtcdClient<V, K>, name: string, options: QueueOptions = {}) {
-    super(client, name, { sort: { by: "modRevision" } }, options);
+    super(client, name, "modRevision", options);
   }
 
   /**
@@ -246,7 +237,7 @@ const NUMBER_DIGITS = 16;
  */
 export class PriorityQueue<V = string, K = string> extends Queued<V, K> {
   constructor(client: EtcdClient<V, K>, name: string, options: QueueOptions = {}) {
-    super(client, name, { sort: { by: "key" } }, options);
+    super(client, name, "key", options);
   }
 
   /** @param priority 0 to 65535. The limit keeps the keys in numeric order. */
