@@ -47,6 +47,10 @@ const { args, options } = chooseProgram("bench", {
     about: "a member inside the calling program; --deno-kv DIR compares it with Deno KV",
     args: typescript("test/bench/embedded/main.ts", "--module", join(ROOT, "dist")),
   },
+  calls: {
+    about: "each call of the client and the recipes at 5,000 and 50,000 keys; --only PATTERN selects calls",
+    args: typescript("test/bench/calls/main.ts", "--module", join(ROOT, "dist")),
+  },
   backup: {
     about: "the continuous backup: its cost, the writes that a disaster loses, and the restore time",
     args: typescript("test/bench/backup/main.ts", ...server),
