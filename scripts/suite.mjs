@@ -44,7 +44,8 @@ const { args, options, isolated, asShipped } = chooseProgram("suite", {
   },
   recipes: {
     about: "runs locks, elections, schedules and queues under simulated faults",
-    args: typescript("test/suites/recipes/main.ts"),
+    // The clients that record the history stay on one member, also while it is down.
+    args: ["--disable-warning=HOLDFAST_UNREACHABLE", ...typescript("test/suites/recipes/main.ts")],
   },
   schedules: {
     about: "checks 100,000 scheduled runs while simulated replicas and members are killed",

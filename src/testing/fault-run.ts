@@ -9,7 +9,7 @@ import type { EtcdClient } from "../client/index.ts";
 import { checkValue, choice, OptionNames } from "../client/index.ts";
 import { FAULT_KINDS, type FaultKind, planFaults } from "./simulation/fault-plan.ts";
 import { takeGlobals } from "./simulation/sim-globals.ts";
-import { type FaultEvent, World } from "./simulation/world.ts";
+import { type FaultEvent, World, type WorldOptions } from "./simulation/world.ts";
 
 export interface FaultRunOptions<T> {
   /**
@@ -29,6 +29,8 @@ export interface FaultRunOptions<T> {
   readonly faults?: readonly FaultKind[] | undefined;
   /** The program under test. It should run until `run.signal` is aborted, and then finish. */
   readonly body: (run: FaultRun) => Promise<T>;
+  /** @internal */
+  readonly world?: WorldOptions | undefined;
 }
 
 /** The environment passed to the program under test. */
@@ -87,6 +89,7 @@ const OPTIONS = new OptionNames<FaultRunOptions<unknown>>({
   settleMs: true,
   faults: true,
   body: true,
+  world: true,
 });
 
 /** Runs patch the same globals, so they are serialized. */
@@ -113,7 +116,7 @@ async function runOnce<T>(options: FaultRunOptions<T>): Promise<FaultRunResult<T
   if (!Number.isSafeInteger(seed)) throw new Error(`seed must be an integer, not ${seed}`);
   if (!Number.isInteger(members) || members < 1) throw new Error(`members must be an integer of at least 1, not ${members}`);
   for (const kind of faults) checkValue("a fault", kind, choice(FAULT_KINDS));
-  const world = new World(seed, members);
+  const world = new World(seed, members, options.world);
   const release = takeGlobals(world.clock, seededRandom(BigInt(seed) ^ 0xc4a7ce5n));
   const failed = (what: string, cause: unknown): FaultRunError => new FaultRunError({ seed, faults: world.events, what }, { cause });
   try {

@@ -18,6 +18,7 @@ import { type Mutant, unasserted } from "./mutant.ts";
 import { MVCC_MUTANTS } from "./mvcc.ts";
 import { RAFT_MUTANTS } from "./raft.ts";
 import { RANGE_RESPONSE_MUTANTS } from "./range-responses.ts";
+import { RECIPE_MUTANTS } from "./recipes.ts";
 import { SCHEDULER_MUTANTS } from "./scheduler.ts";
 import { SEGMENT_MUTANTS } from "./segments.ts";
 import { START_MUTANTS } from "./start.ts";
@@ -48,6 +49,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: MEMORY_MUTANTS, file: "test/mutants/memory.ts", tests: "src/base/async src/server/space" },
   { mutants: SCHEDULER_MUTANTS, file: "test/mutants/scheduler.ts", tests: "src/base/scheduler src/transports" },
   { mutants: JOB_MUTANTS, file: "test/mutants/jobs.ts", tests: "test/suites/recipes src/client/concurrency/jobs" },
+  { mutants: RECIPE_MUTANTS, file: "test/mutants/recipes.ts", tests: "test/suites/recipes/healthy-bodies.test.ts" },
   { mutants: MOUNT_MUTANTS, file: "test/mutants/mount.ts", tests: "test/modules/console/mount-mutants.test.ts" },
   { mutants: START_MUTANTS, file: "test/mutants/start.ts", tests: "test/chaos/sweep/starts src/add-ons/recovery src/server" },
   { mutants: HISTORY_IDENTITY_MUTANTS, file: "test/mutants/history-identity.ts" },

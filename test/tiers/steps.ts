@@ -53,7 +53,7 @@ const CI: Steps = {
   explore: { run: "suite explore --only crash,two,healing,restored,keep,lease,deposed,in-sync", seconds: 72, oneCore: true },
   failover: { run: "suite deploy --only failover --seed 1 --deploys 1", seconds: 30, oneCore: true },
   "short-lease": { run: "suite deploy --only short-lease --seed 1 --deploys 1", seconds: 13, oneCore: true },
-  recipes: { run: "suite recipes --runs 1", seconds: 28, oneCore: true },
+  recipes: { run: "suite recipes --runs 1 --duration 8000", seconds: 32, oneCore: true },
   schedules: { run: "suite schedules --runs 1 --kills 1 --duration 20000", seconds: 13, oneCore: true },
   docs: { run: "docs --emit none", seconds: 10, oneCore: true },
   sim: { run: "sim --seeds 20", seconds: 39, ...SIMULATED },

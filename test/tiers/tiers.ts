@@ -148,6 +148,7 @@ const FROM_CI = [
   "test/suites/helm/chart.test.ts",
   "test/suites/real-input/real-input.test.ts",
   "test/suites/recipes/faults.test.ts",
+  "test/suites/recipes/healthy-bodies.test.ts",
   "test/suites/recipes/keyed-jobs.test.ts",
   "test/suites/recipes/ordered-jobs.test.ts",
   "test/tiers/tiers.test.ts",

@@ -52,16 +52,20 @@ export class ClientHost {
       local: false,
       connect: (endpoint) => {
         const target = targets.find(({ name }) => name === endpoint);
-        return new SimChannel(inner.connect(endpoint), target as Target, new Link(this, this.#clock, this.#random));
+        return new SimChannel(inner.connect(endpoint), target as Target, this.link());
       },
     };
+  }
+
+  link(): Link {
+    return new Link(this, this.#clock, this.#random);
   }
 }
 
 const TRAVEL_MS = 1;
 
 /** The connection between one client and one member. Each direction preserves order. */
-class Link {
+export class Link {
   readonly host: ClientHost;
   readonly #clock: Clock;
   readonly #random: Random;

@@ -10,7 +10,7 @@ import type { Disk } from "../../base/disk.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { type Random, seededRandom } from "../../base/random.ts";
-import { createClient, type EtcdClient } from "../../client/index.ts";
+import { createClient, type EtcdClient, type Transport } from "../../client/index.ts";
 import { resolveConfig } from "../../config/index.ts";
 import { MemoryNetwork } from "../../net/peer/index.ts";
 import { diagnostics } from "../../observability/diagnostics/index.ts";
@@ -52,6 +52,23 @@ export interface FaultEvent {
   readonly what: string;
 }
 
+/** How a client reaches the members. */
+interface Route {
+  readonly endpoints: readonly string[];
+  readonly transport: Transport;
+  /** Whether faults may cut the client off or pause it. */
+  readonly hasFaults: boolean;
+}
+
+/** What holdfast's own tests vary. */
+export interface WorldOptions {
+  readonly autoCompactionRetention?: string;
+  /** The real event-loop iterations before time advances. Default 1. */
+  readonly iterationsPerEvent?: number;
+  /** Default: all members, without encoding. */
+  route?(host: ClientHost, targets: readonly Target[]): Route;
+}
+
 const HEARTBEAT_MS = 100;
 const ELECTION_MS = 1000;
 const PEER_TRAVEL_MS = 1;
@@ -70,13 +87,17 @@ export class World {
   readonly #seats: readonly Seat[];
   readonly #network: MemoryNetwork;
   readonly #deferred: (() => void)[] = [];
-  readonly #hosts: { readonly host: ClientHost; readonly client: EtcdClient }[] = [];
+  readonly #options: WorldOptions;
+  readonly #clients: EtcdClient[] = [];
+  /** The targets of client faults. */
+  readonly #hosts: ClientHost[] = [];
   readonly #lastArrivalMs = new Map<string, number>();
   /** Of partitions that overlap. */
   readonly #partitions = new Set<ReadonlySet<Seat>>();
   #startMs = 0;
 
-  constructor(seed: number, members: number) {
+  constructor(seed: number, members: number, options: WorldOptions = {}) {
+    this.#options = options;
     this.random = seededRandom(seed);
     this.#seats = Array.from({ length: members }, (_, i) => new Seat(`m${i + 1}`));
     this.#network = new MemoryNetwork({
@@ -114,7 +135,7 @@ export class World {
   async drive(over: () => boolean): Promise<void> {
     for (;;) {
       // Run everything that needs no simulated time.
-      await realTurn();
+      for (let left = this.#options.iterationsPerEvent ?? 1; left > 0; left -= 1) await realTurn();
       if (over()) return;
       const deferred = this.#deferred.shift();
       if (deferred !== undefined) deferred();
@@ -124,12 +145,14 @@ export class World {
 
   newClient(name: string): EtcdClient {
     const host = new ClientHost(name, this.clock, this.random);
-    const client = createClient({
+    const { hasFaults, ...route } = this.#options.route?.(host, this.#seats) ?? {
       endpoints: this.#seats.map((seat) => seat.name),
       transport: host.transport(this.#seats),
-      clock: { ...gatedClock(this.clock, host.process), isSeeded: true },
-    });
-    this.#hosts.push({ host, client });
+      hasFaults: true,
+    };
+    const client = createClient({ ...route, clock: { ...gatedClock(this.clock, host.process), isSeeded: true } });
+    this.#clients.push(client);
+    if (hasFaults) this.#hosts.push(host);
     return client;
   }
 
@@ -153,7 +176,7 @@ export class World {
   }
 
   end(): void {
-    for (const { client } of this.#hosts) client.close();
+    for (const client of this.#clients) client.close();
     for (const { incarnation } of this.#seats) incarnation?.die();
     this.#deferred.length = 0;
   }
@@ -244,6 +267,7 @@ export class World {
       initialCluster: this.#seats.map(({ name }) => `${name}=${urlOf(name)}`).join(","),
       heartbeatInterval: HEARTBEAT_MS,
       electionTimeout: ELECTION_MS,
+      autoCompactionRetention: this.#options.autoCompactionRetention,
       transport: this.#network.transport(),
     });
     return { ...server, limits: { ...server.limits, walSegmentBytes: SEGMENT_BYTES } };
@@ -322,7 +346,7 @@ export class World {
   }
 
   #holdClient(kind: "client-cut" | "client-pause", { choice, loses }: PlannedFault): () => void {
-    const { host } = this.#hosts[choice % Math.max(1, this.#hosts.length)] ?? {};
+    const host = this.#hosts[choice % Math.max(1, this.#hosts.length)];
     const gate = kind === "client-cut" ? host?.network : host?.process;
     if (host === undefined || gate === undefined || gate.shut) return () => undefined;
     this.#note(`${host.name} is ${kind === "client-cut" ? "cut off" : "paused"}`);

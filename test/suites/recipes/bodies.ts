@@ -18,7 +18,7 @@ import {
 } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, op } from "../../../src/client/index.ts";
 import type { FaultRun } from "../../../src/testing/index.ts";
-import { check, isExpected, settle, untilOver } from "./checks.ts";
+import { check, eventsSinceStart, isExpected, settle, untilOver, untilRecovered } from "./checks.ts";
 import { keyedJobs } from "./keyed-jobs.ts";
 import { orderedJobs } from "./ordered-jobs.ts";
 import { rateLimits, schedules, workQueues } from "./service-bodies.ts";
@@ -61,13 +61,12 @@ async function nothingIsLeft(run: FaultRun, client: EtcdClient, prefix: string):
 }
 
 /** Values of a key in the order in which they were written. */
-async function historyOf(client: EtcdClient, key: string): Promise<string[]> {
+async function historyOf(run: FaultRun, client: EtcdClient, key: string): Promise<string[]> {
   const values: string[] = [];
   const { revision } = await client.put(key, "end");
-  await using watch = client.watch(key, { fromRevision: 1 });
-  for await (const batch of watch) {
-    for (const event of batch.events) if (event.type === "put" && event.kv.value !== "end") values.push(event.kv.value);
-    if (batch.revision >= revision) break;
+  for await (const { events } of eventsSinceStart(run, client, key)) {
+    for (const event of events) if (event.type === "put" && event.kv.value !== "end") values.push(event.kv.value);
+    if (events.some((event) => event.revision >= revision)) break;
   }
   return values;
 }
@@ -136,7 +135,7 @@ export async function locks(run: FaultRun): Promise<number> {
     await sessions.close();
   };
   const callerOf = async (sessions: Sessions, name: string, patience: number): Promise<void> => {
-    await untilOver(run, async () => {
+    await untilRecovered(run, async () => {
       const session = await sessions.get();
       const held = await session.mutex("lock").lock({ timeoutMs: patience });
       holders.enter(held);
@@ -161,7 +160,7 @@ export async function locks(run: FaultRun): Promise<number> {
   await Promise.all(["a", "b", "c", "d"].map((name, i) => worker(name, 500 + 3000 * i)));
   const client = run.client("judge");
   await client.put("register", "start", { retry: "always" });
-  checkTokens((await historyOf(client, "register")).filter((value) => value !== "start"));
+  checkTokens((await historyOf(run, client, "register")).filter((value) => value !== "start"));
   await nothingIsLeft(run, client, "lock/");
   // It still works.
   const session = await openSession(client, { ttlSeconds: 5 });
@@ -174,7 +173,7 @@ export async function rwLocks(run: FaultRun): Promise<number> {
   const holders = new Holders();
   const worker = async (name: string): Promise<void> => {
     const sessions = new Sessions(run.client(name), LOCK_TTL_SECONDS);
-    await untilOver(run, async () => {
+    await untilRecovered(run, async () => {
       const lock = (await sessions.get()).rwMutex("rw");
       const kind = run.random.chance({ of: 2, outOf: 3 }) ? "read" : "write";
       const held = await (kind === "read" ? lock.readLock({ timeoutMs: 5000 }) : lock.writeLock({ timeoutMs: 5000 }));
@@ -196,7 +195,7 @@ export async function rwLocks(run: FaultRun): Promise<number> {
   };
   await Promise.all(["a", "b", "c", "d", "e"].map(worker));
   const client = run.client("judge");
-  checkTokens(await historyOf(client, "register"));
+  checkTokens(await historyOf(run, client, "register"));
   await nothingIsLeft(run, client, "rw/");
   return holders.granted;
 }
@@ -210,7 +209,7 @@ export async function elections(run: FaultRun): Promise<number> {
   const ruling = new Map<Leadership, string>();
   const candidate = async (name: string): Promise<void> => {
     const sessions = new Sessions(run.client(name), LOCK_TTL_SECONDS);
-    await untilOver(run, async () => {
+    await untilRecovered(run, async () => {
       const session = await sessions.get();
       const leadership = await session.election("el").campaign(name, { timeoutMs: 8000 });
       const { token } = leadership;
@@ -275,7 +274,7 @@ async function queued(
   const producer = async (name: string): Promise<void> => {
     const queue = make(run.client(name), undefined);
     let n = 0;
-    await untilOver(run, async () => {
+    await untilRecovered(run, async () => {
       n += 1;
       const item = `${name}-${n}`;
       uncertain.add(item);
@@ -401,7 +400,7 @@ export async function jobs(run: FaultRun): Promise<number> {
   };
   await Promise.all(["a", "b", "c"].map(instance));
   const client = run.client("judge");
-  checkTokens(await historyOf(client, "register"));
+  checkTokens(await historyOf(run, client, "register"));
   await nothingIsLeft(run, client, "job/");
   return steps;
 }
@@ -457,7 +456,7 @@ export async function transactions(run: FaultRun): Promise<number> {
     );
   const teller = async (name: string, isolation: "serializable-snapshot" | "serializable" | "repeatable-reads"): Promise<void> => {
     const client = run.client(name);
-    await untilOver(run, async () => {
+    await untilRecovered(run, async () => {
       const from = ACCOUNTS[run.random.below(4)];
       const to = ACCOUNTS[run.random.below(4)];
       if (from === to) return;
@@ -475,7 +474,7 @@ export async function transactions(run: FaultRun): Promise<number> {
   };
   const auditor = async (name: string): Promise<void> => {
     const client = run.client(name);
-    await untilOver(run, async () => {
+    await untilRecovered(run, async () => {
       const sum = await read(client);
       check(sum === BALANCE * ACCOUNTS.length, `the sum was ${sum}`);
     });
@@ -497,7 +496,7 @@ export async function sequences(run: FaultRun): Promise<number> {
   await Promise.all(
     [1, 4, 10].map(async (block, i) => {
       const sequence = new Sequence(run.client(`s${i}`), "seq", { block });
-      await untilOver(run, async () => {
+      await untilRecovered(run, async () => {
         const numbers = await Promise.all(Array.from({ length: 5 }, () => sequence.next()));
         for (const number of numbers) {
           check(!given.has(number), `${number} was given out twice`);

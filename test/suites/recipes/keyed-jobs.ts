@@ -3,7 +3,7 @@ import { WorkQueue } from "../../../src/client/concurrency/index.ts";
 import type { EtcdClient } from "../../../src/client/index.ts";
 import { type FaultRun, faultRun } from "../../../src/testing/index.ts";
 import { skewed } from "../../support/skewed-client.ts";
-import { check, settle, untilOver } from "./checks.ts";
+import { check, eventsSinceStart, settle, untilOver } from "./checks.ts";
 import { killReplicas, Ledger, TTL_SECONDS } from "./service-bodies.ts";
 
 const JOBS_PER_KEY = 8;
@@ -41,7 +41,7 @@ export async function keyedJobs(run: FaultRun): Promise<number> {
   await Promise.all([killReplicas(run, work), untilOver(run, produce), untilOver(run, produceBackwards)]);
   await ledger.verify(added);
   await settle(run, "no line is taken", async () => (await client.count("holdfast/queues/q/taken/", { prefix: true })) === 0);
-  await checkClaims(client, inOrder);
+  await checkClaims(run, client, inOrder);
   return added.length;
 }
 
@@ -66,11 +66,11 @@ export async function runEarlierJob(): Promise<void> {
 }
 
 /** Replays the history. A claim is valid exactly as long as its key exists. */
-async function checkClaims(client: EtcdClient, inOrder: Set<string>): Promise<void> {
+async function checkClaims(run: FaultRun, client: EtcdClient, inOrder: Set<string>): Promise<void> {
   const holders = new Map<string, string>();
   const lastStarted = new Map<string, number>();
   await client.put(END, "", { retry: "always" });
-  for await (const { events } of client.watch(CLAIMS, { prefix: true, fromRevision: 1 })) {
+  for await (const { events } of eventsSinceStart(run, client, CLAIMS)) {
     for (const { type, key } of events) {
       if (key === END) return check(inOrder.size === 0, `the history has no claim of the jobs ${[...inOrder]}`);
       const [, line = "", id = ""] = key.slice(CLAIMS.length).split("/");

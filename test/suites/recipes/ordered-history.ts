@@ -1,7 +1,7 @@
 /** Replays the history of a queue of ordered jobs, whose IDs begin with their key and a dot. */
 import { jobKeyOf } from "../../../src/base/undo-rule.ts";
 import type { EtcdClient, WatchEvent } from "../../../src/client/index.ts";
-import { check } from "./checks.ts";
+import { check, eventsSinceStart, type RecipeRun } from "./checks.ts";
 
 /** The prefixes of the keys that the test's handlers and its operator write. */
 export const MARKS = { done: "done/", canceling: "canceling/", restore: "restore/", end: "the end" } as const;
@@ -17,10 +17,10 @@ export interface Tally {
  * Checks that each job commits once, and after all jobs that were added to its key before it, that
  * `cancelKey` lets no job run without its predecessors, and that no aborted job starts again.
  */
-export async function checkHistory(client: EtcdClient): Promise<Tally> {
+export async function checkHistory(client: EtcdClient, run?: RecipeRun): Promise<Tally> {
   const history = new History();
   await client.put(MARKS.end, "", { retry: "always" });
-  for await (const { events } of client.watch("", { prefix: true, fromRevision: 1 })) {
+  for await (const { events } of eventsSinceStart(run, client, "")) {
     const revisions = new Map<number, WatchEvent[]>();
     for (const event of events) revisions.set(event.revision, [...(revisions.get(event.revision) ?? []), event]);
     for (const one of revisions.values()) {

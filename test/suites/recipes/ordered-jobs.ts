@@ -71,7 +71,7 @@ async function tallyOf(run: FaultRun): Promise<Tally> {
     ...producers.map((producer) => untilOver(run, () => add(producer).then(() => run.sleep(200)))),
   ]);
   await settle(run, "the queue is empty", () => isDrained(queue));
-  return checkHistory(run.client("auditor"));
+  return checkHistory(run.client("auditor"), run);
 }
 
 /** A mutant's bundle needs its own copy of the simulator too. */

@@ -1,9 +1,8 @@
 /** An operator who aborts, imports, cancels and restores the ordered jobs of the queue `q`. */
 import { blockOf, type LineBlock, ownedAs, restoredKey } from "../../../src/base/undo-rule.ts";
 import type { WorkQueue } from "../../../src/client/concurrency/index.ts";
-import { compare, type EtcdClient, type Op, op } from "../../../src/client/index.ts";
-import type { FaultRun } from "../../../src/testing/index.ts";
-import { check, isExpected, settle } from "./checks.ts";
+import { compare, type EtcdClient, type KeyValue, type Op, op } from "../../../src/client/index.ts";
+import { check, isExpected, type RecipeRun, settle } from "./checks.ts";
 import { MARKS } from "./ordered-history.ts";
 
 const QUEUE = "holdfast/queues/q/";
@@ -17,12 +16,12 @@ const IMPORT_JOBS = 300;
 const KEYS_PER_TXN = 50;
 
 export class QueueOperator {
-  readonly #run: FaultRun;
+  readonly #run: RecipeRun;
   readonly #client: EtcdClient;
   readonly #queue: WorkQueue;
   #steps = 0;
 
-  constructor(run: FaultRun, client: EtcdClient, queue: WorkQueue) {
+  constructor(run: RecipeRun, client: EtcdClient, queue: WorkQueue) {
     this.#run = run;
     this.#client = client;
     this.#queue = queue;
@@ -62,8 +61,7 @@ export class QueueOperator {
     const ops: Op<string, string>[] = [];
     const blockingJobs: Op<string, string>[][] = [];
     for (const [from, end] of LOST) {
-      const { kvs } = await this.#surely(() => this.#client.range(QUEUE + from, { end: QUEUE + end, revision }));
-      for (const { key, value, lease, modRevision } of kvs) {
+      for (const { key, value, lease, modRevision } of await this.#rangeAt(QUEUE + from, QUEUE + end, revision)) {
         if (lease !== 0n || ownedAs(key, lease) !== undefined) continue;
         const put = op.put(restoredKey(key, modRevision), value);
         const block = blockOf(key, value);
@@ -74,6 +72,20 @@ export class QueueOperator {
     while (ops.length > 0) await this.#once(mark(), ops.splice(0, KEYS_PER_TXN));
     for (const job of blockingJobs) await this.#once(mark(), job);
     await this.#once(`resumed/${this.#steps++}`, [op.delete(`${QUEUE}suspended`)]);
+  }
+
+  /** Reads the recorded history if there is one, because the store may have compacted the revision. */
+  async #rangeAt(from: string, end: string, revision: number): Promise<readonly KeyValue[]> {
+    const { history } = this.#run;
+    if (history === undefined) return (await this.#surely(() => this.#client.range(from, { end, revision }))).kvs;
+    await settle(this.#run, "the deletion is recorded", async () => (history.at(-1)?.[0]?.revision ?? 0) >= revision);
+    const kvs = new Map<string, KeyValue>();
+    for (const event of history.flat()) {
+      if (event.revision > revision || event.key < from || event.key >= end) continue;
+      if (event.type === "put") kvs.set(event.key, event.kv);
+      else kvs.delete(event.key);
+    }
+    return [...kvs.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
   /** Commits `ops` exactly once, together with the key `mark`. */

@@ -2,7 +2,7 @@
 import { type AttemptContext, RateLimiter, schedule, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, mayHaveHappened, op } from "../../../src/client/index.ts";
 import type { FaultRun } from "../../../src/testing/index.ts";
-import { check, isExpected, settle, untilOver } from "./checks.ts";
+import { check, isExpected, type RecipeRun, settle, untilOver, untilRecovered } from "./checks.ts";
 
 const REPLICAS = 3;
 const KILL_EVERY_MS = 5000;
@@ -12,7 +12,7 @@ export const TTL_SECONDS = 3;
  * Keeps replicas running until the faults are over, and returns the number of kills. Closing a
  * client is a kill: its leases stay, its requests in flight may arrive, and it sends nothing more.
  */
-export async function killReplicas(run: FaultRun, start: (client: EtcdClient) => void): Promise<number> {
+export async function killReplicas(run: RecipeRun, start: (client: EtcdClient) => void): Promise<number> {
   const replica = (): EtcdClient => {
     const client = run.client();
     start(client);
@@ -22,6 +22,7 @@ export async function killReplicas(run: FaultRun, start: (client: EtcdClient) =>
   let kills = 0;
   while (!run.signal.aborted) {
     await run.sleep(run.random.below(KILL_EVERY_MS));
+    if (run.untilBusy !== undefined) await run.untilBusy();
     // Sometimes all replicas are down together.
     const killed = clients.splice(run.random.below(REPLICAS), run.random.below(8) === 0 ? REPLICAS : 1);
     for (const client of killed) client.close();
@@ -145,7 +146,7 @@ export async function rateLimits(run: FaultRun): Promise<number> {
       check(!allowed.has(slot), `${slot} was allowed twice`);
       allowed.add(slot);
     };
-    await Promise.all([untilOver(run, hit), untilOver(run, hit)]);
+    await Promise.all([untilRecovered(run, hit), untilRecovered(run, hit)]);
   };
   await Promise.all(Array.from({ length: REPLICAS }, replica));
   return allowed.size;
