@@ -7,13 +7,13 @@ import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { put, startCluster, text } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
 
-const ELECTION_MS = 1000;
+const CONFIG = { valueCacheBytes: 1, rangeCacheBytes: 1, heartbeatInterval: 100, electionTimeout: 1000 };
 /** Too large for a read on the event loop. */
 const VALUE = randomBytes(200_000).toString("base64");
 
 /** Each member has the key `old` only in its files. */
 async function start() {
-  const cluster = await startCluster(["a", "b", "c"], { valueCacheBytes: 1, rangeCacheBytes: 1, electionTimeout: ELECTION_MS });
+  const cluster = await startCluster(["a", "b", "c"], CONFIG);
   onTestFinished(() => cluster.close());
   const leader = await cluster.leader();
   const members = [...cluster.members.values()];
