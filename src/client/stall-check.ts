@@ -39,12 +39,11 @@ export class StallCheck {
     const createRequest = { ...request, prevKv: false, startRevision: Math.max(request.startRevision, this.#checkedRevision + 1) };
     try {
       const context = await this.#caller.context(deadline, undefined);
-      for await (const { created, header, events } of channel.stream(
-        api.WatchService.watch,
-        api.WatchRequest.create({ createRequest }),
-        context,
-      )) {
+      const responses = channel.stream(api.WatchService.watch, api.WatchRequest.create({ createRequest }), context);
+      for await (const { created, compactRevision, header, events } of responses) {
         if (created) this.#checkedRevision = header?.revision ?? 0;
+        // The next check follows immediately, for the history that is left.
+        if (compactRevision > 0) [this.#checkedRevision, this.#startedMs] = [compactRevision - 1, Number.NEGATIVE_INFINITY];
         const revision = events[0]?.kv?.modRevision;
         if (revision === undefined) continue;
         this.#event = { revision, atMs: clock.monotonicMs() };

@@ -5,7 +5,7 @@ import { bytes } from "../codec.ts";
 import type { CallOptions } from "../deadline.ts";
 import { InvalidUseError } from "../errors.ts";
 import { describeNumber } from "../ids.ts";
-import { OptionNames } from "../option-names.ts";
+import { CALL_OPTIONS, OptionNames } from "../option-names.ts";
 import { addTo, integerIn } from "./additions.ts";
 import type { Stored } from "./fair-swap.ts";
 import { KeyedMutex } from "./keyed-mutex.ts";
@@ -30,6 +30,7 @@ export class Counter {
    * `mayHaveHappened`.
    */
   async add(change: number, options?: CallOptions): Promise<number> {
+    CALL_OPTIONS.check("add", options);
     if (!Number.isSafeInteger(change)) throw new InvalidUseError(`a counter's change must be an integer, not ${describeNumber(change)}`);
     return (await addTo(this.#client, this.key, change, options)).sum;
   }

@@ -33,7 +33,7 @@ describe("invalid options", () => {
     ["has no option ttl", (client) => stm(client, (tx) => tx.put("k", "", { ttl: 5 } as object))],
     ["tx.get has no option revision", (client) => stm(client, (tx) => tx.get("k", { revision: 1 } as never))],
     ['only the key "users/"', (client) => client.auth.grantPermission("r", { key: "users/", type: "READ" })],
-    ["has no option timeout", (client) => new Counter(client, "n").add(1, { timeout: 5 } as object)],
+    ["add has no option timeout", (client) => new Counter(client, "n").add(1, { timeout: 5 } as object)],
   ])("reject the promise: %s", async (message, call) => {
     const { client } = etcd();
     const before = [await client.revision(), await client.leases.list()];

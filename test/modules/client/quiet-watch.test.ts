@@ -72,6 +72,24 @@ describe.each([
     expect((await watch.next()).value?.revision).toBe(revision);
   });
 
+  it("reports a stalled stream whose position is compacted", async () => {
+    await using etcd = await startTestEtcd({ listen: true });
+    const gateway = await gatewayTo(etcd.endpoints[0] as string, { passesAccept });
+    await using client = createClient({ endpoints: [gateway.url], watchSilenceMs: 250 });
+    const watch = client.watch("k");
+    await watch.ready;
+    for (const stream of gateway.streams) stream.unpipe();
+    for (const key of "abck") await etcd.client.put(key, "v");
+    await etcd.client.compact(4);
+    // A busy machine may let the client reconnect before the compaction.
+    expect(
+      await watch.next().then(
+        ({ value }) => value?.revision,
+        ({ reason }) => reason,
+      ),
+    ).toBeOneOf(["compacted", 5]);
+  });
+
   it("leaves a member that freezes", async () => {
     await using etcd = await startTestEtcd({ listen: true });
     const gateway = await gatewayTo(etcd.endpoints[0] as string, { passesAccept });
