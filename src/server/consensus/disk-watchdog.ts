@@ -169,8 +169,9 @@ export class DiskWatchdog {
     const applied = peers.map(({ id }) => this.#peersApplied.get(id) ?? 0).sort((a, b) => b - a);
     const ids = peers.map(({ id }) => id);
     const load = ids.length === 0 ? undefined : options.applierLoad();
-    // The others may have skipped these rows. So the wait counts only if they read them faster.
-    if (load === undefined || this.#reads.fasterPeers(load, ids) >= this.#quorum)
+    // The others may have skipped these rows. So the wait counts only if they read them faster,
+    // or if it hangs: a comparison may have failed, and is not repeated.
+    if (load === undefined || this.#hungRead !== undefined || this.#reads.fasterPeers(load, ids) >= this.#quorum)
       this.#store.tick({ given: applicable, done, doneByOthers: applied[this.#quorum - 1] ?? 0 });
     if (ids.length === 0) {
       this.#peersApplied.clear();

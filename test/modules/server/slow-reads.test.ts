@@ -62,6 +62,19 @@ test("a leader that alone reads those rows slowly hands over", async () => {
   await response;
 });
 
+test("a leader whose read hangs hands over, although the comparison with the others has failed", { timeout: 60_000 }, async () => {
+  const { leader, members } = await start();
+  for (const { server } of members)
+    if (server !== leader.server) server.state.backend.readRows = () => Promise.reject(api.rpcError("too-many-requests"));
+  const release = holdRows(leader);
+  let hungTicks = 0;
+  leader.server.state.backend.tickReads = () => ++hungTicks;
+  const response = overwrite(leader).catch(() => undefined);
+  await eventually("it hands over", () => leader.metrics.slowDiskTransfers.value > 0 && !leader.isLeader);
+  release();
+  await response;
+});
+
 test("a hung read makes a member not ready, and ends only the watch streams that wait for the store", async () => {
   const { cluster, leader, follower } = await start();
   const streamOf = async (request: Partial<api.WatchCreateRequest>) => {
