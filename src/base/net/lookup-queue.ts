@@ -2,8 +2,8 @@
  * Node runs only two system lookups at a time, and cannot cancel one. If the name server is silent
  * about two dead peers, their lookups would block the application's. So ours run one at a time.
  *
- * A dead peer must not delay a live one either. A lookup that has to wait therefore asks the name
- * server directly, which takes no thread, and leaves the queue if there is a response.
+ * A dead peer must not delay a live one either. A lookup that has to wait therefore finds out,
+ * without a thread, whether it would be prompt. If so, it leaves the queue.
  */
 import type { Clock } from "../clock.ts";
 
@@ -17,8 +17,8 @@ export class LookupQueue {
     this.#clock = clock;
   }
 
-  /** Callers bound the queue, by sharing the lookups of one name. `nameServerResponds` must not reject. */
-  run<Value>(lookUp: () => Promise<Value>, nameServerResponds: () => Promise<boolean>): Promise<Value> {
+  /** Callers bound the queue, by sharing the lookups of one name. `isPrompt` must not reject. */
+  run<Value>(lookUp: () => Promise<Value>, isPrompt: () => Promise<boolean>): Promise<Value> {
     return new Promise((resolve, reject) => {
       let running: Promise<void> | undefined;
       const start = (): Promise<void> => {
@@ -26,7 +26,7 @@ export class LookupQueue {
         running ??= Promise.resolve().then(lookUp).then(resolve, reject);
         return running;
       };
-      const timer = this.#clock.timer(WAIT_MS, () => void nameServerResponds().then((responds) => (responds ? start() : undefined)));
+      const timer = this.#clock.timer(WAIT_MS, () => void isPrompt().then((mayPass) => (mayPass ? start() : undefined)));
       this.#last = this.#last.then(start);
     });
   }

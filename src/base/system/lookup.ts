@@ -1,7 +1,7 @@
 /** The `lookup` option for outgoing sockets. See `SharedLookups` for what it changes. */
 import type { LookupAddress } from "node:dns";
-import type { Resolver } from "node:dns/promises";
-import type { LookupFunction } from "node:net";
+import { readFile } from "node:fs/promises";
+import { isIP, type LookupFunction } from "node:net";
 import { LookupQueue } from "../net/lookup-queue.ts";
 import { SharedLookups } from "../net/shared-lookups.ts";
 import { lateBuiltin } from "./builtin.ts";
@@ -11,18 +11,23 @@ import { realTimers } from "./timers.ts";
 let lookups: SharedLookups<LookupAddress[]> | undefined;
 let queue: LookupQueue | undefined;
 
-/** Runs a system lookup in this thread's `LookupQueue`. `query` asks the name server for the same name. */
-export function queuedLookup<Value>(lookUp: () => Promise<Value>, query: (resolver: Resolver) => Promise<unknown>): Promise<Value> {
+/** Runs a system lookup in this thread's `LookupQueue`. `subject` is its name or address. */
+export function queuedLookup<Value>(subject: string, lookUp: () => Promise<Value>): Promise<Value> {
   queue ??= new LookupQueue(systemClock());
-  return queue.run(lookUp, async () => {
-    try {
-      await query(new (lateBuiltin<typeof import("node:dns")>("node:dns").promises.Resolver)({ timeout: 1000, tries: 2 }));
-      return true;
-    } catch (error) {
-      // The system may still find the name, with a search domain or in the hosts file.
-      return ["ENOTFOUND", "ENODATA"].includes((error as NodeJS.ErrnoException).code ?? "");
-    }
-  });
+  return queue.run(lookUp, () => isPrompt(subject));
+}
+
+/** Whether the hosts file has the subject, or the name server responds to it, even with an error. */
+async function isPrompt(subject: string): Promise<boolean> {
+  const hosts = await readFile("/etc/hosts", "utf8").catch(() => "");
+  if (hosts.replace(/#.*/g, "").split(/\s/).includes(subject)) return true;
+  const resolver = new (lateBuiltin<typeof import("node:dns")>("node:dns").promises.Resolver)({ timeout: 1000, tries: 1 });
+  try {
+    await (isIP(subject) === 0 ? resolver.resolve4(subject) : resolver.reverse(subject));
+    return true;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== "ETIMEOUT";
+  }
 }
 
 /** Calls back in a later event-loop iteration, when the socket has its listeners. */
@@ -34,7 +39,7 @@ export const sharedLookup: LookupFunction = (host, options, callback) => {
       );
     });
   lookups ??= new SharedLookups(systemClock());
-  const queued = (): Promise<LookupAddress[]> => queuedLookup(lookUp, (resolver) => resolver.resolve4(host));
+  const queued = (): Promise<LookupAddress[]> => queuedLookup(host, lookUp);
   lookups.get(`${host} ${options.family ?? 0} ${options.hints ?? 0}`, queued).then(
     (found) =>
       realTimers.setImmediate(() =>

@@ -81,18 +81,10 @@ async function systemResolver(): Promise<NameResolver> {
     return lookups.get(`${kind} ${subject}`, () => lookUp(subject).catch(() => []));
   };
   return {
-    primaryName: shared("name", (address) =>
-      queuedLookup(
-        async () => [(await dns.lookupService(address, 0)).hostname],
-        (resolver) => resolver.reverse(address),
-      ),
-    ),
+    primaryName: shared("name", (address) => queuedLookup(address, async () => [(await dns.lookupService(address, 0)).hostname])),
     allNames: shared("names", (address) => new dns.Resolver({ timeout: 1000, tries: 2 }).reverse(address)),
     addresses: shared("addresses", (name) =>
-      queuedLookup(
-        async () => (await dns.lookup(name, { all: true })).map((one) => one.address),
-        (resolver) => resolver.resolve4(name),
-      ),
+      queuedLookup(name, async () => (await dns.lookup(name, { all: true })).map((one) => one.address)),
     ),
   };
 }
