@@ -28,5 +28,6 @@ export const REPEATABLE: ReadonlySet<string> = new Set(
     AuthService.roleList,
     ElectionService.leader,
     DiagnosticsService.report,
+    DiagnosticsService.usage,
   ].map(({ path }) => path),
 );

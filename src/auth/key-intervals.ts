@@ -1,4 +1,5 @@
 import type { KeyString } from "../base/bytes/bytes.ts";
+import { overlapOf } from "../base/bytes/range-end.ts";
 
 /** The keys in [start, end). */
 export interface KeyInterval {
@@ -49,6 +50,11 @@ export class KeyIntervals {
     if (at < 0) return false;
     const reached = this.#ends[at] as KeyString;
     return start < reached && end <= reached;
+  }
+
+  /** The parts of [start, end) that are in the set, in order. */
+  within(start: KeyString, end: KeyString): [KeyString, KeyString][] {
+    return this.#starts.map((from, at) => overlapOf([from, this.#ends[at] as KeyString], [start, end])).filter(([from, to]) => from < to);
   }
 
   /** Index of the last interval that starts at or before `key`; -1 when there is none. */

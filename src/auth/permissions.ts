@@ -48,6 +48,13 @@ export class Permissions {
     return isAllowed ? undefined : rpcError(this.#refusal);
   }
 
+  /** The readable parts of [start, end), in order. It throws if there is none. */
+  readableParts(start: KeyString, end: KeyString): [KeyString, KeyString][] {
+    const parts: [KeyString, KeyString][] = this.unlimited ? [[start, end]] : this.#read.within(start, end);
+    if (parts.length === 0) throw rpcError(this.#refusal);
+    return parts;
+  }
+
   requireReadKey(key: KeyString): void {
     if (!this.unlimited && !this.#read.has(key)) throw rpcError(this.#refusal);
   }

@@ -5,6 +5,7 @@
  */
 import { RPC_ERRORS, RpcError, type RpcErrorReason, rpcError } from "../api/index.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
+import { LIMIT_FORM, LIMIT_REACHED } from "../base/prefix-limit.ts";
 
 /** Reasons for errors raised by the client. The server's are in `RpcErrorReason`. */
 export type ClientErrorReason =
@@ -135,6 +136,8 @@ export function errorOfAnswer(code: number, message: string): EtcdError {
   const known = isGrpcCode(code) ? code : GrpcCode.Unknown;
   if (reason === undefined) {
     if (message.startsWith("grpc: received message larger than max")) return new EtcdError("message-too-large", known, message);
+    if (message.startsWith(LIMIT_REACHED)) return new EtcdError("prefix-limit", known, message);
+    if (message.endsWith(LIMIT_FORM)) return new EtcdError("invalid-limit", known, message);
     return new ClientError("unknown-rpc-error", known, message);
   }
   if (RPC_ERRORS[reason][0] === known) return new RpcError(reason);

@@ -36,3 +36,5 @@ export type {
   ReadOptions,
   WriteOutcome,
 } from "./types.ts";
+export type { PrefixMeter } from "./usage/prefix-meters.ts";
+export type { Usage } from "./usage/usage-report.ts";

@@ -12,7 +12,6 @@ import { RowCorruptError } from "./errors.ts";
 import { COMPACT_ASKED_KEY, COMPACT_FINISHED_KEY, decodeMark } from "./history/compaction.ts";
 import { REVISION_ROWS } from "./history/etcd-form.ts";
 import { TreeIndex } from "./key-index/tree-index.ts";
-import { rowBytes } from "./requests/write-txn.ts";
 import { bumpMark } from "./rows/bump-mark.ts";
 import { walkUnchecked } from "./rows/change-walk.ts";
 import { RangeCache } from "./rows/range-cache.ts";
@@ -24,6 +23,7 @@ import { Rows } from "./rows/rows.ts";
 import { ValueCache } from "./rows/value-cache.ts";
 import { restoreIndex } from "./saved-index.ts";
 import type { Attachment, MvccOptions } from "./types.ts";
+import { rowBytes } from "./usage/row-bytes.ts";
 
 /** An empty store is at this revision. */
 export const FIRST_REVISION = 1;

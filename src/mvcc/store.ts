@@ -62,6 +62,8 @@ import { ValueCache } from "./rows/value-cache.ts";
 import { saveIndex } from "./saved-index.ts";
 import { StoreBrowser, type Turn } from "./store-browser.ts";
 import type { LeaseView, MvccOptions, Prepared, PrepareOptions, ReadOptions, WriteOutcome } from "./types.ts";
+import { PrefixMeters } from "./usage/prefix-meters.ts";
+import { reportUsage, type UsageQuery, type UsageReport } from "./usage/usage-report.ts";
 
 /**
  * Written changes kept as events: for watchers a little behind. Bytes are a share of the cache's.
@@ -81,6 +83,7 @@ export class MvccStore {
   readonly caches: Caches;
   /** The applier must prefetch the rows of a write request before it executes the request. */
   readonly prefetcher: Prefetcher;
+  readonly meters: PrefixMeters;
   readonly #index: TreeIndex;
   readonly #rows: Rows;
   readonly #recent: RecentChanges;
@@ -150,7 +153,8 @@ export class MvccStore {
     this.caches = new Caches(opened.wire, this.#rows.cache, options.nowMs);
     this.#history = { index: this.#index, rows: this.#rows };
     this.prefetcher = new Prefetcher(this.#history, this);
-    this.#parts = { ...this.#history, arena: new ByteArena(), prefetcher: this.prefetcher };
+    this.meters = new PrefixMeters(this.#history, this.#readers, this);
+    this.#parts = { ...this.#history, arena: new ByteArena(), prefetcher: this.prefetcher, meters: this.meters };
     const cursorParts = {
       ...this.#history,
       readers: this.#readers,
@@ -203,6 +207,11 @@ export class MvccStore {
     return this.#halfWay?.keyCount ?? this.#index.live;
   }
 
+  /** The keys of [from, to) in the index, which has the changes of a long request before they are visible. */
+  countNow(from: KeyString, to: KeyString): number {
+    return this.#index.count(from, to);
+  }
+
   /** Whether the key is alive now. */
   has(key: KeyString): boolean {
     return this.#index.findAt(key, this.#revision);
@@ -215,6 +224,16 @@ export class MvccStore {
    */
   get bytesInUse(): number {
     return this.#bytesInUse;
+  }
+
+  /** Divides the uncompacted part of `bytesInUse`, as of now. @throws the slicer's reason */
+  async usage(query: UsageQuery, slicer: Slicer): Promise<UsageReport> {
+    const unpin = this.pin(this.#compactRevision);
+    try {
+      return await reportUsage(this.#history, query, { compacted: this.#compactRevision, upTo: this.#revision }, slicer);
+    } finally {
+      unpin();
+    }
   }
 
   /** All changes that no compaction has removed yet. */
@@ -475,6 +494,7 @@ export class MvccStore {
     const previous = this.#compactRevision;
     this.#compactRevision = revision;
     batch.put(COMPACT_ASKED_KEY, encodeMark(revision));
+    this.meters.onCompacted();
     this.#compactor.add(revision, previous, this.#bytesInUse <= this.#hashedBytesMax);
   }
 

@@ -3,6 +3,7 @@
  * rest to the cluster.
  */
 import * as api from "../api/index.ts";
+import { EMPTY_BYTES } from "../base/bytes/bytes.ts";
 import type { EtcdError } from "../base/errors.ts";
 import { type CallContext, type Services, servicesFrom } from "../server/index.ts";
 import { type ClusterParts, createClusterProxy } from "./cluster.ts";
@@ -37,6 +38,10 @@ export function createProxyServices(parts: ProxyParts): Services {
     watch,
     lease: createLeaseProxy(parts, forwarded.lease),
     cluster: createClusterProxy(parts),
+    diagnostics: {
+      ...forwarded.diagnostics,
+      usage: (request, context) => usageInside(parts.namespace, forwarded.diagnostics, request, context),
+    },
     health: {
       alarms: () => [],
       // Only the members know whether there is a leader. They check each call that requires one.
@@ -48,6 +53,23 @@ export function createProxyServices(parts: ProxyParts): Services {
       versions: () => ({ server: api.SERVER_VERSION, cluster: api.SERVER_VERSION, storage: "" }),
     },
   };
+}
+
+/** Limits of prefixes outside the namespace are left out. */
+async function usageInside(
+  namespace: Namespace,
+  forwarded: Services["diagnostics"],
+  request: api.UsageRequest,
+  context: CallContext,
+): Promise<api.UsageResponse> {
+  const response = await forwarded.usage({ ...request, prefix: namespace.range(request.prefix, EMPTY_BYTES).key }, context);
+  const inside = (usage: api.Usage | undefined): api.Usage[] => {
+    const key = usage && namespace.keyIn(usage.key);
+    return key === undefined ? [] : [{ ...(usage as api.Usage), key }];
+  };
+  const { total, loose, folders, keys, limits } = response;
+  const lists = { folders: folders.flatMap(inside), keys: keys.flatMap(inside), limits: limits.flatMap(inside) };
+  return { ...response, ...lists, total: inside(total)[0], loose: inside(loose)[0] };
 }
 
 function createLeaseProxy({ namespace, keepAlives }: ProxyParts, forwarded: Services["lease"]): Services["lease"] {

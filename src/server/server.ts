@@ -18,6 +18,7 @@ import { WaitReporter } from "./member/wait-reporter.ts";
 import type { ServiceCore } from "./services/core.ts";
 import type { ServerServices } from "./services/index.ts";
 import { footprintOf } from "./space/footprint.ts";
+import type { Limit } from "./space/limit.ts";
 import type { Pressure } from "./space/pressure.ts";
 import { bootstrap } from "./start/bootstrap.ts";
 import type { FetchMembers } from "./start/running-members.ts";
@@ -165,6 +166,11 @@ export class Server {
   /** How close the member is to its space quota and its memory limit. */
   get pressure(): Pressure {
     return this.#member.background.space.pressure;
+  }
+
+  /** The limited prefixes with their usage, in key order. */
+  get prefixLimits(): readonly Limit[] {
+    return this.#member.background.space.limits.all;
   }
 
   get pool(): BytePool {

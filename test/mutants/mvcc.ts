@@ -2,6 +2,19 @@ import type { Mutant } from "./mutant.ts";
 
 export const MVCC_MUTANTS: readonly Mutant[] = [
   {
+    name: "meter-ignores-long-deletions",
+    breaks: "a prefix's meter equals its usage, also after a deletion that runs in slices",
+    edits: [{ file: "src/mvcc/requests/long-txn.ts", from: "this.parts.meters.onDeleted(key, main, sub);", to: "" }],
+  },
+  {
+    name: "meter-pins-nothing",
+    breaks: "a prefix's meter subtracts the rows that a compaction removes",
+    edits: [
+      { file: "src/mvcc/usage/prefix-meters.ts", from: "this.#readers.enter(meter.compacted);", to: "" },
+      { file: "src/mvcc/usage/prefix-meters.ts", from: "this.#readers.leave(meter.compacted);", to: "void 0;" },
+    ],
+  },
+  {
     name: "prefetch-ignores-own-changes",
     breaks: "a transaction's range reads only prefetched rows, also after the transaction has deleted earlier keys",
     edits: [{ file: "src/mvcc/requests/prefetch.ts", from: "limit: limit + this.#changedKeys", to: "limit" }],

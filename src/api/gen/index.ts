@@ -6,6 +6,6 @@ export { AlarmAction, AlarmActionDescriptor, AlarmMember, AlarmRequest, AlarmRes
 export { EmptyResponse, InternalAuthenticateRequest, InternalRaftRequest, RequestHeader } from "./raft-internal.ts";
 export { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "./lock.ts";
 export { CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest, ProclaimResponse, ResignRequest, ResignResponse } from "./election.ts";
-export { ReportRequest, ReportResponse } from "./diagnostics.ts";
+export { ReportRequest, ReportResponse, Usage, UsageRequest, UsageResponse } from "./diagnostics.ts";
 export { HealthCheckRequest, HealthCheckResponse, HealthListRequest, HealthListResponse, ServingStatus, ServingStatusDescriptor } from "./health.ts";
 export * from "./services.ts";

@@ -21,3 +21,10 @@ export function endOfPrefix(prefix: KeyString): KeyString {
   if (length === 0) return OPEN_END;
   return (prefix.slice(0, length - 1) + String.fromCharCode(prefix.charCodeAt(length - 1) + 1)) as KeyString;
 }
+
+type Range = readonly [from: KeyString, to: KeyString];
+
+/** The keys in both ranges. The result is empty or inverted if there is none. */
+export function overlapOf(a: Range, b: Range): [KeyString, KeyString] {
+  return [(a[0] > b[0] ? a : b)[0], (a[1] < b[1] ? a : b)[1]];
+}

@@ -27,13 +27,13 @@ import { RowSpace } from "../../storage/backend/row-spaces.ts";
 import { RowCorruptError } from "../errors.ts";
 import { findGarbage } from "../key-index/tree-garbage.ts";
 import type { TreeIndex } from "../key-index/tree-index.ts";
-import { rowBytes } from "../requests/write-txn.ts";
 import { walkChanges } from "../rows/change-walk.ts";
 import { type CompactionHashes, HistoryHash } from "../rows/hash.ts";
 import { isTombstoneKey, mainOf, rowKey, rowKeyFrom, rowKeyIn, subOf, tombstoneKeyIn } from "../rows/revision.ts";
 import { CHECKSUM_BYTES } from "../rows/row.ts";
 import { missing, type Rows } from "../rows/rows.ts";
 import type { MvccOptions } from "../types.ts";
+import { rowBytes } from "../usage/row-bytes.ts";
 import type { Readers } from "./readers.ts";
 
 function markKey(name: string): Uint8Array {

@@ -8,8 +8,8 @@ import type { Revision } from "../../base/ids.ts";
 import { changeAt, changeCount, newestChange } from "../key-index/key-changes.ts";
 import { beginAt, endAt, keyAt, type Leaf } from "../key-index/tree-node.ts";
 import { walkLeaves } from "../key-index/tree-walks.ts";
-import { rowBytes } from "../requests/write-txn.ts";
 import { rowKey, tombstoneKey } from "../rows/revision.ts";
+import { rowBytes } from "../usage/row-bytes.ts";
 import type { HistoryParts } from "./history.ts";
 
 /** What a compaction at `revision` removes. */

@@ -4,9 +4,9 @@
  */
 
 import type { TreeIndex } from "../key-index/tree-index.ts";
-import { rowBytes } from "../requests/write-txn.ts";
 import { TOMBSTONE_KEY_BYTES } from "../rows/revision.ts";
 import { tombstoneBytes } from "../rows/row.ts";
+import { rowBytes } from "../usage/row-bytes.ts";
 
 export interface RetainedDeletions {
   readonly keys: number;

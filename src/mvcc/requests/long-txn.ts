@@ -27,9 +27,10 @@ import { DeletedKeys, ManyChanges, ManyRows } from "../rows/changes.ts";
 import { DeletionList } from "../rows/deletion-list.ts";
 import { SUB_MAX, TOMBSTONE_KEY_BYTES } from "../rows/revision.ts";
 import type { LeaseView } from "../types.ts";
+import { rowBytes } from "../usage/row-bytes.ts";
 import { decideInSlices } from "./compare-scan.ts";
 import { endOf, RangeRead, responseHeader } from "./range.ts";
-import { emptyResponseOp, rowBytes, WriteTxn, type WriteTxnParts } from "./write-txn.ts";
+import { emptyResponseOp, WriteTxn, type WriteTxnParts } from "./write-txn.ts";
 
 /** Keys deleted between two clock checks. */
 const DELETE_KEYS = 512;
@@ -149,7 +150,7 @@ export class LongTxn extends WriteTxn {
     const all = RangeRequest.create({ key: request.key, rangeEnd: request.rangeEnd });
     const prevKvs = (request.prevKv && this.isAnswered ? (await this.#readMany(all, NEWEST, 0))?.kvs : undefined) ?? [];
     const list = this.#beginDeleting();
-    const removed = { push: (key: KeyString): void => this.#deleted(list, key) };
+    const removed = { push: (key: KeyString, main: number, sub: number): void => this.#deleted(list, key, main, sub) };
     for (let next: KeyString | undefined = from; next !== undefined; ) {
       const end = index.keyAhead(next, to, DELETE_KEYS);
       index.removeRange(next, end ?? to, this.before + 1, this.count, removed);
@@ -166,7 +167,7 @@ export class LongTxn extends WriteTxn {
     let weight = 0;
     for (const key of keys) {
       if (!index.remove(key, this.before + 1, this.count)) continue;
-      this.#deleted(list, key);
+      this.#deleted(list, key, index.main, index.sub);
       weight += weightOfKeys(1, key.length);
       if (weight < DELETE_KEYS) continue;
       weight = 0;
@@ -183,7 +184,9 @@ export class LongTxn extends WriteTxn {
     return list;
   }
 
-  #deleted(list: DeletionList, key: KeyString): void {
+  /** The position is that of the deleted put. */
+  #deleted(list: DeletionList, key: KeyString, main: number, sub: number): void {
+    this.parts.meters.onDeleted(key, main, sub);
     list.push(key);
     this.count += 1;
     this.bytes += rowBytes(TOMBSTONE_KEY_BYTES, this.rows.deleted(key));

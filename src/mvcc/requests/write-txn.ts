@@ -33,17 +33,12 @@ import { type RevisionPosition, ROW_KEY_BYTES, rowKeyIn, SUB_MAX, TOMBSTONE_KEY_
 import { encodePut, encodeTombstone } from "../rows/row.ts";
 import type { Rows } from "../rows/rows.ts";
 import type { LeaseView } from "../types.ts";
+import type { PrefixMeters } from "../usage/prefix-meters.ts";
+import { rowBytes } from "../usage/row-bytes.ts";
 import { allHoldNow, decide } from "./compare.ts";
 import { KeyRanges } from "./key-ranges.ts";
 import { type Prefetcher, readsPrevious } from "./prefetch.ts";
 import { endOf, RangeRead, rangeSingle, responseHeader } from "./range.ts";
-
-/** Counted for every row besides its key and value. */
-export const ROW_OVERHEAD_BYTES = 16;
-
-export function rowBytes(keyBytes: number, valueBytes: number): number {
-  return keyBytes + valueBytes + ROW_OVERHEAD_BYTES;
-}
 
 const NOTHING: readonly ChangeEvent[] = Object.freeze([]);
 
@@ -52,6 +47,7 @@ export interface WriteTxnParts {
   readonly rows: Rows;
   readonly arena: ByteArena;
   readonly prefetcher: Prefetcher;
+  readonly meters: PrefixMeters;
 }
 
 /**
@@ -184,11 +180,13 @@ export class WriteTxn {
       if (request.ignoreLease) lease = present?.lease ?? NO_LEASE;
     }
     index.put(key, main, sub, lease !== NO_LEASE);
-    const { newCreate, newVersion, place } = index;
+    const { newCreate, newVersion, place, main: replacedMain, sub: replacedSub } = index;
     const previous = newVersion === 1 ? undefined : this.#previous(key, main);
     const { row, wire, pair } = encodePut(arena, request.key, newCreate, main, sub, newVersion, value, lease);
     this.batch.put(rowKeyIn(arena, main, sub), row);
-    this.bytes += rowBytes(ROW_KEY_BYTES, row.length);
+    const bytes = rowBytes(ROW_KEY_BYTES, row.length);
+    this.bytes += bytes;
+    this.parts.meters.onPut(key, bytes, newVersion === 1 ? 0 : replacedMain, replacedSub);
     index.placed(rows.wire.replace(place, wire, main, rows.keepsPrevious));
     this.report(new ChangeEvent(key, main, pair, previous));
     return { header: responseHeader(main), prevKv };
@@ -204,8 +202,7 @@ export class WriteTxn {
     if (request.rangeEnd.length === 0) {
       if (returnsDeleted && index.find(from) && index.version !== 0)
         prevKvs.push(rows.loadNow(index.main, index.sub, index.place).keyValue);
-      const deleted = index.remove(from, main, sub);
-      if (deleted) this.#bury(from, sub, this.#previous(from, main));
+      const deleted = this.deleteKey(from);
       return { header: responseHeader(this.revision), deleted: deleted ? 1 : 0, prevKvs };
     }
     const to = endOf(request.rangeEnd, from);
@@ -223,17 +220,21 @@ export class WriteTxn {
     for (let i = 0; i < length; i += 1) {
       const key = before.keyAt(i);
       const previous = { main: before.mainAt(i), sub: before.subAt(i) };
+      this.parts.meters.onDeleted(key, previous.main, previous.sub);
       this.#bury(key, sub + i, previous.main === main ? this.#visibleBefore(key, main) : previous);
     }
     return { header: responseHeader(this.revision), deleted: length, prevKvs };
   }
 
-  /** Deletes one key if it is there. */
-  deleteKey(key: KeyString): void {
-    const { index } = this.parts;
+  /** Returns false if the key is absent. */
+  deleteKey(key: KeyString): boolean {
+    const { index, meters } = this.parts;
     const main = this.before + 1;
     const sub = this.count;
-    if (index.remove(key, main, sub)) this.#bury(key, sub, this.#previous(key, main));
+    if (!index.remove(key, main, sub)) return false;
+    meters.onDeleted(key, index.main, index.sub);
+    this.#bury(key, sub, this.#previous(key, main));
+    return true;
   }
 
   range(request: RangeRequest): RangeResponse {

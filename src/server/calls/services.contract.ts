@@ -156,9 +156,10 @@ export interface ElectionService {
   resign(request: api.ResignRequest, context: CallContext): Promise<api.ResignResponse>;
 }
 
-/** holdfast's own service, for `holdfastctl doctor`. */
+/** holdfast's own service. */
 export interface DiagnosticsService {
   report(request: api.ReportRequest, context: CallContext): Promise<api.ReportResponse>;
+  usage(request: api.UsageRequest, context: CallContext): Promise<api.UsageResponse>;
 }
 
 /** The data source of the health endpoints. */

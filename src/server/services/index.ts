@@ -12,6 +12,7 @@ import type { ServiceCore } from "./core.ts";
 import { createKvService } from "./kv.ts";
 import { createLeaseService } from "./lease.ts";
 import { alarmName, createMaintenanceService } from "./maintenance.ts";
+import { measureUsage } from "./usage.ts";
 import { createWatchService } from "./watch.ts";
 
 export interface ServerServices extends Services {
@@ -62,7 +63,10 @@ export function createServices(core: ServiceCore, deps: ServicesDependencies): S
     auth: createAuthService(core, deps.auth),
     lock: coordination.lock,
     election: coordination.election,
-    diagnostics: { report: async (_request, context) => ({ json: JSON.stringify(await core.report(context)) }) },
+    diagnostics: {
+      report: async (_request, context) => ({ json: JSON.stringify(await core.report(context)) }),
+      usage: (request, context) => measureUsage(core, request, context),
+    },
     health: {
       alarms: () =>
         core.state.alarms.list().map(({ memberId, alarm }) => {

@@ -12,6 +12,7 @@ import { CompareAndSwap, swappedKey } from "./compare-and-swap.ts";
 import type { ServiceCore } from "./core.ts";
 import { requireCurrentRoot } from "./current-state.ts";
 import { readInline } from "./inline-reads.ts";
+import { type LimitedCore, LimitedWrites } from "./limited-writes.ts";
 import { type OverdueCore, OverdueKeys } from "./overdue-keys.ts";
 import { plainDeletion, plainTxn } from "./plain-key-values.ts";
 import { checkRangeStream, streamRange } from "./range-stream.ts";
@@ -37,6 +38,7 @@ export type KvCore = Pick<
   | "space"
   | "onRead"
 > &
+  LimitedCore &
   OverdueCore &
   ResponsesCore;
 
@@ -47,6 +49,7 @@ const PUT_COST_BYTES = 256;
 export function createKvService(core: KvCore): KvService {
   const { config, admission } = core;
   const overdue = new OverdueKeys(core);
+  const limited = new LimitedWrites(core);
   const responses = new ScheduledResponses(core);
 
   async function range(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
@@ -106,11 +109,27 @@ export function createKvService(core: KvCore): KvService {
   function put(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
     try {
       core.admit(context);
-      const space = core.space.admit(putCost(request), context);
-      return space === undefined ? admittedPut(request, context) : later(space, admittedPut, request, context);
+      return limited.concerns(request) ? withinLimits(growingPut, request, context) : growingPut(request, context);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /** Before the quota, so that a write beyond a prefix's limit raises no alarm. */
+  function withinLimits<Request extends api.PutRequest | api.TxnRequest, Response>(
+    write: (request: Request, context: CallContext) => Promise<Response>,
+    request: Request,
+    context: CallContext,
+  ): Promise<Response> {
+    // A limit is judged only for a valid request.
+    if ("value" in request) checkPut(request);
+    else checkTxnFields(request, config.maxTxnOps, core.byEtcdRules);
+    return limited.run(request, context, () => write(request, context));
+  }
+
+  function growingPut(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
+    const space = core.space.admit(putCost(request), context);
+    return space === undefined ? admittedPut(request, context) : later(space, admittedPut, request, context);
   }
 
   function admittedPut(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
@@ -131,6 +150,7 @@ export function createKvService(core: KvCore): KvService {
   async function deleteRange(request: api.DeleteRangeRequest, context: CallContext): Promise<api.DeleteRangeResponse> {
     core.admit(context);
     checkDeleteRange(request);
+    if (limited.changesLimits(request)) await limited.authorizeChange(request, context);
     const expiring = overdue.gone(request, context);
     if (expiring !== undefined) await expiring;
     const propose = (): Promise<Applied<api.DeleteRangeResponse>> => core.propose(raftRequest("delete-range", request), context);
@@ -144,17 +164,21 @@ export function createKvService(core: KvCore): KvService {
   function txn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
     try {
       core.admit(context);
-      const costBytes = txnCost(request);
-      if (costBytes === 0) return admittedTxn(request, context);
-      return admission?.concerns(request, costBytes) === true
-        ? limitedTxn(admission, request, context, costBytes)
-        : growingTxn(request, context, costBytes);
+      return limited.concerns(request) ? withinLimits(anyTxn, request, context) : anyTxn(request, context);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  function limitedTxn(limit: TxnAdmission, request: api.TxnRequest, context: CallContext, costBytes: number): Promise<api.TxnResponse> {
+  function anyTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
+    const costBytes = txnCost(request);
+    if (costBytes === 0) return admittedTxn(request, context);
+    return admission?.concerns(request, costBytes) === true
+      ? jobTxn(admission, request, context, costBytes)
+      : growingTxn(request, context, costBytes);
+  }
+
+  function jobTxn(limit: TxnAdmission, request: api.TxnRequest, context: CallContext, costBytes: number): Promise<api.TxnResponse> {
     return limit.run(request, costBytes, context.signal, () => growingTxn(request, context, costBytes));
   }
 

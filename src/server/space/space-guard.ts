@@ -27,6 +27,7 @@ import { HeldHistory } from "./held-history.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 import { type MemoryPlan, NO_ACTION } from "./memory-policy.ts";
 import { NoSpaceAlarm } from "./nospace-alarm.ts";
+import { PrefixLimits } from "./prefix-limits.ts";
 import { type Pressure, quotaBytes, type Usage, usageOf } from "./pressure.ts";
 import { type CompactionTasks, PressureCompactor } from "./pressure-compactor.ts";
 import { PressureWarnings } from "./warnings.ts";
@@ -59,6 +60,7 @@ export interface SpaceView {
 export class SpaceGuard {
   readonly alarm: NoSpaceAlarm;
   readonly view: SpaceView;
+  readonly limits: PrefixLimits;
   readonly #member: SpaceParts;
   readonly #quotaBytes: number;
   readonly #memory: MemoryMonitor | undefined;
@@ -77,6 +79,7 @@ export class SpaceGuard {
     this.#member = member;
     this.#quotaBytes = quotaBytes(config.quotaBackendBytes);
     this.alarm = new NoSpaceAlarm(member);
+    this.limits = new PrefixLimits(member);
     this.#held = new HeldHistory(member, () => this.check());
     this.#memory =
       deps.memory &&
@@ -135,8 +138,10 @@ export class SpaceGuard {
   /** Call this whenever the store has changed. It is cheap while there is no pressure. */
   check(): void {
     const { config, publisher, shutdown, state } = this.#member;
+    if (shutdown.stopped !== undefined) return;
+    this.limits.check();
     // The sizes during the replay of the log at a start are those of the past.
-    if (shutdown.stopped !== undefined || !publisher.published) return;
+    if (!publisher.published) return;
     this.#memory?.update();
     const hasMemory = this.#plan.writes === "admit";
     state.store.caches.shrink(this.#plan.shrinksCaches && config.hasFixedCaches !== true);

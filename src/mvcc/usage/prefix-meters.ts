@@ -1,0 +1,197 @@
+/**
+ * Keeps the usage of chosen prefixes up to date, so that a write can be checked against it. A meter
+ * walks its prefix once, and then follows each write. After a compaction, it walks the history that
+ * was compacted, and subtracts it.
+ *
+ * Invariant: a settled meter equals a `reportUsage` of its prefix. Until it is settled, it pins the
+ * compaction that it has accounted for, so the rows that it must subtract are still there.
+ */
+import type { Slicer } from "../../base/async/slicer.ts";
+import type { KeyString } from "../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../base/bytes/range-end.ts";
+import type { Revision } from "../../base/ids.ts";
+import type { HistoryParts } from "../history/history.ts";
+import type { Readers } from "../history/readers.ts";
+import { changeCount, findChange, newestChange } from "../key-index/key-changes.ts";
+import { walkLeaves } from "../key-index/tree-walks.ts";
+import { deletionRowBytes, putRowBytes } from "./row-bytes.ts";
+import { type RowSelection, walkUsage } from "./usage-walk.ts";
+
+export interface PrefixMeter {
+  readonly prefix: KeyString;
+  /** The meter of the next shorter prefix that contains this one. */
+  readonly outer: PrefixMeter | undefined;
+  /** Exact from the start. */
+  readonly keys: number;
+  /** With the history. Too low until the meter is measured, and too high until it is settled. */
+  readonly bytes: number;
+  readonly currentBytes: number;
+  /** The rows that were written since the meter was added. */
+  readonly writtenRows: number;
+  readonly isMeasured: boolean;
+  readonly isSettled: boolean;
+}
+
+interface Revisions {
+  readonly revision: Revision;
+  readonly compactRevision: Revision;
+}
+
+class Meter implements PrefixMeter {
+  readonly prefix: KeyString;
+  readonly addedAt: Revision;
+  outer: Meter | undefined = undefined;
+  keys = 0;
+  bytes = 0;
+  currentBytes = 0;
+  writtenRows = 0;
+  isMeasured = false;
+  isSettled = false;
+  /** The last compaction that `bytes` accounts for. */
+  compacted: Revision;
+
+  constructor(prefix: KeyString, { revision, compactRevision }: Revisions) {
+    this.prefix = prefix;
+    this.addedAt = revision;
+    this.compacted = compactRevision;
+  }
+}
+
+export class PrefixMeters {
+  readonly #parts: HistoryParts;
+  readonly #readers: Readers;
+  readonly #store: Revisions;
+  /** In key order. */
+  #meters: Meter[] = [];
+  readonly #unsettled = new Set<Meter>();
+
+  constructor(parts: HistoryParts, readers: Readers, store: Revisions) {
+    this.#parts = parts;
+    this.#readers = readers;
+    this.#store = store;
+  }
+
+  get isSettled(): boolean {
+    return this.#unsettled.size === 0;
+  }
+
+  /**
+   * Meters exactly these prefixes from now on, and returns their meters in key order. Existing ones
+   * continue. Call it only between requests and while `settleNext` does not run.
+   */
+  choose(prefixes: readonly KeyString[]): readonly PrefixMeter[] {
+    const previous = new Map(this.#meters.map((meter) => [meter.prefix, meter]));
+    this.#meters = [...new Set(prefixes)].sort().map((prefix) => previous.get(prefix) ?? this.#create(prefix));
+    let last: Meter | undefined;
+    for (const meter of this.#meters) {
+      previous.delete(meter.prefix);
+      meter.outer = containing(last, meter.prefix);
+      last = meter;
+    }
+    for (const dropped of previous.values()) this.#onSettled(dropped);
+    return this.#meters;
+  }
+
+  /** The meter of the key's longest prefix. Its `outer` ones contain the key too. */
+  innermost(key: KeyString): PrefixMeter | undefined {
+    return this.#innermost(key);
+  }
+
+  /** The size of the key's row, and the number of its changes after `revision`. Undefined if it is absent. */
+  describe(key: KeyString, revision: Revision): { readonly bytes: number; readonly changes: number } | undefined {
+    const { index, rows } = this.#parts;
+    let found: { bytes: number; changes: number } | undefined;
+    // The key may be the first of the following leaf.
+    walkLeaves(index.root, key, `${key}\0` as KeyString, 2, (leaf, slot) => {
+      const changes = changeCount(leaf, slot) - 1 - findChange(leaf, slot, revision);
+      const { main, sub, version } = newestChange(leaf, slot);
+      if (version !== 0) found = { bytes: putRowBytes(rows, main, sub), changes };
+      return true;
+    });
+    return found;
+  }
+
+  /** Settles one meter. Calls must not overlap. @throws the slicer's reason */
+  async settleNext(slicer: Slicer): Promise<void> {
+    const [meter] = this.#unsettled;
+    if (meter === undefined) return;
+    const walk = (selection: RowSelection, sign: number): Promise<void> =>
+      walkUsage(this.#parts, [meter.prefix, endOfPrefix(meter.prefix)], selection, slicer, (_leaf, _slot, currentBytes, historyBytes) => {
+        meter.bytes += sign * (currentBytes + historyBytes);
+        meter.currentBytes += currentBytes;
+      });
+    if (!meter.isMeasured) await walk({ compacted: meter.compacted, upTo: meter.addedAt }, 1);
+    meter.isMeasured = true;
+    const removedAt = this.#store.compactRevision;
+    if (meter.compacted < removedAt) await walk({ compacted: meter.compacted, removedAt }, -1);
+    this.#onSettled(meter);
+    meter.compacted = removedAt;
+    // It waits behind the others, so that frequent compactions cannot starve them.
+    if (removedAt < this.#store.compactRevision) this.#unsettle(meter);
+  }
+
+  // -- called by the store --
+
+  /** `replacedMain` is 0 for a new key. */
+  onPut(key: KeyString, bytes: number, replacedMain: Revision, replacedSub: number): void {
+    const meter = this.#innermost(key);
+    if (meter === undefined) return;
+    if (replacedMain === 0) add(meter, 1, bytes, bytes);
+    else add(meter, 0, bytes, bytes - putRowBytes(this.#parts.rows, replacedMain, replacedSub));
+  }
+
+  /** The position is that of the deleted put. */
+  onDeleted(key: KeyString, main: Revision, sub: number): void {
+    const meter = this.#innermost(key);
+    if (meter !== undefined) add(meter, -1, deletionRowBytes(key.length), -putRowBytes(this.#parts.rows, main, sub));
+  }
+
+  onCompacted(): void {
+    for (const meter of this.#meters) if (meter.isSettled) this.#unsettle(meter);
+  }
+
+  #innermost(key: KeyString): Meter | undefined {
+    const meters = this.#meters;
+    let low = 0;
+    for (let high = meters.length; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if ((meters[middle] as Meter).prefix <= key) low = middle + 1;
+      else high = middle;
+    }
+    return low === 0 ? undefined : containing(meters[low - 1], key);
+  }
+
+  #create(prefix: KeyString): Meter {
+    const meter = new Meter(prefix, this.#store);
+    meter.keys = this.#parts.index.count(prefix, endOfPrefix(prefix));
+    this.#unsettle(meter);
+    return meter;
+  }
+
+  #unsettle(meter: Meter): void {
+    meter.isSettled = false;
+    this.#unsettled.add(meter);
+    this.#readers.enter(meter.compacted);
+  }
+
+  #onSettled(meter: Meter): void {
+    meter.isSettled = true;
+    if (this.#unsettled.delete(meter)) this.#readers.leave(meter.compacted);
+  }
+}
+
+/** All prefixes of a key contain the last prefix that sorts before it, so they are on this path. */
+function containing(last: Meter | undefined, key: KeyString): Meter | undefined {
+  let meter = last;
+  while (meter !== undefined && !key.startsWith(meter.prefix)) meter = meter.outer;
+  return meter;
+}
+
+function add(innermost: Meter, keys: number, bytes: number, currentBytes: number): void {
+  for (let meter: Meter | undefined = innermost; meter !== undefined; meter = meter.outer) {
+    meter.keys += keys;
+    meter.bytes += bytes;
+    meter.currentBytes += currentBytes;
+    meter.writtenRows += 1;
+  }
+}

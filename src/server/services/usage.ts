@@ -1,0 +1,56 @@
+/** The call `Usage`: the space that a prefix takes, within the keys that the caller may read. */
+import * as api from "../../api/index.ts";
+import { endingOf } from "../../base/async/abort-listeners.ts";
+import { bytesOfKey, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../base/bytes/range-end.ts";
+import type { Usage } from "../../mvcc/index.ts";
+import type { CallContext } from "../calls/services.contract.ts";
+import type { Limit } from "../space/limit.ts";
+import type { ServiceCore } from "./core.ts";
+
+type UsageCore = Pick<ServiceCore, "access" | "admit" | "linearizable" | "reading" | "scheduler" | "space">;
+
+const LIMIT = { usual: 20, most: 1000 } as const;
+
+/** @throws permission-denied if the caller may read no key with the prefix */
+export async function measureUsage(core: UsageCore, request: api.UsageRequest, context: CallContext): Promise<api.UsageResponse> {
+  const { access } = core;
+  core.admit(context, { learnerMay: request.serializable });
+  if (!request.serializable) await core.linearizable(endingOf(context));
+  const caller = await access.identify(context);
+  const permissions = access.userPermissions(caller);
+  const mayReadAll = (prefix: KeyString): boolean => permissions.readDenial(prefix, endOfPrefix(prefix)) === undefined;
+  const prefix = keyStringOf(request.prefix);
+  const query = {
+    prefix,
+    ranges: permissions.readableParts(prefix, endOfPrefix(prefix)),
+    limit: request.limit > 0 ? Math.min(request.limit, LIMIT.most) : LIMIT.usual,
+  };
+  const { revision, report } = await core.reading(endingOf(context), async ({ store }) => ({
+    revision: store.revision,
+    report: await store.usage(query, core.scheduler.slicer(context)),
+  }));
+  access.confirm(caller);
+  const limits = core.space.limits.all.filter(
+    ({ meter }) => (meter.prefix.startsWith(prefix) || prefix.startsWith(meter.prefix)) && mayReadAll(meter.prefix),
+  );
+  const byPrefix = new Map(limits.map((limit) => [limit.meter.prefix, limit]));
+  const limited = (usage: Usage): api.Usage => messageOf(usage, byPrefix.get(usage.key));
+  return {
+    revision,
+    total: limited(report.total),
+    folders: report.folders.map(limited),
+    folderCount: report.folderCount,
+    loose: messageOf(report.loose),
+    keys: report.keys.map((usage) => messageOf(usage)),
+    limits: limits.map(({ meter: { prefix: key, keys, bytes, currentBytes } }) =>
+      limited({ key, keys, currentBytes: Math.max(0, currentBytes), historyBytes: bytes - currentBytes }),
+    ),
+    partial: !mayReadAll(prefix),
+  };
+}
+
+function messageOf(usage: Usage, limit?: Limit): api.Usage {
+  const finite = (max: number | undefined): number => (Number.isFinite(max) ? (max as number) : 0);
+  return api.Usage.create({ ...usage, key: bytesOfKey(usage.key), limitBytes: finite(limit?.bytesMax), limitKeys: finite(limit?.keysMax) });
+}

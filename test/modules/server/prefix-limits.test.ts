@@ -1,0 +1,252 @@
+/** Limits of prefixes and their usage, on real members. */
+import { describe, expect, it, onTestFinished } from "vitest";
+import * as api from "../../../src/api/index.ts";
+import { LIMITS_FOLDER, type PrefixLimit } from "../../../src/base/prefix-limit.ts";
+import { seededRandom } from "../../../src/base/random.ts";
+import { Queue, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { grpc } from "../../../src/client/grpc/index.ts";
+import { compare, createClient, type EtcdClient, mayHaveHappened, op } from "../../../src/client/index.ts";
+import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
+import { startTestEtcd } from "../../../src/testing/index.ts";
+import { seeds } from "../../support/amounts.ts";
+import { plain, startCluster, text } from "../../support/cluster.ts";
+import { UsageModel } from "../../support/usage-model.ts";
+import { eventually } from "../../support/waiting.ts";
+
+const KB = "x".repeat(1000);
+const setLimit = (client: EtcdClient, prefix: string, limit: PrefixLimit): Promise<unknown> =>
+  client.put(LIMITS_FOLDER + prefix, JSON.stringify(limit));
+const outcomeOf = (call: Promise<unknown>): Promise<string> =>
+  call.then(
+    () => "ok",
+    ({ reason }) => reason,
+  );
+const usageOf = ({ services }: EtcdServer, prefix: string): Promise<api.UsageResponse> =>
+  services.diagnostics.usage(api.UsageRequest.create({ prefix: text(prefix) }), {});
+
+async function started(): Promise<{ client: EtcdClient; endpoints: readonly string[] }> {
+  const etcd = await startTestEtcd({ listen: true });
+  onTestFinished(() => etcd.close());
+  return etcd;
+}
+
+/** Returns the number of accepted writes, and the error of the next. */
+async function untilRejected(write: (n: number) => Promise<unknown>): Promise<[number, Error]> {
+  for (let n = 0; n < 5000; n += 1) {
+    const error = await write(n).then(
+      () => undefined,
+      (thrown: Error) => thrown,
+    );
+    if (error !== undefined) return [n, error];
+  }
+  throw new Error("no write was rejected");
+}
+
+describe("a limited prefix", { timeout: 60_000 }, () => {
+  it.each([
+    ["HTTP", undefined],
+    ["gRPC", grpc()],
+  ])("rejects a write over %s, and nothing else changes", async (_, transport) => {
+    await using client = createClient({ endpoints: (await started()).endpoints, transport });
+    await setLimit(client, "a/", { bytes: 10_000 });
+    const [accepted, error] = await untilRejected((n) => client.put(`a/${n}`, KB));
+    const message = 'holdfast: the prefix "a/" has reached its limit of 10000 bytes; delete keys and compact, or raise the limit';
+    expect([accepted, error, mayHaveHappened(error)]).toMatchObject([9, { reason: "prefix-limit", grpcCode: 9, message }, false]);
+    expect(await outcomeOf(client.txn().do(op.put("b", ""), op.put("a/new", KB)).commit())).toBe("prefix-limit");
+    expect([await client.get("b"), await client.maintenance.alarms(), await outcomeOf(client.put("a0", KB))]).toEqual([
+      undefined,
+      [],
+      "ok",
+    ]);
+    expect(await outcomeOf(client.put(`${LIMITS_FOLDER}a/`, '{"byte":1}'))).toBe("invalid-limit");
+    await client.delete(`${LIMITS_FOLDER}a/`, { prefix: false });
+    expect(await outcomeOf(client.put("a/new", KB))).toBe("ok");
+  });
+
+  it("holds its limits exactly under concurrent writes, also nested ones", async () => {
+    const { client } = await started();
+    await setLimit(client, "a/", { keys: 30 });
+    await setLimit(client, "a/b/", { keys: 10 });
+    const create = async (prefix: string): Promise<number> =>
+      (await Promise.all(Array.from({ length: 100 }, (_, n) => outcomeOf(client.put(prefix + n, ""))))).filter((one) => one === "ok")
+        .length;
+    expect([await create("a/b/"), await create("a/"), await create("a/b/")]).toEqual([10, 20, 10]);
+  });
+
+  it("judges the branch that runs, so the losers of a race fail their comparison", async () => {
+    const { client } = await started();
+    await setLimit(client, "a/", { keys: 1 });
+    const create = () => client.txn().if(compare.absent("a/k")).do(op.put("a/k", "")).commit();
+    expect((await Promise.all(Array.from({ length: 20 }, create))).filter(({ succeeded }) => succeeded)).toHaveLength(1);
+    expect(await outcomeOf(client.txn().if(compare.absent("a/k")).else(op.put("a/other", "")).commit())).toBe("prefix-limit");
+  });
+
+  it.each([1, 50])("stops %i loops that rewrite one key, until a compaction", async (loops) => {
+    const { client } = await started();
+    await setLimit(client, "", { bytes: 21_000 });
+    const rewrite = () => untilRejected(() => client.put("blob", KB));
+    const results = await Promise.all(Array.from({ length: loops }, rewrite));
+    expect(results.reduce((sum, [accepted]) => sum + accepted, 0)).toBe(19 + 3);
+    expect(results[0]?.[1].message).toContain("because of its history; writes resume after a compaction");
+    const { revision } = await client.put("compact_rev_key", "1");
+    await setLimit(client, "", { bytes: 21_001 });
+    await client.compact(revision);
+    expect((await rewrite())[0]).toBe(18 + 3);
+  });
+
+  it("can be emptied, even far beyond its limit", async () => {
+    const { client } = await started();
+    const queue = new Queue(client, "a/queue");
+    for (let n = 0; n < 50; n += 1) await client.put(`a/${n}`, KB);
+    await queue.enqueue("item");
+    await setLimit(client, "a/", { bytes: 1000, keys: 1 });
+    expect(await outcomeOf(client.put("a/0", KB + KB))).toBe("prefix-limit");
+    for (let n = 0; n < 50; n += 1) {
+      for (const mark of ["deleted", "finalized"]) await client.put(`a/${n}`, KB + mark);
+      await client
+        .txn()
+        .do(op.delete(`a/${n}`), op.put(`a/moved-${n}`, KB))
+        .commit();
+      await client.delete(`a/moved-${n}`);
+    }
+    expect([(await queue.dequeue()).value, await client.count("a/", { prefix: true })]).toEqual(["item", 0]);
+  });
+
+  it("stops a loop that deletes as much as it puts, at the ceiling", async () => {
+    const { client } = await started();
+    const value = KB.repeat(100);
+    await setLimit(client, "a/", { bytes: 200_000 });
+    const [accepted] = await untilRejected((n) =>
+      client
+        .txn()
+        .do(op.delete(`a/${n - 1}`), op.put(`a/${n}`, value))
+        .commit(),
+    );
+    expect(accepted).toBe(20);
+  });
+
+  it.each<[PrefixLimit]>([[{ bytes: 50_000 }], [{ keys: 100 }]])("rejects new jobs at %j, and runs those that it has", async (limit) => {
+    const { client } = await started();
+    await setLimit(client, "tenant/", limit);
+    const queue = new WorkQueue(client.namespace("tenant/"), "mails", { backoffMs: 1, onError: () => undefined });
+    const [accepted, error] = await untilRejected((n) => queue.add("x", n % 3 === 0 ? {} : { key: `k${n % 5}`, ordered: n % 3 === 1 }));
+    expect([accepted > 10, error]).toMatchObject([true, { reason: "prefix-limit" }]);
+    let finished = 0;
+    await using _worker = queue.work(({ attempt }) => {
+      if (attempt === 1) throw new Error("once");
+      finished += 1;
+    });
+    await eventually("all jobs have run", () => finished === accepted);
+  });
+
+  it("is changed only by an administrator, and reveals nothing to other users", async () => {
+    const { client, endpoints } = await started();
+    const grants = { root: "", all: "", tenant: "a/mine/" };
+    for (const [name, key] of Object.entries(grants)) {
+      await client.auth.addUser(name, "password");
+      await client.auth.addRole(name);
+      await client.auth.grantPermission(name, { type: "READWRITE", key, prefix: true });
+      await client.auth.grantRole(name, name);
+    }
+    for (const key of ["a/mine/1", "a/secret/1"]) await client.put(key, "v");
+    await client.auth.enable();
+    const [root, all, tenant] = Object.keys(grants).map((username) => {
+      const one = createClient({ endpoints, credentials: { username, password: "password" } });
+      onTestFinished(() => one.close());
+      return one;
+    }) as [EtcdClient, EtcdClient, EtcdClient];
+    expect(await outcomeOf(all.delete("holdfast/", { prefix: true }))).toBe("ok");
+    await setLimit(root, "a/", { keys: 2 });
+    const nested = op.txn({ do: [op.delete(`${LIMITS_FOLDER}a/`, { prefix: false })] });
+    const guess = tenant
+      .txn()
+      .if(compare.value("a/secret/1", "=", "v"))
+      .do(op.put("a/mine/2", ""));
+    const calls = [
+      setLimit(all, "a/", { keys: 9 }),
+      all.delete("", { prefix: true }),
+      all.txn().do(nested).commit(),
+      guess.commit(),
+      tenant.put("a/2", ""),
+    ];
+    expect(await Promise.all(calls.map(outcomeOf))).toEqual(calls.map(() => "permission-denied"));
+    expect(await outcomeOf(tenant.put("a/mine/2", ""))).toBe("prefix-limit");
+
+    const post = async (path: string, body: object, authorization = ""): Promise<Record<string, string>> =>
+      (
+        await fetch(`${endpoints[0]}/v3/${path}`, { method: "POST", body: JSON.stringify(body), headers: { authorization } })
+      ).json() as never;
+    const { token } = await post("auth/authenticate", { name: "tenant", password: "password" });
+    const seen = await post("holdfast/usage", {}, token);
+    expect(seen).toMatchObject({
+      partial: true,
+      total: { keys: "1" },
+      folders: [{ key: btoa("a/mine/") }],
+      keys: [{ key: btoa("a/mine/1") }],
+    });
+    expect(seen.limits).toBeUndefined();
+    expect((await post("holdfast/usage", { prefix: btoa("a/secret/") }, token)).message).toContain("permission denied");
+  });
+});
+
+it.for(seeds(10))("members agree with a model through expiries, snapshots and restarts: seed %i", { timeout: 120_000 }, async (seed) => {
+  const random = seededRandom(seed);
+  await using cluster = await startCluster(["a", "b", "c"], {
+    snapshotCount: 20,
+    snapshotCatchupEntries: 5,
+    electionTimeout: 1000,
+    heartbeatInterval: 100,
+  });
+  const leader = await cluster.leader();
+  const { client } = leader;
+  const follower = cluster.names.find((name) => name !== leader.name) as string;
+  const model = new UsageModel();
+  const session = leader.services.watch.watch({});
+  session.send(
+    api.WatchRequest.create({ createRequest: api.WatchCreateRequest.create({ key: text("\0"), rangeEnd: text("\0"), startRevision: 1 }) }),
+  );
+  let modelled = 1;
+  const follow = async (): Promise<void> => {
+    for (const revision = await client.revision(); modelled < revision; )
+      for (const { kv } of (await session.next())?.flatMap(({ events }) => events) ?? []) {
+        model.add(kv as api.KeyValue);
+        modelled = kv?.modRevision ?? 0;
+      }
+  };
+  await setLimit(client, "a/", { bytes: 1e9 });
+  await setLimit(client, "a/1", { keys: 1e9 });
+  const anyKey = (): string => `${"ab"[random.below(2)]}/${random.below(30)}`;
+  for (const away of [5, 150]) {
+    await cluster.stop(follower);
+    await client.put("a/expires", KB, { ttlSeconds: 1 });
+    for (let n = 0; n < away; n += 1)
+      await client
+        .txn()
+        .do(op.delete(`b/${random.below(30)}`), op.put(`a/${random.below(30)}`, KB.slice(random.below(1000))))
+        .commit();
+    await eventually("the key has expired", async () => (await client.get("a/expires")) === undefined);
+    await follow();
+    const compacted = modelled - random.below(5);
+    await client.compact(compacted, { physical: true });
+    model.compact(compacted);
+    await (await cluster.start(follower)).ready;
+    for (let n = 0; n < 10; n += 1) await client.put(anyKey(), KB);
+    await follow();
+    for (const member of cluster.members.values()) {
+      const measured = (): Promise<api.UsageResponse> => usageOf(member, "");
+      await measured();
+      await eventually(
+        "its meters are settled",
+        () => member.server.prefixLimits.length === 2 && member.server.state.store.meters.isSettled,
+      );
+      const { total, folders, limits } = await measured();
+      for (const usage of [total as api.Usage, ...folders, ...limits]) expect(usage).toMatchObject(model.ofPrefix(plain(usage.key)));
+    }
+  }
+  session.close();
+  await setLimit(client, "a/", { keys: 1 });
+  await cluster.stop(follower);
+  const restarted = await cluster.start(follower);
+  await restarted.ready;
+  expect(await outcomeOf(restarted.client.put("a/new", ""))).toBe("prefix-limit");
+});
