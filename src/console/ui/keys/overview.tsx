@@ -13,6 +13,7 @@ import { clientUrl, commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { ListState } from "../parts/list-state.tsx";
 import { texts } from "../texts.ts";
 
 const NEWEST = 12;
@@ -49,7 +50,7 @@ export function Overview({ prefix, moved, generation, top }: OverviewProps) {
     <section class="overview" aria-label={texts.overview}>
       <h2>{prefix === "" ? texts.thisStore : <KeyName bytes={prefix} />}</h2>
       {prefix === "" && <p>{texts.whatAStoreIs}</p>}
-      <ErrorMessage error={keys.error ?? changes.error} at={keys.at} />
+      <ErrorMessage error={keys.error} at={keys.at} />
       <dl class="figures">
         <div>
           <dt>{texts.keysNow(at !== undefined)}</dt>
@@ -69,7 +70,7 @@ export function Overview({ prefix, moved, generation, top }: OverviewProps) {
         )}
       </dl>
       <h3>{texts.latestChanges}</h3>
-      {changes.value !== undefined && rows.length === 0 && <p class="muted">{texts.noChanges}</p>}
+      <ListState of={changes} count={rows.length} empty={texts.noChanges} />
       <table class="latest">
         <tbody>
           {rows.map((change) => (
