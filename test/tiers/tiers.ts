@@ -162,6 +162,7 @@ const ONLY_FULL = [
   "test/modules/cli/ctl/faults.test.ts",
   "test/modules/cli/join.test.ts",
   "test/modules/cli/utl/round-trip.test.ts",
+  "test/modules/console/operations-page.test.ts",
   "test/modules/console/page-beside-others.test.ts",
   "test/modules/console/page.test.ts",
   "test/modules/continuous-backup/mistakes.test.ts",

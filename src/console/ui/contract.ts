@@ -26,16 +26,17 @@
  * contain a hash because browsers cache them indefinitely. Each file may have precompressed
  * variants (`x.js.br` and `x.js.gz` for `x.js`). Nothing else in that folder is served.
  */
-import type { AutoCompaction, Diagnosis } from "../../api/diagnostics.contract.ts";
+import type { AtRevision, Bytes, Int64, KeyRow, Next, Page, Time } from "./contract/basics.ts";
+import type { ClusterCalls } from "./contract/cluster.ts";
+import type { JobsCalls } from "./contract/jobs.ts";
+import type { LocksCalls } from "./contract/locks.ts";
+import type { StorageCalls } from "./contract/storage.ts";
 
-/** A 64-bit integer in decimal. */
-export type Int64 = string;
-/** Base64-encoded bytes; "" if empty. */
-export type Bytes = string;
-/** Milliseconds since the Unix epoch, by this member's clock. */
-export type Time = number;
-/** An opaque pagination cursor. */
-export type Next = string;
+export type * from "./contract/basics.ts";
+export type * from "./contract/cluster.ts";
+export * from "./contract/jobs.ts";
+export type * from "./contract/locks.ts";
+export type * from "./contract/storage.ts";
 
 /** Relative to the page, which is served at `…/console/`. */
 export const API_PATH = "api/";
@@ -81,7 +82,7 @@ export interface ErrorResponse {
 }
 
 /** Maps each call name to its request and response types. */
-export interface ConsoleCalls {
+export interface ConsoleCalls extends ClusterCalls, JobsCalls, LocksCalls, StorageCalls {
   about: [AboutRequest, AboutResponse];
   tree: [TreeRequest, TreeResponse];
   keys: [KeysRequest, KeysResponse];
@@ -90,37 +91,13 @@ export interface ConsoleCalls {
   deleted: [DeletedRequest, DeletedResponse];
   changes: [ChangesRequest, ChangesResponse];
   activity: [ActivityRequest, ActivityResponse];
-  locks: [LocksRequest, LocksResponse];
-  leases: [LeasesRequest, LeasesResponse];
-  jobs: [JobsRequest, JobsResponse];
-  queue: [QueueRequest, QueueResponse];
-  job: [JobRequest, JobResponse];
-  deadJobs: [DeadJobsRequest, DeadJobsResponse];
-  keyJobs: [KeyJobsRequest, JobResponse];
-  pauseTxn: [PauseTxnRequest, JobTxnResponse];
-  jobTxn: [JobTxnRequest, JobTxnResponse];
-  retryAllTxn: [AllDeadTxnRequest, JobTxnResponse];
-  discardAllTxn: [AllDeadTxnRequest, JobTxnResponse];
-  cancelKeyTxn: [CancelKeyTxnRequest, JobTxnResponse];
-  members: [MembersRequest, MembersResponse];
-  series: [SeriesRequest, SeriesResponse];
   times: [TimesRequest, TimesResponse];
-  storage: [StorageRequest, StorageResponse];
   access: [AccessRequest, AccessResponse];
   ticket: [TicketRequest, TicketResponse];
   writes: [WritesRequest, WritesResponse];
 }
 
 export type ConsoleCall = keyof ConsoleCalls;
-
-interface AtRevision {
-  /** The revision that the response was read at. */
-  readonly revision: Int64;
-}
-
-interface Page extends AtRevision {
-  readonly next?: Next;
-}
 
 // -- Member information (needs no authentication) --
 
@@ -210,20 +187,6 @@ export interface KeysResponse extends AtRevision {
   /** The position of the first of `keys`, or the position it would have. */
   readonly rank: number;
   readonly keys: readonly KeyRow[];
-}
-
-/** A key's state at some revision. */
-export interface KeyRow {
-  readonly key: Bytes;
-  readonly createRevision: Int64;
-  readonly modRevision: Int64;
-  readonly version: Int64;
-  /** Absent if the key has no lease. */
-  readonly lease?: Int64;
-  /** The size of the whole value in bytes. */
-  readonly size: number;
-  /** The start of the value, if requested. Omitted once the response holds 1 MB of values. */
-  readonly value?: Bytes;
 }
 
 export interface SearchRequest {
@@ -469,308 +432,6 @@ export type LiveResponse =
       readonly cut: boolean;
     }
   | { readonly type: "ended"; readonly id: number; readonly error?: ErrorResponse };
-
-// -- Locks and leases --
-
-export interface LocksRequest {
-  /** Only locks whose name has this prefix. */
-  readonly prefix?: Bytes;
-  /** 1 to 1000, default 100. */
-  readonly limit?: number;
-  readonly from?: Next;
-}
-
-/** Locks and elections in name order, detected as keys `NAME/LEASE` attached to that lease. */
-export interface LocksResponse extends Page {
-  readonly locks: readonly Lock[];
-}
-
-export interface Lock {
-  /** Without the slash that precedes the lease ID. */
-  readonly name: Bytes;
-  /** The holder, followed by the waiters in queue order. At most 100 are listed. */
-  readonly claims: readonly Claim[];
-  readonly count: number;
-}
-
-export interface Claim {
-  readonly key: Bytes;
-  readonly lease: Int64;
-  readonly createRevision: Int64;
-  readonly since?: Time;
-  /** The `identity` option of the client's recipe, if it was set and the caller may read it. */
-  readonly identity?: Bytes;
-  /** The first 1024 bytes of the value, which usually identifies the client. */
-  readonly value: Bytes;
-  readonly size: number;
-  /** In seconds. `left` is absent if the leader could not be reached. */
-  readonly grantedTtl: number;
-  readonly left?: number;
-}
-
-export interface LeasesRequest {
-  /** 1 to 200, default 50. */
-  readonly limit?: number;
-  readonly from?: Next;
-}
-
-/** Leases in ID order. Needs the same permission as listing leases through `/v3/`. */
-export interface LeasesResponse extends Page {
-  /** The total across all pages. */
-  readonly count: number;
-  /** The number of leases before this page. */
-  readonly rank: number;
-  readonly leases: readonly LeaseRow[];
-}
-
-export interface LeaseRow {
-  readonly id: Int64;
-  /** In seconds. `left` is absent if the leader could not be reached. */
-  readonly grantedTtl: number;
-  readonly left?: number;
-  /** The number of attached keys. `key` is the first 256 bytes of one of them. */
-  readonly keys: number;
-  readonly key?: Bytes;
-}
-
-// -- Schedules and work queues --
-
-export interface JobsRequest {
-  readonly kind: "schedules" | "queues";
-  /** The namespace of the clients that run them. Default: none. */
-  readonly prefix?: Bytes;
-  /** 1 to 200, default 100. */
-  readonly limit?: number;
-  readonly from?: Next;
-}
-
-/** The folders under `holdfast/schedules/` or `holdfast/queues/`, in name order. */
-export interface JobsResponse extends Page {
-  readonly rows: readonly JobsRow[];
-  /** Up to 20 namespaces that have a running worker. Empty after the first page. */
-  readonly namespaces: readonly Bytes[];
-}
-
-/** A schedule keeps its unfinished runs in a queue, so both have the same counts. */
-export interface JobsRow extends JobCounts, QueueStatus {
-  readonly name: Bytes;
-  /** A schedule's JSON records, up to 16 KiB each. Any client can write anything there. */
-  readonly state?: Bytes | undefined;
-  readonly lastSuccess?: Bytes | undefined;
-  readonly lastFailure?: Bytes | undefined;
-}
-
-export const JOB_STATES = ["waiting", "delayed", "active", "dead"] as const;
-export type JobState = (typeof JOB_STATES)[number];
-export type JobCounts = Readonly<Record<JobState | "workers", number>>;
-/** "blocking" lists the dead and delayed jobs that block their keys. */
-export const JOB_LISTS = [...JOB_STATES, "blocking"] as const;
-export type JobListName = (typeof JOB_LISTS)[number];
-
-export interface QueueStatus {
-  readonly isPaused: boolean;
-  readonly blockedKeys: number;
-}
-
-/**
- * The calls about one queue need read permission on all its keys. They always read the current
- * revision, also with a cursor.
- */
-export interface QueueName {
-  /** The namespace of its clients. Default: none. */
-  readonly prefix?: Bytes;
-  readonly name: Bytes;
-}
-
-/** A field is absent if it does not apply, or if another program has overwritten it. */
-export interface JobRow {
-  /** Without the percent-encoding that it has in keys. */
-  readonly id: Bytes;
-  readonly state: JobState;
-  /** The job's `ready`, `active` or `dead` key. */
-  readonly key: Bytes;
-  readonly modRevision: Int64;
-  /** The option `key` that the job was added with. */
-  readonly line?: Bytes | undefined;
-  readonly isOrdered: boolean;
-  /** The job was aborted, and is not dead yet. */
-  readonly isAborting?: boolean;
-  /** Set if the job blocks its key: the number of jobs that wait for it. */
-  readonly blockedJobs?: number | undefined;
-  readonly createdAt?: Time | undefined;
-  readonly metadata?: readonly (readonly [name: string, value: string])[] | undefined;
-  readonly attempts?: number | undefined;
-  readonly error?: string | undefined;
-  readonly stack?: string | undefined;
-  readonly dueAt?: Time | undefined;
-  readonly failedAt?: Time | undefined;
-  /** With the first 1024 bytes of the value. */
-  readonly payload?: KeyRow | undefined;
-}
-
-export interface QueueRequest extends QueueName {
-  readonly state: JobListName;
-  /** "newest" lists the latest failures first, and applies only to dead jobs. Default "key". */
-  readonly order?: "key" | "newest";
-  /** The zero-based position of the first job. Default 0. */
-  readonly rank?: number;
-  /** 0 to 50, default 20. */
-  readonly limit?: number;
-}
-
-export interface QueueResponse extends AtRevision, QueueStatus {
-  readonly counts: JobCounts;
-  /** Key order is by due time, by worker if active, and by ID if dead. */
-  readonly jobs: readonly JobRow[];
-}
-
-export interface JobRequest extends QueueName {
-  readonly id: Bytes;
-  readonly from?: Next | undefined;
-}
-
-export interface KeyJobsRequest extends QueueName {
-  /** The option `key` that the jobs were added with. */
-  readonly key: Bytes;
-  /** 1 to 50, default 20. */
-  readonly limit?: number;
-  readonly from?: Next | undefined;
-}
-
-/** A call that has to scan can return `next` without a job. */
-export interface JobResponse extends Page {
-  readonly jobs: readonly JobRow[];
-}
-
-export interface DeadJobsRequest extends QueueName {
-  /** Found in the ID, error or stack trace, ignoring case. 1 to 1024 characters. */
-  readonly text: string;
-  /** 1 to 50, default 20. */
-  readonly limit?: number;
-  readonly from?: Next | undefined;
-}
-
-export interface DeadJobsResponse extends JobResponse {
-  /** The number of dead jobs after the cursor. */
-  readonly left: number;
-}
-
-/** `retry` is for a dead job, `run` for a delayed one, and only `abort` for an active one. */
-export const JOB_ACTIONS = ["retry", "run", "remove", "abort"] as const;
-export type JobAction = (typeof JOB_ACTIONS)[number];
-
-export interface JobTxnRequest extends QueueName, Pick<JobRow, "key" | "modRevision"> {
-  readonly action: JobAction;
-}
-
-export interface PauseTxnRequest extends QueueName {
-  /** False resumes the queue. Default true. */
-  readonly paused?: boolean;
-}
-
-/** Selects the next batch of dead jobs. Each has its own nested transaction. */
-export interface AllDeadTxnRequest extends QueueName {
-  /** Jobs that died after this revision are left out. */
-  readonly upTo: Int64;
-  readonly from?: Next | undefined;
-}
-
-/** Selects the last jobs of a key. If the response has `next`, commit it and call again. */
-export type CancelKeyTxnRequest = QueueName & Pick<KeyJobsRequest, "key">;
-
-export interface JobTxnResponse extends Page {
-  /**
-   * A request for `call/kv/txn`, which writes only if the job is unchanged. Absent if it has
-   * changed already, or if the batch is empty.
-   */
-  readonly txn?: object;
-  /** Set if an outdated worker may ignore the action. */
-  readonly warning?: string;
-}
-
-// -- Cluster --
-
-export type MembersRequest = Record<string, never>;
-
-/** The state of all members and the findings, as `holdfastctl doctor` reports them. */
-export interface MembersResponse extends AtRevision, Diagnosis {}
-
-export interface SeriesRequest {
-  /** Only samples taken after this time. */
-  readonly after?: Time;
-  /** Default: all. */
-  readonly names?: readonly SeriesName[];
-}
-
-/** This member's metrics: one sample every five seconds, for up to an hour. */
-export interface SeriesResponse extends AtRevision {
-  readonly everyMs: number;
-  readonly times: readonly Time[];
-  /** Each series has the same length as `times`. Null marks an unknown value. */
-  readonly series: Readonly<Partial<Record<SeriesName, readonly (number | null)[]>>>;
-}
-
-/** The suffix gives the unit. Names without a unit are plain counts or ratios. */
-export type SeriesName =
-  | "writes-per-second"
-  | "reads-per-second"
-  | "sent-bytes-per-second"
-  | "received-bytes-per-second"
-  | "fsync-p50-seconds"
-  | "fsync-p99-seconds"
-  | "commit-p99-seconds"
-  | "proposals-pending"
-  | "proposals-failed-per-second"
-  | "leader-changes"
-  | "has-leader"
-  | "watchers"
-  | "watch-streams"
-  | "slow-watchers"
-  | "events-per-second"
-  | "leases"
-  | "keys"
-  | "revision"
-  | "applied-behind"
-  | "event-loop-busy"
-  | "memory-bytes"
-  | "heap-bytes"
-  | "store-bytes"
-  | "store-bytes-in-use"
-  | "open-files";
-
-export interface StorageRequest {
-  readonly prefix?: Bytes;
-  readonly separator?: Bytes;
-  /** Folders per response: 1 to 200, default 50. */
-  readonly limit?: number;
-  readonly from?: Next;
-}
-
-export interface StorageResponse extends Page {
-  readonly storeBytes: number;
-  readonly storeBytesInUse: number;
-  readonly quotaBytes?: number;
-  readonly compactRevision: Int64;
-  /** This member's settings. */
-  readonly autoCompaction: AutoCompaction;
-  readonly autopilot: boolean;
-  /** The total under the prefix. */
-  readonly all: Usage;
-  readonly folders: readonly (Usage & { readonly prefix: Bytes })[];
-}
-
-export interface Usage {
-  /** An exact count. */
-  readonly keys: number;
-  /**
-   * The size of the current keys and values, estimated from `sampled` evenly spaced keys. It is
-   * exact if all keys were sampled.
-   */
-  readonly bytes: number;
-  readonly sampled: number;
-  /** The number of superseded versions and tombstones that have not been compacted. */
-  readonly oldVersions: number;
-}
 
 // -- Permissions --
 

@@ -11,7 +11,7 @@ import { commands } from "../parts/commands.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { Copyable } from "../parts/copy.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 interface Action {
   readonly title: string;

@@ -4,7 +4,7 @@ import type { Diagnosis } from "../../../api/diagnostics.contract.ts";
 import { moment } from "../bytes/amounts.ts";
 import { memberNow } from "../member/about.ts";
 import { Table } from "../parts/table.tsx";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 const SHOWN_FIRST = 5;
 

@@ -9,7 +9,7 @@ import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { download } from "../parts/download.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 export function Backup({ diagnosis }: { readonly diagnosis: Diagnosis | undefined }) {
   return (

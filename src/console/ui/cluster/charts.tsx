@@ -5,7 +5,7 @@ import { about } from "../member/about.ts";
 import { useResponse } from "../member/polling.ts";
 import { Chart } from "../parts/chart.tsx";
 import { ErrorMessage } from "../parts/error-message.tsx";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 const EVERY_MS = 5000;
 

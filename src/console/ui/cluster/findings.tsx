@@ -1,7 +1,7 @@
 /** The findings of the health checks, each with its advice. */
 import type { Finding } from "../../../api/diagnostics.contract.ts";
 import { SIGNS } from "../parts/tones.ts";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 const TONES = { critical: "bad", warning: "warning", note: "muted" } as const;
 

@@ -4,7 +4,7 @@ import { ago, count, hexId, latency, size } from "../bytes/amounts.ts";
 import { memberNow } from "../member/about.ts";
 import { Table } from "../parts/table.tsx";
 import { SIGNS, type Tone } from "../parts/tones.ts";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 const NUMBERS = [texts.behindColumn, texts.roundTrip, texts.fsyncColumn, texts.storeColumn, texts.memory];
 const UNKNOWN = "–";

@@ -4,13 +4,13 @@
  */
 import { health } from "../member/health.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
-import { texts } from "../texts.ts";
 import { Actions } from "./actions.tsx";
 import { Autopilot } from "./autopilot.tsx";
 import { Backup } from "./backup.tsx";
 import { Charts } from "./charts.tsx";
 import { Findings } from "./findings.tsx";
 import { Members } from "./members.tsx";
+import { texts } from "./texts.ts";
 import { Busiest } from "./traffic.tsx";
 
 export function ClusterPage() {

@@ -6,7 +6,7 @@ import { fromBase64 } from "../bytes/byte-text.ts";
 import { addressOf } from "../member/address.ts";
 import { KeyName } from "../parts/key-name.tsx";
 import { Table } from "../parts/table.tsx";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 const RATES = [texts.series["reads-per-second"], texts.series["writes-per-second"]];
 const COSTS = [texts.requests, texts.time, texts.clientBytes];

@@ -13,7 +13,7 @@ import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 const EVERY_MS = 10_000;
 const SHOWN = 500;

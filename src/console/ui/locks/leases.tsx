@@ -7,7 +7,7 @@ import { useResponse } from "../member/polling.ts";
 import { go } from "../member/route.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 const SHOWN = 40;
 const EVERY_MS = 10_000;

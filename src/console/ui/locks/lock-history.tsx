@@ -8,8 +8,8 @@ import type { Claim, KeyChange } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
-import { texts } from "../texts.ts";
 import { holderName } from "./holder-name.ts";
+import { texts } from "./texts.ts";
 
 const CHANGES = 400;
 const BARS = 30;

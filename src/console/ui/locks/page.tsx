@@ -9,11 +9,11 @@ import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { texts } from "../texts.ts";
 import { holderName } from "./holder-name.ts";
 import { LeaseView } from "./lease-view.tsx";
 import { Leases } from "./leases.tsx";
 import { LockHistory } from "./lock-history.tsx";
+import { texts } from "./texts.ts";
 
 const EVERY_MS = 5000;
 

@@ -11,9 +11,9 @@ import { go } from "../member/route.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { useOwnPrefix } from "../parts/own-folders.tsx";
-import { texts } from "../texts.ts";
 import { Steps } from "./steps.tsx";
 import { Summary } from "./summary.tsx";
+import { texts } from "./texts.ts";
 
 const EVERY_MS = 10_000;
 

@@ -5,7 +5,7 @@ import { callV3 } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 interface StepsProps {
   /** Of the whole store. Undefined if it is not known. */

@@ -4,7 +4,7 @@ import { count, duration, size } from "../bytes/amounts.ts";
 import { Findings } from "../cluster/findings.tsx";
 import type { StorageResponse } from "../contract.ts";
 import { health, thisMember } from "../member/health.ts";
-import { texts } from "../texts.ts";
+import { texts } from "./texts.ts";
 
 const CHECKS = ["nospace-alarm", "quota", "quota-forecast", "memory"];
 /** The share at which the health checks warn. */

@@ -1,0 +1,68 @@
+/** The calls of the Locks page. See `../contract.ts`. */
+import type { Bytes, Int64, Next, Page, Time } from "./basics.ts";
+
+export interface LocksCalls {
+  locks: [LocksRequest, LocksResponse];
+  leases: [LeasesRequest, LeasesResponse];
+}
+
+export interface LocksRequest {
+  /** Only locks whose name has this prefix. */
+  readonly prefix?: Bytes;
+  /** 1 to 1000, default 100. */
+  readonly limit?: number;
+  readonly from?: Next;
+}
+
+/** Locks and elections in name order, detected as keys `NAME/LEASE` attached to that lease. */
+export interface LocksResponse extends Page {
+  readonly locks: readonly Lock[];
+}
+
+export interface Lock {
+  /** Without the slash that precedes the lease ID. */
+  readonly name: Bytes;
+  /** The holder, followed by the waiters in queue order. At most 100 are listed. */
+  readonly claims: readonly Claim[];
+  readonly count: number;
+}
+
+export interface Claim {
+  readonly key: Bytes;
+  readonly lease: Int64;
+  readonly createRevision: Int64;
+  readonly since?: Time;
+  /** The `identity` option of the client's recipe, if it was set and the caller may read it. */
+  readonly identity?: Bytes;
+  /** The first 1024 bytes of the value, which usually identifies the client. */
+  readonly value: Bytes;
+  readonly size: number;
+  /** In seconds. `left` is absent if the leader could not be reached. */
+  readonly grantedTtl: number;
+  readonly left?: number;
+}
+
+export interface LeasesRequest {
+  /** 1 to 200, default 50. */
+  readonly limit?: number;
+  readonly from?: Next;
+}
+
+/** Leases in ID order. Needs the same permission as listing leases through `/v3/`. */
+export interface LeasesResponse extends Page {
+  /** The total across all pages. */
+  readonly count: number;
+  /** The number of leases before this page. */
+  readonly rank: number;
+  readonly leases: readonly LeaseRow[];
+}
+
+export interface LeaseRow {
+  readonly id: Int64;
+  /** In seconds. `left` is absent if the leader could not be reached. */
+  readonly grantedTtl: number;
+  readonly left?: number;
+  /** The number of attached keys. `key` is the first 256 bytes of one of them. */
+  readonly keys: number;
+  readonly key?: Bytes;
+}

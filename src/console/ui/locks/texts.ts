@@ -1,0 +1,44 @@
+/** The texts of the Locks page. They load with it. */
+import { count, plural } from "../bytes/amounts.ts";
+import { texts as common } from "../texts.ts";
+
+export const texts = {
+  ...common,
+  locksAndElections: "Locks and elections",
+  heldBy: "Holder",
+  since: "Requested",
+  forSoLong: (time: string) => `(${time})`,
+  waitingCount: "Waiters",
+  whatALockIs:
+    "No locks are held. A lock admits one client at a time and is released when the holder's lease expires. Acquire one to see it here:",
+  chooseALock: "Select a lock to see its waiters and history, or a lease to see its keys.",
+  lockIsFree: "This lock is not held.",
+  holds: "Holder",
+  waitsAt: (place: number) => (place === 1 ? "Next in line" : `${place}${ordinalEnd(place)} in line`),
+  lockHistory: "Lock history",
+  neverHeld: "not acquired",
+  stillWaits: "still waiting",
+  noTimesYet: "No history is available for this lock.",
+  leases: "Leases",
+  previousLeases: "Previous",
+  nextLeases: "Next",
+  leasesShown: (before: number, shown: number, all: number) =>
+    shown === 0 ? `End of list (${count(all)} in total)` : `${count(before + 1)} to ${count(before + shown)} of ${count(all)}`,
+  otherKeys: (all: number) => (all === 0 ? "none" : `and ${count(all - 1)} more`),
+  leaseId: "Lease ID",
+  leaseNamed: (id: string) => `Lease ${id}`,
+  timeLeft: "Remaining",
+  granted: "Granted TTL",
+  grantedFor: (time: string) => `granted TTL ${time}`,
+  whatALeaseIs: "No leases. A lease has a TTL that its client keeps alive. When it expires, the keys attached to it are deleted.",
+  leaseIsGone: "This lease has expired or was revoked. Its keys were deleted.",
+  attachedKeys: (keys: number) => `${plural(keys, "attached key")}`,
+  revokeLease: "Revoke lease",
+  confirmRevoke: (id: string) => `Revoke lease ${id}?`,
+  revokeEffect: (keys: number) =>
+    keys === 0 ? "No keys are attached to this lease." : `${plural(keys, "key")} will be deleted. Locks held with this lease are released.`,
+} as const;
+
+function ordinalEnd(place: number): string {
+  return (Math.floor(place / 10) % 10 === 1 ? undefined : ["th", "st", "nd", "rd"][place % 10]) ?? "th";
+}
