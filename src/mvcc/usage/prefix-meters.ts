@@ -13,6 +13,7 @@ import type { Revision } from "../../base/ids.ts";
 import type { HistoryParts } from "../history/history.ts";
 import type { Readers } from "../history/readers.ts";
 import { changeCount, findChange, newestChange } from "../key-index/key-changes.ts";
+import { hasPrefix } from "../key-index/tree-node.ts";
 import { walkLeaves } from "../key-index/tree-walks.ts";
 import { deletionRowBytes, putRowBytes } from "./row-bytes.ts";
 import { type RowSelection, walkUsage } from "./usage-walk.ts";
@@ -63,6 +64,8 @@ export class PrefixMeters {
   readonly #store: Revisions;
   /** In key order. */
   #meters: Meter[] = [];
+  /** Theirs. A search in this array has fewer cache misses. */
+  #prefixes: KeyString[] = [];
   readonly #unsettled = new Set<Meter>();
 
   constructor(parts: HistoryParts, readers: Readers, store: Revisions) {
@@ -81,7 +84,8 @@ export class PrefixMeters {
    */
   choose(prefixes: readonly KeyString[]): readonly PrefixMeter[] {
     const previous = new Map(this.#meters.map((meter) => [meter.prefix, meter]));
-    this.#meters = [...new Set(prefixes)].sort().map((prefix) => previous.get(prefix) ?? this.#create(prefix));
+    this.#prefixes = [...new Set(prefixes)].sort();
+    this.#meters = this.#prefixes.map((prefix) => previous.get(prefix) ?? this.#create(prefix));
     let last: Meter | undefined;
     for (const meter of this.#meters) {
       previous.delete(meter.prefix);
@@ -151,14 +155,14 @@ export class PrefixMeters {
   }
 
   #innermost(key: KeyString): Meter | undefined {
-    const meters = this.#meters;
+    const prefixes = this.#prefixes;
     let low = 0;
-    for (let high = meters.length; low < high; ) {
+    for (let high = prefixes.length; low < high; ) {
       const middle = (low + high) >>> 1;
-      if ((meters[middle] as Meter).prefix <= key) low = middle + 1;
+      if ((prefixes[middle] as KeyString) <= key) low = middle + 1;
       else high = middle;
     }
-    return low === 0 ? undefined : containing(meters[low - 1], key);
+    return low === 0 ? undefined : containing(this.#meters[low - 1], key);
   }
 
   #create(prefix: KeyString): Meter {
@@ -183,7 +187,7 @@ export class PrefixMeters {
 /** All prefixes of a key contain the last prefix that sorts before it, so they are on this path. */
 function containing(last: Meter | undefined, key: KeyString): Meter | undefined {
   let meter = last;
-  while (meter !== undefined && !key.startsWith(meter.prefix)) meter = meter.outer;
+  while (meter !== undefined && !hasPrefix(key, meter.prefix)) meter = meter.outer;
   return meter;
 }
 

@@ -2,7 +2,7 @@
 import type { Slicer } from "../../base/async/slicer.ts";
 import { bytesOfKey, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { HistoryParts } from "../history/history.ts";
-import { keyAt, type Leaf } from "../key-index/tree-node.ts";
+import { hasPrefix, keyAt, type Leaf } from "../key-index/tree-node.ts";
 import { type RowSelection, walkUsage } from "./usage-walk.ts";
 
 export interface Usage {
@@ -81,7 +81,7 @@ class ReportBuilder {
   }
 
   #folderOf(key: KeyString): Usage {
-    if (this.#open !== undefined && key.startsWith(this.#open.usage.key)) {
+    if (this.#open !== undefined && hasPrefix(key, this.#open.usage.key)) {
       this.#open.lastKey = key;
       return this.#open.usage;
     }

@@ -146,7 +146,7 @@ export class PrefixLimits {
       const limit = parseLimit(utf8Text(kv.value));
       // A member of an earlier release, or etcd, accepts any value.
       if (limit === undefined) this.#member.deps.logger.warn({ key: utf8Text(kv.key), error: LIMIT_FORM }, "ignored an invalid limit");
-      else stored.set(keyStringOf(kv.key).slice(LIMITS_FOLDER.length) as KeyString, limit);
+      else stored.set(keyStringOf(kv.key.subarray(LIMITS_FOLDER.length)), limit);
     }
     return stored;
   }

@@ -10,6 +10,8 @@ const ELSEWHERE = new Set([
   "skip-block-checksum",
   "revision-from-rows-only",
   "prefetch-ignores-own-changes",
+  "meter-ignores-long-deletions",
+  "meter-pins-nothing",
 ]);
 
 /** Seeds that were quick to find a fault, where the first is not. Any others would do, after a longer search. */

@@ -6,6 +6,7 @@ import { endOfPrefix } from "../../../src/base/bytes/range-end.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import type { MvccEvent, MvccStore, PrefixMeter, Usage } from "../../../src/mvcc/index.ts";
 import { seeds } from "../../support/amounts.ts";
+import { importFaulty } from "../../support/faulty-code.ts";
 import { deleteOp, MvccHarness, putOp } from "../../support/mvcc-harness.ts";
 import { UsageModel } from "../../support/usage-model.ts";
 
@@ -22,12 +23,12 @@ async function settle(store: MvccStore): Promise<void> {
   while (!store.meters.isSettled) await store.meters.settleNext(store.slicer({}));
 }
 
-test.for(seeds(60))("usage equals the model's: seed %i", { timeout: 60_000 }, async (seed) => {
+async function compareWithModel(seed: number, Harness = MvccHarness): Promise<void> {
   const random = seededRandom(seed);
   const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;
   const anyKey = (): string => pick(STEMS) + random.below(pick([3, 300]));
   const anyValue = (): string => "v".repeat(random.below(pick([5, 300])));
-  const harness = await MvccHarness.open({ leases: [7n] });
+  const harness = await Harness.open({ leases: [7n] });
   const model = new UsageModel();
   const record = ({ events }: { events: Iterable<MvccEvent> }): void => {
     for (const { kv } of events) model.add(kv);
@@ -94,6 +95,16 @@ test.for(seeds(60))("usage equals the model's: seed %i", { timeout: 60_000 }, as
   await harness.flush();
   await harness.finishCompaction(3000);
   expect([bytesOf((await usageOf(harness.store, "")).total), harness.store.readerCount]).toEqual([harness.store.bytesInUse, 0]);
+}
+
+test.for(seeds(60))("usage equals the model's: seed %i", { timeout: 60_000 }, (seed) => compareWithModel(seed));
+
+test.for(["meter-ignores-long-deletions", "meter-pins-nothing"])("the model finds %s", { timeout: 120_000 }, async (mutant) => {
+  const faulty = await importFaulty<{ MvccHarness: typeof MvccHarness }>([mutant], "test/support/mvcc-harness.ts");
+  const search = async (): Promise<void> => {
+    for (let seed = 1; seed <= 20; seed += 1) await compareWithModel(seed, faulty.MvccHarness);
+  };
+  await expect(search()).rejects.toThrow("to deeply equal");
 });
 
 test("ranks folders of both separators by size, and names the deepest folder with the same keys", async () => {
