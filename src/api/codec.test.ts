@@ -353,7 +353,7 @@ describe("services", () => {
     expect(LeaseService.leaseRevoke.httpPaths).toEqual(["/v3/lease/revoke", "/v3/kv/lease/revoke"]);
     expect(LeaseService.leaseKeepAlive).toMatchObject({ clientStreaming: true, serverStreaming: true });
     expect(MaintenanceService.hashKv.httpPaths).toEqual(["/v3/maintenance/hashkv"]);
-    expect(ALL_METHODS.length).toBe(53);
+    expect(ALL_METHODS.length).toBe(54);
     const paths = ALL_METHODS.flatMap((method) => method.httpPaths);
     expect(new Set(paths).size).toBe(paths.length);
   });

@@ -113,7 +113,7 @@ describe("every path", () => {
   const routed = api.ALL_METHODS.flatMap((method) => method.httpPaths.map((path) => ({ path, method })));
 
   test("there are as many as in the specification", () => {
-    expect(routed.length).toBe(51);
+    expect(routed.length).toBe(52);
   });
 
   for (const { path, method } of routed.filter(({ method }) => !method.clientStreaming)) {
