@@ -1,18 +1,28 @@
 /** Thin wrappers around the Cluster, Maintenance and Auth services. IDs are bigints. */
 
 import * as api from "../api/index.ts";
+import { concatBytes, utf8Bytes } from "../base/bytes/bytes.ts";
+import { LIMITS_FOLDER, type PrefixLimit } from "../base/prefix-limit.ts";
 import { requireSelectionOfFolder, SELECTION_NAMES } from "./call-options.ts";
-import type { KeyRange, KeySelection } from "./coding.ts";
+import { isBytes, type KeyRange, type KeySelection } from "./coding.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
-import { type MemberInput, memberIds, stringifiableCopy } from "./ids.ts";
-import { CALL_NAMES, choice, FLAG, OptionNames } from "./option-names.ts";
+import { describe, type MemberInput, memberIds, stringifiableCopy } from "./ids.ts";
+import { CALL_NAMES, choice, FLAG, OptionNames, type Values } from "./option-names.ts";
+import { type UsageReport, usageReportOf } from "./prefix-usage.ts";
 import type { Caller } from "./retrying-caller.ts";
 
 /** Options for calls that apply to a single member. */
 export interface MemberCallOptions extends CallOptions {
   /** One of the client's endpoints. Default: the next one in round-robin order. */
   readonly endpoint?: string | undefined;
+}
+
+export interface UsageOptions extends MemberCallOptions {
+  /** How many of the largest folders and keys to list, up to 1,000. Default 20. */
+  readonly limit?: number | undefined;
+  /** Reads the member's own state, without a quorum. */
+  readonly serializable?: boolean | undefined;
 }
 
 type Unary = <Request extends object, Response extends object>(
@@ -27,6 +37,9 @@ const MEMBER_CALL_NAMES = { endpoint: true, ...CALL_NAMES } as const;
 const MEMBER_CALL_OPTIONS = new OptionNames<MemberCallOptions>(MEMBER_CALL_NAMES);
 const MEMBERS_OPTIONS = new OptionNames<MemberCallOptions & { linearizable: boolean }>({ linearizable: FLAG, ...MEMBER_CALL_NAMES });
 const HASH_OPTIONS = new OptionNames<MemberCallOptions & { revision: number }>({ revision: true, ...MEMBER_CALL_NAMES });
+const POSITIVE: Values = { expected: "a positive integer", includes: (value) => Number.isSafeInteger(value) && (value as number) > 0 };
+const USAGE_OPTIONS = new OptionNames<UsageOptions>({ limit: POSITIVE, serializable: FLAG, ...MEMBER_CALL_NAMES });
+const LIMIT_FIELDS = new OptionNames<PrefixLimit>({ bytes: POSITIVE, keys: POSITIVE });
 /** `addMember` also takes an entry of `members()`, whose other fields the cluster assigns. */
 const MEMBER_FIELDS = new OptionNames<api.Member>({ peerUrls: true, isLearner: FLAG, id: true, name: true, clientUrls: true });
 const PERMISSION_FIELDS = new OptionNames<KeyChoice & { type: string }>({
@@ -97,11 +110,50 @@ export type AlarmName = "NOSPACE" | "CORRUPT";
 export class MaintenanceClient {
   readonly #caller: Caller;
   readonly #unary: Unary;
+  readonly #namespace: Uint8Array;
 
   /** @internal */
-  constructor(caller: Caller) {
+  constructor(caller: Caller, namespace: Uint8Array) {
     this.#caller = caller;
     this.#unary = unaryOf(caller);
+    this.#namespace = namespace;
+  }
+
+  /**
+   * Measures the space of the keys with a prefix, which is relative to the client's namespace. It
+   * covers the keys that the user may read. etcd and holdfast 0.8.0 do not have this call.
+   */
+  async usage(prefix: string | Uint8Array = "", options?: UsageOptions): Promise<UsageReport> {
+    const request = { prefix: this.#absolute(prefix), limit: options?.limit ?? 0, serializable: options?.serializable ?? false };
+    return usageReportOf(await this.#unary(api.DiagnosticsService.usage, request, options, "read", USAGE_OPTIONS), this.#namespace);
+  }
+
+  /**
+   * Replaces the limit of a prefix, which is relative to the client's namespace. A write beyond it
+   * fails with the reason `prefix-limit`. With authentication, this needs the root role. etcd and
+   * holdfast 0.8.0 store the limit, but do not enforce it.
+   */
+  async setLimit(prefix: string | Uint8Array, limit: PrefixLimit, options?: CallOptions): Promise<void> {
+    LIMIT_FIELDS.check("setLimit", limit);
+    if ((limit?.bytes ?? limit?.keys) === undefined) throw new InvalidUseError("setLimit needs bytes, keys or both");
+    const value = utf8Bytes(JSON.stringify({ bytes: limit.bytes, keys: limit.keys }));
+    await this.#unary(api.KvService.put, api.PutRequest.create({ key: this.#limitKey(prefix), value }), options, "write");
+  }
+
+  /** Returns whether the prefix had a limit. */
+  async removeLimit(prefix: string | Uint8Array, options?: CallOptions): Promise<boolean> {
+    const request = api.DeleteRangeRequest.create({ key: this.#limitKey(prefix) });
+    return (await this.#unary(api.KvService.deleteRange, request, options, "write")).deleted > 0;
+  }
+
+  #absolute(prefix: string | Uint8Array): Uint8Array {
+    if (typeof prefix !== "string" && !isBytes(prefix))
+      throw new InvalidUseError(`a prefix must be a string or bytes, not ${describe(prefix)}`);
+    return concatBytes([this.#namespace, typeof prefix === "string" ? utf8Bytes(prefix) : prefix]);
+  }
+
+  #limitKey(prefix: string | Uint8Array): Uint8Array {
+    return concatBytes([utf8Bytes(LIMITS_FOLDER), this.#absolute(prefix)]);
   }
 
   status(options?: MemberCallOptions): Promise<api.StatusResponse> {

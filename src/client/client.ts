@@ -87,7 +87,6 @@ interface Shared {
   readonly store: () => unknown;
   readonly failure: Ending;
   readonly cluster: ClusterClient;
-  readonly maintenance: MaintenanceClient;
 }
 
 /**
@@ -118,7 +117,7 @@ export class EtcdClient<V = string, K = string> {
     this.#runTxn = txnRunner(coding, shared.caller, shared.ttlWriter);
     this.leases = new LeaseClient(shared.caller, coding);
     this.cluster = shared.cluster;
-    this.maintenance = shared.maintenance;
+    this.maintenance = new MaintenanceClient(shared.caller, coding.prefix);
     this.auth = new AuthClient(shared.caller, (keys) => new Coding(utf8, utf8, coding.prefix).range(keys.key, keys));
     this.#firstPair = (response) => {
       const kv = response.kvs[0];
@@ -511,7 +510,6 @@ export function clientOver(
     store: () => transport.embedding?.store ?? transport.store?.() ?? [...endpoints.names].sort().join(),
     failure,
     cluster: new ClusterClient(caller),
-    maintenance: new MaintenanceClient(caller),
   };
   return new EtcdClient(shared, coding);
 }

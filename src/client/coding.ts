@@ -209,6 +209,6 @@ export class Coding<V, K> {
  * Also matches byte arrays from another realm, unlike `instanceof`. Wider typed arrays do not
  * match.
  */
-function isBytes(value: unknown): value is Uint8Array {
+export function isBytes(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && (value as Uint8Array).BYTES_PER_ELEMENT === 1;
 }

@@ -13,7 +13,8 @@ import { withSecret } from "./with-secret.ts";
 export { CompactedError, RpcError, type RpcErrorReason } from "../api/index.ts";
 export type { Clock, Timer } from "../base/clock.ts";
 export { EtcdError, GrpcCode } from "../base/errors.ts";
-export type { AlarmName, KeyChoice, MemberCallOptions, PermissionName } from "./admin.ts";
+export type { PrefixLimit } from "../base/prefix-limit.ts";
+export type { AlarmName, KeyChoice, MemberCallOptions, PermissionName, UsageOptions } from "./admin.ts";
 export { AuthClient, ClusterClient, MaintenanceClient } from "./admin.ts";
 export { EtcdClient } from "./client.ts";
 export { bytes, type Codec, type CodecOption, json, utf8 } from "./codec.ts";
@@ -45,6 +46,7 @@ export { type LocalClientOptions, localClient } from "./local.ts";
 /** @internal */
 export { checkValue, choice, FLAG, OptionNames } from "./option-names.ts";
 export type { PageOptions } from "./pages.ts";
+export type { Usage, UsageReport } from "./prefix-usage.ts";
 export type { DeleteOptions, GetOptions, PutOptions, RangeOptions, SortBy } from "./requests.ts";
 export type { DeleteResult, KeysResult, PutResult, RangeResult, ResponseHeader } from "./results.ts";
 export type { InputOf, OutputOf, StandardSchema } from "./schema.ts";

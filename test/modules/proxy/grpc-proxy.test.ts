@@ -106,6 +106,19 @@ describe("the gRPC proxy", () => {
     await eventually(async () => (await read()) === "others'");
   });
 
+  it("reports the usage below its namespace, and no other", async () => {
+    await using way = await proxyTo(etcd().endpoints, { namespace: "measured/" });
+    const { client } = etcd();
+    for (const key of ["measured/a/1", "measured/b", "a/outside"]) await client.put(key, "x");
+    const limited = ["measure", "measured/a/"];
+    for (const prefix of limited) await client.maintenance.setLimit(prefix, { keys: 9 });
+    await eventually(async () => (await client.maintenance.usage()).limits.length === 2);
+    const folder = { key: "a/", keys: 1, limit: { keys: 9 } };
+    const report = { total: { key: "", keys: 2 }, folders: [folder], keys: [{ key: "a/1" }, { key: "b" }], limits: [folder] };
+    expect(await way.connect().maintenance.usage()).toMatchObject(report);
+    for (const prefix of limited) await client.maintenance.removeLimit(prefix);
+  });
+
   it("shows clients the keys below its namespace, and no others", async () => {
     await using way = await proxyTo(etcd().endpoints, { namespace: "ns/" });
     const client = way.connect();
