@@ -21,10 +21,33 @@ export interface ClusterReport {
   readonly separatePeers?: readonly { readonly url: string; readonly clusterId: Id }[] | undefined;
   /** The roles that have several permission types for one range. Only root sees them. */
   readonly conflictingRoles?: readonly string[] | undefined;
+  /** Only for a nearly full store or a NOSPACE alarm, once it is measured. Only root sees it. */
+  readonly usage?: StoreUsage | undefined;
+  /** The limited prefixes. Only root sees them. */
+  readonly limits?: readonly PrefixSpace[] | undefined;
   /** The caller is not root, so key prefixes, client addresses and error details are left out. */
   readonly isRestricted?: boolean | undefined;
   /** The outcome of a linearizable read, if one was tried. */
   readonly read?: { readonly error?: string | undefined } | undefined;
+}
+
+export interface StoreUsage {
+  readonly revision: number;
+  readonly compactRevision: number;
+  readonly currentBytes: number;
+  readonly historyBytes: number;
+  /** Absent if no prefix or key stands out. */
+  readonly largest?: (PrefixSpace & { readonly isKey?: true | undefined }) | undefined;
+}
+
+export interface PrefixSpace {
+  /** Decoded as UTF-8. */
+  readonly prefix: string;
+  readonly keys: number;
+  readonly currentBytes: number;
+  readonly historyBytes: number;
+  readonly limitBytes?: number | undefined;
+  readonly limitKeys?: number | undefined;
 }
 
 export interface MemberReport {
@@ -76,6 +99,8 @@ export interface Vitals {
   readonly release?: string | undefined;
   /** The highest format level that it understands. */
   readonly formatLevel?: number | undefined;
+  /** It enforces the limits of prefixes. */
+  readonly enforcesLimits?: true | undefined;
   /** Random for each start. It distinguishes processes that have the same member ID. */
   readonly instance?: string | undefined;
   /** It joined automatically, so the leader decides whether it votes. */

@@ -16,7 +16,8 @@ import type { Parts } from "../../server/member/parts.ts";
 import type { ServiceCore } from "../../server/services/core.ts";
 import { alarmName, statusHere } from "../../server/services/maintenance.ts";
 import { END_OF_ETCD_RULES } from "../../server/state/format-level.ts";
-import { isOldRelease, memberStatusOf, OLD_RELEASE_ADVICE, restricted } from "../doctor/index.ts";
+import { HIGH_SHARE, isOldRelease, memberStatusOf, OLD_RELEASE_ADVICE, restricted } from "../doctor/index.ts";
+import { limitedSpaceOf, StoreUsageFinder } from "./store-usage.ts";
 import type { VitalsParts } from "./vitals.ts";
 
 interface ReporterParts extends VitalsParts, Parts<"shutdown"> {
@@ -31,11 +32,13 @@ type Observation = Pick<MemberReport, "isUp" | "version" | "problem" | "lastSeen
 
 export class Reporter {
   readonly #member: ReporterParts;
+  readonly #usage: StoreUsageFinder;
   /** Concurrent callers share one collection, which bounds the requests to the peers. */
   #running: Promise<ClusterReport> | undefined;
 
   constructor(member: ReporterParts) {
     this.#member = member;
+    this.#usage = new StoreUsageFinder(member.deps.logger);
   }
 
   /** Logs each peer whose release is too old, once for each of its connections. */
@@ -76,10 +79,20 @@ export class Reporter {
     const { clock } = member.deps;
     const deadline = new CallDeadline(clock, RESPONSE_TIMEOUT_MS, undefined);
     const described = Promise.all(member.state.membership.list().map((record) => this.#describe(record, deadline)));
-    const [members, separatePeers] = await Promise.all([described.finally(() => deadline.done()), this.#separatePeers()]);
+    const measured = Promise.all([described, this.#storeUsage(deadline)]).finally(() => deadline.done());
+    const [[members, usage], separatePeers] = await Promise.all([measured, this.#separatePeers()]);
+    const limits = member.requests.core.space.limits.all.map(limitedSpaceOf);
     const alarms = member.state.alarms.list().map(({ memberId, alarm }) => ({ member: String(memberId), alarm: alarmName(alarm) }));
     const migration = member.state.etcdRules ? { version: CLUSTER_VERSION, formatLevel: END_OF_ETCD_RULES } : undefined;
-    return { clusterId: String(member.clusterId), now: clock.wallMs(), members, alarms, migration, separatePeers };
+    return { clusterId: String(member.clusterId), now: clock.wallMs(), members, alarms, migration, separatePeers, usage, limits };
+  }
+
+  /** It walks the whole index, so only for a store that needs attention. */
+  #storeUsage(deadline: CallDeadline): Promise<ClusterReport["usage"]> | undefined {
+    const { core } = this.#member.requests;
+    const { view } = core.space;
+    const hasAlarm = core.state.alarms.list().some(({ alarm }) => alarm === api.AlarmType.NOSPACE);
+    return hasAlarm || view.usedBytes() >= HIGH_SHARE * view.quotaBytes ? this.#usage.find(core, deadline) : undefined;
   }
 
   /**

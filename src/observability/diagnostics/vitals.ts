@@ -24,6 +24,7 @@ export async function vitalsHere(member: VitalsParts, processVitals: ProcessVita
   return {
     ...ofProcess,
     isComplete: true,
+    enforcesLimits: true,
     isReplica: config.isReplica === true && config.standby !== true,
     connected: peers.ids().flatMap((id) => (transport.activeSince(id) === undefined ? [] : String(id))),
     foreignFounders: member.consensus.secondCluster.foreignFounders.map(String),

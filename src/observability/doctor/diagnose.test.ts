@@ -41,6 +41,14 @@ const AUTOPILOT = { vitals: { autopilot: { actions: [] } } };
 const ETCD = { runs: "etcd", version: "3.6.5", vitals: { isComplete: undefined, release: undefined } } as const;
 const BACKUP: BackupState = { url: "s3://secret/place", uploading: true, lagMs: 0, archivedRevision: 9, failing: false };
 
+it("names the members that do not enforce limits, if there is a limit", () => {
+  const members = [{ vitals: { enforcesLimits: true } }, {}, ETCD] as const;
+  const limits = [{ prefix: "a/", keys: 1, currentBytes: 50, historyBytes: 0, limitKeys: 10 }];
+  const named = (report: ClusterReport): readonly string[] | undefined =>
+    diagnose(report).findings.find(({ check }) => check === "limits-not-enforced")?.members;
+  expect([named(cluster(members, { limits })), named(cluster(members))]).toEqual([["n2", "n3"], undefined]);
+});
+
 it("names the remaining steps of a migration from etcd", () => {
   const migration = { version: "3.7.0", formatLevel: 2 };
   const upgraded = { vitals: { formatLevel: 2 } };

@@ -12,6 +12,7 @@ import type {
 } from "../../api/diagnostics.contract.ts";
 import { plural } from "../../base/text/amounts.ts";
 import { AVAILABILITY_CHECKS } from "./checks/availability.ts";
+import { LIMIT_CHECKS } from "./checks/limits.ts";
 import { RECOVERY_CHECKS } from "./checks/recovery.ts";
 import { RESOURCE_CHECKS } from "./checks/resources.ts";
 import { SETUP_CHECKS } from "./checks/setup.ts";
@@ -27,6 +28,7 @@ const CHECKS = [
   separatePeers,
   ...AVAILABILITY_CHECKS,
   ...STORAGE_CHECKS,
+  ...LIMIT_CHECKS,
   ...RECOVERY_CHECKS,
   ...RESOURCE_CHECKS,
   ...SETUP_CHECKS,

@@ -12,7 +12,9 @@ export function notChecked({ members, isRestricted }: Subject): string[] {
     if (gap !== undefined) groups.set(gap, [...(groups.get(gap) ?? []), member]);
   }
   const sentences = [...groups].map(([gap, some]) => `On ${namesOf(some)}: ${gap}`);
-  return isRestricted === true ? [...sentences, "The busiest prefixes and clients. Only root can see them."] : sentences;
+  return isRestricted === true
+    ? [...sentences, "The busiest prefixes and clients, and the space and limits of prefixes. Only root can see them."]
+    : sentences;
 }
 
 function gapOf({ status, vitals, runs, problem }: DiagnosedMember): string | undefined {

@@ -21,7 +21,7 @@ export function memberStatusOf(status: StatusResponse, roundTripMs: number): Mem
 /** The report for a user other than root: without key prefixes, clients and the backup's location. */
 export function restricted(report: ClusterReport): ClusterReport {
   const members = report.members.map((member) => ({ ...member, vitals: member.vitals && restrictedVitals(member.vitals) }));
-  return { ...report, members, isRestricted: true };
+  return { ...report, members, usage: undefined, limits: undefined, isRestricted: true };
 }
 
 function restrictedVitals({ traffic: _, backup, recovery, ...rest }: Vitals): Vitals {

@@ -69,7 +69,9 @@ export function merge(views: readonly ClusterReport[]): ClusterReport {
   // The most current view may be that of etcd, which does not report these.
   const migration = migrationIn(ordered);
   const conflictingRoles = ordered.find((view) => view.conflictingRoles !== undefined)?.conflictingRoles;
-  return { ...main, members, separatePeers, isRestricted, migration, conflictingRoles };
+  const usage = ordered.find((view) => view.usage !== undefined)?.usage;
+  const limits = ordered.find((view) => view.limits !== undefined)?.limits;
+  return { ...main, members, separatePeers, isRestricted, migration, conflictingRoles, usage, limits };
 }
 
 /** According to the first view whose member has the format level to know of a migration's end. */

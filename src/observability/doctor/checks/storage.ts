@@ -15,7 +15,27 @@ const OBSERVED_MIN_SECONDS = 15 * 60;
 const FRAGMENTED_MIN_BYTES = 100e6;
 const BACKUP_LAG_MAX_MS = 60_000;
 
-const COMPACT = "Compact the history (holdfastctl compact REVISION) or delete keys";
+/** Deleted keys take space until a compaction, so the order matters. */
+const DELETE = "Delete keys that you do not need";
+const COMPACT = 'compact to the "Revision" that holdfastctl endpoint status -w fields then shows (holdfastctl compact REVISION)';
+
+/** A sentence to append to a summary. */
+function largestIn({ usage }: Subject): string {
+  if (usage?.largest === undefined) return "";
+  const { prefix, isKey, currentBytes, historyBytes } = usage.largest;
+  const kind = historyBytes > currentBytes ? `mostly history (${size(historyBytes)})` : `mostly current data (${size(currentBytes)})`;
+  return ` The largest ${isKey ? "key" : "prefix"} is ${JSON.stringify(prefix)} with ${size(currentBytes + historyBytes)}, ${kind}.`;
+}
+
+/** The steps that free space, as sentences. */
+function stepsToFree({ usage, members }: Subject): string {
+  const quotaBytes = Math.min(...members.flatMap(({ quota }) => quota?.limitBytes ?? []));
+  if (usage === undefined || usage.currentBytes >= HIGH_SHARE * quotaBytes)
+    return `${DELETE} (see holdfastctl usage), and ${COMPACT}. Or raise --quota-backend-bytes.`;
+  if (usage.revision > usage.compactRevision)
+    return `Discard ${size(usage.historyBytes)} of history (holdfastctl compact ${usage.revision}).`;
+  return `The store is compacted, except for the deletions of its last revision. After the next write, ${COMPACT}.`;
+}
 
 export function quotaOf({ status, vitals }: MemberReport): QuotaUsage | undefined {
   if (status?.quotaBytes === undefined) return undefined;
@@ -34,8 +54,10 @@ const alarms: Check = (cluster) =>
     const ids = cluster.alarms.filter(({ alarm }) => alarm === kind).map(({ member }) => member);
     const members = cluster.members.filter(({ id }) => ids.includes(id));
     const names = members.length > 0 ? namesOf(members) : `member ${ids.map(hexOf).join(", ")}`;
-    if (kind === "NOSPACE")
-      return finding("nospace-alarm", "critical", members, `NOSPACE alarm on ${names}: writes are rejected.`, adviceForAlarm(cluster));
+    if (kind === "NOSPACE") {
+      const summary = `NOSPACE alarm on ${names}: writes are rejected.${largestIn(cluster)}`;
+      return finding("nospace-alarm", "critical", members, summary, adviceForAlarm(cluster));
+    }
     const advice = `Requests are rejected. Replace the member as "The CORRUPT alarm" in the manual describes.`;
     return kind === "CORRUPT"
       ? finding("corrupt-alarm", "critical", members, `CORRUPT alarm: the data on ${names} differs from the other members.`, advice)
@@ -47,9 +69,9 @@ function adviceForAlarm(cluster: Subject): string {
     return "A member is out of memory. The alarm clears itself when memory is freed.";
   const fragmented = cluster.members.filter((member) => member.isUp && needsDefragmentation(member));
   if (fragmented.length > 0)
-    return `${COMPACT}. Then run holdfastctl defrag on ${namesOf(fragmented)}, and finally: holdfastctl alarm disarm`;
+    return `${stepsToFree(cluster)} Then run holdfastctl defrag on ${namesOf(fragmented)}, and finally: holdfastctl alarm disarm`;
   if (hasAutopilot(cluster)) return "Delete keys, or raise --quota-backend-bytes. Autopilot then compacts and clears the alarm.";
-  return `${COMPACT}, or raise --quota-backend-bytes. Then run: holdfastctl alarm disarm`;
+  return `${stepsToFree(cluster)} Then run: holdfastctl alarm disarm`;
 }
 
 /** Members hold the same data, so one finding covers all that are near their quota. */
@@ -63,11 +85,11 @@ const quota: Check = (cluster) => {
   const fragmented = high.filter(needsDefragmentation);
   const advice =
     fragmented.length > 0
-      ? `${COMPACT}. Then run holdfastctl defrag on ${namesOf(fragmented)}, one member at a time.`
+      ? `${stepsToFree(cluster)} Then run holdfastctl defrag on ${namesOf(fragmented)}, one member at a time.`
       : hasAutopilot(cluster)
         ? "Autopilot compacts what it may. Delete keys, or raise --quota-backend-bytes."
-        : `${COMPACT}, or raise --quota-backend-bytes. With --autopilot, the cluster compacts by itself.`;
-  return [finding("quota", "warning", high, summary, `Writes are rejected at 100 %. ${advice}`)];
+        : `${stepsToFree(cluster)} With --autopilot, the cluster compacts by itself.`;
+  return [finding("quota", "warning", high, summary + largestIn(cluster), `Writes are rejected at 100 %. ${advice}`)];
 };
 
 /** With automatic compaction, an hour of growth says little: most of it may be history. */

@@ -288,7 +288,7 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
       for (let count = 0; count < 100; count++) await server.client.put("big", "x".repeat(50_000));
     }).rejects.toThrow(/space exceeded/);
     const { status, findings } = await until(["nospace-alarm", "quota"], server.clientUrls);
-    expect([status, findings[0]?.advice]).toEqual([2, expect.stringMatching(/compact REVISION.*alarm disarm$/)]);
+    expect([status, findings[0]?.advice]).toEqual([2, expect.stringMatching(/compact \d+.*alarm disarm$/)]);
     const endpoints = `--endpoints=${server.clientUrls[0]}`;
     await runCtl(["compact", "--physical", String(await server.client.revision()), endpoints]);
     await runCtl(["alarm", "disarm", endpoints]);
