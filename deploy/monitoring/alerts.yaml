@@ -18,6 +18,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its space quota"
           description: The cluster rejects writes at 100 %. Turn on --autopilot, compact, delete keys, or raise --quota-backend-bytes.
+      - alert: HoldfastPrefixNearlyFull
+        expr: max by (prefix) (holdfast_prefix_limit_used_ratio{job="etcd"}) > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The prefix {{ $labels.prefix }} uses {{ $value | humanizePercentage }} of its limit"
+          description: Writes to it are rejected at 100 %. holdfastctl limit list has its usage. Delete keys, compact, or raise the limit.
       - alert: HoldfastMemoryNearlyExhausted
         expr: holdfast_memory_used_ratio{job="etcd"} > 0.8
         for: 5m

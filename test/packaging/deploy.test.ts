@@ -71,14 +71,16 @@ describe("deploy", () => {
   });
 
   it("uses only existing metrics in dashboards and alerts", async () => {
-    const known = await new ServerMetrics().text();
+    const metrics = new ServerMetrics();
+    metrics.prefixLimits.bind(() => [{ prefix: "a/", keys: 1, bytes: 9, historyBytes: 0, bytesMax: 99, keysMax: 9, rejections: 0 }]);
+    const known = await metrics.text();
     const { groups } = parse(read("monitoring/alerts.yaml"));
     const { panels } = JSON.parse(read("monitoring/dashboard.json"));
     const expressions: string[] = [
       ...groups.flatMap(({ rules }: { rules: { expr: string }[] }) => rules.map(({ expr }) => expr)),
       ...panels.flatMap(({ targets }: { targets: { expr: string }[] }) => targets.map(({ expr }) => expr)),
     ];
-    const names = expressions.flatMap((text) => text.match(/\b(?:nodejs|holdfast_(?:quota|memory|log))_\w+/g) ?? []);
+    const names = expressions.flatMap((text) => text.match(/\b(?:nodejs|holdfast_(?:quota|memory|log|prefix))_\w+/g) ?? []);
     expect(names.length).toBeGreaterThan(5);
     expect(names.filter((name) => !known.includes(`# TYPE ${name} `))).toEqual([]);
   });

@@ -19,6 +19,7 @@ function touchEverything(metrics: ServerMetrics): void {
   metrics.observeRequest("Put", true, 0.003);
   metrics.observeApply("Put", false, 0.00015);
   metrics.observeRange(true, 0.1);
+  metrics.prefixLimits.bind(() => [{ prefix: "a/", keys: 1, bytes: 9, historyBytes: 0, bytesMax: 99, keysMax: 9, rejections: 0 }]);
   metrics.clientRequest(true, undefined);
   metrics.healthcheck("livez", "serializable_read", true);
   metrics.alarms.series("NOSPACE", "1a").inc();
@@ -377,6 +378,13 @@ holdfast_memory_pool_used_bytes gauge
 holdfast_memory_pool_waiting_calls gauge
 holdfast_memory_used_bytes gauge
 holdfast_memory_used_ratio gauge
+holdfast_prefix_bytes gauge
+holdfast_prefix_history_bytes gauge
+holdfast_prefix_keys gauge
+holdfast_prefix_limit_bytes gauge
+holdfast_prefix_limit_keys gauge
+holdfast_prefix_limit_used_ratio gauge
+holdfast_prefix_rejections_total counter
 holdfast_quota_used_ratio gauge
 holdfast_scheduler_dropped_total counter
 holdfast_scheduler_wait_seconds_total counter

@@ -20,6 +20,7 @@ import type { Pressure, Usage } from "../../server/space/pressure.ts";
 import { BackupMetrics } from "./backup.ts";
 import { DirectorySize } from "./directory-size.ts";
 import { JobMetrics } from "./jobs.ts";
+import { PrefixLimitMetrics } from "./prefix-limits.ts";
 import { type ProcessFacts, ProcessReader, processFamilies } from "./process.ts";
 import { LastRecoveryFamily } from "./recovery.ts";
 import { RpcCounterFamily, RpcHandledFamily, RpcSecondsFamily, type RpcSeries, type RpcShape, rpcSeriesOf } from "./rpc.ts";
@@ -334,6 +335,7 @@ export class ServerMetrics {
 
   // --- integrity of the store; etcd has none of these ---
   /** @internal */
+  readonly prefixLimits = new PrefixLimitMetrics((family) => this.#register(family));
   readonly jobs = new JobMetrics((family) => this.#register(family));
   readonly backup = new BackupMetrics((family) => this.#register(family));
   /** @internal */
@@ -686,6 +688,7 @@ export class ServerMetrics {
   /** The text of a scrape, families sorted by name. Rejects if a source throws. */
   async text(): Promise<string> {
     await Promise.all([this.#process.refresh(), this.jobs.refresh(), this.gather(), this.#refreshFiles?.()]);
+    this.prefixLimits.refresh();
     const metrics: readonly unknown[] = this.#registry?.getMetricsAsArray() ?? this.#own;
     if (this.#families?.length !== metrics.length) {
       const families = metrics.map((metric) => (isFamily(metric) ? metric : new ForeignFamily(metric as PromClient.Metric)));

@@ -2,6 +2,7 @@
 
 import { censusOf } from "../../add-ons/jobs/index.ts";
 import { SERVER_VERSION } from "../../api/versions.ts";
+import { bytesOfKey, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import type { ServerObserver, TimedWork } from "../../server/member/observer.ts";
@@ -170,10 +171,22 @@ export function bindMetrics(metrics: ServerMetrics, server: Server, hasClusterSe
     () => server.backupStatus,
     () => !hasClusterSecret && !server.state.auth.enabled && server.notReadyReason === undefined,
   );
+  // Metrics need no user, and these names are parts of keys.
+  const hidesKeys = (): boolean => server.state.auth.enabled && !metrics.isExtensive;
+  metrics.prefixLimits.bind(() =>
+    server.prefixLimits.map(({ meter: { prefix, keys, bytes, currentBytes }, bytesMax, keysMax, rejections }) => ({
+      prefix: hidesKeys() ? "" : utf8Text(bytesOfKey(prefix)),
+      historyBytes: bytes - currentBytes,
+      keys,
+      bytes,
+      bytesMax,
+      keysMax,
+      rejections,
+    })),
+  );
   metrics.jobs.bind(async () => {
     const folders = await censusOf(server).read(JOB_CENSUS_MS);
-    // Metrics need no user, and these names are parts of keys.
-    return server.state.auth.enabled && !metrics.isExtensive ? folders.map((folder) => ({ ...folder, name: "" })) : folders;
+    return hidesKeys() ? folders.map((folder) => ({ ...folder, name: "" })) : folders;
   });
   metrics.bind({
     hasLeader: () => server.leader !== 0n,
