@@ -31,6 +31,7 @@ const FROM_CI = [
   "test/docs/tutorial.test.ts",
   "test/modules/cli/cluster.test.ts",
   "test/modules/cli/ctl/doctor.test.ts",
+  "test/modules/cli/ctl/limits.test.ts",
   "test/modules/cli/ctl/pipes.test.ts",
   "test/modules/cli/ctl/process.test.ts",
   "test/modules/cli/ctl/tls.test.ts",

@@ -12,11 +12,13 @@ import { doctor } from "./doctor/command.ts";
 import { endpoint } from "./endpoint-commands.ts";
 import { compaction, del, get, put } from "./kv-commands.ts";
 import { lease } from "./lease-commands.ts";
+import { limit } from "./limit-commands.ts";
 import { alarm, defrag, downgrade, moveLeader, snapshot } from "./maintenance-commands.ts";
 import { member } from "./member-commands.ts";
 import { makeMirror } from "./mirror-command.ts";
 import { restorePrefix } from "./restore-prefix-command.ts";
 import { txn } from "./txn-command.ts";
+import { usage } from "./usage-command.ts";
 import { watch } from "./watch-command.ts";
 
 const NAME = "holdfastctl";
@@ -50,7 +52,7 @@ const version: Command<ToolIo> = {
 
 const commands: readonly Command<ToolIo>[] = [
   ...grouped(Group.kv, [get, put, del, txn, compaction, watch, lease]),
-  ...grouped(Group.cluster, [alarm, defrag, doctor, endpoint, moveLeader, member, snapshot, downgrade]),
+  ...grouped(Group.cluster, [alarm, defrag, doctor, endpoint, moveLeader, member, snapshot, downgrade, usage, limit]),
   ...grouped(Group.concurrency, [lock, elect]),
   ...grouped(Group.auth, [auth, user, role]),
   ...grouped(Group.utility, [makeMirror, restorePrefix, check, version, options]),
