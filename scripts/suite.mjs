@@ -92,6 +92,11 @@ const { args, options, isolated, asShipped } = chooseProgram("suite", {
     about: "destroys a cluster after faults, and compares 200 points of its continuous backup",
     args: typescript("test/suites/backup/disaster-run.ts", ...server),
   },
+  "prefix-limits": {
+    about: "two runaway controllers under kube-apiserver, with and without limits; needs root",
+    args: typescript("test/suites/prefix-limits/main.ts"),
+    isolated: true,
+  },
   "restore-prefix": {
     about: "brings a deleted namespace back under kube-apiserver; needs root",
     args: typescript("test/suites/backup/kubernetes-run.ts"),

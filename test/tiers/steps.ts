@@ -129,6 +129,7 @@ const EXTENDED: Steps = {
   windows: { run: "suite windows", seconds: 100, needs: ["Wine"] },
   nextjs: { run: "suite nextjs", seconds: 150 },
   kubeadm: { run: "suite kubeadm --kubernetes $HOLDFAST_KUBERNETES", seconds: 200 },
+  "prefix-limits": { run: "suite prefix-limits --kubernetes $HOLDFAST_KUBERNETES", seconds: 750 },
   compatibility: { run: "suite compatibility", seconds: 600, ...RELEASED },
   ...stepForEach("shipped", ["debian", "compose", "kubelet"], (part) => ({
     run: `suite shipped --only ${part}`,

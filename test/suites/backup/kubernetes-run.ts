@@ -5,14 +5,13 @@
  */
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
-import { generateKeyPairSync } from "node:crypto";
-import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs, promisify } from "node:util";
 import { Site } from "../../modules/continuous-backup/support.ts";
 import { prepareBuild, ROOT, SERVER } from "../../support/built.ts";
+import { KubeApiServer } from "../../support/kube-apiserver.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
-import { holdfastKind, ServerProcess } from "../../support/server-process.ts";
+import { holdfastKind } from "../../support/server-process.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
 
 const { values } = parseArgs({ options: { kubernetes: { type: "string" } } });
@@ -27,38 +26,18 @@ await using site = new Site();
 await using cluster = new ProcessCluster({ kind: holdfastKind(SERVER), portBase: 2379, flags: ["--backup-url", site.url] });
 await cluster.startAll();
 
-const [key, tokens, kubeconfig] = [site.path("sa.key"), site.path("tokens.csv"), site.path("kubeconfig")];
-writeFileSync(key, generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ type: "pkcs1", format: "pem" }));
-writeFileSync(tokens, "token,admin,1,system:masters\n");
-writeFileSync(
-  kubeconfig,
-  JSON.stringify({
-    clusters: [{ name: "test", cluster: { server: "https://127.0.0.1:6443", "certificate-authority": site.path("apiserver.crt") } }],
-    users: [{ name: "test", user: { token: "token" } }],
-    contexts: [{ name: "test", context: { cluster: "test", user: "test" } }],
-    "current-context": "test",
-  }),
-);
-const env = { HOME: site.directory, KUBECONFIG: kubeconfig };
-const start = (name: string, flags: string): ServerProcess =>
-  new ServerProcess({ name, command: [join(tools, name)] }, flags.split(/\s+/), site.path(`${name}.log`), env);
+await using kube = new KubeApiServer(tools, site.directory);
 const run = async (program: string, words: readonly string[]): Promise<string> =>
-  (await promisify(execFile)(program, words, { env })).stdout;
-const kubectl = (words: string): Promise<string> => run(join(tools, "kubectl"), words.split(" "));
+  (await promisify(execFile)(program, words, { env: { HOME: site.directory } })).stdout;
+const kubectl = (words: string): Promise<string> => kube.kubectl(words);
 const ctl = (...words: string[]): Promise<string> =>
   run(process.execPath, [join(ROOT, "dist/cli/etcdctl.js"), "--command-timeout=60s", ...words]);
 const objects = (): Promise<string> => kubectl(`get ${KINDS} -n shop -o jsonpath={range.items[*]}{.metadata.uid}{.data}{.spec}{end}`);
 
-const apiServer = start(
-  "kube-apiserver",
-  `--etcd-servers=${cluster.first.spec.clientUrl} --cert-dir=${site.directory} --token-auth-file=${tokens} --bind-address=127.0.0.1
-   --advertise-address=127.0.0.1 --endpoint-reconciler-type=none --service-cluster-ip-range=10.96.0.0/24
-   --service-account-issuer=test --service-account-key-file=${key} --service-account-signing-key-file=${key}`,
-);
-await eventually("the API server is ready", () => kubectl("get --raw /readyz"), PATIENCE_MS);
-const controllers = start(
+await kube.start(cluster.first.spec.clientUrl);
+kube.spawn(
   "kube-controller-manager",
-  `--kubeconfig=${kubeconfig} --leader-elect=false --secure-port=0 --controllers=namespace,deployment`,
+  `--kubeconfig=${kube.kubeconfig} --leader-elect=false --secure-port=0 --controllers=namespace,deployment`,
 );
 for (const words of [
   "namespace shop",
@@ -74,7 +53,7 @@ await eventually(
   PATIENCE_MS,
 );
 const before = await objects();
-const watch = start("kubectl", "get configmaps -n shop --watch --output-watch-events");
+const watch = kube.spawn("kubectl", "get configmaps -n shop --watch --output-watch-events");
 await eventually("the watch runs", () => watch.output().includes("prices"), PATIENCE_MS);
 const time = new Date().toISOString();
 await sleep(100);
@@ -94,6 +73,5 @@ await eventually(
   PATIENCE_MS,
 );
 console.log("kubectl, its watch and the deployment controller see the restored namespace");
-await Promise.all([watch, controllers, apiServer].map((process) => process.kill()));
 // Every failure above throws.
 console.log("1 passed, 0 failed");
