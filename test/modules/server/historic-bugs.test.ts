@@ -275,6 +275,7 @@ async function callWithDefaults(name: string, call: Call, context: object): Prom
     "kv.deleteRange": api.DeleteRangeRequest.create({ key }),
     "kv.txn": api.TxnRequest.create({ success: [api.RequestOp.create({ requestRange: api.RangeRequest.create({ key }) })] }),
     "kv.compact": api.CompactionRequest.create({ revision: 1 }),
+    "diagnostics.usage": api.UsageRequest.create(),
     "lease.leaseGrant": api.LeaseGrantRequest.create({ ttl: 60 }),
     "cluster.memberAdd": api.MemberAddRequest.create({ peerUrls: ["http://x.test:1"] }),
     "lock.lock": api.LockRequest.create({ name: key }),
