@@ -4,7 +4,7 @@
  */
 
 /** The key of a limit is this folder, followed by the limited prefix. */
-export const LIMITS_FOLDER = "holdfast/limits/";
+export const LIMITS_FOLDER = "holdfast/prefix-limits/";
 
 /** Begins the message of a write that a limit has rejected. */
 export const LIMIT_REACHED = "holdfast: the prefix ";
