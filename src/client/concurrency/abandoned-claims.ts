@@ -9,7 +9,7 @@ import { hexLease, type KeyValue } from "../coding.ts";
 import { pause } from "../deadline.ts";
 import { compare, op } from "../txn.ts";
 import { holderIn } from "./candidate-records.ts";
-import { isPredecessor, memberPart } from "./embedded-holder.ts";
+import { holderInValue, isPredecessor, memberPart } from "./embedded-holder.ts";
 import { despiteOutages } from "./outages.ts";
 import type { Session } from "./session.ts";
 
@@ -46,7 +46,7 @@ export class AbandonedClaims<V, K> {
 
   /** Returns false, and leaves the claim, if it is a candidate or its process may be running. */
   async removeLock(claim: Stored, signal: AbortSignal): Promise<boolean> {
-    return this.#records === undefined && this.#remove({ holder: utf8Text(claim.value), evidence: claim }, signal);
+    return this.#records === undefined && this.#remove({ holder: holderInValue(utf8Text(claim.value)), evidence: claim }, signal);
   }
 
   /** Returns whether claims remain that could be abandoned later. */
@@ -97,7 +97,7 @@ export class AbandonedClaims<V, K> {
     const { kvs } = await despiteOutages(raw.clock, signal, () => raw.range(records ?? this.#prefix, earlier));
     const suspectOf = (evidence: Stored): Suspect =>
       records === undefined
-        ? { holder: utf8Text(evidence.value), evidence }
+        ? { holder: holderInValue(utf8Text(evidence.value)), evidence }
         : { holder: holderIn(records, utf8Text(evidence.key)), evidence, candidate: this.#prefix + hexLease(evidence.lease) };
     const isSibling = (holder: string): boolean => holder !== this.#holder && holder.startsWith(memberPart(this.#holder));
     return new Set(kvs.map(suspectOf).filter(({ holder, evidence }) => evidence.lease !== 0n && isSibling(holder)));

@@ -16,6 +16,7 @@ import type { RangeResult } from "../results.ts";
 import { type AnyTxnResult, type Compare, compare, type Op, op, TxnBuilder } from "../txn.ts";
 import { AbandonedClaims } from "./abandoned-claims.ts";
 import { disownCandidacy, recordKeyOf } from "./candidate-records.ts";
+import { claimValue, holderInValue } from "./embedded-holder.ts";
 import { LockLostError } from "./errors.ts";
 import { despiteOutages } from "./outages.ts";
 import type { Session, WaitOptions } from "./session.ts";
@@ -283,7 +284,7 @@ async function take<V, K>(
   waitsInQueue: boolean,
 ): Promise<Claim<V, K> | undefined> {
   WAIT_OPTIONS.check(queue.value === undefined ? "lock" : "campaign", wait);
-  const { key, ahead, records, value = session.holder === undefined ? EMPTY : utf8Bytes(session.holder) } = queue;
+  const { key, ahead, records, value = utf8Bytes(claimValue(session.identity, session.holder)) } = queue;
   const deadline = new Deadline(session.client.clock, wait?.timeoutMs ?? 0, wait?.signal, session.over);
   let leave: (() => void) | undefined;
   let token: number | undefined;
@@ -471,7 +472,7 @@ async function nextAhead<V, K>(
       if (!isClaim(name, kv.lease)) continue;
       // Read again, because the claim may have changed, and this claim's lease may have ended.
       if (await abandonedAhead(session, queue, token)?.removeLock(kv, signal)) return nextAhead(session, queue, token, signal);
-      return { key: kv.key, revision, isOwn: utf8Text(kv.value) === holder, isOldest: !others.more && kv === kvs.at(-1) };
+      return { key: kv.key, revision, isOwn: holderInValue(utf8Text(kv.value)) === holder, isOldest: !others.more && kv === kvs.at(-1) };
     }
     const last = kvs[kvs.length - 1];
     if (last === undefined || kvs.length < limit) return undefined;

@@ -36,6 +36,18 @@ export function holderOf(client: Client): string | undefined {
   return holder;
 }
 
+/**
+ * The value of a lock's claim. The holder comes last: an earlier release then does not recognize a
+ * claim with an identity, and leaves it to expire.
+ */
+export function claimValue(identity: string | undefined, holder: string | undefined): string {
+  return identity === undefined || holder === undefined ? (identity ?? holder ?? "") : `${identity}\n${holder}`;
+}
+
+export function holderInValue(value: string): string {
+  return value.slice(value.lastIndexOf("\n") + 1);
+}
+
 /** The start that the names of all clients of `holder`'s member share. */
 export function memberPart(holder: string): string {
   return holder.slice(0, holder.lastIndexOf(" ") + 1);

@@ -29,12 +29,19 @@ export interface SessionOptions extends CallOptions {
   readonly ttlSeconds?: number | undefined;
   /** An existing lease to use instead of granting a new one. */
   readonly lease?: LeaseInput | undefined;
+  /**
+   * Names the holder of the session's locks in the console, such as by host and task. It is stored
+   * in the locks' keys, and need not be unique. Unlike the option of `runWhileLeader`, it ends no
+   * other session.
+   */
+  readonly identity?: string | undefined;
 }
 
 /** Options for calls that wait for other clients. Without a timeout, they wait indefinitely. */
 export type WaitOptions = Pick<CallOptions, "signal" | "timeoutMs">;
 
-const OPTIONS = new OptionNames<SessionOptions>({ ttlSeconds: true, lease: true, ...CALL_NAMES });
+const OPTIONS = new OptionNames<SessionOptions>({ ttlSeconds: true, lease: true, identity: true, ...CALL_NAMES });
+const IDENTITY = /^.{1,256}$/;
 const TTL_SECONDS = 60;
 const DISCARD_ATTEMPT_MS = 5000;
 const DISCARD_PAUSE_MS = 250;
@@ -81,8 +88,12 @@ export class Session<V = string, K = string> {
    */
   readonly isAdopted: boolean;
 
+  /** @internal */
+  readonly identity: string | undefined;
+
   /** @internal Use {@link openSession}. */
-  constructor(client: EtcdClient<V, K>, lease: Lease, holder?: string, isAdopted = false) {
+  constructor(client: EtcdClient<V, K>, lease: Lease, holder?: string, isAdopted = false, identity?: string) {
+    this.identity = identity;
     this.holder = holder;
     this.isAdopted = isAdopted;
     this.client = client;
@@ -189,9 +200,11 @@ export async function openSession<V, K>(client: EtcdClient<V, K>, options: Sessi
   OPTIONS.check("openSession", options);
   if (options.lease !== undefined && options.ttlSeconds !== undefined)
     throw new InvalidUseError("an existing lease keeps its own TTL, so pass only one of lease and ttlSeconds");
-  const { ttlSeconds = TTL_SECONDS, lease, signal, timeoutMs, retry, requireLeader } = options;
+  const { ttlSeconds = TTL_SECONDS, lease, identity, signal, timeoutMs, retry, requireLeader } = options;
+  if (identity !== undefined && (typeof identity !== "string" || !IDENTITY.test(identity)))
+    throw new InvalidUseError("identity must be a string of 1 to 256 characters on one line");
   const call = { signal, timeoutMs, retry, requireLeader };
   // Another process may keep an adopted lease alive, so its locks can outlive this one.
-  if (lease !== undefined) return new Session(client, await client.leases.adopt(lease, call), undefined, true);
-  return new Session(client, await client.leases.open({ ...call, ttlSeconds }), holderOf(client));
+  if (lease !== undefined) return new Session(client, await client.leases.adopt(lease, call), undefined, true, identity);
+  return new Session(client, await client.leases.open({ ...call, ttlSeconds }), holderOf(client), false, identity);
 }

@@ -6,9 +6,9 @@ import { CALL_NAMES, OptionNames } from "../option-names.ts";
 import type { LockContext } from "./mutex.ts";
 import { openSession, type SessionOptions, type WaitOptions } from "./session.ts";
 
-type LockOptions = WaitOptions & Pick<SessionOptions, "ttlSeconds">;
+type LockOptions = WaitOptions & Pick<SessionOptions, "ttlSeconds" | "identity">;
 
-const OPTIONS = new OptionNames<LockOptions & CallOptions>({ ttlSeconds: true, ...CALL_NAMES });
+const OPTIONS = new OptionNames<LockOptions & CallOptions>({ ttlSeconds: true, identity: true, ...CALL_NAMES });
 
 /**
  * Runs `fn` while holding the lock `name`, using a new session: see `Mutex.run`. If you lock
@@ -21,9 +21,9 @@ export async function withLock<V, K, T>(
   options: LockOptions = {},
 ): Promise<T> {
   OPTIONS.check("withLock", options);
-  const { ttlSeconds, signal, timeoutMs, retry, requireLeader }: LockOptions & CallOptions = options;
+  const { ttlSeconds, identity, signal, timeoutMs, retry, requireLeader }: LockOptions & CallOptions = options;
   const wait = { signal, timeoutMs };
-  const session = await openSession(client, { ...wait, retry, requireLeader, ttlSeconds });
+  const session = await openSession(client, { ...wait, retry, requireLeader, ttlSeconds, identity });
   try {
     return await session.withLock(name, fn, wait);
   } finally {

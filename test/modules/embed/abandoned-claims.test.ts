@@ -41,9 +41,15 @@ function queued(name: string, count: number): Promise<unknown> {
 }
 
 /** A worker ends while it holds the lock and `waiter` waits for it. */
-async function abandon(name: string, held: Lock, wanted: Lock, waiter: EtcdClient): Promise<{ served: Promise<unknown> }> {
+async function abandon(
+  name: string,
+  held: Lock,
+  wanted: Lock,
+  waiter: EtcdClient,
+  identity?: string,
+): Promise<{ served: Promise<unknown> }> {
   await using worker = await joinCluster({ dataDir });
-  await held(await openSession(worker.client, LONG), name);
+  await held(await openSession(worker.client, { ...LONG, identity }), name);
   const served = wanted(await openSession(waiter), name).then((lock) => lock.unlock());
   await queued(name, 2);
   return { served };
@@ -58,6 +64,12 @@ describe.concurrent("the claim of a worker that has ended", { timeout: 20_000 },
   ])("is removed by a restarted %s that has another waiter ahead", async (name, own, other) => {
     const { served } = await abandon(name, own, other, remote);
     await own(await openSession(host.client), name);
+    await served;
+  });
+
+  it("is removed if it has an identity", async () => {
+    const { served } = await abandon("named", mutex, mutex, remote, "web-2");
+    await mutex(await openSession(host.client, { identity: "web-3" }), "named");
     await served;
   });
 
