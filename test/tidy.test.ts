@@ -130,7 +130,10 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
   auth: { base: "all", api: "all", backend: [...ROWS, "src/storage/backend/backend.ts"] },
   watch: { base: "all", api: "all", mvcc: "types" },
   doctor: { base: "all", api: ["src/api/index.ts", "src/api/diagnostics.contract.ts", "src/api/recovery-text.ts"] },
-  "console/ui": { base: ["src/base/text/amounts.ts", "src/base/undo-rule.ts", "src/base/job-folders.ts"], api: "types" },
+  "console/ui": {
+    base: ["src/base/text/amounts.ts", "src/base/undo-rule.ts", "src/base/job-folders.ts", "src/base/lock-claims.ts"],
+    api: "types",
+  },
   "etcd-compat": { base: "all", api: "all", raft: "all", wal: ["src/storage/wal/segment.ts"] },
   tls: { base: "all" },
   "grpc-client": { base: "all", tls: "entry" },

@@ -18,7 +18,6 @@ import {
   type Newest,
   NewestChanges,
   NewestProbe,
-  oldVersionsAt,
   type Span,
 } from "./key-index/known-changes.ts";
 import { PositionList } from "./key-index/position-list.ts";
@@ -32,8 +31,6 @@ const LEAVES = 8;
 const KEYS = 1024;
 /** Leaves searched per step: at most a megabyte, typically 40 kB. */
 const SEARCHED_LEAVES = 16;
-/** Leaves counted per step. Counting reads only history lengths, and usually not even those. */
-const COUNTED_LEAVES = 32;
 /** Rows loaded together. Each may be as large as a request. */
 const ROWS = 16;
 
@@ -184,17 +181,6 @@ export class StoreBrowser {
     if (!index.findAt(key, revision)) return undefined;
     const { main, sub, create, version, place } = index;
     return { key, main, sub, create, version, place };
-  }
-
-  /** Counts the old versions and deletions kept in [from, to). */
-  async oldVersions(from: KeyString, to: KeyString): Promise<number> {
-    let count = 0;
-    const countIn = (leaf: Leaf, begin: number, end: number): undefined => {
-      if (leaf.histories === undefined && leaf.live === leaf.size) return;
-      for (let slot = begin; slot < end; slot += 1) count += oldVersionsAt(leaf, slot);
-    };
-    await this.#inSlices(from, (begin) => walkLeaves(this.#parts.index.root, begin, endIn(to), COUNTED_LEAVES, countIn));
-    return count;
   }
 
   /** Keys of [from, to) that are deleted, and were there after the compaction. */

@@ -63,6 +63,7 @@ const FROM_CI = [
   "test/modules/console/mount.test.ts",
   "test/modules/console/other-site.test.ts",
   "test/modules/console/mounted-page.test.ts",
+  "test/modules/console/operations-truth.test.ts",
   "test/modules/console/queue-page.test.ts",
   "test/modules/console/queues.test.ts",
   "test/modules/continuous-backup/**",

@@ -115,6 +115,12 @@ export interface AboutResponse extends AtRevision {
   readonly compactRevision: Int64;
   /** The number of schedules whose last run failed. Absent if there are none. */
   readonly failingSchedules?: number;
+  /** The namespace of the first of them. Only for root. */
+  readonly failingIn?: Bytes;
+  /** Only while there is no leader: the members that this one is not connected to. */
+  readonly unreachable?: readonly string[];
+  /** Set for a single-node member inside an app. Only root gets its data directory. */
+  readonly withoutClientUrl?: { readonly dataDir?: string };
   /** The member rejects writes from the console (`--console read-only`). */
   readonly readOnly: boolean;
   readonly auth: {

@@ -249,7 +249,7 @@ export const texts = {
 
   // Shared with the Locks, Jobs, Cluster and Storage pages, whose folders have their other texts.
   lockName: "Name",
-  firstLocksOnly: (locks: number) => `Showing the first ${locks}.`,
+  onePage: (rows: number) => `This page shows ${count(rows)}. The list has other pages.`,
   line: (title: string, highest: string) => `${title} over time, peak ${highest}`,
   highest: (value: string) => `Peak ${value}`,
   working: "Working …",

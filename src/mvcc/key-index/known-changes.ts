@@ -40,11 +40,6 @@ function isNewer({ base, columns }: Leaf, slot: number, after: number): boolean 
   return (columns[base + MAIN + slot * QUAD] as number) > after;
 }
 
-/** Counts the old versions and deletions of the key at `slot`. */
-export function oldVersionsAt(leaf: Leaf, slot: number): number {
-  return changeCount(leaf, slot) - (isLive(leaf, slot) ? 1 : 0);
-}
-
 /** A deleted key. */
 export interface DeletedKey {
   /** The revision that deleted it. */

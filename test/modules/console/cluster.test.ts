@@ -4,7 +4,6 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { EMPTY_BYTES, keyStringOf, utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import { runWhileLeader } from "../../../src/client/concurrency/index.ts";
-import { op } from "../../../src/client/index.ts";
 import { consoleServiceOf } from "../../../src/console/server/index.ts";
 import { startTestCluster, type TestCluster } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
@@ -140,35 +139,10 @@ test("storage says what fills the store", async () => {
   // applied.
   await cluster.member(leader).services.kv.range(api.RangeRequest.create({ key: utf8Bytes("small/3") }), {});
   const storage = await request("storage", {});
-  // A slow machine gives fewer folders at once.
-  const storagePages = (limit: number) => allPages((from) => request("storage", { limit, ...(from === undefined ? {} : { from }) }));
-  const told = (await storagePages(50)).flatMap((page) => page.folders);
-  const folders = new Map(told.map((folder) => [text(folder.prefix), folder]));
-  expect(folders.get("big/")).toMatchObject({ keys: 1, bytes: 1007, sampled: 1, oldVersions: 19 });
-  // The put before the deletion, and the deletion.
-  expect(folders.get("small/")).toMatchObject({ keys: 9, bytes: 9 * 8, sampled: 9, oldVersions: 2 });
-  expect(storage.all.keys).toBe((await request("tree", {})).count);
-  expect(storage.storeBytesInUse).toBeGreaterThan(20_000);
-  expect((await storagePages(1)).flatMap((page) => page.folders)).toEqual(told);
-});
-
-test("the sizes of large folders are estimated, each from keys of its own, and those of small ones beside them are exact", async () => {
-  const folders = { few: [12, 3000], many: [2000, 10], some: [20, 500] } as const;
-  const name = (folder: string, n: number): string => `sizes/${folder}/`.padEnd(12, "-") + String(n).padStart(4, "0");
-  const puts = Object.entries(folders).flatMap(([folder, [keys, bytes]]) =>
-    Array.from({ length: keys }, (_, n) => op.put(name(folder, n), "x".repeat(bytes))),
-  );
-  for (let at = 0; at < puts.length; at += 100)
-    await cluster.client
-      .txn()
-      .do(...puts.slice(at, at + 100))
-      .commit();
-  await cluster.member(leader).services.kv.range(api.RangeRequest.create({ key: utf8Bytes("sizes") }), {});
-  const request = consoleOf(cluster.member(leader));
-  const pages = await allPages((from) => request("storage", { prefix: b64("sizes/"), ...(from === undefined ? {} : { from }) }));
-  expect(pages.flatMap((page) => page.folders).map(({ bytes, sampled }) => [bytes, sampled])).toEqual([
-    [12 * 3016, 12],
-    [2000 * 26, 394],
-    [20 * 516, 8],
-  ]);
+  const [big, small] = ["big/", "small/"].map((name) => storage.folders.find(({ key }) => text(key) === name));
+  expect([big?.keys, small?.keys]).toEqual([1, 9]);
+  expect(big?.historyBytes).toBeGreaterThan(19_000);
+  expect(storage.total.keys).toBe((await request("tree", {})).count);
+  expect(storage.storeBytes).toBeGreaterThan(20_000);
+  expect(await request("storage", { limit: 1 })).toMatchObject({ folders: [big], keys: [{ key: b64("big/one") }] });
 });

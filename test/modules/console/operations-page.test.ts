@@ -67,7 +67,7 @@ beforeAll(async () => {
   if (CHROMIUM === undefined) return;
   prepareBuild();
   browser = await launch();
-  server = await member();
+  server = await recordingMember();
   client = server.client;
   url = consoleOf(server);
 }, 600_000);
@@ -147,6 +147,7 @@ describe("the pages for operations", { timeout: 300_000 }, () => {
       const rows = page.getByRole("region", { name: "Lock history" }).locator("tbody tr");
       await opened.sees(rows);
       expect(await rows.allTextContents()).toEqual(["laststill waiting", "impatientnot acquired"]);
+      await opened.sees("Not shown: 1 request whose times this member has not recorded. Requests before revision");
     });
   });
 
@@ -243,7 +244,7 @@ describe("the pages for operations", { timeout: 300_000 }, () => {
       await page.go("#/storage/");
       await page.sees(/^Database size/);
       await page.sees("Auto-compaction is off.");
-      await page.sees(page.page.getByRole("row", { name: /heavy\/.* 100 kB/ }));
+      await page.sees(page.page.getByRole("row", { name: /^heavy\/.* 100 kB/ }));
     });
   });
 

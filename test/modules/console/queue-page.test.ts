@@ -93,9 +93,9 @@ describe("a queue's page", { timeout: 300_000 }, () => {
       await search(page, last);
       await page.sees(page.page.getByRole("listitem").filter({ hasText: last }).getByText("Waiting"));
       await search(page, "econnrefused");
-      await page.sees("20 jobs found.");
+      await page.sees("20 jobs found so far.");
       await page.button("Find more");
-      await page.sees("40 jobs found.");
+      await page.sees("40 jobs found so far.");
       await search(page, "Mailbox");
       await page.sees("1 job found.");
       await follow(page, id);
@@ -193,11 +193,13 @@ describe("a queue's page", { timeout: 300_000 }, () => {
     for (let n = 1; n <= 25; n++) await queue.add("", { id: `event-${n}`, key: MARKUP });
     await use("?view=keyed&tab=waiting", async (page) => {
       await follow(page, MARKUP);
-      await page.sees("20 jobs found.");
+      await page.sees("20 jobs found so far.");
       await page.button("Find more");
       await page.sees("25 jobs found.");
       await unlock(page);
-      await confirm(page, "Cancel all jobs of this key");
+      await page.button("Cancel all jobs of this key");
+      await page.sees("Cancel 25 jobs of the key");
+      await page.press("Enter");
       await page.sees("Cancelled 25 jobs.");
     });
     expect((await queue.counts()).waiting).toBe(0);

@@ -107,7 +107,9 @@ test("`access` shows a user's permissions to that user and to root", async () =>
 test("members need a user, and storage needs permission for the keys", async () => {
   expect(await refusal(request("members", {}))).toBe("user-empty");
   expect(await refusal(request("members", {}, anna))).toBe("answered");
-  expect(await refusal(request("storage", {}, anna))).toBe("permission-denied");
+  expect(await refusal(request("storage", {}))).toBe("user-empty");
+  expect(await refusal(request("storage", { prefix: b64("secret/") }, anna))).toBe("permission-denied");
+  expect(await request("storage", {}, anna)).toMatchObject({ restricted: true });
   expect(await refusal(request("storage", { prefix: b64("config/") }, anna))).toBe("answered");
 });
 

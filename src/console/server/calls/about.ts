@@ -4,12 +4,13 @@
  */
 import { AlarmType } from "../../../api/index.ts";
 import { SERVER_VERSION } from "../../../api/versions.ts";
+import type { KeyString } from "../../../base/bytes/bytes.ts";
 import { EtcdError } from "../../../base/errors.ts";
-import { NO_MEMBER } from "../../../base/ids.ts";
+import { hexId, NO_MEMBER } from "../../../base/ids.ts";
 import type { CallContext } from "../../../server/calls/services.contract.ts";
 import type { AboutResponse } from "../../ui/contract.ts";
 import type { ConsoleCore, ConsoleHandler } from "./console-core.ts";
-import { Fields } from "./request.ts";
+import { encoded, Fields } from "./request.ts";
 
 /** The page polls, so a slow count appears with the next response. */
 const CENSUS_MS = 20;
@@ -19,10 +20,13 @@ const ALARMS: Readonly<Record<number, "NOSPACE" | "CORRUPT">> = { [AlarmType.NOS
 export const about: ConsoleHandler = async (core, request, context) => {
   new Fields(request).end();
   const { member } = core;
-  const failing = (await core.jobs.read(CENSUS_MS)).filter(({ isFailing }) => isFailing).length;
+  const failing = (await core.jobs.read(CENSUS_MS)).filter(({ isFailing }) => isFailing);
+  const auth = await identityOf(core, context);
   const { membership, store, alarms, clusterVersion } = member.state;
   const leader = member.leader === NO_MEMBER ? undefined : membership.get(member.leader);
   const own = membership.get(member.memberId);
+  const first = failing[0]?.prefix;
+  const down = membership.list().filter(({ id }) => member.activeSince(id) === undefined);
   const response: Omit<AboutResponse, "readOnly" | "openToPages"> = {
     revision: String(store.revision),
     version: SERVER_VERSION,
@@ -31,10 +35,13 @@ export const about: ConsoleHandler = async (core, request, context) => {
     member: { id: String(member.memberId), name: own?.name ?? member.config.name, isLearner: member.isLearner },
     ...(leader === undefined ? {} : { leader: { id: String(leader.id), name: leader.name } }),
     compactRevision: String(store.compactRevision),
-    auth: await identityOf(core, context),
+    auth,
     alarms: alarms.list().map(({ memberId, alarm }) => ({ member: String(memberId), alarm: ALARMS[alarm] ?? "UNKNOWN" })),
     limits: { txnOps: member.config.maxTxnOps, requestBytes: member.config.maxRequestBytes },
-    ...(failing === 0 ? {} : { failingSchedules: failing }),
+    ...(failing.length === 0 ? {} : { failingSchedules: failing.length }),
+    ...(first !== undefined && auth.isRoot && { failingIn: encoded(first.slice(0, first.indexOf("holdfast/schedules/")) as KeyString) }),
+    ...(leader === undefined && { unreachable: down.map(({ id, name }) => name || hexId(id)) }),
+    ...(own?.clientUrls.length === 0 && { withoutClientUrl: auth.isRoot ? { dataDir: member.config.dataDirectory } : {} }),
     now: member.clock.wallMs(),
   };
   return response;

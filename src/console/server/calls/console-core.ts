@@ -66,6 +66,11 @@ export class Reader {
     return isPermitted(() => this.require(prefix, endOfPrefix(prefix)));
   }
 
+  /** The parts of [from, to) that the caller may read, in order. */
+  readableParts(from: KeyString, to: KeyString): [KeyString, KeyString][] {
+    return from < to && isPermitted(() => this.permissions.readableParts(from, to)) ? this.permissions.readableParts(from, to) : [];
+  }
+
   /**
    * Checks after a read that the permissions have not changed meanwhile.
    * @throws auth-old-revision

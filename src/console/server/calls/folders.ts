@@ -14,7 +14,7 @@ export interface FolderPage {
 }
 
 /**
- * Returns up to `limit` direct subfolders of `prefix`, starting at the key `from`. Every call makes
+ * Returns up to `limit` direct subfolders of `prefix`, with keys in [from, to). Every call makes
  * progress, however slow the machine is.
  */
 export async function foldersBelow(
@@ -24,8 +24,8 @@ export async function foldersBelow(
   separator: KeyString,
   from: KeyString,
   limit: number,
+  to = endOfPrefix(prefix),
 ): Promise<FolderPage> {
-  const to = endOfPrefix(prefix);
   const part = {
     find: (text: string, begin: number) => text.indexOf(separator, begin),
     length: separator.length,

@@ -21,10 +21,10 @@ import { leases } from "./leases.ts";
 import { locks } from "./locks.ts";
 import { members } from "./members.ts";
 import { keyJobs } from "./queues/by-key.ts";
-import { cancelKeyTxn } from "./queues/cancel-key.ts";
+import { cancelKeyCount, cancelKeyTxn } from "./queues/cancel-key.ts";
 import { queue } from "./queues/list.ts";
 import { job } from "./queues/lookup.ts";
-import { deadJobs } from "./queues/search.ts";
+import { deadJobs, jobRevisions } from "./queues/search.ts";
 import { discardAllTxn, jobTxn, pauseTxn, retryAllTxn } from "./queues/transactions.ts";
 import { series, times } from "./recorded-history.ts";
 import { ResponseCache } from "./response-cache.ts";
@@ -47,11 +47,13 @@ const HANDLERS = {
   queue,
   job,
   deadJobs,
+  jobRevisions,
   keyJobs,
   pauseTxn,
   jobTxn,
   retryAllTxn,
   discardAllTxn,
+  cancelKeyCount,
   cancelKeyTxn,
   members,
   storage,
@@ -84,11 +86,11 @@ const SHARED: ReadonlySet<ConsoleHandler> = new Set([
   storage,
   series,
 ]);
-const SCANNING: ReadonlySet<ConsoleHandler> = new Set([search, deadJobs, keyJobs, cancelKeyTxn]);
+const SCANNING: ReadonlySet<ConsoleHandler> = new Set([search, deadJobs, keyJobs, cancelKeyCount, cancelKeyTxn]);
 const FRESH_MS = 1000;
 /**
  * Longer cache lifetimes for the most expensive calls. A new revision does not invalidate these:
- * sizes are estimates, metrics are sampled on a timer, and every open page polls the members.
+ * sizes take a scan of the index, metrics are sampled on a timer, and every page polls the members.
  */
 const LASTING_MS: ReadonlyMap<ConsoleHandler, number> = new Map<ConsoleHandler, number>([
   [storage, 5000],

@@ -5,12 +5,13 @@
 
 import { countsOf } from "../../../add-ons/jobs/index.ts";
 import type { KeyString } from "../../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../../base/bytes/range-end.ts";
 import { QueueLayout } from "../../../client/concurrency/jobs/layout.ts";
 import type { StoreBrowser } from "../../../mvcc/index.ts";
 import type { JobsResponse, JobsRow } from "../../ui/contract.ts";
 import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
-import { foldersBelow } from "./folders.ts";
+import { type FolderPage, foldersBelow } from "./folders.ts";
 import { leasedKeys } from "./locks.ts";
 import { statusOf } from "./queues/queue-view.ts";
 import { encoded, Fields, nextPage } from "./request.ts";
@@ -18,8 +19,6 @@ import { encoded, Fields, nextPage } from "./request.ts";
 const RECORD_BYTES = 16 * 1024;
 const NAMESPACES_MAX = 20;
 const SLASH = "/" as KeyString;
-/** A restricted user's queues are found among this many. */
-const SEARCHED_MAX = 10_000;
 
 export const jobs: ConsoleHandler = async (core, request, context) => {
   const fields = new Fields(request);
@@ -33,9 +32,7 @@ export const jobs: ConsoleHandler = async (core, request, context) => {
   await core.member.access.requireUser(context);
   return withReadView(core, context, undefined, async (browser, budget): Promise<JobsResponse> => {
     const begin = page !== undefined && page.key > root ? page.key : root;
-    const { folders, next } = reader.mayReadPrefix(root)
-      ? await foldersBelow(browser, budget, root, SLASH, begin, limit)
-      : await ownFolders(browser, budget, reader, root, limit);
+    const { folders, next } = await readableFolders(browser, budget, reader, root, begin, limit);
     const rows: JobsRow[] = [];
     for (const folder of folders) {
       const name = encoded(folder.slice(root.length, -1) as KeyString);
@@ -49,21 +46,29 @@ export const jobs: ConsoleHandler = async (core, request, context) => {
       revision: String(browser.revision),
       rows,
       namespaces,
+      restricted: !reader.mayReadPrefix(root),
       ...(next === undefined ? {} : { next: nextPage(browser.revision, next) }),
     };
   });
 };
 
-/** Has no cursor, which would reveal another user's name. */
-async function ownFolders(
+/** Looks only at keys that the caller may read, so that the cursor reveals no other user's name. */
+async function readableFolders(
   browser: StoreBrowser,
   budget: CallBudget,
   reader: Reader,
   root: KeyString,
+  begin: KeyString,
   limit: number,
-): ReturnType<typeof foldersBelow> {
-  const { folders } = await foldersBelow(browser, budget, root, SLASH, root, SEARCHED_MAX);
-  return { folders: folders.filter((folder) => reader.mayReadPrefix(folder)).slice(0, limit), next: undefined };
+): Promise<FolderPage> {
+  const folders: KeyString[] = [];
+  for (const [at, [from, to]] of reader.readableParts(begin, endOfPrefix(root)).entries()) {
+    if (at > 0 && (folders.length === limit || budget.isExhausted())) return { folders, next: from };
+    const found = await foldersBelow(browser, budget, root, SLASH, from, limit - folders.length, to);
+    folders.push(...found.folders.filter((folder) => reader.mayReadPrefix(folder)));
+    if (found.next !== undefined) return { folders, next: found.next };
+  }
+  return { folders, next: undefined };
 }
 
 async function recordsOf(browser: StoreBrowser, budget: CallBudget, folder: KeyString): Promise<Partial<JobsRow>> {

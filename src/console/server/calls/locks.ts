@@ -2,14 +2,15 @@
  * The `locks` call: holders and waiters of locks and elections.
  *
  * A lock or election consists of keys `NAME/ID`, each attached to the lease whose hexadecimal ID
- * ends the key. The oldest key holds the lock. Locks can therefore be found by iterating over the
- * leases, without scanning the store. etcd's recipes and our client's use the same layout. Our
- * client's `identity` option adds the key `__NAME/candidates/IDENTITY` to the same lease.
+ * ends the key. A read-write lock has the leased keys `NAME/read/TIME` and `NAME/write/TIME`. Locks
+ * can therefore be found by iterating over the leases, without scanning the store. The `identity`
+ * option of `runWhileLeader` adds the key `__NAME/candidates/IDENTITY` to the same lease.
  */
 
 import { base64Text, type KeyString } from "../../../base/bytes/bytes.ts";
 import { TextMap } from "../../../base/collections/text-map.ts";
 import { hexId, type LeaseId } from "../../../base/ids.ts";
+import { type ClaimMode, claimIn, holdersAmong } from "../../../base/lock-claims.ts";
 import type { Lessor } from "../../../lease/index.ts";
 import type { KnownChange, StoreBrowser } from "../../../mvcc/index.ts";
 import type { Claim, Lock, LocksResponse } from "../../ui/contract.ts";
@@ -21,27 +22,31 @@ import { encoded, Fields, nextPage } from "./request.ts";
 
 const CLAIMS_MAX = 100;
 const VALUE_BYTES = 1024;
-/** The workers of a queue or a schedule have keys of the same form, but hold no lock. */
-const WORKER = /holdfast\/(?:queues|schedules)\/[^/]+\/workers\/[^/]+$/;
 const CANDIDATES = "/candidates/";
 /** Bounds the work for a key with many underscores. */
 const MARKS_MAX = 4;
 const NO_KEY = "" as KeyString;
 
-interface Found {
+interface Leased {
+  readonly key: KeyString;
   readonly lease: LeaseId;
+  readonly mode: ClaimMode;
+}
+
+interface Found extends Leased {
   readonly change: KnownChange;
 }
 
 export const locks: ConsoleHandler = async (core, request, context) => {
   const fields = new Fields(request);
-  const prefix = fields.bytes("prefix") ?? ("" as KeyString);
+  const only = fields.bytes("name");
+  const prefix = only ?? fields.bytes("prefix") ?? NO_KEY;
   const limit = fields.number("limit", { least: 1, most: 1000, otherwise: 100 });
   const page = fields.next();
   fields.end();
   const reader = await Reader.of(core, context);
   await core.member.access.requireUser(context);
-  const readsAll = reader.mayReadPrefix(prefix);
+  const readsAll = reader.mayReadPrefix(only === undefined ? prefix : (`${only}/` as KeyString));
   return withReadView(core, context, undefined, async (browser, budget): Promise<LocksResponse> => {
     const names = new FirstNames(page?.key ?? prefix, prefix, limit);
     const identities = new TextMap<string, KeyString>();
@@ -50,8 +55,10 @@ export const locks: ConsoleHandler = async (core, request, context) => {
       // An embedded client's record ends with its lease ID, like a claim.
       const records = key.includes(CANDIDATES) ? [...identitiesIn(bare ?? key)] : [];
       if (records.length === 0) {
-        if (bare !== undefined && !WORKER.test(key) && (readsAll || reader.mayReadPrefix(`${bare}/` as KeyString)))
-          names.add(bare, key, lease);
+        const claim = claimIn(key, end);
+        if (claim === undefined || (only !== undefined && claim.name !== only)) return;
+        if (readsAll || reader.mayReadPrefix(`${claim.name}/` as KeyString))
+          names.add(claim.name as KeyString, { key, lease, mode: claim.mode });
       } else if (reader.mayRead(key)) {
         for (const [name, identity] of records) identities.set(`${lease} ${name}`, identity);
       }
@@ -62,6 +69,7 @@ export const locks: ConsoleHandler = async (core, request, context) => {
     return {
       revision: String(browser.revision),
       locks: described,
+      restricted: !readsAll,
       ...(next === undefined ? {} : { next: nextPage(browser.revision, next) }),
     };
   });
@@ -93,7 +101,7 @@ class FirstNames {
   readonly #from: KeyString;
   readonly #prefix: KeyString;
   readonly #limit: number;
-  readonly #names = new TextMap<KeyString, [KeyString, LeaseId][]>();
+  readonly #names = new TextMap<KeyString, Leased[]>();
   /** This name and greater ones belong to later pages. */
   #end: KeyString | undefined;
 
@@ -103,17 +111,17 @@ class FirstNames {
     this.#limit = limit;
   }
 
-  add(name: KeyString, key: KeyString, lease: LeaseId): void {
+  add(name: KeyString, claim: Leased): void {
     if (name < this.#from || !name.startsWith(this.#prefix) || (this.#end !== undefined && name >= this.#end)) return;
     const claims = this.#names.get(name);
-    if (claims !== undefined) claims.push([key, lease]);
+    if (claims !== undefined) claims.push(claim);
     else {
-      this.#names.set(name, [[key, lease]]);
+      this.#names.set(name, [claim]);
       if (this.#names.size > 4 * this.#limit) this.#cut();
     }
   }
 
-  end(): { readonly found: readonly [KeyString, readonly [KeyString, LeaseId][]][]; readonly next: KeyString | undefined } {
+  end(): { readonly found: readonly [KeyString, readonly Leased[]][]; readonly next: KeyString | undefined } {
     this.#cut();
     return { found: [...this.#names].sort(([a], [b]) => (a < b ? -1 : 1)), next: this.#end };
   }
@@ -131,7 +139,7 @@ async function describeLocks(
   core: ConsoleCore,
   browser: StoreBrowser,
   budget: CallBudget,
-  names: readonly (readonly [KeyString, readonly [KeyString, LeaseId][]])[],
+  names: readonly (readonly [KeyString, readonly Leased[]])[],
   identities: TextMap<string, KeyString>,
   left: RemainingTtls,
 ): Promise<Lock[]> {
@@ -141,7 +149,7 @@ async function describeLocks(
     const found = claimsThere(browser, claims);
     if (found.length === 0) continue;
     const described: Claim[] = [];
-    locks.push({ name: encoded(name), claims: described, count: found.length });
+    locks.push({ name: encoded(name), claims: described, count: found.length, holders: holdersAmong(found) });
     const some = found.slice(0, CLAIMS_MAX);
     const times = await Promise.all(some.map(({ lease }) => left.of(lease)));
     shown.push(...some.map((one, i) => ({ ...one, claims: described, seconds: times[i] })));
@@ -150,12 +158,13 @@ async function describeLocks(
   await browser.pairs(
     shown.map(({ change }) => change),
     (pair, at) => {
-      const { lease, change, claims, seconds } = shown[at] as (typeof shown)[0];
+      const { lease, mode, change, claims, seconds } = shown[at] as (typeof shown)[0];
       const value = pair?.valueBytes ?? new Uint8Array(0);
       const identity = identities.get(`${lease} ${change.key.slice(0, change.key.lastIndexOf("/"))}`);
       claims.push({
         key: encoded(change.key),
         lease: String(lease),
+        mode,
         createRevision: String(change.create),
         ...since(core, change.create),
         ...(identity === undefined ? {} : { identity: encoded(identity) }),
@@ -170,11 +179,11 @@ async function describeLocks(
 }
 
 /** Returns the claims that still exist, oldest first. */
-function claimsThere(browser: StoreBrowser, claims: readonly [KeyString, LeaseId][]): Found[] {
+function claimsThere(browser: StoreBrowser, claims: readonly Leased[]): Found[] {
   const found: Found[] = [];
-  for (const [key, lease] of claims) {
-    const change = browser.find(key);
-    if (change !== undefined) found.push({ lease, change });
+  for (const claim of claims) {
+    const change = browser.find(claim.key);
+    if (change !== undefined) found.push({ ...claim, change });
   }
   return found.sort((a, b) => a.change.create - b.change.create || a.change.sub - b.change.sub);
 }

@@ -5,7 +5,7 @@
 import { useState } from "preact/hooks";
 import type { DiagnosedMember } from "../../../api/diagnostics.contract.ts";
 import { hexId } from "../bytes/amounts.ts";
-import { about } from "../member/about.ts";
+import { about, hasClientUrl } from "../member/about.ts";
 import { callV3 } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
@@ -20,11 +20,40 @@ interface Action {
   readonly run: () => Promise<unknown>;
 }
 
+export function disarming(kind: string): Action {
+  return {
+    title: texts.clearAlarm(kind),
+    effect: texts.clearAlarmEffect,
+    command: commands.any("alarm", "disarm"),
+    // Each member raises its own alarm, and any one of them blocks writes.
+    run: () =>
+      Promise.all(
+        (about.value?.alarms ?? [])
+          .filter(({ alarm }) => alarm === kind)
+          .map(({ member, alarm }) => callV3("maintenance/alarm", { action: "DEACTIVATE", memberID: member, alarm })),
+      ),
+  };
+}
+
+export function ActionButton({ action: { title, effect, command, run } }: { readonly action: Action }) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setOpen(true))}>
+        {title} …
+      </button>
+      {isOpen && (
+        <ConfirmDialog title={`${title}?`} verb={title} command={command} run={run} close={() => setOpen(false)}>
+          <p>{effect}</p>
+        </ConfirmDialog>
+      )}
+    </>
+  );
+}
+
 export function Actions({ rows }: { readonly rows: readonly DiagnosedMember[] }) {
-  const [action, setAction] = useState<Action | undefined>(undefined);
   const leader = rows.find((row) => row.isLeader);
   const transferees = leader?.isThis === true ? rows.filter((row) => !row.isLeader && !row.isLearner && row.isUp) : [];
-  const alarms = about.value?.alarms ?? [];
   const actions: Action[] = [
     ...transferees.map((transferee) => ({
       title: texts.transferLeadership(transferee.name),
@@ -32,27 +61,14 @@ export function Actions({ rows }: { readonly rows: readonly DiagnosedMember[] })
       command: commands.any("move-leader", hexId(transferee.id)),
       run: () => callV3("maintenance/transfer-leadership", { targetID: transferee.id }),
     })),
-    ...[...new Set(alarms.map(({ alarm }) => alarm))].map((kind) => ({
-      title: texts.clearAlarm(kind),
-      effect: texts.clearAlarmEffect,
-      command: commands.any("alarm", "disarm"),
-      // Each member raises its own alarm, and any one of them blocks writes.
-      run: () =>
-        Promise.all(
-          alarms
-            .filter(({ alarm }) => alarm === kind)
-            .map(({ member, alarm }) => callV3("maintenance/alarm", { action: "DEACTIVATE", memberID: member, alarm })),
-        ),
-    })),
+    ...[...new Set(about.value?.alarms.map(({ alarm }) => alarm))].map(disarming),
   ];
   return (
     <section class="panel padded" aria-label={texts.maintenance}>
       <h2>{texts.maintenance}</h2>
       <div class="tools">
-        {actions.map((one) => (
-          <button key={one.title} type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setAction(one))}>
-            {one.title} …
-          </button>
+        {actions.map((action) => (
+          <ActionButton key={action.title} action={action} />
         ))}
       </div>
       <div class="ways">
@@ -60,22 +76,13 @@ export function Actions({ rows }: { readonly rows: readonly DiagnosedMember[] })
           <h3>{texts.checkFromShell}</h3>
           <Copyable text={commands.any("doctor")} />
         </div>
-        <div>
-          <h3>{texts.addMember}</h3>
-          <Copyable text={commands.any("member", "add", "NAME", "--peer-urls=http://HOST:2380")} />
-        </div>
+        {hasClientUrl.value && (
+          <div>
+            <h3>{texts.addMember}</h3>
+            <Copyable text={commands.any("member", "add", "NAME", "--peer-urls=http://HOST:2380")} />
+          </div>
+        )}
       </div>
-      {action !== undefined && (
-        <ConfirmDialog
-          title={`${action.title}?`}
-          verb={action.title}
-          command={action.command}
-          run={action.run}
-          close={() => setAction(undefined)}
-        >
-          <p>{action.effect}</p>
-        </ConfirmDialog>
-      )}
     </section>
   );
 }

@@ -4,6 +4,7 @@ import type { Diagnosis } from "../../../api/diagnostics.contract.ts";
 import { moment } from "../bytes/amounts.ts";
 import { memberNow } from "../member/about.ts";
 import { Table } from "../parts/table.tsx";
+import { fitted } from "./advice.ts";
 import { texts } from "./texts.ts";
 
 const SHOWN_FIRST = 5;
@@ -16,7 +17,7 @@ export function Autopilot({ diagnosis: { autopilot, members } }: { readonly diag
     <section class="panel padded" aria-label={texts.autopilot}>
       <h2>{texts.autopilot}</h2>
       {autopilot === undefined ? (
-        <p class="muted">{texts.autopilotOff}</p>
+        <p class="muted">{fitted(texts.autopilotOff)}</p>
       ) : (
         <p>
           {texts.autopilotOn} {members.length > 1 && texts.standbys(standbys)} {actions.length === 0 && texts.noActions}

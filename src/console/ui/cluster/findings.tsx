@@ -1,6 +1,7 @@
 /** The findings of the health checks, each with its advice. */
 import type { Finding } from "../../../api/diagnostics.contract.ts";
 import { SIGNS } from "../parts/tones.ts";
+import { fitted } from "./advice.ts";
 import { texts } from "./texts.ts";
 
 const TONES = { critical: "bad", warning: "warning", note: "muted" } as const;
@@ -15,7 +16,7 @@ export function Findings({ findings }: { readonly findings: readonly Finding[] }
           </span>
           <div>
             {severity === "note" ? summary : <strong>{summary}</strong>}{" "}
-            <span class={severity === "note" ? "muted" : undefined}>{advice}</span>
+            <span class={severity === "note" ? "muted" : undefined}>{fitted(advice)}</span>
           </div>
         </li>
       ))}

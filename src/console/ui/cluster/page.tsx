@@ -12,12 +12,14 @@ import { Findings } from "./findings.tsx";
 import { Members } from "./members.tsx";
 import { texts } from "./texts.ts";
 import { Busiest } from "./traffic.tsx";
+import { Unreachable } from "./unreachable.tsx";
 
 export function ClusterPage() {
   const { value: diagnosis, error, at } = health.value;
   return (
     <div class="page">
       <section class="panel padded" aria-label={texts.health}>
+        <Unreachable />
         <ErrorMessage error={error} at={at} />
         {diagnosis === undefined && error === undefined && <Loading />}
         {diagnosis !== undefined && (

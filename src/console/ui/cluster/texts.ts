@@ -6,6 +6,8 @@ export const texts = {
   ...common,
   health: "Health",
   healthUnknown: "Cluster health unknown",
+  noSignIn: "The cluster has no leader, so signing in is not possible.",
+  cannotReach: (member: string, others: readonly string[]) => `${member} cannot reach: ${others.join(", ")}.`,
   tolerates: (failures: number) =>
     failures === 0
       ? "Failure tolerance: none. Every voting member that is up is needed."
@@ -91,6 +93,10 @@ export const texts = {
   backupError: (isFailing: boolean, age: string) => (isFailing ? `Failing. Last error, ${age}:` : `Recovered. Last error, ${age}:`),
   snapshot: "Snapshot",
   downloadBackup: "Download",
-  stopBackup: (percent: number) => `Cancel (${percent} %)`,
+  snapshotDownload: "Snapshot download",
+  downloading: (share: number) => `Downloading the snapshot: ${Math.floor(share * 100)} %`,
+  cancelDownload: "Cancel",
+  downloadCancelled: "The snapshot download was cancelled.",
+  downloadFailed: "The snapshot download failed.",
   addMember: "Add a member",
 } as const;

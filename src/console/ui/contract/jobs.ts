@@ -6,6 +6,8 @@ export interface JobsCalls {
   queue: [QueueRequest, QueueResponse];
   job: [JobRequest, JobResponse];
   deadJobs: [DeadJobsRequest, DeadJobsResponse];
+  jobRevisions: [JobRevisionsRequest, JobRevisionsResponse];
+  cancelKeyCount: [CancelKeyTxnRequest, CancelKeyCountResponse];
   keyJobs: [KeyJobsRequest, JobResponse];
   pauseTxn: [PauseTxnRequest, JobTxnResponse];
   jobTxn: [JobTxnRequest, JobTxnResponse];
@@ -28,6 +30,8 @@ export interface JobsResponse extends Page {
   readonly rows: readonly JobsRow[];
   /** Up to 20 namespaces that have a running worker. Empty after the first page. */
   readonly namespaces: readonly Bytes[];
+  /** The caller may not read all folders, and those are left out. */
+  readonly restricted: boolean;
 }
 
 /** A schedule keeps its unfinished runs in a queue, so both have the same counts. */
@@ -74,6 +78,8 @@ export interface JobRow {
   readonly isOrdered: boolean;
   /** The job was aborted, and is not dead yet. */
   readonly isAborting?: boolean;
+  /** The job is active, but its worker is gone. */
+  readonly isInterrupted?: boolean;
   /** Set if the job blocks its key: the number of jobs that wait for it. */
   readonly blockedJobs?: number | undefined;
   readonly createdAt?: Time | undefined;
@@ -98,6 +104,8 @@ export interface QueueRequest extends QueueName {
 }
 
 export interface QueueResponse extends AtRevision, QueueStatus {
+  /** The queue has at least one key. */
+  readonly exists: boolean;
   readonly counts: JobCounts;
   /** Key order is by due time, by worker if active, and by ID if dead. */
   readonly jobs: readonly JobRow[];
@@ -134,6 +142,16 @@ export interface DeadJobsResponse extends JobResponse {
   readonly left: number;
 }
 
+export interface JobRevisionsRequest extends QueueName {
+  /** The `key` of up to 100 jobs. */
+  readonly keys: readonly Bytes[];
+}
+
+export interface JobRevisionsResponse extends AtRevision {
+  /** In the order of `keys`. "0" for a key that does not exist. */
+  readonly modRevisions: readonly Int64[];
+}
+
 /** `retry` is for a dead job, `run` for a delayed one, and only `abort` for an active one. */
 export const JOB_ACTIONS = ["retry", "run", "remove", "abort"] as const;
 export type JobAction = (typeof JOB_ACTIONS)[number];
@@ -156,6 +174,11 @@ export interface AllDeadTxnRequest extends QueueName {
 
 /** Selects the last jobs of a key. If the response has `next`, commit it and call again. */
 export type CancelKeyTxnRequest = QueueName & Pick<KeyJobsRequest, "key">;
+
+export interface CancelKeyCountResponse extends AtRevision {
+  /** The jobs of the key that are not running. */
+  readonly count: number;
+}
 
 export interface JobTxnResponse extends Page {
   /**

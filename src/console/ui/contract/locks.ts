@@ -1,4 +1,5 @@
 /** The calls of the Locks page. See `../contract.ts`. */
+import type { ClaimMode } from "../../../base/lock-claims.ts";
 import type { Bytes, Int64, Next, Page, Time } from "./basics.ts";
 
 export interface LocksCalls {
@@ -9,25 +10,32 @@ export interface LocksCalls {
 export interface LocksRequest {
   /** Only locks whose name has this prefix. */
   readonly prefix?: Bytes;
+  /** Only the lock with this name. Not with `prefix`. */
+  readonly name?: Bytes;
   /** 1 to 1000, default 100. */
   readonly limit?: number;
   readonly from?: Next;
 }
 
-/** Locks and elections in name order, detected as keys `NAME/LEASE` attached to that lease. */
+/** Locks and elections in name order. `base/lock-claims.ts` describes their keys. */
 export interface LocksResponse extends Page {
   readonly locks: readonly Lock[];
+  /** The caller may not read all the requested locks, and those are left out. */
+  readonly restricted: boolean;
 }
 
 export interface Lock {
   /** Without the slash that precedes the lease ID. */
   readonly name: Bytes;
-  /** The holder, followed by the waiters in queue order. At most 100 are listed. */
+  /** The holders, followed by the waiters in queue order. At most 100 are listed. */
   readonly claims: readonly Claim[];
   readonly count: number;
+  /** More than 1 if readers share the lock. */
+  readonly holders: number;
 }
 
 export interface Claim {
+  readonly mode: ClaimMode;
   readonly key: Bytes;
   readonly lease: Int64;
   readonly createRevision: Int64;

@@ -1,6 +1,6 @@
 /** The calls of the Storage page. See `../contract.ts`. */
 import type { AutoCompaction } from "../../../api/diagnostics.contract.ts";
-import type { Bytes, Int64, Next, Page } from "./basics.ts";
+import type { AtRevision, Bytes, Int64 } from "./basics.ts";
 
 export interface StorageCalls {
   storage: [StorageRequest, StorageResponse];
@@ -8,34 +8,36 @@ export interface StorageCalls {
 
 export interface StorageRequest {
   readonly prefix?: Bytes;
-  readonly separator?: Bytes;
-  /** Folders per response: 1 to 200, default 50. */
+  /** The length of each ranking: 1 to 1000, default 20. */
   readonly limit?: number;
-  readonly from?: Next;
 }
 
-export interface StorageResponse extends Page {
+/** The usage is that of `UsageResponse` in `proto/diagnostics.proto`, which describes its fields. */
+export interface StorageResponse extends AtRevision {
   readonly storeBytes: number;
-  readonly storeBytesInUse: number;
   readonly quotaBytes?: number;
   readonly compactRevision: Int64;
   /** This member's settings. */
   readonly autoCompaction: AutoCompaction;
   readonly autopilot: boolean;
-  /** The total under the prefix. */
-  readonly all: Usage;
-  readonly folders: readonly (Usage & { readonly prefix: Bytes })[];
+  readonly total: Usage;
+  readonly folders: readonly Usage[];
+  readonly folderCount: number;
+  readonly loose: Usage;
+  readonly keys: readonly Usage[];
+  readonly limits: readonly Usage[];
+  /** The caller may not read all keys with the prefix, and those are not counted. */
+  readonly restricted: boolean;
 }
 
 export interface Usage {
-  /** An exact count. */
+  /** A prefix, or one key. */
+  readonly key: Bytes;
   readonly keys: number;
-  /**
-   * The size of the current keys and values, estimated from `sampled` evenly spaced keys. It is
-   * exact if all keys were sampled.
-   */
-  readonly bytes: number;
-  readonly sampled: number;
-  /** The number of superseded versions and tombstones that have not been compacted. */
-  readonly oldVersions: number;
+  readonly currentBytes: number;
+  /** Old versions and deleted keys. */
+  readonly historyBytes: number;
+  /** 0 for none. */
+  readonly limitBytes: number;
+  readonly limitKeys: number;
 }

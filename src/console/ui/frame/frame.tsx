@@ -3,13 +3,13 @@ import type { FunctionComponent } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { ChangesPage } from "../changes/page.tsx";
 import { ClusterPage } from "../cluster/page.tsx";
+import { SnapshotDownload } from "../cluster/snapshot-download.tsx";
 import { KeysPage } from "../keys/page.tsx";
-import { LocksPage } from "../locks/page.tsx";
 import { about, setAbout } from "../member/about.ts";
 import { addressOf, PAGES, type PageName } from "../member/address.ts";
 import { useHealthPolling } from "../member/health.ts";
 import { useResponse } from "../member/polling.ts";
-import { past, route } from "../member/route.ts";
+import { hasTimeline, past, route } from "../member/route.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
 import { SIGNS } from "../parts/tones.ts";
@@ -30,7 +30,7 @@ const EVERY_MS = 2000;
 const PAGE_OF: Readonly<Record<PageName, FunctionComponent>> = {
   keys: KeysPage,
   changes: ChangesPage,
-  locks: LocksPage,
+  locks: lazyPage(async () => (await import("../locks/page.tsx")).LocksPage),
   jobs: lazyPage(async () => (await import("../jobs/page.tsx")).JobsPage),
   cluster: ClusterPage,
   storage: lazyPage(async () => (await import("../storage/page.tsx")).StoragePage),
@@ -96,13 +96,14 @@ export function Frame() {
             </a>
           ))}
         </nav>
-        <TimeLine />
+        {hasTimeline.value && <TimeLine />}
       </div>
       <ErrorMessage error={response.error} at={response.at} />
       <main id="main" tabIndex={-1}>
         <Page />
       </main>
       <Notices />
+      <SnapshotDownload />
       <UnlockDialog />
       <SignIn />
       {open === "jump" && <SearchDialog close={() => setOpen(undefined)} />}

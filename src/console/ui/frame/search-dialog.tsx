@@ -8,7 +8,7 @@ import { type ByteText, fromBase64, toBase64, typed } from "../bytes/byte-text.t
 import { about } from "../member/about.ts";
 import { PAGES, type Route } from "../member/address.ts";
 import { type CallError, call } from "../member/calls.ts";
-import { go, past, route } from "../member/route.ts";
+import { go, hasTimeline, past, route } from "../member/route.ts";
 import { readKey } from "../member/writes.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { ErrorMessage } from "../parts/error-message.tsx";
@@ -133,7 +133,12 @@ function direct(text: string): Choice[] {
   );
   const newest = BigInt(about.peek()?.revision ?? 0);
   if (/^\d{1,19}$/.test(word) && BigInt(word) > 0n && BigInt(word) < newest) {
-    choices.push({ id: "revision", kind: texts.browseAtRevision, name: word, change: { at: word } });
+    choices.push({
+      id: "revision",
+      kind: texts.browseAtRevision,
+      name: word,
+      change: { at: word, ...(!hasTimeline.value && { page: "keys", prefix: "", view: undefined }) },
+    });
   }
   if (/^[0-9a-f]{9,16}$/.test(word)) {
     const lease = BigInt.asIntN(64, BigInt(`0x${word}`));

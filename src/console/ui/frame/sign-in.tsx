@@ -3,6 +3,7 @@
  * authentication, so unsaved input is kept.
  */
 import { useState } from "preact/hooks";
+import { Unreachable } from "../cluster/unreachable.tsx";
 import { about } from "../member/about.ts";
 import { type CallError, signIn, signInWanted, signOut } from "../member/calls.ts";
 import { Dialog } from "../parts/dialog.tsx";
@@ -55,6 +56,7 @@ export function SignIn() {
     <Dialog title={texts.signIn} close={() => (signInWanted.value = false)}>
       <form onSubmit={(event) => void submit(event)}>
         <p class="muted">{texts.whyToSignIn}</p>
+        <Unreachable />
         <ErrorMessage error={error} />
         <label>
           {texts.userName}

@@ -1,6 +1,8 @@
 /** The header's summary: the cluster's health, this member and the current revision. */
 import { count } from "../bytes/amounts.ts";
+import { fromBase64 } from "../bytes/byte-text.ts";
 import { about } from "../member/about.ts";
+import { addressOf } from "../member/address.ts";
 import { health } from "../member/health.ts";
 import { SIGNS, type Tone } from "../parts/tones.ts";
 import { texts } from "../texts.ts";
@@ -32,7 +34,7 @@ export function State({ isCutOff }: { readonly isCutOff: boolean }) {
         <span aria-hidden="true">{SIGNS[tone]}</span> {words}
       </a>
       {member.failingSchedules && (
-        <a href="#/jobs/" class="verdict bad">
+        <a href={addressOf({ page: "jobs", prefix: fromBase64(member.failingIn ?? "") })} class="verdict bad">
           {texts.failingSchedules(member.failingSchedules)}
         </a>
       )}

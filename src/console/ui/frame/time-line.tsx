@@ -1,5 +1,5 @@
 /**
- * Selects the revision that all pages show: the current one or any that is not compacted. A
+ * Selects the revision that Keys and Changes show: the current one or any that is not compacted. A
  * histogram shows how many changes happened when.
  */
 import { useEffect, useState } from "preact/hooks";

@@ -1,10 +1,13 @@
 /** The actions on a queue. The member builds each transaction, and the page commits it. */
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import type { JobAction, JobRow, JobState, JobTxnResponse, QueueName } from "../contract.ts";
 import { CallError, call, callV3 } from "../member/calls.ts";
+import { useResponse } from "../member/polling.ts";
 import { inWords } from "../parts/commands.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
+import { Dialog } from "../parts/dialog.tsx";
+import { ListState } from "../parts/list-state.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "./texts.ts";
 
@@ -49,25 +52,37 @@ export function JobButtons({ job, choose }: { readonly job: JobRow; readonly cho
   );
 }
 
+export interface Reported {
+  readonly text: string;
+  /** The text holds until another client pauses or resumes the queue after this revision. */
+  readonly paused: { readonly isPaused: boolean; readonly revision: number } | undefined;
+}
+
 interface DialogProps {
   readonly queue: QueueName;
   /** Receives a sentence about what was written. */
-  readonly report: (outcome: string) => void;
+  readonly report: (text: string, paused?: Reported["paused"]) => void;
   readonly close: () => void;
 }
 
 export function TaskDialog({ queue, task: { button, job }, report, close }: DialogProps & { readonly task: Task }) {
   const { verb, done, effect } = texts.jobActions[button];
   const id = inWords(fromBase64(job.id));
+  /** An earlier attempt has ended without a result, so it may have been applied. */
+  const isInDoubt = useRef(false);
   const run = async (): Promise<void> => {
     const { txn, warning } = await call("jobTxn", { ...queue, action: ACTIONS[button], key: job.key, modRevision: job.modRevision });
+    const wasInDoubt = isInDoubt.current;
+    isInDoubt.current = true;
     const result = txn && (await callV3<TxnResult>("kv/txn", txn));
-    if (result?.succeeded !== true) throw new CallError({ code: ABORTED, message: texts.jobChanged });
+    isInDoubt.current = wasInDoubt;
+    if (result?.succeeded !== true)
+      throw new CallError({ code: ABORTED, message: wasInDoubt ? texts.jobChangedInDoubt : texts.jobChanged });
     report(`${done} ${id}.${warning === undefined ? "" : ` ${texts.warning(warning)}`}`);
   };
   return (
     <ConfirmDialog title={`${verb} ${id}?`} verb={verb} run={run} close={close}>
-      <p>{effect}</p>
+      <p>{job.isInterrupted ? texts.whyInterrupted(true) : effect}</p>
       {ACTIONS[button] === "remove" && job.blockedJobs !== undefined && <p>{texts.unblocks}</p>}
     </ConfirmDialog>
   );
@@ -80,8 +95,9 @@ export function PauseDialog({ queue, action, report, close }: DialogProps & { re
   const name = inWords(fromBase64(queue.name));
   const run = async (): Promise<void> => {
     const { txn = {}, warning } = await call("pauseTxn", { ...queue, paused: action === "pause" });
-    await callV3("kv/txn", txn);
-    report(`${done} ${name}.${warning === undefined ? "" : ` ${texts.warning(warning)}`}`);
+    const { header } = await callV3<{ header: { revision: string } }>("kv/txn", txn);
+    const paused = { isPaused: action === "pause", revision: Number(header.revision) };
+    report(`${done} ${name}.${warning === undefined ? "" : ` ${texts.warning(warning)}`}`, paused);
   };
   return (
     <ConfirmDialog title={`${verb} ${name}?`} verb={verb} run={run} close={close}>
@@ -105,8 +121,16 @@ export function AllDeadDialog({ queue, dead, ...dialog }: DialogProps & { readon
 
 export function CancelKeyDialog({ queue, line, ...dialog }: DialogProps & { readonly line: ByteText }) {
   const { question, ...words } = texts.cancelKey;
-  const batch = () => call("cancelKeyTxn", { ...queue, key: toBase64(line) });
-  return <BatchDialog {...dialog} {...words} title={question(inWords(line))} batch={batch} />;
+  const request = { ...queue, key: toBase64(line) };
+  const counted = useResponse("cancelKeyCount", request);
+  const batch = () => call("cancelKeyTxn", request);
+  if (counted.value !== undefined)
+    return <BatchDialog {...dialog} {...words} title={question(counted.value.count, inWords(line))} batch={batch} />;
+  return (
+    <Dialog title={words.verb} close={dialog.close}>
+      <ListState of={counted} count={0} />
+    </Dialog>
+  );
 }
 
 interface BatchDialogProps extends Omit<DialogProps, "queue"> {

@@ -32,10 +32,11 @@ export function JobList({ label, jobs, choose, showsState = false }: JobListProp
               <KeyName bytes={id} />
             </a>
             <span class="muted">
-              {showsState && `${texts.jobCounts[job.state]} · `}
+              {showsState && !job.isInterrupted && `${texts.jobCounts[job.state]} · `}
               <Summary job={job} />
             </span>
             <JobButtons job={job} choose={choose} />
+            {job.isInterrupted && <p class="job-note muted">{texts.whyInterrupted(job.isAborting === true)}</p>}
             {job.error !== undefined && <p class="job-line bad">{job.error}</p>}
             {job.payload !== undefined && <p class="job-line name muted">{previewOf(job.payload)}</p>}
           </li>
@@ -46,8 +47,9 @@ export function JobList({ label, jobs, choose, showsState = false }: JobListProp
 }
 
 /** A component of its own, so that the clock does not render the whole list every second. */
-function Summary({ job: { line, isAborting, blockedJobs, attempts = 0, failedAt, dueAt } }: { readonly job: JobRow }) {
+function Summary({ job: { line, isInterrupted, isAborting, blockedJobs, attempts = 0, failedAt, dueAt } }: { readonly job: JobRow }) {
   const parts = [
+    isInterrupted && <strong class="warning">{texts.interrupted}</strong>,
     line !== undefined && (
       <>
         {texts.jobKey.toLowerCase()} <KeyLink line={line} />

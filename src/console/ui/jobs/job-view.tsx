@@ -11,6 +11,7 @@ import { readKey } from "../member/writes.ts";
 import { inWords } from "../parts/commands.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { ListState } from "../parts/list-state.tsx";
 import { JobButtons, type Task } from "./actions.tsx";
 import { fromNow, KeyLink } from "./job-list.tsx";
 import { msgpackAsJson } from "./msgpack.ts";
@@ -28,7 +29,7 @@ interface JobViewProps {
 }
 
 export function JobView({ queue, id, choose, changed }: JobViewProps) {
-  const { value, error, at } = useJob(queue, id, changed);
+  const found = useJob(queue, id, changed);
   const heading = useRef<HTMLHeadingElement>(null);
   // On a narrow screen, the job replaces the list that had the focus.
   useLayoutEffect(() => {
@@ -37,7 +38,7 @@ export function JobView({ queue, id, choose, changed }: JobViewProps) {
     // The list is visible again only after this render.
     return () => queueMicrotask(() => document.activeElement === document.body && before instanceof HTMLElement && before.focus());
   }, []);
-  const job = value?.jobs[0];
+  const job = found.value?.jobs[0];
   return (
     <section class="panel detail" aria-label={texts.jobNamed(inWords(id))}>
       <header>
@@ -48,12 +49,11 @@ export function JobView({ queue, id, choose, changed }: JobViewProps) {
           ✕
         </button>
       </header>
-      <ErrorMessage error={error} at={at} />
-      {value === undefined && error === undefined && <Loading />}
-      {value !== undefined && job === undefined && <p class="muted">{texts.jobGone}</p>}
+      <ListState of={found} count={job === undefined ? 0 : 1} empty={texts.jobGone} />
       {job !== undefined && (
         <>
           <Facts job={job} />
+          {job.isInterrupted && <p class="muted">{texts.whyInterrupted(job.isAborting === true)}</p>}
           <JobButtons job={job} choose={choose} />
           {job.error !== undefined && (
             <>
@@ -88,7 +88,11 @@ function Facts({ job }: { readonly job: JobRow }) {
   const facts = [
     [
       texts.jobState,
-      [texts.jobCounts[state], isAborting && texts.aborting, blockedJobs !== undefined && texts.blocks(blockedJobs)]
+      [
+        job.isInterrupted ? texts.interrupted : texts.jobCounts[state],
+        isAborting && texts.aborting,
+        blockedJobs !== undefined && texts.blocks(blockedJobs),
+      ]
         .filter(Boolean)
         .join(", "),
     ],

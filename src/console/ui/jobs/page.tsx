@@ -8,8 +8,9 @@ import { useFullPage } from "../member/full-pages.ts";
 import type { Fresh } from "../member/polling.ts";
 import { go, route } from "../member/route.ts";
 import { Copyable } from "../parts/copy.tsx";
-import { ErrorMessage, Loading } from "../parts/error-message.tsx";
+import { type Cursors, Paging, useCursors } from "../parts/cursor-paging.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { ListState } from "../parts/list-state.tsx";
 import { Table } from "../parts/table.tsx";
 import { QueuePage } from "./queue-page.tsx";
 import { SCHEDULE_COLUMNS, ScheduleCells } from "./schedule-cells.tsx";
@@ -27,8 +28,9 @@ export function JobsPage() {
 
 function Overview({ prefix }: { readonly prefix: ByteText }) {
   const request = { prefix: toBase64(prefix), limit: SHOWN };
-  const schedules = useFullPage("jobs", { kind: "schedules", ...request }, { every: EVERY_MS });
-  const queues = useFullPage("jobs", { kind: "queues", ...request }, { every: EVERY_MS });
+  const cursors = { schedules: useCursors(prefix), queues: useCursors(prefix) };
+  const schedules = useFullPage("jobs", { kind: "schedules", ...request, ...cursors.schedules.page }, { every: EVERY_MS });
+  const queues = useFullPage("jobs", { kind: "queues", ...request, ...cursors.queues.page }, { every: EVERY_MS });
   const found = new Set([...(schedules.value?.namespaces ?? []), ...(queues.value?.namespaces ?? [])].map(fromBase64));
   return (
     <div class="page">
@@ -36,6 +38,7 @@ function Overview({ prefix }: { readonly prefix: ByteText }) {
       <Section
         title={texts.schedules}
         list={schedules}
+        cursors={cursors.schedules}
         empty={texts.noSchedules}
         example={'schedule(client, "nightly", "0 3 * * *", report);'}
       >
@@ -48,12 +51,18 @@ function Overview({ prefix }: { readonly prefix: ByteText }) {
             >
               <ScheduleCells row={row} />
               <td class="number">{count(row.waiting + row.delayed)}</td>
-              <td class="number">{count(row.active)}</td>
+              <td class="number">{activeIn(row)}</td>
             </Row>
           ))}
         </Table>
       </Section>
-      <Section title={texts.queues} list={queues} empty={texts.noQueues} example={'new WorkQueue(client, "mails").work(sendMail);'}>
+      <Section
+        title={texts.queues}
+        list={queues}
+        cursors={cursors.queues}
+        empty={texts.noQueues}
+        example={'new WorkQueue(client, "mails").work(sendMail);'}
+      >
         <Table label={texts.queues} columns={[texts.lockName, ...QUEUE_COUNTS]} numbers={QUEUE_COUNTS}>
           {queues.value?.rows.map((row) => (
             <Row key={row.name} row={row} href={queueAddress(prefix, row, JOB_STATES.find((state) => row[state] > 0) ?? "waiting")}>
@@ -90,29 +99,35 @@ function Namespace({ prefix, others }: { readonly prefix: ByteText; readonly oth
 interface SectionProps {
   readonly title: string;
   readonly list: Fresh<JobsResponse>;
+  readonly cursors: Cursors;
   /** Shown with `example` if the list is empty. */
   readonly empty: string;
   readonly example: string;
   readonly children: ComponentChildren;
 }
 
-function Section({ title, list: { value, error, at }, empty, example, children }: SectionProps) {
+function Section({ title, list, cursors, empty, example, children }: SectionProps) {
+  const { rows = [], next, restricted = false } = list.value ?? {};
+  const isPaged = next !== undefined || cursors.page.from !== undefined;
+  const none = (
+    <>
+      <p>{empty}</p>
+      <Copyable text={example} />
+    </>
+  );
   return (
     <section class="panel padded" aria-label={title}>
       <h2>{title}</h2>
-      <ErrorMessage error={error} at={at} />
-      {value === undefined && error === undefined && <Loading />}
-      {value?.rows.length === 0 ? (
-        <>
-          <p>{empty}</p>
-          <Copyable text={example} />
-        </>
-      ) : (
-        value && children
-      )}
-      {value?.next !== undefined && <p class="muted">{texts.firstLocksOnly(value.rows.length)}</p>}
+      <ListState of={list} count={rows.length} partial={isPaged && texts.onePage(rows.length)} restricted={restricted} empty={none} />
+      {rows.length > 0 && children}
+      <Paging cursors={cursors} next={next} />
     </section>
   );
+}
+
+/** A worker takes over the jobs of a dead one, so they stay active only if there is none. */
+function activeIn({ active: jobs, workers: alive }: JobsRow): string {
+  return jobs > 0 && alive === 0 ? texts.interruptedCount(jobs) : count(jobs);
 }
 
 function Row({ row, href, children }: { readonly row: JobsRow; readonly href: string; readonly children: ComponentChildren }) {
@@ -147,9 +162,9 @@ function QueueCells({ row, prefix }: { readonly row: JobsRow; readonly prefix: B
             <a
               class={state === "dead" || state === "blocking" ? "bad" : undefined}
               href={queueAddress(prefix, row, state)}
-              aria-label={`${texts.jobLists[state]} of ${shown(fromBase64(row.name))}: ${count(counts[state])}`}
+              aria-label={`${texts.jobLists[state]} of ${shown(fromBase64(row.name))}: ${state === "active" ? activeIn(row) : count(counts[state])}`}
             >
-              <u>{count(counts[state])}</u>
+              <u>{state === "active" ? activeIn(row) : count(counts[state])}</u>
             </a>
           )}
         </td>

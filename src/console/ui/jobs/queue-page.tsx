@@ -2,14 +2,23 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { count } from "../bytes/amounts.ts";
 import { type ByteText, shown, toBase64, typed } from "../bytes/byte-text.ts";
-import { JOB_LISTS, type JobListName, type JobRow, type QueueName } from "../contract.ts";
+import { JOB_LISTS, type JobListName, type QueueName } from "../contract.ts";
 import { addressOf } from "../member/address.ts";
 import { useResponse } from "../member/polling.ts";
 import { go, route } from "../member/route.ts";
-import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { ListState } from "../parts/list-state.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
-import { AllDeadDialog, CancelKeyDialog, type DeadJobs, PauseDialog, type Pausing, type Task, TaskDialog } from "./actions.tsx";
+import {
+  AllDeadDialog,
+  CancelKeyDialog,
+  type DeadJobs,
+  PauseDialog,
+  type Pausing,
+  type Reported,
+  type Task,
+  TaskDialog,
+} from "./actions.tsx";
 import { JobList } from "./job-list.tsx";
 import { JobView } from "./job-view.tsx";
 import { Pager, PER_PAGE } from "./pager.tsx";
@@ -26,7 +35,8 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
   const [position, setPosition] = useState({ state, rank: 0 });
   const rank = position.state === state ? position.rank : 0;
   const request = { ...queue, state, order: "newest" as const, rank, limit: find === undefined ? PER_PAGE : 0 };
-  const { value, error, at, reload } = useResponse("queue", request, { every: EVERY_MS });
+  const list = useResponse("queue", request, { every: EVERY_MS });
+  const { value, error, reload } = list;
   // The tabs and the pager stay while another page loads, so that they keep the focus.
   const latest = useRef(value);
   latest.current = value ?? latest.current;
@@ -38,15 +48,21 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
   const [dead, setDead] = useState<DeadJobs>();
   const [cancelled, setCancelled] = useState<ByteText>();
   const [pausing, setPausing] = useState<Pausing>();
-  const [changed, setChanged] = useState<readonly JobRow[]>([]);
+  const [changed, setChanged] = useState(0);
   const [searches, setSearches] = useState(0);
-  const [outcome, setOutcome] = useState<{ readonly text: string }>();
-  const report = (text: string): void => {
-    setOutcome({ text });
-    setChanged(task === undefined ? [...changed] : [...changed, task.job]);
+  const [outcome, setOutcome] = useState<Reported>();
+  const report = (text: string, paused?: Reported["paused"]): void => {
+    setOutcome({ text, paused });
+    setChanged(changed + 1);
     reload();
   };
-  const label = texts.jobLists[state];
+  useEffect(() => {
+    const paused = outcome?.paused;
+    if (paused !== undefined && value !== undefined && Number(value.revision) >= paused.revision && value.isPaused !== paused.isPaused)
+      setOutcome(undefined);
+  }, [value]);
+  const exists = latest.current?.exists;
+  const label = isInterrupted(state, counts) ? texts.interruptedJobs : texts.jobLists[state];
   return (
     <div class="page queue-page">
       <header class="tools">
@@ -60,7 +76,8 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
         {counts !== undefined && <span class={counts.workers === 0 ? "warning" : "muted"}>{texts.workerCount(counts.workers)}</span>}
         {isPaused && <strong class="warning">{texts.paused}</strong>}
         <a href={addressOf({ page: "keys", prefix: `${prefix}holdfast/queues/${name}/` })}>{texts.showKeys}</a>
-        {counts !== undefined && (
+        {exists === false && <strong class="warning">{texts.noSuchQueue}</strong>}
+        {exists && (
           <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setPausing(toggle))}>
             {texts.pausing[toggle].verb}
           </button>
@@ -73,7 +90,6 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
             <Tabs counts={counts} current={find === undefined ? state : undefined} />
             <SearchField onSearch={() => setSearches(searches + 1)} />
           </div>
-          <ErrorMessage error={error} at={at} />
           {find !== undefined && (
             <SearchResults
               key={`${searches} ${find}`}
@@ -84,7 +100,7 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
               changed={changed}
             />
           )}
-          {find === undefined && counts !== undefined && (
+          {find === undefined && counts !== undefined && (error === undefined || counts[state] > 0) && (
             <Pager state={state} rank={rank} total={counts[state]} move={(to) => setPosition({ state, rank: to })}>
               {state === "dead" && (
                 <span class="buttons">
@@ -102,7 +118,7 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
               )}
             </Pager>
           )}
-          {value === undefined && error === undefined && find === undefined && <Loading />}
+          <ListState of={list} count={value?.jobs.length ?? 0} />
           {state !== "dead" && value?.jobs.some(({ line }) => line !== undefined) && (
             <p class="muted">{state === "blocking" ? texts.blockedBy : texts.keyedLast}</p>
           )}
@@ -119,8 +135,13 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
 }
 
 interface TabsProps {
-  readonly counts: Readonly<Record<JobListName, number>> | undefined;
+  readonly counts: Readonly<Record<JobListName | "workers", number>> | undefined;
   readonly current: JobListName | undefined;
+}
+
+/** A worker takes over the jobs of a dead one, so they stay active only if there is none. */
+function isInterrupted(list: JobListName, counts: TabsProps["counts"]): boolean {
+  return list === "active" && counts?.workers === 0 && counts.active > 0;
 }
 
 function Tabs({ counts, current }: TabsProps) {
@@ -129,7 +150,7 @@ function Tabs({ counts, current }: TabsProps) {
     <nav aria-label={texts.jobStates}>
       {JOB_LISTS.map((tab) => (
         <a key={tab} href={addressOf({ page, prefix, view, tab })} aria-current={tab === current ? "page" : undefined}>
-          {texts.jobCounts[tab]}{" "}
+          {isInterrupted(tab, counts) ? texts.interrupted : texts.jobCounts[tab]}{" "}
           <span class={(tab === "dead" || tab === "blocking") && counts?.[tab] ? "number bad" : "number"}>
             {counts && count(counts[tab])}
           </span>

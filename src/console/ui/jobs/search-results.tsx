@@ -1,11 +1,12 @@
 /**
- * Finds a job by its exact ID, and the jobs of an exact key. If no job has that key, it also finds
- * dead jobs by text in their ID or error.
+ * Finds a job by its exact ID, and the jobs of an exact key. If no job has that key, or on request,
+ * it finds dead jobs by text in their ID or error.
  */
 import { useEffect, useState } from "preact/hooks";
 import { type ByteText, toText } from "../bytes/byte-text.ts";
 import type { JobRow, QueueName } from "../contract.ts";
 import { type CallError, call, caller } from "../member/calls.ts";
+import { useFresh } from "../member/polling.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import type { Task } from "./actions.tsx";
@@ -15,6 +16,8 @@ import { useJob } from "./use-job.ts";
 import { useKeyJobs } from "./use-key-jobs.ts";
 
 const STEP = 20;
+const EVERY_MS = 2000;
+const KEYS_PER_CALL = 100;
 
 interface Progress {
   readonly jobs: readonly JobRow[];
@@ -29,33 +32,38 @@ interface SearchResultsProps {
   readonly text: ByteText;
   readonly choose: (task: Task) => void;
   readonly cancelKey: () => void;
-  /** The jobs that the user has changed. A search is too expensive to repeat after each action. */
-  readonly changed: readonly JobRow[];
+  /** A new value reloads the jobs. */
+  readonly changed: unknown;
 }
 
 export function SearchResults({ queue, text, choose, cancelKey, changed }: SearchResultsProps) {
   const exact = useJob(queue, text, changed);
   const [wanted, setWanted] = useState(STEP);
   const keyed = useKeyJobs(queue, text, wanted, changed);
-  const isText = keyed.value?.jobs.length === 0;
+  const [wantsText, setWantsText] = useState(false);
+  const isText = wantsText || keyed.value?.jobs.length === 0;
   const { jobs: dead, left, error } = useDeadJobs(queue, toText(text) ?? text, isText ? wanted : 0);
-  const isCurrent = (job: JobRow): boolean => !changed.some(({ key, modRevision }) => key === job.key && modRevision === job.modRevision);
-  const found = isText ? dead.filter(isCurrent) : (keyed.value?.jobs ?? []);
+  const gone = useGone(queue, dead, changed);
+  const found = isText ? dead.filter((job) => !gone.jobs.has(job)) : (keyed.value?.jobs ?? []);
   const [same] = exact.value?.jobs ?? [];
   const jobs = [...(same === undefined ? [] : [same]), ...found.filter(({ id }) => id !== same?.id)];
   const hasMore = isText ? left !== 0 && dead.length >= STEP : keyed.value?.next !== undefined;
   const isSearching = exact.value === undefined || keyed.value === undefined || (isText && left !== 0 && dead.length < wanted);
-  const failure = exact.error ?? keyed.error ?? error;
+  const failure = exact.error ?? keyed.error ?? error ?? gone.error;
+  const isPartial = isText ? left !== 0 : hasMore;
+  const summary = isPartial
+    ? `${texts.foundSoFar(jobs.length)} ${isText ? texts.notSearched(left ?? 0) : ""}`
+    : texts.jobsFound(jobs.length);
   return (
     <>
       <ErrorMessage error={failure} />
       <div class="tools">
         {failure === undefined && (
           <span class={isSearching ? "muted waiting" : "muted"} role="status" aria-busy={isSearching}>
-            {isSearching ? texts.searching(left) : `${texts.jobsFound(jobs.length)} ${left ? texts.notSearched(left) : ""}`}
+            {isSearching ? texts.searching(left) : summary}
           </span>
         )}
-        {keyed.value?.jobs.some(({ state }) => state !== "active") && (
+        {!isText && keyed.value?.jobs.some(({ state }) => state !== "active") && (
           <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(cancelKey)}>
             {texts.cancelKey.verb}
           </button>
@@ -66,6 +74,14 @@ export function SearchResults({ queue, text, choose, cancelKey, changed }: Searc
           </button>
         )}
       </div>
+      {!isText && found.length > 0 && (
+        <p class="muted">
+          {texts.foundByKey}{" "}
+          <button type="button" class="link" onClick={() => setWantsText(true)}>
+            {texts.searchErrors}
+          </button>
+        </p>
+      )}
       <JobList label={texts.searchResults} jobs={jobs} choose={choose} showsState />
     </>
   );
@@ -87,4 +103,24 @@ function useDeadJobs(queue: QueueName, text: string, wanted: number): Progress {
     return () => ending.abort();
   }, [isDone, next, caller.value]);
   return progress;
+}
+
+/** Polls which of the found jobs are no longer dead. The search is too expensive to repeat. */
+function useGone(
+  queue: QueueName,
+  found: readonly JobRow[],
+  changed: unknown,
+): { jobs: ReadonlySet<JobRow>; error: CallError | undefined } {
+  const check = async (signal: AbortSignal): Promise<ReadonlySet<JobRow>> => {
+    const gone = new Set<JobRow>();
+    for (let first = 0; first < found.length; first += KEYS_PER_CALL) {
+      const some = found.slice(first, first + KEYS_PER_CALL);
+      const { modRevisions } = await call("jobRevisions", { ...queue, keys: some.map(({ key }) => key) }, signal);
+      for (const [at, job] of some.entries()) if (job.modRevision !== modRevisions[at]) gone.add(job);
+    }
+    return gone;
+  };
+  const { value = new Set<JobRow>(), error, reload } = useFresh("gone", check, { every: EVERY_MS });
+  useEffect(reload, [changed]);
+  return { jobs: value, error };
 }

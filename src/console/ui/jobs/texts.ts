@@ -23,6 +23,7 @@ export const texts = {
 
   // A queue's page.
   workerCount: (workers: number) => (workers === 0 ? "No workers" : plural(workers, "worker")),
+  noSuchQueue: "No queue of this name has any keys.",
   showKeys: "Show keys",
   jobStates: "Job states",
   jobLists: { waiting: "Waiting jobs", delayed: "Delayed jobs", active: "Running jobs", dead: "Dead jobs", blocking: "Blocked keys" },
@@ -42,6 +43,9 @@ export const texts = {
   find: "Find",
   searchResults: "Search results",
   jobsFound: (jobs: number) => (jobs === 0 ? "No job found." : `${plural(jobs, "job")} found.`),
+  foundSoFar: (jobs: number) => `${plural(jobs, "job")} found so far. There may be more.`,
+  foundByKey: "These jobs have this key. Errors were not searched.",
+  searchErrors: "Search the errors of dead jobs",
   searching: (left: number | undefined) => (left === undefined ? "Searching …" : `Searching, ${plural(left, "dead job")} left …`),
   notSearched: (left: number) => `${plural(left, "dead job")} not searched yet.`,
   searchOn: "Find more",
@@ -52,6 +56,11 @@ export const texts = {
   jobKey: "Key",
   orderedKey: "Ordered key",
   blocks: (jobs: number) => (jobs === 0 ? "blocks its key" : `blocks ${plural(jobs, "later job")}`),
+  interrupted: "Interrupted",
+  interruptedJobs: "Interrupted jobs",
+  interruptedCount: (jobs: number) => `${count(jobs)} interrupted`,
+  whyInterrupted: (isAborting: boolean) =>
+    `Its worker has stopped. The next worker of this queue ${isAborting ? "completes the abort" : "takes it over"}.`,
   aborting: "abort pending",
   unblocks: "The later jobs of its key then run without it. To delete those too, select the key.",
   jobState: "State",
@@ -79,10 +88,12 @@ export const texts = {
   },
   warning: (text: string) => `Warning: ${text}.`,
   jobChanged: "a worker or another client has changed this job meanwhile, so nothing was written",
+  jobChangedInDoubt: "this job has changed, probably by your previous attempt, whose response was lost; nothing more was written",
   cancelKey: {
     verb: "Cancel all jobs of this key",
-    question: (key: string) => `Cancel all jobs of the key ${key}?`,
-    effect: "Its waiting, delayed and dead jobs are deleted, the last one first. A running job continues. Close this dialog to stop.",
+    question: (jobs: number, key: string) => `Cancel ${plural(jobs, "job")} of the key ${key}?`,
+    effect:
+      "Its waiting, delayed and dead jobs are deleted, the last one first, and so are any that arrive meanwhile. A running job continues. Close this dialog to stop.",
     done: (jobs: number) => `Cancelled ${plural(jobs, "job")}.`,
   },
   allDead: {

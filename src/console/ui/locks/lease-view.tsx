@@ -2,7 +2,6 @@
 import { useState } from "preact/hooks";
 import { duration, hexId, plural } from "../bytes/amounts.ts";
 import { fromBase64 } from "../bytes/byte-text.ts";
-import { now } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
 import { callV3 } from "../member/calls.ts";
 import { useFresh } from "../member/polling.ts";
@@ -15,7 +14,7 @@ import { KeyName } from "../parts/key-name.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "./texts.ts";
 
-const EVERY_MS = 10_000;
+const EVERY_MS = 3000;
 const SHOWN = 500;
 
 interface LeaseState {
@@ -61,8 +60,7 @@ export function LeaseView({ id }: { readonly id: string }) {
       {lease.value !== undefined && !isGone && (
         <>
           <p>
-            {texts.left(duration(Number(lease.value.TTL ?? 0) - Math.max(0, Math.floor((now.value - lease.at) / 1000))))},{" "}
-            {texts.grantedFor(duration(Number(lease.value.grantedTTL ?? 0)))}
+            {texts.left(duration(Number(lease.value.TTL ?? 0)))}, {texts.grantedFor(duration(Number(lease.value.grantedTTL ?? 0)))}
           </p>
           <h3>{texts.attachedKeys(keys.length)}</h3>
           {list}

@@ -1,39 +1,34 @@
-/** A paginated list of leases with their remaining TTLs. */
-import { useState } from "preact/hooks";
+/**
+ * A paginated list of leases with their remaining TTLs. These do not count down between
+ * responses, because the page cannot see the keep-alives.
+ */
 import { duration, hexId } from "../bytes/amounts.ts";
 import { fromBase64 } from "../bytes/byte-text.ts";
-import { about, now } from "../member/about.ts";
+import { about } from "../member/about.ts";
 import { useResponse } from "../member/polling.ts";
 import { go } from "../member/route.ts";
-import { ErrorMessage } from "../parts/error-message.tsx";
+import { Paging, useCursors } from "../parts/cursor-paging.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { ListState } from "../parts/list-state.tsx";
 import { texts } from "./texts.ts";
 
 const SHOWN = 40;
-const EVERY_MS = 10_000;
+const EVERY_MS = 3000;
 
 export function Leases() {
-  /**
-   * The cursors of the visited pages. Once set, the paging buttons stay rendered, so they keep the
-   * keyboard focus.
-   */
-  const [cursors, setCursors] = useState<readonly string[]>();
-  const from = cursors?.at(-1);
-  const leases = useResponse(
-    "leases",
-    { limit: SHOWN, ...(from === undefined ? {} : { from }) },
-    { every: EVERY_MS, changed: about.value?.revision },
-  );
+  const cursors = useCursors();
+  const leases = useResponse("leases", { limit: SHOWN, ...cursors.page }, { every: EVERY_MS, changed: about.value?.revision });
   const { value } = leases;
-  const next = value?.next;
-  // As in etcd, the list needs permission for the keys of all leases.
-  if (leases.error?.reason === "permission-denied") return null;
+  const isDenied = leases.error?.reason === "permission-denied";
   return (
     <section aria-label={texts.leases}>
       <h3>{texts.leases}</h3>
-      <ErrorMessage error={leases.error} at={leases.at} />
-      {value !== undefined && value.count === 0 && <p class="muted">{texts.whatALeaseIs}</p>}
-      {value !== undefined && value.count > 0 && (
+      {isDenied ? (
+        <p class="muted">{texts.leasesDenied}</p>
+      ) : (
+        <ListState of={leases} count={value?.count ?? 0} empty={texts.whatALeaseIs} />
+      )}
+      {value !== undefined && !isDenied && value.count > 0 && (
         <div class="scrolls">
           <table>
             <thead>
@@ -64,9 +59,7 @@ export function Leases() {
                     )}{" "}
                     {keys !== 1 && <span class="muted">{texts.otherKeys(keys)}</span>}
                   </td>
-                  <td class="number">
-                    {left === undefined ? "?" : duration(left - Math.max(0, Math.floor((now.value - leases.at) / 1000)))}
-                  </td>
+                  <td class="number">{left === undefined ? "?" : duration(left)}</td>
                   <td class="number">{duration(grantedTtl)}</td>
                 </tr>
               ))}
@@ -74,21 +67,9 @@ export function Leases() {
           </table>
         </div>
       )}
-      {(cursors !== undefined || next !== undefined) && (
-        <p class="muted">
-          <button type="button" aria-disabled={from === undefined} onClick={() => setCursors(cursors?.slice(0, -1))}>
-            {texts.previousLeases}
-          </button>{" "}
-          <button
-            type="button"
-            aria-disabled={next === undefined}
-            onClick={() => next !== undefined && setCursors([...(cursors ?? []), next])}
-          >
-            {texts.nextLeases}
-          </button>{" "}
-          <span role="status">{value !== undefined && texts.leasesShown(value.rank, value.leases.length, value.count)}</span>
-        </p>
-      )}
+      <Paging cursors={cursors} next={value?.next}>
+        <span role="status">{value !== undefined && texts.leasesShown(value.rank, value.leases.length, value.count)}</span>
+      </Paging>
     </section>
   );
 }

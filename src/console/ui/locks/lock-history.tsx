@@ -2,17 +2,20 @@
  * A lock's timeline, derived from the changes under its name. Each claim has a bar that is light
  * while it waited and solid while it held the lock.
  */
+import { type ClaimMode, holdersAmong } from "../../../base/lock-claims.ts";
 import { duration, hexId, moment } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import type { Claim, KeyChange } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
-import { ErrorMessage } from "../parts/error-message.tsx";
+import { ListState } from "../parts/list-state.tsx";
 import { holderName } from "./holder-name.ts";
 import { texts } from "./texts.ts";
 
 const CHANGES = 400;
 const BARS = 30;
+/** The part of a claim after the name. Other keys are data, or belong to other locks. */
+const CLAIM = /^\/(?:[0-9a-f]+|(read|write)\/\d+)$/;
 
 /** A time is NaN if the member has not recorded it. */
 interface Tenure {
@@ -27,7 +30,7 @@ interface Tenure {
 export function LockHistory({ name, claims }: { readonly name: ByteText; readonly claims: readonly Claim[] }) {
   const changes = useFullPage(
     "changes",
-    { prefix: toBase64(`${name}/`), limit: CHANGES, valueBytes: 80 },
+    { prefix: toBase64(`${name}/`), limit: CHANGES, valueBytes: 400 },
     { changed: about.value?.revision },
   );
   // The identities of earlier holders. If this call fails, their leases are shown instead.
@@ -37,12 +40,17 @@ export function LockHistory({ name, claims }: { readonly name: ByteText; readonl
   for (const change of records.value?.groups.flatMap((group) => group.changes) ?? [])
     if (change.type === "put") identities.set(change.lease, fromBase64(change.key).slice(candidates.length));
   for (const { lease, identity } of claims) if (identity !== undefined) identities.set(lease, fromBase64(identity));
-  // Keys in deeper folders belong to other locks.
   const own = [...(changes.value?.groups ?? [])]
     .reverse()
     .flatMap((group) => group.changes)
-    .filter(({ key }) => !fromBase64(key).includes("/", name.length + 1));
-  const tenures = tenuresOf(own, claims, identities);
+    .filter(({ key }) => CLAIM.test(fromBase64(key).slice(name.length)));
+  const all = tenuresOf(name, own, claims, identities);
+  const tenures = all.filter(({ requested, held, ended }) => ![requested, held, ended].some(Number.isNaN));
+  const compacted = about.value?.compactRevision ?? "-1";
+  const gaps = [
+    all.length > tenures.length && texts.untimed(all.length - tenures.length),
+    changes.value?.next !== undefined || tenures.length > BARS ? texts.recentOnly : compacted !== "-1" && texts.compactedBefore(compacted),
+  ].filter(Boolean);
   const now = memberNow.value;
   const from = Math.min(...tenures.map(({ requested }) => requested), now - 1000);
   const place = (time: number): string => `${(((time - from) / (now - from)) * 100).toFixed(2)}%`;
@@ -50,8 +58,7 @@ export function LockHistory({ name, claims }: { readonly name: ByteText; readonl
   return (
     <section aria-label={texts.lockHistory}>
       <h3>{texts.lockHistory}</h3>
-      <ErrorMessage error={changes.error} />
-      {changes.value !== undefined && tenures.length === 0 && <p class="muted">{texts.noTimesYet}</p>}
+      <ListState of={changes} count={tenures.length} partial={gaps.length > 0 && gaps.join(" ")} empty={texts.noTimesYet} />
       {tenures.length > 0 && (
         <table class="tenures">
           <tbody>
@@ -97,38 +104,41 @@ function heldFor({ held, ended }: Tenure, now: number): string {
 }
 
 /**
- * Returns the claims, newest first. The oldest existing claim holds the lock. A claim with an
- * unknown time is not returned, but it keeps its place in the queue.
+ * Returns the claims, newest first. A claim from before the first change is not returned, but it
+ * keeps its place in the queue.
  */
 function tenuresOf(
+  name: ByteText,
   changes: readonly KeyChange[],
   claims: readonly Claim[],
   identities: ReadonlyMap<string | undefined, ByteText>,
 ): Tenure[] {
   const all: Tenure[] = [];
-  const queue = new Map<string, Tenure | undefined>(earlierClaims(changes, claims).map((key) => [key, undefined]));
+  const modeOf = (key: string): ClaimMode => (CLAIM.exec(fromBase64(key).slice(name.length))?.[1] ?? "sole") as ClaimMode;
+  const queue = new Map<string, { readonly mode: ClaimMode; readonly tenure?: Tenure }>(
+    earlierClaims(changes, claims).map((key) => [key, { mode: modeOf(key) }]),
+  );
   for (const [at, change] of changes.entries()) {
     const time = change.time ?? Number.NaN;
     if (change.type === "delete") {
-      const one = queue.get(change.key);
+      const one = queue.get(change.key)?.tenure;
       if (one !== undefined) one.ended = time;
       queue.delete(change.key);
     } else if (!queue.has(change.key)) {
-      const value = holderName(identities.get(change.lease) ?? fromBase64(change.value ?? ""));
+      const value = holderName(identities.get(change.lease) ?? fromBase64(change.value ?? ""), change.lease ?? "0");
       const one: Tenure = {
         key: `${change.key} ${change.modRevision}`,
         who: value || texts.leaseNamed(`…${hexId(change.lease ?? "0").slice(-6)}`),
         requested: time,
       };
-      queue.set(change.key, one);
+      queue.set(change.key, { mode: modeOf(change.key), tenure: one });
       all.push(one);
     }
     // The changes of one revision are atomic.
     if (changes[at + 1]?.modRevision === change.modRevision) continue;
-    const first = queue.values().next().value;
-    if (first !== undefined) first.held ??= time;
+    for (const { tenure } of [...queue.values()].slice(0, holdersAmong(queue.values()))) if (tenure !== undefined) tenure.held ??= time;
   }
-  return all.filter(({ requested, held, ended }) => ![requested, held, ended].some(Number.isNaN)).reverse();
+  return all.reverse();
 }
 
 /** The keys that existed before the first of `changes`, which are oldest first. */

@@ -1,56 +1,33 @@
 /** The Locks page: locks and elections with their queues, followed by the leases. */
+import { useState } from "preact/hooks";
 import { duration, hexId, moment, plural } from "../bytes/amounts.ts";
-import { type ByteText, fromBase64 } from "../bytes/byte-text.ts";
+import { type ByteText, fromBase64, toBase64, typed } from "../bytes/byte-text.ts";
 import type { Claim, Lock } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
+import { useResponse } from "../member/polling.ts";
 import { go, route } from "../member/route.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
-import { ErrorMessage, Loading } from "../parts/error-message.tsx";
+import { Paging, useCursors } from "../parts/cursor-paging.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { ListState } from "../parts/list-state.tsx";
+import { Table } from "../parts/table.tsx";
 import { holderName } from "./holder-name.ts";
 import { LeaseView } from "./lease-view.tsx";
 import { Leases } from "./leases.tsx";
 import { LockHistory } from "./lock-history.tsx";
 import { texts } from "./texts.ts";
 
-const EVERY_MS = 5000;
+const EVERY_MS = 3000;
+const SHOWN = 50;
 
 export function LocksPage() {
   const { prefix, view } = route.value;
-  const locks = useFullPage("locks", { limit: 200 }, { every: EVERY_MS, changed: about.value?.revision });
-  const found = locks.value?.locks ?? [];
-  const chosen = found.find((lock) => prefix !== "" && fromBase64(lock.name) === prefix);
   return (
     <div class={view !== undefined || prefix !== "" ? "two-panels opened" : "two-panels"}>
       <section class="panel padded" aria-label={texts.pages.locks}>
-        <h2>{texts.locksAndElections}</h2>
-        <ErrorMessage error={locks.error} at={locks.at} />
-        {locks.value === undefined && locks.error === undefined && <Loading />}
-        {locks.value !== undefined && found.length === 0 && <NoLocks />}
-        {found.length > 0 && (
-          <div class="scrolls">
-            <table>
-              <thead>
-                <tr>
-                  <th scope="col">{texts.lockName}</th>
-                  <th scope="col">{texts.heldBy}</th>
-                  <th scope="col">{texts.since}</th>
-                  <th scope="col" class="number">
-                    {texts.waitingCount}
-                  </th>
-                </tr>
-              </thead>
-              <tbody>
-                {found.map((lock) => (
-                  <LockRow key={lock.name} lock={lock} isChosen={lock === chosen} />
-                ))}
-              </tbody>
-            </table>
-          </div>
-        )}
-        {locks.value?.next !== undefined && <p class="muted">{texts.firstLocksOnly(found.length)}</p>}
+        <Locks chosen={prefix} />
         <Leases />
       </section>
       <div class="panel detail">
@@ -59,10 +36,49 @@ export function LocksPage() {
         ) : prefix === "" ? (
           <p class="muted">{texts.chooseALock}</p>
         ) : (
-          <LockView key={prefix} name={prefix} lock={chosen} at={locks.at} />
+          <LockView key={prefix} name={prefix} />
         )}
       </div>
     </div>
+  );
+}
+
+function Locks({ chosen }: { readonly chosen: ByteText }) {
+  const [filter, setFilter] = useState("");
+  const cursors = useCursors(filter);
+  const request = { prefix: toBase64(typed(filter)), limit: SHOWN, ...cursors.page };
+  const list = useFullPage("locks", request, { every: EVERY_MS, changed: about.value?.revision });
+  const { locks = [], next, restricted = false } = list.value ?? {};
+  const isPaged = next !== undefined || cursors.page.from !== undefined;
+  return (
+    <section aria-label={texts.locksAndElections}>
+      <h2>{texts.locksAndElections}</h2>
+      <div class="prefix-field">
+        <label>
+          {texts.lockFilter}
+          <input value={filter} autocomplete="off" spellcheck={false} onInput={(event) => setFilter(event.currentTarget.value)} />
+        </label>
+      </div>
+      <ListState
+        of={list}
+        count={locks.length}
+        partial={isPaged && texts.onePage(locks.length)}
+        restricted={restricted}
+        empty={filter === "" ? <NoLocks /> : texts.noLockMatches}
+      />
+      {locks.length > 0 && (
+        <Table
+          label={texts.locksAndElections}
+          columns={[texts.lockName, texts.heldBy, texts.since, texts.waitingCount]}
+          numbers={[texts.waitingCount]}
+        >
+          {locks.map((lock) => (
+            <LockRow key={lock.name} lock={lock} isChosen={fromBase64(lock.name) === chosen} />
+          ))}
+        </Table>
+      )}
+      <Paging cursors={cursors} next={next} />
+    </section>
   );
 }
 
@@ -86,21 +102,23 @@ function LockRow({ lock, isChosen }: { readonly lock: Lock; readonly isChosen: b
           <KeyName bytes={name} />
         </button>
       </td>
-      <td>{holder !== undefined && <Who claim={holder} />}</td>
+      <td>
+        {holder !== undefined && <Who claim={holder} />} {lock.holders > 1 && <span class="muted">{texts.otherKeys(lock.holders)}</span>}
+      </td>
       <td class="one-line">{holder !== undefined && <Since claim={holder} />}</td>
-      <td class="number">{lock.count - 1}</td>
+      <td class="number">{lock.count - lock.holders}</td>
     </tr>
   );
 }
 
 /** Identifies a claimant by its identity and its key's value, or by its lease if it has neither. */
-function Who({ claim }: { readonly claim: Claim }) {
-  const [name, more] = new Set([claim.identity ?? "", claim.value].filter(Boolean).map((bytes) => holderName(fromBase64(bytes))));
-  if (name === undefined) return <span class="muted">{texts.leaseNamed(hexId(claim.lease))}</span>;
+function Who({ claim: { identity = "", value, lease, mode } }: { readonly claim: Claim }) {
+  const [name, more] = new Set([identity, value].filter(Boolean).map((bytes) => holderName(fromBase64(bytes), lease)));
   return (
-    <span class="name">
-      {name} {more !== undefined && <span class="muted">{more}</span>}
-    </span>
+    <>
+      {name === undefined ? <span class="muted">{texts.leaseNamed(hexId(lease))}</span> : <span class="name">{name}</span>}{" "}
+      {more !== undefined && <span class="name muted">{more}</span>} {mode !== "sole" && <span class="muted">{texts.modes[mode]}</span>}
+    </>
   );
 }
 
@@ -113,7 +131,11 @@ function Since({ claim }: { readonly claim: Claim }) {
   );
 }
 
-function LockView({ name, lock, at }: { readonly name: ByteText; readonly lock: Lock | undefined; readonly at: number }) {
+/** Reads its own lock, which need not be on the list's page. */
+function LockView({ name }: { readonly name: ByteText }) {
+  const found = useResponse("locks", { name: toBase64(name) }, { every: EVERY_MS, changed: about.value?.revision });
+  const lock = found.value?.locks[0];
+  const isDenied = found.value?.restricted === true;
   return (
     <article>
       <header>
@@ -124,20 +146,21 @@ function LockView({ name, lock, at }: { readonly name: ByteText; readonly lock: 
           ✕
         </button>
       </header>
-      {lock === undefined ? (
-        <p>{texts.lockIsFree}</p>
-      ) : (
+      {isDenied ? <p>{texts.lockDenied}</p> : <ListState of={found} count={lock?.count ?? 0} empty={<p>{texts.lockIsFree}</p>} />}
+      {lock !== undefined && (
         <ol class="queue">
           {lock.claims.map((claim, place) => (
             <li key={claim.key}>
-              <span class={place === 0 ? "good" : "muted"}>{place === 0 ? texts.holds : texts.waitsAt(place)}</span>
-              <Who claim={claim} />
+              <span class={place < lock.holders ? "good" : "muted"}>
+                {place < lock.holders ? texts.holds : texts.waitsAt(place - lock.holders + 1)}
+              </span>
+              <span>
+                <Who claim={claim} />
+              </span>
               <span class="muted">
                 <Since claim={claim} />
               </span>
-              <a href={`#/locks/?view=${claim.lease}`}>
-                {claim.left === undefined ? texts.lease : texts.left(duration(claim.left - Math.floor((Date.now() - at) / 1000)))}
-              </a>
+              <a href={`#/locks/?view=${claim.lease}`}>{texts.openLease(claim.left === undefined ? undefined : duration(claim.left))}</a>
             </li>
           ))}
         </ol>
@@ -145,7 +168,7 @@ function LockView({ name, lock, at }: { readonly name: ByteText; readonly lock: 
       {lock !== undefined && lock.count > lock.claims.length && (
         <p class="muted">{texts.andMore(plural(lock.count - lock.claims.length, "claim"))}</p>
       )}
-      <LockHistory name={name} claims={lock?.claims ?? []} />
+      {found.value !== undefined && !isDenied && <LockHistory name={name} claims={lock?.claims ?? []} />}
     </article>
   );
 }

@@ -6,6 +6,7 @@ import { past } from "./route.ts";
 const OPEN_MS = 15 * 60_000;
 
 export const about = signal<AboutResponse | undefined>(undefined);
+export const hasClientUrl = computed(() => about.value?.withoutClientUrl === undefined);
 /** The current time in milliseconds, updated every second. All countdowns use it. */
 export const now = signal(Date.now());
 setInterval(() => {

@@ -9,7 +9,6 @@ import { type Fresh, type Options, useFresh } from "./polling.ts";
 /** The field that holds the entries of each paginated call. */
 const LISTS = {
   tree: "folders",
-  storage: "folders",
   deleted: "keys",
   changes: "groups",
   history: "changes",

@@ -1,5 +1,6 @@
 /** Builds the `holdfastctl` command that is equivalent to each console action. */
 import { type ByteText, fromText, isRangeOfPrefix, shown, toText } from "../bytes/byte-text.ts";
+import { about } from "../member/about.ts";
 import { thisMember } from "../member/health.ts";
 
 /** A placeholder for the user to replace. */
@@ -19,10 +20,13 @@ function quote(bytes: ByteText): string {
  * an application. Undefined if the member's client URL is then unknown.
  */
 export function clientUrl(): string | undefined {
+  if (about.value?.withoutClientUrl !== undefined) return undefined;
   return location.pathname === "/console/" ? location.origin : thisMember.value?.clientUrls[0];
 }
 
 function tool(...words: readonly string[]): string {
+  const local = about.value?.withoutClientUrl;
+  if (local !== undefined) return ["holdfastctl", `--data-dir=${quote(fromText(local.dataDir ?? "DATA_DIR"))}`, ...words].join(" ");
   const url = clientUrl()?.replace(/^http:\/\//, "") ?? NO_URL;
   const isDefault = /^(localhost|127\.0\.0\.1|\[::1\]):2379$/.test(url);
   return ["holdfastctl", ...(isDefault ? [] : [`--endpoints=${quote(fromText(url))}`]), ...words].join(" ");

@@ -1,19 +1,28 @@
-/** The steps to reclaim space, in order: compact, then disarm the alarm if there is one. */
+/**
+ * The steps to reclaim space. Their order matters: a deletion only turns data into history, and the
+ * alarm returns unless a compaction has freed that.
+ */
 import { useState } from "preact/hooks";
+import { size } from "../bytes/amounts.ts";
+import { ActionButton, disarming } from "../cluster/actions.tsx";
 import { about } from "../member/about.ts";
-import { callV3 } from "../member/calls.ts";
+import { CallError, callV3 } from "../member/calls.ts";
+import { useFresh } from "../member/polling.ts";
 import { commands } from "../parts/commands.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
+import { ListState } from "../parts/list-state.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "./texts.ts";
 
+const COMPACTED = /has been compacted/;
+
 interface StepsProps {
   /** Of the whole store. Undefined if it is not known. */
-  readonly oldVersions: number | undefined;
+  readonly historyBytes: number | undefined;
   readonly reload: () => void;
 }
 
-export function Steps({ oldVersions, reload }: StepsProps) {
+export function Steps({ historyBytes, reload }: StepsProps) {
   const [isCompacting, setCompacting] = useState(false);
   const hasAlarm = about.value?.alarms.some(({ alarm }) => alarm === "NOSPACE") === true;
   const close = (): void => {
@@ -23,16 +32,17 @@ export function Steps({ oldVersions, reload }: StepsProps) {
   return (
     <section class="panel padded" aria-label={texts.reclaimSpace}>
       <h2>{texts.reclaimSpace}</h2>
-      <ol class={hasAlarm ? "steps" : "steps single"}>
+      <ol class="steps">
+        <li>{texts.deleteFirst}</li>
         <li>
           <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setCompacting(true))}>
             {texts.compact} …
           </button>
-          <span class="effect">{texts.compactEffect(oldVersions)}</span>
+          <span class="effect">{texts.compactEffect(historyBytes === undefined ? undefined : size(historyBytes))}</span>
         </li>
         {hasAlarm && (
           <li>
-            <a href="#/cluster/">{texts.clearAlarm("NOSPACE")}</a>
+            <ActionButton action={disarming("NOSPACE")} />
             <span class="effect">{texts.clearAlarmEffect}</span>
           </li>
         )}
@@ -42,11 +52,27 @@ export function Steps({ oldVersions, reload }: StepsProps) {
   );
 }
 
+/** The page's own revision can precede the deletion that the user has just made. */
+async function currentRevision(signal: AbortSignal): Promise<string> {
+  const request = { key: "AA==", count_only: true };
+  return (await callV3<{ header: { revision: string } }>("kv/range", request, signal)).header.revision;
+}
+
+async function compact(revision: string): Promise<void> {
+  try {
+    await callV3("kv/compaction", { revision, physical: true });
+  } catch (error) {
+    const { code, message } = error as CallError;
+    throw COMPACTED.test(message) ? new CallError({ code, message: texts.alreadyCompacted(revision) }) : error;
+  }
+}
+
 /** Compaction is irreversible, so the user must type the revision to confirm. */
 function Compact({ close }: { readonly close: () => void }) {
-  const newest = about.value?.revision ?? "1";
-  const [revision, setRevision] = useState(newest);
+  const newest = useFresh("revision", currentRevision);
+  const [chosen, setRevision] = useState<string>();
   const [typed, setTyped] = useState("");
+  const revision = chosen ?? newest.value ?? "";
   return (
     <ConfirmDialog
       title={texts.compact}
@@ -54,8 +80,9 @@ function Compact({ close }: { readonly close: () => void }) {
       close={close}
       command={commands.any("compact", revision)}
       isReady={/^\d+$/.test(revision) && typed === revision}
-      run={() => callV3("kv/compaction", { revision, physical: true })}
+      run={() => compact(revision)}
     >
+      <ListState of={newest} count={1} />
       <label>
         {texts.upToRevision}
         <input inputMode="numeric" value={revision} autofocus onInput={(event) => setRevision(event.currentTarget.value)} />

@@ -1,20 +1,21 @@
 /** The store's size against its quota, the forecast, the compaction policy and the memory limit. */
 
 import { count, duration, size } from "../bytes/amounts.ts";
+import { fitted } from "../cluster/advice.ts";
 import { Findings } from "../cluster/findings.tsx";
 import type { StorageResponse } from "../contract.ts";
 import { health, thisMember } from "../member/health.ts";
+import { Bar } from "./bar.tsx";
 import { texts } from "./texts.ts";
 
 const CHECKS = ["nospace-alarm", "quota", "quota-forecast", "memory"];
-/** The share at which the health checks warn. */
-const HIGH_SHARE = 0.8;
 
 export function Summary({ storage }: { readonly storage: StorageResponse }) {
   const { storeBytes, quotaBytes, autoCompaction: policy, autopilot, compactRevision } = storage;
   const findings = health.value.value?.findings.filter(({ check }) => CHECKS.includes(check)) ?? [];
   const { quota, vitals } = thisMember.value ?? {};
-  const isForecast = findings.some(({ check }) => check === "quota-forecast");
+  const fullIn = quota?.fullInSeconds ?? 0;
+  const showsForecast = fullIn > 0 && !autopilot && findings.every(({ check }) => check === "memory");
   return (
     <>
       <h1>
@@ -24,12 +25,7 @@ export function Summary({ storage }: { readonly storage: StorageResponse }) {
       </h1>
       {quotaBytes !== undefined && (
         <>
-          <div class="file-bar" aria-hidden="true">
-            <span
-              class={storeBytes >= quotaBytes * HIGH_SHARE ? "high" : "used"}
-              style={{ width: `${Math.max(0.4, (storeBytes / quotaBytes) * 100).toFixed(2)}%` }}
-            />
-          </div>
+          <Bar share={storeBytes / quotaBytes} />
           <p class="ends muted">
             <span>{texts.inUse(size(storeBytes))}</span>
             <span>{texts.untilQuota(size(Math.max(0, quotaBytes - storeBytes)))}</span>
@@ -41,13 +37,13 @@ export function Summary({ storage }: { readonly storage: StorageResponse }) {
         {policy.mode === "off"
           ? !autopilot && (
               <>
-                <strong>{texts.compactionOff}</strong> {texts.compactionOffEffect}
+                <strong>{texts.compactionOff}</strong> {fitted(texts.compactionOffEffect)}
               </>
             )
           : texts.compactionKeeps(policy.mode === "periodic" ? duration(policy.seconds) : `${count(policy.revisions)} revisions`)}{" "}
         {autopilot && texts.compactionByAutopilot} {texts.compactedTo(compactRevision)}
       </p>
-      {quota?.fullInSeconds !== undefined && !autopilot && !isForecast && <p>{texts.fullIn(duration(quota.fullInSeconds))}</p>}
+      {showsForecast && <p>{texts.fullIn(duration(fullIn))}</p>}
       {vitals?.memory !== undefined && <p>{texts.memoryUsed(size(vitals.memory.usedBytes), size(vitals.memory.limitBytes))}</p>}
     </>
   );

@@ -1,6 +1,5 @@
 /** The texts of the Storage page. They load with it. */
-import { count } from "../bytes/amounts.ts";
-import { type ByteText, shown } from "../bytes/byte-text.ts";
+import { count, plural } from "../bytes/amounts.ts";
 import { texts as common } from "../texts.ts";
 
 export const texts = {
@@ -21,19 +20,25 @@ export const texts = {
   untilQuota: (amount: string) => `${amount} left before the quota blocks writes`,
   reclaimSpace: "Reclaim space",
   compact: "Compact",
-  compactEffect: (versions: number | undefined) =>
-    `Discards the old versions of all keys${versions === undefined ? "" : ` (currently ${count(versions)})`}. Deleted keys can no longer be restored.`,
+  deleteFirst: "Delete the keys that you no longer need. Their data becomes history, which still takes space.",
+  compactEffect: (history: string | undefined) =>
+    `Frees the history of all keys${history === undefined ? "" : ` (currently ${history})`}. Deleted keys can no longer be restored.`,
+  alreadyCompacted: (revision: string) => `the history before revision ${revision} is already compacted`,
   upToRevision: "Up to revision",
   compactWarning: (revision: string) => `History before revision ${revision} will be permanently deleted on all members.`,
   typeRevision: (revision: string) => `Type ${revision} to confirm`,
   byFolder: "Usage by folder",
   folder: "Folder",
-  keysAndValues: "Data size",
+  currentData: "Current data",
   share: "Share",
-  oldVersions: "Old versions",
-  whatOldVersionsAre: "Previous values and tombstones, kept until the next compaction",
   total: "Total",
-  about: "about ",
-  browseKeys: (prefix: ByteText) => `Keys under ${shown(prefix)}`,
-  usageSource: (member: string) => `Measured on member ${member}. Sizes marked "about" are estimated from a sample.`,
+  looseKeys: "Keys in no folder",
+  smallerFolders: (folders: number, amount: string) => `Not shown: ${plural(folders, "smaller folder")} with ${amount} in total.`,
+  usageSource: (member: string) => `Measured on member ${member}. History consists of old versions and deleted keys.`,
+  largestKeys: "Largest keys",
+  deletedKey: "(deleted)",
+  limits: "Limits",
+  ofLimit: (used: string, limit: string, share: number) => `${used} of ${limit} (${Math.floor(share * 100)} %).`,
+  ofItHistory: (amount: string) => `A compaction frees ${amount}.`,
+  whatALimitIs: "A write that would exceed the limit of its prefix is rejected. To change a limit:",
 } as const;

@@ -6,7 +6,7 @@ import { JOB_LISTS, type QueueResponse } from "../../../ui/contract.ts";
 import type { ConsoleHandler } from "../console-core.ts";
 import { Fields } from "../request.ts";
 import { newestDead } from "./newest-dead.ts";
-import { layoutIn, statusOf, withQueue } from "./queue-view.ts";
+import { layoutIn, rangeOf, statusOf, withQueue } from "./queue-view.ts";
 
 export const queue: ConsoleHandler = async (core, request, context): Promise<QueueResponse> => {
   const fields = new Fields(request);
@@ -17,6 +17,7 @@ export const queue: ConsoleHandler = async (core, request, context): Promise<Que
   const order = fields.text("order") === undefined ? "key" : fields.choice("order", ["key", "newest"]);
   fields.end();
   return withQueue(core, context, layout, async (view) => ({
+    exists: view.browser.countNow(...rangeOf(layout.prefix)) > 0,
     counts: countsOf(view.browser, layout.prefix as KeyString, view.nowMs),
     ...statusOf(view.browser, layout),
     jobs: await view.rows(

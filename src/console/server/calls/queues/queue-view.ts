@@ -209,12 +209,19 @@ export class QueueView {
         line: line && encoded(plainId(line)),
         isOrdered: this.layout.isOrdered(key),
         ...(due !== undefined && value !== undefined && this.layout.hasAbort(key, value, await this.valueOf(due)) && { isAborting: true }),
+        ...(state === "active" && !this.#hasWorker(key) && { isInterrupted: true }),
         blockedJobs: line !== undefined && this.layout.blocksLine(key) ? this.#waitingIn(line) : undefined,
         dueAt: state === "waiting" || state === "delayed" ? numberIn(this.layout.dueAtOf(key)) : undefined,
         payload: payload && (await rowsOf(this.browser, this.budget, [payload], PAYLOAD_BYTES))[0],
       });
     }
     return rows;
+  }
+
+  /** In every folder of active jobs, the worker is the first segment. */
+  #hasWorker(key: string): boolean {
+    const [, worker] = key.slice(this.layout.prefix.length).split("/");
+    return this.find(this.layout.workers + worker) !== undefined;
   }
 
   #waitingIn(line: string): number {

@@ -1,7 +1,7 @@
-/** The `deadJobs` call: finds dead jobs by text in their ID or error. */
+/** `deadJobs` finds dead jobs by text in their ID or error, and `jobRevisions` keeps them current. */
 import { bytesOfKey, type KeyString, utf8Text } from "../../../../base/bytes/bytes.ts";
 import type { KnownChange } from "../../../../mvcc/index.ts";
-import type { DeadJobsResponse } from "../../../ui/contract.ts";
+import type { DeadJobsResponse, JobRevisionsResponse } from "../../../ui/contract.ts";
 import { notBefore } from "../browse.ts";
 import type { ConsoleHandler } from "../console-core.ts";
 import { Fields, nextPage, wrongRequest } from "../request.ts";
@@ -11,6 +11,7 @@ import { layoutIn, recordIn, withQueue } from "./queue-view.ts";
 /** Records per batch, and bytes per call. Records are read from the disk, which writes also need. */
 const RECORDS = 128;
 const BYTES_MAX = 8 * 1024 * 1024;
+const KEYS_MAX = 100;
 
 export const deadJobs: ConsoleHandler = async (core, request, context): Promise<DeadJobsResponse> => {
   const fields = new Fields(request);
@@ -42,4 +43,13 @@ export const deadJobs: ConsoleHandler = async (core, request, context): Promise<
     const left = await browser.count(from, to);
     return { jobs: await view.rows(found), left, ...(left === 0 ? {} : { next: nextPage(browser.revision, from) }) };
   });
+};
+
+export const jobRevisions: ConsoleHandler = async (core, request, context): Promise<JobRevisionsResponse> => {
+  const fields = new Fields(request);
+  const layout = layoutIn(fields);
+  const keys = fields.list("keys", KEYS_MAX).map((key) => new Fields({ keys: key }).bytes("keys"));
+  fields.end();
+  if (!keys.every((key) => key?.startsWith(layout.prefix))) throw wrongRequest('"keys" must be keys of this queue');
+  return withQueue(core, context, layout, async (view) => ({ modRevisions: keys.map((key) => String(view.find(key)?.main ?? 0)) }));
 };
