@@ -224,7 +224,7 @@ describe("Locks", { timeout: 300_000 }, () => {
       await held.unlock();
       await Promise.all(reading);
       await page.sees(claims.filter({ hasText: /^Holder.*web-2/ }));
-      await page.sees(claims.filter({ hasText: new RegExp(`^Holder.*lease …${unnamed.suffix.slice(-6)}`) }));
+      await page.sees(claims.filter({ hasText: new RegExp(`^Holder.*…${unnamed.suffix.slice(-6)} on default`) }));
       await withLock(client, "named", () => page.sees(page.page.getByRole("row", { name: /^named runner-7 / })), { identity: "runner-7" });
     });
     await expect(openSession(client, { identity: "a\nb" })).rejects.toThrow("on one line");

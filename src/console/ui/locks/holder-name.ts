@@ -13,5 +13,5 @@ export function holderName(bytes: ByteText, lease: string): string {
   const [, memberId] = EMBEDDED.exec(bytes) ?? [];
   const member = health.value.value?.members.find(({ id }) => hexId(id) === memberId);
   // The sessions of one app differ only in their leases.
-  return member === undefined ? inWords(identity ?? bytes, 80) : `member ${member.name}, lease …${hexId(lease).slice(-6)}`;
+  return member === undefined ? inWords(identity ?? bytes, 80) : `…${hexId(lease).slice(-6)} on ${member.name}`;
 }

@@ -36,9 +36,9 @@ export function StoragePage() {
       <Steps historyBytes={isWholeStore ? value.total.historyBytes : undefined} reload={storage.reload} />
       {value !== undefined && (
         <>
-          <Limits limits={value.limits} />
           <Folders storage={value} prefix={prefix} />
           <LargestKeys keys={value.keys} prefix={prefix} />
+          <Limits limits={value.limits} />
         </>
       )}
     </div>

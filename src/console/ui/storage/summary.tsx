@@ -8,14 +8,15 @@ import { health, thisMember } from "../member/health.ts";
 import { Bar } from "./bar.tsx";
 import { texts } from "./texts.ts";
 
-const CHECKS = ["nospace-alarm", "quota", "quota-forecast", "memory"];
+const QUOTA_CHECKS = ["nospace-alarm", "quota", "quota-forecast"];
+const CHECKS = [...QUOTA_CHECKS, "memory", "limits-not-enforced", "prefix-limit"];
 
 export function Summary({ storage }: { readonly storage: StorageResponse }) {
   const { storeBytes, quotaBytes, autoCompaction: policy, autopilot, compactRevision } = storage;
   const findings = health.value.value?.findings.filter(({ check }) => CHECKS.includes(check)) ?? [];
   const { quota, vitals } = thisMember.value ?? {};
   const fullIn = quota?.fullInSeconds ?? 0;
-  const showsForecast = fullIn > 0 && !autopilot && findings.every(({ check }) => check === "memory");
+  const showsForecast = fullIn > 0 && !autopilot && !findings.some(({ check }) => QUOTA_CHECKS.includes(check));
   return (
     <>
       <h1>
