@@ -90,6 +90,7 @@ export interface ConsoleCalls extends ClusterCalls, JobsCalls, LocksCalls, Stora
   history: [HistoryRequest, HistoryResponse];
   deleted: [DeletedRequest, DeletedResponse];
   changes: [ChangesRequest, ChangesResponse];
+  compare: [CompareRequest, CompareResponse];
   activity: [ActivityRequest, ActivityResponse];
   times: [TimesRequest, TimesResponse];
   access: [AccessRequest, AccessResponse];
@@ -308,6 +309,23 @@ export interface ChangeGroup {
   /** At most 1000 are listed. */
   readonly changes: readonly (KeyChange & { readonly previousSize?: number })[];
   readonly count: number;
+}
+
+export interface CompareRequest {
+  readonly prefix?: Bytes;
+  /** The revisions to compare. Either may be the older one. */
+  readonly base: Int64;
+  readonly target: Int64;
+  /** Differences per response: 1 to 1000, default 100. */
+  readonly limit?: number;
+  readonly from?: Next;
+}
+
+export type DifferenceKind = "added" | "changed" | "removed";
+
+export interface CompareResponse extends Page {
+  /** In key order. A key that has the same value at both revisions is not listed. */
+  readonly differences: readonly { readonly key: Bytes; readonly kind: DifferenceKind }[];
 }
 
 export interface ActivityRequest {

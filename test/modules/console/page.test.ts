@@ -713,6 +713,8 @@ describe("the console's page", { timeout: 300_000 }, () => {
         await page.press("Enter");
         await page.sees("All clients must then authenticate");
         await page.type("secret");
+        await page.press("Tab");
+        await page.type("secret");
         await page.press("Enter");
         await page.sees("Signed in as root");
         await page.button("New role");

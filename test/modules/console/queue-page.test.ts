@@ -242,10 +242,8 @@ describe("a queue's page", { timeout: 300_000 }, () => {
       await page.page.locator("input[type=password]").fill("pw");
       await page.press("Enter");
       await page.sees("ECONNREFUSED");
-      await unlock(page);
-      await confirm(page, "Retry job-000000");
-      await page.sees(page.page.getByRole("dialog").getByText("permission denied"));
-      await page.press("Escape");
+      await page.sees("Read-only");
+      expect(await page.page.getByRole("button", { name: "Retry job-000000" }).isDisabled()).toBe(true);
       await page.go("#/jobs/?view=audit");
       await page.sees(page.page.getByRole("heading", { name: "audit" }));
       await page.sees("permission denied");

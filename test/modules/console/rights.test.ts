@@ -66,6 +66,7 @@ test("calls that return key names require read permission for all of them", asyn
     (prefix: object, who?: CallContext) => request("search", { text: b64("a"), ...prefix }, who),
     (prefix: object, who?: CallContext) => request("deleted", prefix, who),
     (prefix: object, who?: CallContext) => request("changes", prefix, who),
+    (prefix: object, who?: CallContext) => request("compare", { base: "1", target: "3", ...prefix }, who),
     (prefix: object, who?: CallContext) => request("activity", prefix, who),
   ] as const;
   for (const call of calls) {

@@ -1,6 +1,7 @@
 /** What the page makes of bytes: nothing is lost on the way to people's eyes and back. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { keyPath } from "../../../src/client/index.ts";
 import {
   fromBase64,
   fromText,
@@ -11,7 +12,9 @@ import {
   toText,
   typed,
 } from "../../../src/console/ui/bytes/byte-text.ts";
+import { draftOf, edited, textOf } from "../../../src/console/ui/bytes/draft.ts";
 import { indented, onOneLine } from "../../../src/console/ui/bytes/json-layout.ts";
+import { asPart, partsOf } from "../../../src/console/ui/bytes/key-parts.ts";
 import { hexLines, prettyJson, recognise } from "../../../src/console/ui/bytes/values.ts";
 import { addressOf, readAddress } from "../../../src/console/ui/member/address.ts";
 
@@ -91,6 +94,46 @@ describe("values", () => {
   });
 });
 
+describe("a draft", () => {
+  const lines = fc.array(fc.constantFrom("a", "\r", "\n", "\r\n")).map((pieces) => pieces.join(""));
+
+  it("keeps the line endings outside a replaced selection", () => {
+    fc.assert(
+      fc.property(lines, fc.nat(), fc.nat(), fc.constantFrom("", "Z"), (stored, a, b, input) => {
+        const units = stored.match(/\r\n|./gs) ?? [];
+        const [from = 0, to = 0] = [a, b].map((n) => n % (units.length + 1)).sort((x, y) => x - y);
+        const draft = draftOf(stored);
+        const text = draft.text.slice(0, from) + input + draft.text.slice(to);
+        expect(textOf(edited(draft, text, from + input.length))).toBe([...units.slice(0, from), input, ...units.slice(to)].join(""));
+      }),
+    );
+  });
+
+  it("gives a new line the ending of its neighbors", () => {
+    expect(textOf(edited(draftOf("a\r\nb"), "a\nb\n", 4))).toBe("a\r\nb\r\n");
+  });
+});
+
+describe("a key that keyPath has built", () => {
+  const date = fc.date({ min: new Date(0), max: new Date(4e12), noInvalidDate: true });
+  const parts = fc.array(fc.oneof(fc.string({ minLength: 1 }), fc.integer(), date), { minLength: 2 });
+
+  it("is shown by its parts, and found by each of them", () => {
+    fc.assert(
+      fc.property(parts, (all) => {
+        const key = keyPath(...all);
+        const plain = all.map((part) => (part instanceof Date ? part.toISOString() : String(part)));
+        expect(partsOf(key)).toEqual(plain.map((text, at) => (typeof all[at] === "string" ? `"${shown(text)}"` : text)));
+        expect(plain.filter((text) => !key.includes(text) && !key.includes(asPart(text)))).toEqual([]);
+      }),
+    );
+  });
+
+  it("is distinguished from other keys", () => {
+    for (const key of ["", "a/b", "a%20b", "price$", "a/#general", "a$b$/c"]) expect(partsOf(key)).toEqual([]);
+  });
+});
+
 describe("JSON that is stored on one line", () => {
   it.each(['{"id":12345678901234567890,"id":1.50,"a: b, c":[{},[],"\\u00e9\\""]}', '{"python": [1, 2], "b": {"c": null}}', "[true]\n"])(
     "is indented for editing and joined again byte for byte: %s",
@@ -110,8 +153,8 @@ describe("JSON that is stored on one line", () => {
   });
 
   it("is distinguished from other values, which keep their layout", () => {
-    for (const text of ['{\n"a": 1}', "12", '{"a": 1', "[text]"]) expect(indented(text)).toBeUndefined();
-    expect(onOneLine('{\n  "a": oops\n}', '{"a":1}')).toBe('{\n  "a": oops\n}');
+    for (const text of ['{\n"a": 1}', "12", '{"a": 1', "[text]", '{ "a": 1 }']) expect(indented(text)).toBeUndefined();
+    expect(onOneLine('{\n  "a": oops\n}', '{"a":1}')).toBe('{"a":oops}');
   });
 
   it("stays small when it is deeply nested", () => {

@@ -12,6 +12,7 @@ import { about } from "./about.ts";
 import { access } from "./access.ts";
 import { keys, tree } from "./browse.ts";
 import { activity, changes } from "./changes.ts";
+import { compare } from "./compare.ts";
 import { ConcurrencyLimiter } from "./concurrency-limiter.ts";
 import type { ConsoleCore, ConsoleHandler, ConsoleParts } from "./console-core.ts";
 import { follow } from "./follow.ts";
@@ -40,6 +41,7 @@ const HANDLERS = {
   history,
   deleted,
   changes,
+  compare,
   activity,
   locks,
   leases,
@@ -86,7 +88,7 @@ const SHARED: ReadonlySet<ConsoleHandler> = new Set([
   storage,
   series,
 ]);
-const SCANNING: ReadonlySet<ConsoleHandler> = new Set([search, deadJobs, keyJobs, cancelKeyCount, cancelKeyTxn]);
+const SCANNING: ReadonlySet<ConsoleHandler> = new Set([search, compare, deadJobs, keyJobs, cancelKeyCount, cancelKeyTxn]);
 const FRESH_MS = 1000;
 /**
  * Longer cache lifetimes for the most expensive calls. A new revision does not invalidate these:

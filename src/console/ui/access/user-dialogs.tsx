@@ -43,21 +43,38 @@ export function ChangePassword({ user, close }: UserTaskProps) {
       isReady={password !== ""}
       run={() => callV3("auth/user/changepw", { name: user, password })}
     >
-      <Password value={password} change={setPassword} autofocus />
+      <RepeatedPassword change={setPassword} />
     </ConfirmDialog>
   );
 }
 
+/** A mistyped root password would lock the user out. Reports "" until both inputs are equal. */
+function RepeatedPassword({ change }: Pick<PasswordProps, "change">) {
+  const [[first, second], setBoth] = useState<readonly [string, string]>(["", ""]);
+  const update = (one: string, other: string): void => {
+    setBoth([one, other]);
+    change(one === other ? one : "");
+  };
+  return (
+    <>
+      <Password value={first} change={(value) => update(value, second)} autofocus />
+      <Password label={texts.repeatPassword} value={second} change={(value) => update(first, value)} />
+      {!first.startsWith(second) && <p class="warning">{texts.passwordsDiffer}</p>}
+    </>
+  );
+}
+
 interface PasswordProps {
+  readonly label?: string;
   readonly value: string;
   readonly change: (value: string) => void;
   readonly autofocus?: boolean;
 }
 
-function Password({ value, change, autofocus = false }: PasswordProps) {
+function Password({ label = texts.password, value, change, autofocus = false }: PasswordProps) {
   return (
     <label>
-      {texts.password}
+      {label}
       <input
         type="password"
         value={value}
@@ -102,7 +119,8 @@ export function ChooseRoles({ user, has, all, close }: ChooseRolesProps) {
     >
       <fieldset class="plain">
         <legend class="hidden">{texts.roles}</legend>
-        {all.map((role, at) => (
+        {/* The root role can be granted without having been created. */}
+        {[...new Set([...all, ROOT])].map((role, at) => (
           <label key={role} class="check">
             <input type="checkbox" autofocus={at === 0} checked={chosen.has(role)} onChange={() => flip(role)} /> {role}
           </label>
@@ -136,7 +154,7 @@ export function EnableAuth({ close }: { readonly close: () => void }) {
       run={enableAuth}
     >
       <p>{texts.enableAuthEffect}</p>
-      <Password value={password} change={setPassword} autofocus />
+      <RepeatedPassword change={setPassword} />
     </ConfirmDialog>
   );
 }

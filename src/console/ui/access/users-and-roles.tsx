@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import { fromBase64 } from "../bytes/byte-text.ts";
 import { callV3 } from "../member/calls.ts";
 import { useFresh } from "../member/polling.ts";
-import { ErrorMessage } from "../parts/error-message.tsx";
+import { ListState } from "../parts/list-state.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 import { Ranges } from "./ranges.tsx";
@@ -19,8 +19,8 @@ interface Permission {
   readonly range_end?: string;
 }
 
-/** The API needs one request per user and role, so only the first `SHOWN` of each are read. */
-async function readUsersAndRoles(signal: AbortSignal) {
+/** The API needs one request per user and role, so only the first `shown` of each are read. */
+async function readUsersAndRoles(shown: number, signal: AbortSignal) {
   const users = (await callV3<{ users?: readonly string[] }>("auth/user/list", {}, signal)).users ?? [];
   const roles = (await callV3<{ roles?: readonly string[] }>("auth/role/list", {}, signal)).roles ?? [];
   const rolesOf = async (name: string) => {
@@ -32,9 +32,10 @@ async function readUsersAndRoles(signal: AbortSignal) {
     return { role, perm: response.perm ?? [] };
   };
   return {
-    users: await Promise.all(users.slice(0, SHOWN).map(rolesOf)),
-    roles: await Promise.all(roles.slice(0, SHOWN).map(rangesOf)),
-    hidden: Math.max(0, users.length - SHOWN) + Math.max(0, roles.length - SHOWN),
+    users: await Promise.all(users.slice(0, shown).map(rolesOf)),
+    roles: await Promise.all(roles.slice(0, shown).map(rangesOf)),
+    roleNames: roles,
+    hidden: Math.max(0, users.length - shown) + Math.max(0, roles.length - shown),
   };
 }
 
@@ -42,7 +43,8 @@ type RenderDialog = (close: () => void) => VNode;
 
 /** `reload` fetches the current user's permissions again. */
 export function UsersAndRoles({ reload }: { readonly reload: () => void }) {
-  const people = useFresh("people", readUsersAndRoles);
+  const [shown, setShown] = useState(SHOWN);
+  const people = useFresh("people", (signal) => readUsersAndRoles(shown, signal), { changed: shown });
   const [dialog, setDialog] = useState<RenderDialog | undefined>(undefined);
   const { value } = people;
   const open = (next: RenderDialog): void => whenUnlocked(() => setDialog(() => next));
@@ -54,7 +56,16 @@ export function UsersAndRoles({ reload }: { readonly reload: () => void }) {
   return (
     <section class="panel padded" aria-label={texts.usersAndRoles}>
       <h2>{texts.usersAndRoles}</h2>
-      <ErrorMessage error={people.error} at={people.at} />
+      <ListState
+        of={people}
+        count={value?.users.length ?? 0}
+        partial={value !== undefined && value.hidden > 0 && texts.peopleNotShown(value.hidden)}
+      />
+      {value !== undefined && value.hidden > 0 && (
+        <button type="button" onClick={() => setShown(shown + SHOWN)}>
+          {texts.showMore}
+        </button>
+      )}
       {value !== undefined && (
         <div class="ways">
           <div>
@@ -62,7 +73,7 @@ export function UsersAndRoles({ reload }: { readonly reload: () => void }) {
             {value.users.length === 0 && <p class="muted">{texts.noUsers}</p>}
             <ul class="plain people">
               {value.users.map((user) => (
-                <User key={user.name} name={user.name} roles={user.roles} all={value.roles.map(({ role }) => role)} open={open} />
+                <User key={user.name} name={user.name} roles={user.roles} all={value.roleNames} open={open} />
               ))}
             </ul>
             <DialogButton open={open} dialog={(done) => <AddUser close={done} />}>
@@ -88,7 +99,6 @@ export function UsersAndRoles({ reload }: { readonly reload: () => void }) {
           {texts.disableAuth} …
         </DialogButton>
       </p>
-      {value !== undefined && value.hidden > 0 && <p class="muted">{texts.andMore(String(value.hidden))}</p>}
       {dialog?.(close)}
     </section>
   );

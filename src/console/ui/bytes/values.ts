@@ -11,6 +11,8 @@ export interface Recognised {
   readonly name: string;
   /** Why the value cannot be edited in the console, if it cannot. */
   readonly readOnlyReason?: string;
+  /** Another program owns the key, so the console neither deletes it nor writes an old version. */
+  readonly isManaged?: boolean;
 }
 
 /** The magic prefix of objects stored by Kubernetes. */
@@ -21,14 +23,21 @@ export function recognise(bytes: ByteText): Recognised {
     return {
       form: "yaml",
       name: "Kubernetes object",
+      isManaged: true,
       readOnlyReason: "Kubernetes stores this object in its own binary format. Edit it with kubectl.",
     };
   }
   if (bytes.startsWith("k8s:enc:")) {
-    return { form: "hex", name: "Encrypted by Kubernetes", readOnlyReason: "Only the Kubernetes API server can decrypt this value." };
+    return {
+      form: "hex",
+      name: "Encrypted by Kubernetes",
+      isManaged: true,
+      readOnlyReason: "Only the Kubernetes API server can decrypt this value.",
+    };
   }
   const text = toText(bytes);
-  if (text === undefined || /[^\P{Cc}\s]/u.test(text)) return { form: "hex", name: "binary" };
+  if (text === undefined || /[^\P{Cc}\s]/u.test(text))
+    return { form: "hex", name: "Binary value", readOnlyReason: "The editor handles only text. Change it with a client." };
   return /^\s*[[{]/.test(text) && isJson(text) ? { form: "json", name: "JSON" } : { form: "text", name: "text" };
 }
 
@@ -89,13 +98,13 @@ function kindOf(piece: string): Token["kind"] {
 }
 
 /** A hex dump with 16 bytes per line: offset, hexadecimal bytes and printable characters. */
-export function hexLines(bytes: ByteText): string {
+export function hexLines(bytes: ByteText, offset = 0): string {
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += 16) {
     const part = bytes.slice(at, at + 16);
     const codes = [...part].map((character) => character.charCodeAt(0).toString(16).padStart(2, "0"));
     const halves = `${codes.slice(0, 8).join(" ").padEnd(23)}  ${codes.slice(8).join(" ").padEnd(23)}`;
-    lines.push(`${at.toString(16).padStart(8, "0")}  ${halves}  ${part.replace(/[^ -~]/g, "·")}`);
+    lines.push(`${(offset + at).toString(16).padStart(8, "0")}  ${halves}  ${part.replace(/[^ -~]/g, "·")}`);
   }
   return lines.join("\n");
 }

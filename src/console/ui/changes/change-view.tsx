@@ -1,4 +1,4 @@
-/** Shows the diff of one change to one key. */
+/** Shows how one key differs between two revisions. */
 import type { ByteText } from "../bytes/byte-text.ts";
 import { addressOf } from "../member/address.ts";
 import { useFresh } from "../member/polling.ts";
@@ -7,17 +7,10 @@ import { readKey } from "../member/writes.ts";
 import { Difference } from "../parts/difference.tsx";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { Secret } from "../parts/secret.tsx";
 import { texts } from "../texts.ts";
 
 export function ChangeView({ bytes, revision }: { readonly bytes: ByteText; readonly revision: string }) {
-  const before = String(BigInt(revision) - 1n);
-  const states = useFresh(`${revision} ${bytes}`, async (signal) => {
-    const [then, after] = await Promise.all([
-      before === "0" ? undefined : readKey(bytes, before, signal),
-      readKey(bytes, revision, signal),
-    ]);
-    return { then, after };
-  });
   return (
     <article class="change-view">
       <header>
@@ -28,22 +21,45 @@ export function ChangeView({ bytes, revision }: { readonly bytes: ByteText; read
           ✕
         </button>
       </header>
-      <p class="muted">
-        {texts.inRevision(revision)}{" "}
-        {states.value !== undefined && whatHappened(states.value.then !== undefined, states.value.after !== undefined)}
-      </p>
-      <ErrorMessage error={states.error} />
-      {states.value === undefined ? (
-        states.error === undefined && <Loading />
+      <KeyDifference bytes={bytes} from={String(BigInt(revision) - 1n)} to={revision} heading={texts.inRevision(revision)} />
+    </article>
+  );
+}
+
+interface KeyDifferenceProps {
+  readonly bytes: ByteText;
+  readonly from: string;
+  readonly to: string;
+  /** Precedes the kind of the change. Without it, the kind is not shown. */
+  readonly heading?: string;
+}
+
+export function KeyDifference({ bytes, from, to, heading }: KeyDifferenceProps) {
+  const { value, error } = useFresh(`${from} ${to} ${bytes}`, async (signal) => {
+    const [before, after] = await Promise.all([from === "0" ? undefined : readKey(bytes, from, signal), readKey(bytes, to, signal)]);
+    return { before, after };
+  });
+  return (
+    <>
+      {heading !== undefined && (
+        <p class="muted">
+          {heading} {value !== undefined && whatHappened(value.before !== undefined, value.after !== undefined)}
+        </p>
+      )}
+      <ErrorMessage error={error} />
+      {value === undefined ? (
+        error === undefined && <Loading />
       ) : (
-        <Difference before={states.value.then?.value ?? ""} after={states.value.after?.value ?? ""} />
+        <Secret of={bytes}>
+          <Difference before={value.before?.value ?? ""} after={value.after?.value ?? ""} />
+        </Secret>
       )}
       <p>
         <a href={addressOf({ page: "keys", prefix: "", key: bytes })}>{texts.keyAndHistory}</a>
         {" · "}
-        <a href={addressOf({ page: "keys", prefix: "", key: bytes, at: revision })}>{texts.browseAtRevision}</a>
+        <a href={addressOf({ page: "keys", prefix: "", key: bytes, at: to })}>{texts.browseAtRevision}</a>
       </p>
-    </article>
+    </>
   );
 }
 

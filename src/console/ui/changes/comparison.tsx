@@ -1,66 +1,75 @@
-/** Shows the net difference between two revisions under a prefix. */
-import { useState } from "preact/hooks";
+/**
+ * Shows how the keys under a prefix differ between two revisions. The revisions and the open key are
+ * in the address, so Back and bookmarks return to the result.
+ */
+import { useLayoutEffect, useState } from "preact/hooks";
 import { plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64 } from "../bytes/byte-text.ts";
-import type { AboutResponse } from "../contract.ts";
-import { addressOf } from "../member/address.ts";
-import { type CallError, call } from "../member/calls.ts";
+import type { AboutResponse, DifferenceKind } from "../contract.ts";
+import { fullPage } from "../member/full-pages.ts";
+import { useFresh } from "../member/polling.ts";
+import { go, route } from "../member/route.ts";
 import { download } from "../parts/download.ts";
-import { ErrorMessage } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { ListState } from "../parts/list-state.tsx";
 import { texts } from "../texts.ts";
+import { KeyDifference } from "./change-view.tsx";
 
-/** The maximum number of changes to scan. */
-const CHANGES_MAX = 50_000;
+const KINDS = ["added", "changed", "removed"] as const;
+/** The comparison stops after this many differences. */
+const DIFFERENCES_MAX = 50_000;
 const SHOWN = 500;
 
-type Kind = "added" | "changed" | "removed";
-
 interface Result {
-  readonly after: string;
-  readonly upTo: string;
-  readonly kinds: Readonly<Record<Kind, readonly ByteText[]>>;
-  /** The scan stopped at `CHANGES_MAX`. */
+  readonly base: string;
+  readonly target: string;
+  readonly kinds: Readonly<Record<DifferenceKind, readonly ByteText[]>>;
+  readonly count: number;
   readonly isCut: boolean;
 }
 
 export function Comparison({ prefix, status }: { readonly prefix: ByteText; readonly status: AboutResponse }) {
   const newest = status.revision;
   const oldest = String(Math.max(1, Number(status.compactRevision)));
-  const [after, setAfter] = useState(oldest);
-  const [upTo, setUpTo] = useState(newest);
-  const [result, setResult] = useState<Result | undefined>(undefined);
-  const [error, setError] = useState<CallError | undefined>(undefined);
-  const [looked, setLooked] = useState<number | undefined>(undefined);
-  const compare = async (event: Event): Promise<void> => {
+  const [span, base = oldest, target = newest] = /^(\d+)-(\d+)$/.exec(route.value.span ?? "") ?? [];
+  const [input, setInput] = useState({ base, target });
+  useLayoutEffect(() => setInput({ base, target }), [span]);
+  const result = useFresh(`${span}`, (signal) => compare(prefix, base, target, signal), { wanted: span !== undefined });
+  const submit = (event: Event): void => {
     event.preventDefault();
-    setLooked(0);
-    setError(undefined);
-    try {
-      setResult(await netChanges(prefix, after, upTo, setLooked));
-    } catch (reason) {
-      setError(reason as CallError);
-    }
-    setLooked(undefined);
+    go({ span: `${Number(input.base)}-${Number(input.target)}`, key: undefined });
   };
+  const field = (label: string, name: keyof typeof input) => (
+    <label>
+      {label}
+      <input
+        type="number"
+        min={oldest}
+        max={newest}
+        required
+        value={input[name]}
+        onInput={(event) => setInput({ ...input, [name]: event.currentTarget.value })}
+      />
+    </label>
+  );
   return (
     <section aria-label={texts.compareRevisions}>
       <h2>{texts.comparisonOf(prefix)}</h2>
-      <form class="tools compare-form" onSubmit={(event) => void compare(event)}>
-        <label>
-          {texts.fromRevision}
-          <input type="number" min={oldest} max={newest} required value={after} onInput={(event) => setAfter(event.currentTarget.value)} />
-        </label>
-        <label>
-          {texts.toRevision}
-          <input type="number" min={oldest} max={newest} required value={upTo} onInput={(event) => setUpTo(event.currentTarget.value)} />
-        </label>
-        <button type="submit" class="main" disabled={looked !== undefined}>
-          {looked === undefined ? texts.compare : texts.changesScanned(looked)}
+      <form class="tools compare-form" onSubmit={submit}>
+        {field(texts.fromRevision, "base")}
+        {field(texts.toRevision, "target")}
+        <button type="submit" class="main">
+          {texts.compare}
         </button>
       </form>
-      <ErrorMessage error={error} />
-      {result !== undefined && <Net result={result} prefix={prefix} />}
+      {span !== undefined && (
+        <ListState
+          of={result}
+          count={result.value?.count ?? 0}
+          partial={result.value?.isCut === true && texts.comparisonStopped(result.value.count)}
+        />
+      )}
+      {result.value !== undefined && <Net result={result.value} prefix={prefix} />}
     </section>
   );
 }
@@ -72,47 +81,33 @@ function Net({ result, prefix }: { readonly result: Result; readonly prefix: Byt
       <p role="status">
         <b class="added">{texts.addedCount(added.length)}</b>, <b>{texts.changedCount(changed.length)}</b>,{" "}
         <b class="removed">{texts.removedCount(removed.length)}</b>
-        {result.isCut && <span class="muted"> {texts.newestOnly(CHANGES_MAX)}</span>}
       </p>
       <p>
         <button type="button" onClick={() => exportLines(result)}>
           {texts.exportLines}
         </button>
       </p>
-      {(["added", "changed", "removed"] as const).map((kind) => (
-        <Keys
-          key={kind}
-          title={texts.kinds[kind]}
-          keys={result.kinds[kind]}
-          prefix={prefix}
-          at={kind === "removed" ? result.after : result.upTo}
-        />
+      {KINDS.map((kind) => (
+        <Keys key={kind} kind={kind} result={result} prefix={prefix} />
       ))}
     </>
   );
 }
 
-function Keys({
-  title,
-  keys,
-  prefix,
-  at,
-}: {
-  readonly title: string;
-  readonly keys: readonly ByteText[];
-  readonly prefix: ByteText;
-  readonly at: string;
-}) {
+function Keys({ kind, result, prefix }: { readonly kind: DifferenceKind; readonly result: Result; readonly prefix: ByteText }) {
+  const keys = result.kinds[kind];
+  const open = route.value.key;
   if (keys.length === 0) return null;
   return (
     <>
-      <h3>{title}</h3>
+      <h3>{texts.kinds[kind]}</h3>
       <ul class="plain keys">
         {keys.slice(0, SHOWN).map((key) => (
           <li key={key}>
-            <a href={addressOf({ page: "keys", prefix: "", key, at })}>
+            <button type="button" class="link" aria-expanded={key === open} onClick={() => go({ key: key === open ? undefined : key })}>
               <KeyName bytes={key} below={prefix} />
-            </a>
+            </button>
+            {key === open && <KeyDifference bytes={key} from={result.base} to={result.target} />}
           </li>
         ))}
       </ul>
@@ -121,36 +116,27 @@ function Keys({
   );
 }
 
-/** Derives each key's net change from its first and last change between the two revisions. */
-async function netChanges(prefix: ByteText, after: string, upTo: string, onProgress: (looked: number) => void): Promise<Result> {
-  const found = new Map<string, { wasThere: boolean; isThere: boolean }>();
-  let looked = 0;
+async function compare(prefix: ByteText, base: string, target: string, signal: AbortSignal): Promise<Result> {
+  const kinds: Record<DifferenceKind, ByteText[]> = { added: [], changed: [], removed: [] };
+  let count = 0;
   let from: string | undefined;
   do {
-    const page = await call("changes", { prefix: toBase64(prefix), after, upTo, limit: 1000, ...(from === undefined ? {} : { from }) });
-    for (const change of page.groups.flatMap((group) => group.changes)) {
-      const wasThere = change.type === "delete" || change.version !== "1";
-      const known = found.get(change.key);
-      if (known === undefined) found.set(change.key, { wasThere, isThere: change.type === "put" });
-      // Changes arrive newest first, so the last one seen shows whether the key existed before.
-      else known.wasThere = wasThere;
-      looked += 1;
-    }
-    onProgress(looked);
+    const page = await fullPage(
+      "compare",
+      { prefix: toBase64(prefix), base, target, limit: 1000, ...(from === undefined ? {} : { from }) },
+      signal,
+    );
+    for (const { key, kind } of page.differences) kinds[kind].push(fromBase64(key));
+    count += page.differences.length;
     from = page.next;
-  } while (from !== undefined && looked < CHANGES_MAX);
-  const kinds: Record<Kind, ByteText[]> = { added: [], changed: [], removed: [] };
-  for (const [key, { wasThere, isThere }] of found) {
-    if (wasThere || isThere) kinds[wasThere ? (isThere ? "changed" : "removed") : "added"].push(fromBase64(key));
-  }
-  for (const keys of Object.values(kinds)) keys.sort();
-  return { after, upTo, kinds, isCut: from !== undefined };
+  } while (from !== undefined && count < DIFFERENCES_MAX);
+  return { base, target, kinds, count, isCut: from !== undefined };
 }
 
 /** Exports one JSON line per key, with the key in both readable and base64 form. */
-function exportLines({ after, upTo, kinds }: Result): void {
+function exportLines({ base, target, kinds, isCut }: Result): void {
   const lines = Object.entries(kinds).flatMap(([kind, keys]) =>
     keys.map((key) => JSON.stringify({ kind, key: shown(key), base64: toBase64(key) })),
   );
-  download(`${lines.join("\n")}\n`, `changes-${after}-${upTo}.jsonl`);
+  download(`${lines.join("\n")}\n`, `changes-${base}-${target}${isCut ? "-incomplete" : ""}.jsonl`);
 }

@@ -3,7 +3,7 @@
  * two revisions.
  */
 
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { count, moment } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64, typed } from "../bytes/byte-text.ts";
 import type { ChangeGroup } from "../contract.ts";
@@ -11,8 +11,11 @@ import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { useResponse } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
-import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
+import { useCursors } from "../parts/cursor-paging.tsx";
+import { Size } from "../parts/error-message.tsx";
+import { HistoryEnd } from "../parts/history-end.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { ListState } from "../parts/list-state.tsx";
 import { useOwnPrefix } from "../parts/own-folders.tsx";
 import { texts } from "../texts.ts";
 import { ChangeView } from "./change-view.tsx";
@@ -23,9 +26,14 @@ const SHOWN = 100;
 export function ChangesPage() {
   const { key, view } = route.value;
   const { prefix, wanted, chooser } = useOwnPrefix();
+  // The timeline uses the prefix of the address, so a restricted user's folder must be in it.
+  const isImplied = prefix !== route.value.prefix;
+  useEffect(() => {
+    if (isImplied) go({ prefix }, { replace: true });
+  }, [isImplied, prefix]);
   const at = past.value;
-  const [older, setOlder] = useState<readonly string[]>([]);
-  const from = older.at(-1);
+  const cursors = useCursors(`${at} ${prefix}`);
+  const { from } = cursors.page;
   const request = {
     prefix: toBase64(prefix),
     limit: SHOWN,
@@ -35,6 +43,7 @@ export function ChangesPage() {
   const changes = useFullPage("changes", request, { wanted, changed: at === undefined && from === undefined ? about.value?.revision : 0 });
   const writes = useResponse("writes", {}, { changed: about.value?.revision });
   const authors = new Map(writes.value?.writes.map((write) => [write.succeeded ? write.revision : undefined, write.user ?? write.address]));
+  const groups = changes.value?.groups ?? [];
   const isComparing = view === "compare";
   const isOpen = key !== undefined && view !== undefined && !isComparing;
   return (
@@ -45,51 +54,29 @@ export function ChangesPage() {
           <button
             type="button"
             aria-pressed={isComparing}
-            onClick={() => go({ view: isComparing ? undefined : "compare", key: undefined })}
+            onClick={() => go({ view: isComparing ? undefined : "compare", key: undefined, span: undefined })}
           >
             {texts.compareRevisions}
           </button>
         </div>
         {chooser}
-        <ErrorMessage error={changes.error} at={changes.at} />
-        {wanted && changes.value === undefined && changes.error === undefined && <Loading />}
-        {changes.value !== undefined && (
-          <>
-            <ol class="groups">
-              {changes.value.groups.map((group) => (
-                <Group
-                  key={group.revision}
-                  group={group}
-                  author={authors.get(group.revision)}
-                  prefix={prefix}
-                  chosen={isOpen ? `${view} ${key}` : ""}
-                />
-              ))}
-            </ol>
-            <p class="muted end">
-              {older.length > 0 && (
-                <button type="button" onClick={() => setOlder(older.slice(0, -1))}>
-                  {texts.newer}
-                </button>
-              )}{" "}
-              {changes.value.next === undefined ? (
-                changes.value.groups.length === 0 && older.length === 0 ? (
-                  texts.noChanges
-                ) : (
-                  texts.historyBegins(changes.value.compactRevision)
-                )
-              ) : (
-                <button type="button" onClick={() => changes.value?.next !== undefined && setOlder([...older, changes.value.next])}>
-                  {texts.older}
-                </button>
-              )}
-            </p>
-          </>
-        )}
+        {wanted && <ListState of={changes} count={groups.length} empty={from === undefined && texts.noChanges} />}
+        <ol class="groups">
+          {groups.map((group) => (
+            <Group
+              key={group.revision}
+              group={group}
+              author={authors.get(group.revision)}
+              prefix={prefix}
+              chosen={isOpen ? `${view} ${key}` : ""}
+            />
+          ))}
+        </ol>
+        {(groups.length > 0 || from !== undefined) && <HistoryEnd cursors={cursors} response={changes.value} />}
       </section>
       <div class="panel detail">
         {isComparing ? (
-          about.value !== undefined && <Comparison key={toBase64(prefix)} prefix={prefix} status={about.value} />
+          wanted && about.value !== undefined && <Comparison key={toBase64(prefix)} prefix={prefix} status={about.value} />
         ) : isOpen ? (
           <ChangeView key={`${view} ${key}`} bytes={key} revision={view} />
         ) : (

@@ -1,9 +1,8 @@
 /** The layout around every page: member status, navigation, revision timeline and write lock. */
 import type { FunctionComponent } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
-import { ChangesPage } from "../changes/page.tsx";
-import { ClusterPage } from "../cluster/page.tsx";
 import { SnapshotDownload } from "../cluster/snapshot-download.tsx";
+import { useGrantPolling } from "../keys/own-ranges.ts";
 import { KeysPage } from "../keys/page.tsx";
 import { about, setAbout } from "../member/about.ts";
 import { addressOf, PAGES, type PageName } from "../member/address.ts";
@@ -13,11 +12,12 @@ import { hasTimeline, past, route } from "../member/route.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
 import { SIGNS } from "../parts/tones.ts";
-import { UnlockDialog, WriteLock } from "../parts/write-lock.tsx";
+import { WriteLock } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 import { Help } from "./help.tsx";
 import { lazyPage } from "./lazy-page.tsx";
 import { Notices } from "./notices.tsx";
+import { PendingConfirmation } from "./pending-confirmation.tsx";
 import { SearchDialog } from "./search-dialog.tsx";
 import { CurrentUser, SignIn } from "./sign-in.tsx";
 import { State, verdict } from "./state.tsx";
@@ -29,10 +29,10 @@ const EVERY_MS = 2000;
 
 const PAGE_OF: Readonly<Record<PageName, FunctionComponent>> = {
   keys: KeysPage,
-  changes: ChangesPage,
+  changes: lazyPage(async () => (await import("../changes/page.tsx")).ChangesPage),
   locks: lazyPage(async () => (await import("../locks/page.tsx")).LocksPage),
   jobs: lazyPage(async () => (await import("../jobs/page.tsx")).JobsPage),
-  cluster: ClusterPage,
+  cluster: lazyPage(async () => (await import("../cluster/page.tsx")).ClusterPage),
   storage: lazyPage(async () => (await import("../storage/page.tsx")).StoragePage),
   access: lazyPage(async () => (await import("../access/page.tsx")).AccessPage),
 };
@@ -42,6 +42,7 @@ export function Frame() {
   useLayoutEffect(() => {
     if (response.value !== undefined) setAbout(response.value);
   }, [response.value]);
+  const grantError = useGrantPolling();
   const [open, setOpen] = useState<"jump" | "help" | undefined>(undefined);
   useKeys({ "/": () => setOpen("jump"), "?": () => setOpen("help") });
   useEffect(() => {
@@ -99,12 +100,13 @@ export function Frame() {
         {hasTimeline.value && <TimeLine />}
       </div>
       <ErrorMessage error={response.error} at={response.at} />
+      <ErrorMessage error={grantError} />
       <main id="main" tabIndex={-1}>
         <Page />
       </main>
       <Notices />
       <SnapshotDownload />
-      <UnlockDialog />
+      <PendingConfirmation />
       <SignIn />
       {open === "jump" && <SearchDialog close={() => setOpen(undefined)} />}
       {open === "help" && <Help close={() => setOpen(undefined)} />}

@@ -1,51 +1,71 @@
-/** Shows the last write made in this tab, with an undo button until its history is compacted. */
+/** Shows the last write made in this tab with an undo button, and then the result of the undo. */
 import { useState } from "preact/hooks";
 import { about } from "../member/about.ts";
-import type { CallError } from "../member/calls.ts";
 import { type Done, done, forget } from "../member/writes.ts";
 import { inWords } from "../parts/commands.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
+import { useAction } from "../parts/use-action.ts";
+import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
+
+interface Attempt {
+  readonly entry: Done;
+  /** Absent while the undo runs, and if its call has failed. */
+  readonly result?: boolean | string;
+  /** The writes that remained. A new write replaces the notice. */
+  readonly remaining?: readonly Done[];
+}
 
 export function Notices() {
   const compacted = BigInt(about.value?.compactRevision ?? -1);
-  // Undoing a write needs the previous revision, so that must not be compacted either.
-  const open = done.value.filter((entry) => BigInt(entry.revision) > compacted + 1n);
-  const last = open.at(-1);
-  const [isBusy, setBusy] = useState(false);
-  const [failure, setFailure] = useState<{ entry: Done; error?: CallError } | undefined>(undefined);
-  const undo = async (entry: Done): Promise<void> => {
-    setBusy(true);
-    try {
-      if (await entry.undo()) {
-        forget(entry);
-        setFailure(undefined);
-      } else setFailure({ entry });
-    } catch (error) {
-      setFailure({ entry, error: error as CallError });
-    }
-    setBusy(false);
+  // Only a folder's old values are read from the history. The page holds those of single keys.
+  const last = done.value.findLast(({ what, revision }) => what !== "deleted-folder" || BigInt(revision) > compacted);
+  const [attempt, setAttempt] = useState<Attempt | undefined>(undefined);
+  const { run, isBusy, error } = useAction();
+  const undo = (): void => {
+    if (last === undefined || !allowWriting.peek()) return;
+    whenUnlocked(() =>
+      run(async () => {
+        setAttempt({ entry: last });
+        const result = await last.undo(last.revision);
+        forget(last);
+        setAttempt({ entry: last, result, remaining: done.peek() });
+      }),
+    );
   };
-  useKeys({ u: () => last !== undefined && !isBusy && void undo(last) });
+  useKeys({ u: ({ repeat }) => repeat || undo() });
+  // The result takes the place of the button, so a double click cannot undo the previous write too.
+  const finished = attempt?.remaining === done.value ? attempt : undefined;
+  const entry = finished?.entry ?? last;
   return (
     <div class="notices" role="status">
-      {last !== undefined && (
+      {entry !== undefined && (
         <div class="notice">
+          {finished?.result === false && <p class="trouble">{texts.notUndone}</p>}
+          {typeof finished?.result === "string" && <p>{finished.result}</p>}
+          {attempt?.entry === entry && <ErrorMessage error={error} />}
           <span>
             <span class="good" aria-hidden="true">
               ✓
             </span>{" "}
-            {texts.did[last.what](inWords(last.key), last.count)}
+            {texts.did[entry.what](inWords(entry.key), entry.count)}
           </span>
-          <button type="button" disabled={isBusy} onClick={() => void undo(last)}>
-            {isBusy ? texts.undoing : texts.undo} <kbd>u</kbd>
-          </button>
-          <button type="button" class="quiet" aria-label={texts.close} onClick={() => forget(last)}>
+          {finished === undefined ? (
+            <button type="button" disabled={isBusy || !allowWriting.value} onClick={undo}>
+              {isBusy ? texts.undoing : texts.undo} <kbd>u</kbd>
+            </button>
+          ) : (
+            <strong>{finished.result === false ? texts.stillDone : texts.undone}</strong>
+          )}
+          <button
+            type="button"
+            class="quiet"
+            aria-label={texts.close}
+            onClick={() => (finished === undefined ? forget(entry) : setAttempt(undefined))}
+          >
             ✕
           </button>
-          {failure?.entry === last &&
-            (failure.error === undefined ? <p class="trouble">{texts.notUndone}</p> : <ErrorMessage error={failure.error} />)}
         </div>
       )}
     </div>

@@ -1,26 +1,28 @@
 /**
- * Deletes all keys under a prefix atomically, unless one was written after the preview. The preview
- * shows the count and the first and last keys. The user confirms by typing the prefix.
+ * Deletes all keys under a prefix atomically, unless one was written after the preview and the user
+ * does not insist. The preview shows the count and the first and last keys. The user confirms by
+ * typing the prefix.
  */
 import { useState } from "preact/hooks";
 import { plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64 } from "../bytes/byte-text.ts";
-import { type CallError, call } from "../member/calls.ts";
+import { call } from "../member/calls.ts";
 import { useFresh } from "../member/polling.ts";
-import { deleteFolder, didDeleteFolder } from "../member/writes.ts";
+import { deleteFolder, did } from "../member/writes.ts";
 import { commands, inWords } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { Dialog } from "../parts/dialog.tsx";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { useAction } from "../parts/use-action.ts";
 import { texts } from "../texts.ts";
-import { restoreDeletion } from "./restore.ts";
+import { undoDeletion } from "./restore.ts";
 
 const SHOWN = 5;
 
 export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; readonly close: () => void }) {
   const [name, setName] = useState("");
-  const [error, setError] = useState<CallError | undefined>(undefined);
+  const { run, error } = useAction();
   const [isChanged, setChanged] = useState(false);
   const request = { prefix: toBase64(prefix) };
   const seen = useFresh(`delete ${prefix}`, async (signal) => {
@@ -41,25 +43,25 @@ export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; rea
     };
   });
   const wanted = shown(prefix);
-  const remove = async (event: Event): Promise<void> => {
-    event.preventDefault();
-    if (seen.value === undefined || name !== wanted) return;
-    try {
-      const outcome = await deleteFolder(prefix, seen.value.revision);
-      if (outcome === undefined) {
-        setChanged(true);
-        seen.reload();
-        return;
-      }
-      didDeleteFolder(prefix, outcome.count, outcome.revision, () => restoreDeletion(prefix, outcome.revision));
-      close();
-    } catch (reason) {
-      setError(reason as CallError);
+  const isReady = seen.value !== undefined && name === wanted;
+  const remove = async (unchangedSince: string | undefined): Promise<void> => {
+    const outcome = await deleteFolder(prefix, unchangedSince);
+    if (outcome === undefined) {
+      setChanged(true);
+      seen.reload();
+      return;
     }
+    if (outcome.count > 0)
+      did({ what: "deleted-folder", key: prefix, ...outcome, undo: () => undoDeletion(prefix, outcome.revision, outcome.count) });
+    close();
+  };
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    if (isReady) run(() => remove(seen.value?.revision));
   };
   return (
     <Dialog title={texts.deleteThis(inWords(prefix))} close={close}>
-      <form onSubmit={(event) => void remove(event)}>
+      <form onSubmit={submit}>
         <ErrorMessage error={error ?? seen.error} />
         {isChanged && (
           <p class="trouble" role="alert">
@@ -67,7 +69,7 @@ export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; rea
           </p>
         )}
         {seen.value === undefined ? (
-          <Loading />
+          seen.error === undefined && <Loading />
         ) : (
           <>
             <p>
@@ -94,9 +96,14 @@ export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; rea
         <p class="muted">{texts.canBeRestored}</p>
         <Copyable text={commands.deletePrefix(prefix)} />
         <footer>
-          <button type="submit" class="danger" disabled={seen.value === undefined || name !== wanted}>
+          <button type="submit" class="danger" disabled={!isReady}>
             {seen.value === undefined ? texts.delete : texts.deleteCount(seen.value.count)}
           </button>
+          {isChanged && (
+            <button type="button" disabled={!isReady} onClick={() => run(() => remove(undefined))}>
+              {texts.deleteAnyway}
+            </button>
+          )}
         </footer>
       </form>
     </Dialog>

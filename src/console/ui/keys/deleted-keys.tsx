@@ -5,16 +5,17 @@ import { count, moment, plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import type { DeletedKey } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
-import type { CallError } from "../member/calls.ts";
+import { confirmed } from "../member/confirmation.ts";
 import { useFullPage } from "../member/full-pages.ts";
-import { go } from "../member/route.ts";
-import type { Restored } from "../member/writes.ts";
-import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
-import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
+import { allBelow, mayWriteSome } from "../member/permissions.ts";
+import { go, past } from "../member/route.ts";
+import { ErrorMessage, Size } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { ListState } from "../parts/list-state.tsx";
+import { useAction } from "../parts/use-action.ts";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
-import { restoreAll, restoreData } from "./restore.ts";
+import { allDeleted, describeRestored, type Restored, restoreData } from "./restore.ts";
 
 const SHOWN = 200;
 
@@ -22,10 +23,9 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
   const [leased, setLeased] = useState(false);
   /** The selection survives paging. */
   const [picked, setPicked] = useState<ReadonlyMap<string, DeletedKey>>(new Map());
-  const [isConfirming, setConfirming] = useState(false);
   const [progress, setProgress] = useState<number | undefined>(undefined);
   const [outcome, setOutcome] = useState<Restored | undefined>(undefined);
-  const [failure, setFailure] = useState<CallError | undefined>(undefined);
+  const action = useAction();
   const [at, setAt] = useState<readonly string[]>([]);
   const from = at.at(-1);
   const bin = useFullPage(
@@ -37,20 +37,27 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
   const isAllPicked = keys.every((key) => picked.has(key.last.key));
   const more = bin.value?.next !== undefined || at.length > 0;
 
-  const restoreNow = async (which: "picked" | "all"): Promise<void> => {
-    setConfirming(false);
+  const restore = async (chosen: readonly DeletedKey[], all?: readonly DeletedKey[]): Promise<void> => {
+    setOutcome(undefined);
     setProgress(0);
-    setFailure(undefined);
     try {
-      setOutcome(await (which === "picked" ? restoreData([...picked.values()], setProgress) : restoreAll(prefix, { leased }, setProgress)));
+      setOutcome(await restoreData(chosen, setProgress, all));
       setPicked(new Map());
       setAt([]);
-    } catch (reason) {
-      setFailure(reason as CallError);
+    } finally {
+      setProgress(undefined);
+      bin.reload();
     }
-    setProgress(undefined);
-    bin.reload();
   };
+  /** Counts the keys on all pages first. With `revision`, restores only that deletion. */
+  const restoreMany = async (revision?: string): Promise<void> => {
+    const all = await allDeleted(prefix);
+    const chosen = all.filter((key) => (revision === undefined ? leased || !key.leaseGone : key.revision === revision));
+    const title = revision === undefined ? texts.confirmRestoreAll(prefix) : texts.confirmRestoreDeletion(revision);
+    const paragraphs = [texts.restoreAllEffect(chosen.length), texts.restoreAllLeavesOut];
+    if (await confirmed({ title, paragraphs, verb: texts.restoreCount(chosen.length) })) await restore(chosen, all);
+  };
+  const start = (work: () => Promise<void>): void => whenUnlocked(() => action.run(work));
   const pick = (some: readonly DeletedKey[], isPicked: boolean): void => {
     const next = new Map(picked);
     for (const key of some) {
@@ -59,7 +66,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
     }
     setPicked(next);
   };
-  const isIdle = allowWriting.value && progress === undefined;
+  const isIdle = allowWriting.value && mayWriteSome(allBelow(prefix)) && !action.isBusy;
 
   return (
     <section class="bin" aria-label={texts.bin}>
@@ -70,11 +77,11 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
         </button>
       </header>
       <p class="muted">{texts.whatTheBinIs}</p>
-      <ErrorMessage error={failure ?? bin.error} at={bin.at} />
+      {past.value !== undefined && <p class="warning">{texts.binIsCurrent}</p>}
+      <ErrorMessage error={action.error} />
       {outcome !== undefined && (
         <p class="good" role="status">
-          ✓ {texts.restored(outcome.restored)} {outcome.kept > 0 && texts.skippedExisting(outcome.kept)}
-          {outcome.leftOut > 0 && ` ${texts.leftOut(outcome.leftOut)}`}
+          ✓ {describeRestored(outcome)}
         </p>
       )}
       <div class="tools">
@@ -82,11 +89,11 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
           type="button"
           class="main"
           disabled={!isIdle || picked.size === 0}
-          onClick={() => whenUnlocked(() => void restoreNow("picked"))}
+          onClick={() => start(() => restore([...picked.values()]))}
         >
           {progress !== undefined ? texts.restoring(progress) : picked.size > 0 ? texts.restoreCount(picked.size) : texts.restoreSelected}
         </button>
-        <button type="button" disabled={!isIdle || keys.length === 0} onClick={() => whenUnlocked(() => setConfirming(true))}>
+        <button type="button" disabled={!isIdle || keys.length === 0} onClick={() => start(restoreMany)}>
           {texts.restoreAll} …
         </button>
         <label class="check">
@@ -102,8 +109,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
           {texts.withLeased}
         </label>
       </div>
-      {bin.value === undefined && bin.error === undefined && <Loading />}
-      {bin.value !== undefined && keys.length === 0 && !more && <p>{texts.nothingDeleted(bin.value.compactRevision)}</p>}
+      <ListState of={bin} count={keys.length} empty={!more && texts.nothingDeleted(bin.value?.compactRevision ?? "")} />
       {keys.length > 0 && (
         <div class="scrolls">
           <table>
@@ -121,7 +127,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
               </tr>
             </thead>
             <tbody>
-              {keys.map((key) => (
+              {keys.map((key, row) => (
                 <tr key={key.last.key}>
                   <td>
                     <input
@@ -141,7 +147,12 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
                   </td>
                   <td>
                     {key.time === undefined ? texts.atRevision(key.revision) : moment(key.time, memberNow.value)}
-                    {key.leaseGone && <span class="muted"> {texts.withItsLease}</span>}
+                    {key.leaseGone && <span class="muted"> {texts.withItsLease}</span>}{" "}
+                    {key.revision !== keys[row - 1]?.revision && (
+                      <button type="button" class="link" disabled={!isIdle} onClick={() => start(() => restoreMany(key.revision))}>
+                        {texts.restoreDeletion} …
+                      </button>
+                    )}
                   </td>
                 </tr>
               ))}
@@ -163,17 +174,6 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
           </button>{" "}
           <span class="muted">{texts.pageOf(count(at.length * SHOWN + 1), plural(keys.length, "key"))}</span>
         </p>
-      )}
-      {isConfirming && (
-        <ConfirmDialog
-          title={texts.confirmRestoreAll(prefix)}
-          verb={more ? texts.restoreAll : texts.restoreCount(keys.length)}
-          run={async () => void restoreNow("all")}
-          close={() => setConfirming(false)}
-        >
-          <p>{texts.restoreAllEffect(more ? undefined : keys.length)}</p>
-          <p>{texts.restoreAllLeavesOut}</p>
-        </ConfirmDialog>
       )}
     </section>
   );

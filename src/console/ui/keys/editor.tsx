@@ -2,18 +2,21 @@
  * Edits a value in two steps: type, then review the diff. On a conflict, the editor shows the other
  * client's change and keeps the user's input.
  */
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { type ByteText, fromText, toText } from "../bytes/byte-text.ts";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { fromText, toText } from "../bytes/byte-text.ts";
+import { draftOf, edited, textOf } from "../bytes/draft.ts";
 import { indented, onOneLine } from "../bytes/json-layout.ts";
 import { jsonProblem, recognise } from "../bytes/values.ts";
-import type { CallError } from "../member/calls.ts";
+import { confirmed } from "../member/confirmation.ts";
+import { guardRoute, past } from "../member/route.ts";
 import { changeKey, createKey, type StoredKey } from "../member/writes.ts";
 import { Difference } from "../parts/difference.tsx";
 import { ErrorMessage } from "../parts/error-message.tsx";
+import { useAction } from "../parts/use-action.ts";
 import { texts } from "../texts.ts";
 
 interface EditorProps {
-  /** The key when editing began. */
+  /** The key when editing began. Its value is text. */
   readonly from: StoredKey;
   /** The key's current state. */
   readonly current: StoredKey | undefined;
@@ -25,58 +28,63 @@ export function Editor({ from, current, close, saved }: EditorProps) {
   const stored = toText(from.value) ?? "";
   const spread = useMemo(() => indented(stored), [stored]);
   const original = spread ?? stored;
-  const [text, setText] = useState(original);
+  const [draft, setDraft] = useState(() => draftOf(original));
+  const text = useMemo(() => textOf(draft), [draft]);
   const [keepsOneLine, setKeepsOneLine] = useState(spread !== undefined);
   const [step, setStep] = useState<"type" | "compare">("type");
   /** The base of the diff. Saving succeeds only if the key still has this version. */
   const [base, setBase] = useState<StoredKey | undefined>(from);
   const [conflicting, setConflicting] = useState<{ readonly value: StoredKey | undefined } | undefined>(undefined);
-  const [error, setError] = useState<CallError | undefined>(undefined);
-  const [isBusy, setBusy] = useState(false);
+  const { run, isBusy, error } = useAction();
+  const form = useRef<HTMLFormElement>(null);
   const area = useRef<HTMLTextAreaElement>(null);
   useEffect(() => {
     if (step === "type") area.current?.focus();
   }, [step]);
+  const isDirty = text !== original;
+  useLayoutEffect(() => {
+    if (isDirty) guardRoute({ isLostAt: ({ page, key }) => page !== "keys" || key !== from.key, confirm: confirmDiscard });
+    return () => guardRoute(undefined);
+  }, [isDirty, from.key]);
 
-  const value = fromText(!keepsOneLine ? text : text === original ? stored : onOneLine(text, stored));
+  const value = fromText(!keepsOneLine ? text : !isDirty ? stored : onOneLine(text, stored));
   const isJson = recognise(from.value).form === "json";
   const problem = isJson ? jsonProblem(text) : undefined;
-  const isStale = conflicting === undefined && current?.modRevision !== from.modRevision;
+  const isStale = conflicting === undefined && past.value === undefined && current?.modRevision !== from.modRevision;
 
   const save = async (): Promise<void> => {
-    setBusy(true);
-    try {
-      const outcome = base === undefined ? await createKey(from.key, value) : await changeKey(base, value);
-      if (outcome.written) {
-        saved();
-        close();
-        return;
-      }
-      setConflicting({ value: outcome.current });
-      setBase(outcome.current);
-      setError(undefined);
-    } catch (failure) {
-      setError(failure as CallError);
+    // The disabled button would lose the focus, and a second Enter must not overwrite a conflict.
+    form.current?.focus();
+    const outcome = base === undefined ? await createKey(from.key, value, from.lease) : await changeKey(base, value);
+    if (outcome.written) {
+      saved();
+      close();
+      return;
     }
-    setBusy(false);
+    setConflicting({ value: outcome.current });
+    setBase(outcome.current);
   };
+  const isUnchanged = value === from.value && conflicting === undefined;
   const submit = (event: Event): void => {
     event.preventDefault();
-    if (step === "type") setStep("compare");
-    else if (!isBusy) void save();
+    if (step === "compare") run(save);
+    else if (!isUnchanged) setStep("compare");
   };
   const pressed = (event: KeyboardEvent): void => {
     if (event.key === "Escape") {
       event.stopPropagation();
+      // Otherwise the same key press would close the confirmation.
+      event.preventDefault();
       if (step === "compare") setStep("type");
-      else if (text === original) close();
+      else if (!isDirty) close();
+      else void confirmDiscard().then((isConfirmed) => isConfirmed && close());
     } else if ((event.ctrlKey || event.metaKey) && (event.key === "s" || event.key === "Enter")) {
       submit(event);
     }
   };
 
   return (
-    <form class="editor" onSubmit={submit} onKeyDown={pressed}>
+    <form ref={form} tabIndex={-1} class="editor" onSubmit={submit} onKeyDown={pressed}>
       <ErrorMessage error={error} />
       {isStale && (
         <p class="trouble" role="status">
@@ -89,10 +97,10 @@ export function Editor({ from, current, close, saved }: EditorProps) {
           <textarea
             ref={area}
             aria-label={texts.newValue}
-            value={text}
-            rows={Math.min(24, Math.max(6, text.split("\n").length + 1))}
+            value={draft.text}
+            rows={Math.min(24, Math.max(6, draft.endings.length + 2))}
             spellcheck={false}
-            onInput={(event) => setText(event.currentTarget.value)}
+            onInput={({ currentTarget: { value: input, selectionEnd } }) => setDraft((last) => edited(last, input, selectionEnd))}
           />
           {spread !== undefined && (
             <label class="check">
@@ -107,7 +115,7 @@ export function Editor({ from, current, close, saved }: EditorProps) {
       {problem !== undefined && <p class="warning">{texts.invalidJson(problem)}</p>}
       <footer>
         {step === "type" ? (
-          <button type="submit" class="main" disabled={value === from.value && conflicting === undefined}>
+          <button type="submit" class="main" disabled={isUnchanged}>
             {texts.compare}
           </button>
         ) : (
@@ -128,6 +136,10 @@ export function Editor({ from, current, close, saved }: EditorProps) {
   );
 }
 
+function confirmDiscard(): Promise<boolean> {
+  return confirmed({ title: texts.confirmDiscard, paragraphs: [], verb: texts.discard, otherwise: texts.continueEditing });
+}
+
 /** Focuses the button so that Enter saves. */
 function focusNow(button: HTMLButtonElement | null): void {
   button?.focus();
@@ -142,7 +154,7 @@ function Conflict({ from, conflicting }: { readonly from: StoredKey; readonly co
       {conflicting !== undefined && (
         <details open>
           <summary>{texts.whatTheyChanged}</summary>
-          <Difference before={from.value as ByteText} after={conflicting.value} />
+          <Difference before={from.value} after={conflicting.value} />
         </details>
       )}
     </section>

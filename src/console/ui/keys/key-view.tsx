@@ -1,25 +1,28 @@
 /** The detail view of a key: metadata, value and history. */
 import { useState } from "preact/hooks";
 import { count, duration, moment } from "../bytes/amounts.ts";
+import { asMsgpack } from "../bytes/as-msgpack.ts";
 import { type ByteText, folderOf, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import { recognise } from "../bytes/values.ts";
 import type { KeyChange } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
 import { callV3 } from "../member/calls.ts";
 import { useFullPage } from "../member/full-pages.ts";
+import { oneKey } from "../member/permissions.ts";
 import { useFresh } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
+import { readOnlyReason } from "../member/write-gate.ts";
 import { readKey, type StoredKey } from "../member/writes.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
-import { KeyName } from "../parts/key-name.tsx";
+import { KeyName, KeyParts } from "../parts/key-name.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
-import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
+import { whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 import { DeleteKey } from "./delete-key.tsx";
 import { Editor } from "./editor.tsx";
-import { History } from "./history.tsx";
+import { History, VERSIONS_SHOWN } from "./history.tsx";
 import { ValueView } from "./value-view.tsx";
 
 export function KeyView({ bytes, generation }: { readonly bytes: ByteText; readonly generation: number }) {
@@ -27,13 +30,21 @@ export function KeyView({ bytes, generation }: { readonly bytes: ByteText; reado
   const read = useFresh(`${toBase64(bytes)} ${at ?? ""}`, async (signal) => ({ found: await readKey(bytes, at, signal) }), {
     changed: generation,
   });
-  const history = useFullPage("history", { key: toBase64(bytes), limit: 100 }, { changed: generation });
+  const history = useFullPage("history", { key: toBase64(bytes), limit: VERSIONS_SHOWN }, { changed: generation });
   const [task, setTask] = useState<{ name: "edit" | "delete"; from: StoredKey } | undefined>(undefined);
   const found = read.value?.found;
   const last = history.value?.changes.find((change) => change.type === "put" && change.modRevision === found?.modRevision);
+  const msgpack = useFresh(`${found?.modRevision}`, () => asMsgpack(found?.value ?? ""));
+  const known = recognise(found?.value ?? "");
+  const whyNotDelete = readOnlyReason(oneKey(bytes));
+  const whyNot = { edit: whyNotDelete ?? known.readOnlyReason, delete: whyNotDelete };
   const begin = (name: "edit" | "delete"): void => {
-    if (found !== undefined && allowWriting.peek() && recognise(found.value).readOnlyReason === undefined)
+    if (found !== undefined && task === undefined && !known.isManaged && whyNot[name] === undefined)
       whenUnlocked(() => setTask({ name, from: found }));
+  };
+  const reload = (): void => {
+    read.reload();
+    history.reload();
   };
   const close = (): void => go({ key: undefined, view: undefined });
   useKeys({ e: () => begin("edit"), Delete: () => begin("delete"), Escape: close });
@@ -46,6 +57,7 @@ export function KeyView({ bytes, generation }: { readonly bytes: ByteText; reado
             <KeyName bytes={folderOf(bytes)} />
           </span>
           <KeyName bytes={bytes} below={folderOf(bytes)} />
+          <KeyParts bytes={bytes} />
         </h2>
         <button type="button" class="quiet" aria-label={texts.closeKey} title={texts.closeKey} onClick={close}>
           ✕
@@ -55,24 +67,24 @@ export function KeyView({ bytes, generation }: { readonly bytes: ByteText; reado
       {read.value === undefined && read.error === undefined && <Loading />}
       {read.value !== undefined && found === undefined && <Gone changes={history.value?.changes ?? []} />}
       {task?.name === "edit" ? (
-        <Editor from={task.from} current={found} close={() => setTask(undefined)} saved={read.reload} />
+        <Editor from={task.from} current={found} close={() => setTask(undefined)} saved={reload} />
       ) : (
         found !== undefined && (
           <>
             <Facts found={found} time={last?.time} />
-            <ValueView found={found}>
-              <button type="button" disabled={!allowWriting.value} onClick={() => begin("edit")}>
-                {texts.edit}
-              </button>
-              <button type="button" disabled={!allowWriting.value} onClick={() => begin("delete")}>
-                {texts.delete}
-              </button>
+            <ValueView found={found} msgpack={msgpack.value}>
+              {!known.isManaged &&
+                (["edit", "delete"] as const).map((name) => (
+                  <button key={name} type="button" disabled={whyNot[name] !== undefined} title={whyNot[name]} onClick={() => begin(name)}>
+                    {texts[name]}
+                  </button>
+                ))}
             </ValueView>
           </>
         )
       )}
       {task?.name === "delete" && <DeleteKey from={task.from} close={() => setTask(undefined)} />}
-      <History bytes={bytes} current={found} history={history} />
+      <History bytes={bytes} current={found} newest={history} reload={reload} />
       <details>
         <summary>{texts.asCommand}</summary>
         <Copyable text={commands.get(bytes, at)} />

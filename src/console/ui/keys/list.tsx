@@ -5,7 +5,7 @@ import { type ByteText, fromBase64 } from "../bytes/byte-text.ts";
 import type { KeyRow } from "../contract.ts";
 import { go, past } from "../member/route.ts";
 import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
-import { KeyName } from "../parts/key-name.tsx";
+import { KeyName, KeyParts } from "../parts/key-name.tsx";
 import { useLongList } from "../parts/long-list.ts";
 import { texts } from "../texts.ts";
 import type { LiveFolder } from "./live-folder.ts";
@@ -183,6 +183,7 @@ function Row({ rank, row, prefix, isActive, chosen, live, open }: RowProps) {
         <>
           <td>
             <KeyName bytes={key} below={prefix} />
+            <KeyParts bytes={key} below={prefix} />
             {row.lease !== undefined && (
               <span class="sign" title={texts.hasLease}>
                 {" "}

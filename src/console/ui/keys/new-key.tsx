@@ -1,14 +1,17 @@
 /** Creates a key if it does not exist. */
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { type ByteText, fromText, shown, typed } from "../bytes/byte-text.ts";
-import type { CallError } from "../member/calls.ts";
 import { go } from "../member/route.ts";
 import { createKey } from "../member/writes.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { Dialog } from "../parts/dialog.tsx";
 import { ErrorMessage } from "../parts/error-message.tsx";
+import { useAction } from "../parts/use-action.ts";
 import { texts } from "../texts.ts";
+
+/** The input of a dialog that was closed without creating the key. The next one starts with it. */
+let unsaved: readonly [name: string, value: string] | undefined;
 
 interface NewKeyProps {
   readonly prefix: ByteText;
@@ -33,24 +36,26 @@ export function NewKeyForm({
   readonly made: () => void;
   readonly example?: readonly [string, string];
 }) {
-  const [name, setName] = useState(example?.[0] ?? shown(prefix));
-  const [value, setValue] = useState(example?.[1] ?? "");
-  const [error, setError] = useState<CallError | undefined>(undefined);
+  const first = example ?? unsaved ?? [shown(prefix), ""];
+  const [name, setName] = useState(first[0]);
+  const [value, setValue] = useState(first[1]);
+  const { run, error } = useAction();
   const [exists, setExists] = useState(false);
   const key = typed(name);
-  const create = async (event: Event): Promise<void> => {
+  useLayoutEffect(() => {
+    if (example === undefined) unsaved = value === "" ? undefined : [name, value];
+  }, [name, value]);
+  const create = (event: Event): void => {
     event.preventDefault();
-    try {
-      const outcome = await createKey(key, fromText(value));
-      if (!outcome.written) return setExists(true);
+    run(async () => {
+      if (!(await createKey(key, fromText(value))).written) return setExists(true);
+      unsaved = undefined;
       made();
       go({ key, view: undefined });
-    } catch (reason) {
-      setError(reason as CallError);
-    }
+    });
   };
   return (
-    <form class="new-key" onSubmit={(event) => void create(event)}>
+    <form class="new-key" onSubmit={create}>
       <ErrorMessage error={error} />
       <label>
         {texts.key}

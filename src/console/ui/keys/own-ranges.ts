@@ -2,10 +2,14 @@
  * The ranges that a restricted user can read. The Keys page opens at these instead of showing a
  * permission error.
  */
+import { useEffect, useLayoutEffect } from "preact/hooks";
 import { type ByteText, fromBase64, isRangeOfPrefix } from "../bytes/byte-text.ts";
-import type { AccessResponse } from "../contract.ts";
 import { about } from "../member/about.ts";
+import { type CallError, signInWanted } from "../member/calls.ts";
+import { allBelow, grants, may } from "../member/permissions.ts";
 import { useResponse } from "../member/polling.ts";
+
+const EVERY_MS = 5000;
 
 export interface OwnRanges {
   readonly folders: readonly ByteText[];
@@ -13,22 +17,30 @@ export interface OwnRanges {
   readonly keys: readonly ByteText[];
 }
 
-/** Returns "all" if the user can read every key, and undefined while loading. */
-export function useOwnRanges(): OwnRanges | "all" | undefined {
+/** Keeps a restricted user's permissions current. Returns the error while they are unknown. */
+export function useGrantPolling(): CallError | undefined {
   const auth = about.value?.auth;
-  const isLimited = auth?.enabled === true && !auth.isRoot;
-  const { value } = useResponse("access", {}, { wanted: isLimited, every: 30_000 });
-  if (auth === undefined) return undefined;
-  if (!isLimited) return "all";
-  return value === undefined ? undefined : readable(value);
+  const wanted = auth?.user !== undefined && !auth.isRoot;
+  const { value, error } = useResponse("access", {}, { wanted, every: EVERY_MS });
+  useLayoutEffect(() => {
+    if (value !== undefined) grants.value = value.isRoot ? "all" : value.ranges;
+  }, [value]);
+  return grants.value === undefined ? error : undefined;
 }
 
-function readable({ isRoot, ranges }: AccessResponse): OwnRanges | "all" {
-  const mayRead = ranges
+/** Returns "all" if the user can read every key, and undefined while the user is unknown. */
+export function useOwnRanges(): OwnRanges | "all" | undefined {
+  const all = grants.value;
+  const mustSignIn = all === undefined && about.value !== undefined && about.value.auth.user === undefined;
+  useEffect(() => {
+    if (mustSignIn) signInWanted.value = true;
+  }, [mustSignIn]);
+  if (all === undefined) return undefined;
+  if (all === "all" || may("READ", allBelow(""))) return "all";
+  const readable = all
     .filter(({ type }) => type !== "WRITE")
     .map(({ key, rangeEnd }) => ({ from: fromBase64(key), end: fromBase64(rangeEnd) }));
-  if (isRoot || mayRead.some(({ from, end }) => end === "\0" && (from === "" || from === "\0"))) return "all";
-  const folders = mayRead.filter(({ from, end }) => isRangeOfPrefix(from, end)).map(({ from }) => from);
-  const keys = mayRead.filter(({ end }) => end === "").map(({ from }) => from);
+  const folders = readable.filter(({ from, end }) => isRangeOfPrefix(from, end)).map(({ from }) => from);
+  const keys = readable.filter(({ end }) => end === "").map(({ from }) => from);
   return { folders: [...new Set(folders)].sort(), keys: [...new Set(keys)].sort() };
 }

@@ -4,6 +4,7 @@ import { count } from "../bytes/amounts.ts";
 import { type ByteText, toBase64 } from "../bytes/byte-text.ts";
 import { about } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
+import { allBelow, may, mayWriteSome } from "../member/permissions.ts";
 import { go, past, route } from "../member/route.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
@@ -25,19 +26,27 @@ export function KeysPage() {
   const own = useOwnRanges();
   const { prefix, key } = route.value;
   const limits = own === "all" ? undefined : own;
-  const isOutside = limits !== undefined && key === undefined && !limits.folders.some((folder) => prefix.startsWith(folder));
-  const first = limits?.folders[0];
+  const isOutside = limits !== undefined && !may("READ", allBelow(prefix));
+  const first = limits?.folders.find((folder) => key?.startsWith(folder)) ?? limits?.folders[0];
   useEffect(() => {
     if (isOutside && first !== undefined) go({ prefix: first }, { replace: true });
   }, [isOutside, first]);
   if (own === undefined || (isOutside && first !== undefined)) return <Loading />;
-  if (isOutside) return <FewKeys keys={limits?.keys ?? []} />;
+  if (isOutside) return <FewKeys keys={limits.keys} />;
   return <Keys limits={limits} />;
 }
 
 /** For a user who can read individual keys but no prefix. */
 function FewKeys({ keys }: { readonly keys: readonly ByteText[] }) {
-  return <section class="panel padded">{keys.length === 0 ? <p>{texts.noAccess}</p> : <SingleKeys keys={keys} />}</section>;
+  const { key } = route.value;
+  return (
+    <div class={key === undefined ? "two-panels" : "two-panels opened"}>
+      <section class="panel padded">{keys.length === 0 ? <p>{texts.noOwnFolders}</p> : <SingleKeys keys={keys} />}</section>
+      <div class="panel detail">
+        {key !== undefined && <KeyView key={toBase64(key)} bytes={key} generation={Number(about.value?.revision)} />}
+      </div>
+    </div>
+  );
 }
 
 function SingleKeys({ keys }: { readonly keys: readonly ByteText[] }) {
@@ -45,7 +54,7 @@ function SingleKeys({ keys }: { readonly keys: readonly ByteText[] }) {
     <ul class="plain keys">
       {keys.map((key) => (
         <li key={key}>
-          <a href={addressOf({ page: "keys", prefix: key, key })}>
+          <a href={addressOf({ page: "keys", prefix: "", key, at: past.value })}>
             <KeyName bytes={key} />
           </a>
         </li>
@@ -61,11 +70,14 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
   const live = useLiveFolder(limits === undefined ? "" : prefix, isNow && isLive, key);
   const [task, setTask] = useState<"new" | "delete" | undefined>(undefined);
   // Without a WebSocket, fall back to the revision that the frame polls to detect changes.
-  const otherwise = live.error === undefined || !isLive ? 0 : Number(about.value?.revision ?? 0);
+  const polled = isLive ? Number(about.value?.revision ?? 0) : 0;
+  const otherwise = live.error === undefined ? 0 : polled;
+  const isKeyWatched = limits === undefined || key?.startsWith(prefix) === true;
+  const mayCreate = allowWriting.value && mayWriteSome(allBelow(prefix));
   const moved = live.moved + otherwise;
   const top = useTopFolders(moved, limits === undefined);
   const create = (): void => whenUnlocked(() => setTask("new"));
-  useKeys({ n: () => allowWriting.peek() && create(), l: () => setLive((last) => !last) });
+  useKeys({ n: () => mayCreate && create(), l: () => setLive((last) => !last) });
 
   if (isNow && top.value?.count === 0 && key === undefined && view === undefined) return <Welcome />;
   return (
@@ -101,9 +113,9 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
             >
               {texts.bin}
             </button>
-            {allowWriting.value && (
+            {mayCreate && (
               <>
-                {prefix !== "" && (
+                {prefix !== "" && may("WRITE", allBelow(prefix)) && (
                   <button type="button" onClick={() => whenUnlocked(() => setTask("delete"))}>
                     {texts.deleteFolder}
                   </button>
@@ -120,7 +132,7 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
       </section>
       <div class="panel detail">
         {key !== undefined ? (
-          <KeyView key={toBase64(key)} bytes={key} generation={live.opened + otherwise} />
+          <KeyView key={toBase64(key)} bytes={key} generation={isKeyWatched ? live.opened + otherwise : polled} />
         ) : view === "bin" ? (
           <DeletedKeys key={toBase64(prefix)} prefix={prefix} generation={moved} />
         ) : (

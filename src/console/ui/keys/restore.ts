@@ -1,55 +1,111 @@
 /** Finds and restores the deleted keys under a prefix. */
 import { type ByteText, toBase64 } from "../bytes/byte-text.ts";
 import type { DeletedKey } from "../contract.ts";
+import { about } from "../member/about.ts";
 import { call } from "../member/calls.ts";
-import { type Restored, restore } from "../member/writes.ts";
+import { broughtBack, confirmWithoutLease, putAllIfAbsent, putIfAbsent, readVersions } from "../member/writes.ts";
+import { texts } from "../texts.ts";
 
-/** Yields the deleted keys a page at a time, which bounds the size of each response. */
-export async function* deletedBelow(prefix: ByteText, leased: boolean): AsyncGenerator<readonly DeletedKey[]> {
-  let from: string | undefined;
-  do {
-    const page = await call("deleted", { prefix: toBase64(prefix), leased, limit: 1000, ...(from === undefined ? {} : { from }) });
-    yield page.keys;
-    from = page.next;
-  } while (from !== undefined);
+export interface Restored {
+  readonly restored: number;
+  /** The number of keys skipped because a client has written them since. */
+  readonly rewritten: number;
+  /** The number of keys that the undo rule has left out. */
+  readonly leftOut: number;
+  /** The number of keys whose lease has ended, and that the user did not want without one. */
+  readonly expired: number;
 }
 
-/** Restores the chosen keys, except those that the undo rule leaves out. */
-export async function restoreData(
-  chosen: readonly DeletedKey[],
-  onProgress: (through: number) => void,
-  all?: readonly DeletedKey[],
-): Promise<Restored> {
-  const { planUndo, targetOf, blockingOf } = await import("./undo-plan.ts");
-  const keys = planUndo(chosen, all);
-  return { ...(await restore(keys, { targetOf, blockingOf }, onProgress)), leftOut: chosen.length - keys.length };
-}
-
-/** Lists all keys first, because restoring removes keys from the list and would shift its pages. */
-async function allDeleted(prefix: ByteText, isWanted: (key: DeletedKey) => boolean): Promise<DeletedKey[]> {
-  const keys: DeletedKey[] = [];
-  for await (const page of deletedBelow(prefix, true)) keys.push(...page.filter(isWanted));
-  return keys;
-}
-
-export async function restoreAll(
-  prefix: ByteText,
-  { leased }: { readonly leased: boolean },
-  onProgress: (through: number) => void,
-): Promise<Restored> {
-  const all = await allDeleted(prefix, () => true);
-  return restoreData(
-    all.filter((key) => leased || !key.leaseGone),
-    onProgress,
-    all,
-  );
+export function describeRestored({ restored, rewritten, leftOut, expired }: Restored): string {
+  const skipped = [
+    rewritten > 0 && texts.skippedRewritten(rewritten),
+    leftOut > 0 && texts.leftOut(leftOut),
+    expired > 0 && texts.skippedExpired(expired),
+  ];
+  return [texts.restored(restored), ...skipped].filter(Boolean).join(" ");
 }
 
 /**
- * Restores all keys that one revision deleted. Returns false if some were skipped because they had
- * been recreated.
+ * Lists all keys before any is restored, because restoring removes keys from the list and would
+ * shift its pages. With `revision`, lists only the keys that it deleted.
  */
-export async function restoreDeletion(prefix: ByteText, revision: string): Promise<boolean> {
-  const { kept } = await restoreData(await allDeleted(prefix, (key) => key.revision === revision), () => undefined);
-  return kept === 0;
+export async function allDeleted(prefix: ByteText, revision?: string): Promise<DeletedKey[]> {
+  const keys: DeletedKey[] = [];
+  let from: string | undefined;
+  do {
+    const page = await call("deleted", { prefix: toBase64(prefix), limit: 1000, ...(from === undefined ? {} : { from }) });
+    keys.push(...page.keys.filter((key) => revision === undefined || key.revision === revision));
+    from = page.next;
+  } while (from !== undefined);
+  return keys;
+}
+
+/** Splits keys into batches that fit in one transaction, leaving a margin for encoding overhead. */
+function* batches(keys: readonly DeletedKey[]): Generator<readonly DeletedKey[]> {
+  const limits = about.value?.limits ?? { txnOps: 128, requestBytes: 1_500_000 };
+  const bytesMax = limits.requestBytes * 0.6;
+  let batch: DeletedKey[] = [];
+  let bytes = 0;
+  for (const key of keys) {
+    const own = key.last.size + key.last.key.length * 2 + 64;
+    if (batch.length > 0 && (batch.length >= limits.txnOps || bytes + own > bytesMax)) {
+      yield batch;
+      batch = [];
+      bytes = 0;
+    }
+    batch.push(key);
+    bytes += own;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+/**
+ * Restores the chosen keys with their last values and leases, except those that the undo rule
+ * leaves out. The user decides about keys whose lease has ended. Reports the number restored so far.
+ */
+export async function restoreData(
+  chosen: readonly DeletedKey[],
+  onProgress: (restored: number) => void,
+  all?: readonly DeletedKey[],
+): Promise<Restored> {
+  const { planUndo, targetOf, blockingOf } = await import("./undo-plan.ts");
+  let [restored, rewritten] = [0, 0];
+  /** Returns the keys whose lease has ended. */
+  const write = async (keys: readonly DeletedKey[], keepsLeases: boolean): Promise<DeletedKey[]> => {
+    const expired: DeletedKey[] = [];
+    for (const batch of batches(keys)) {
+      const versions = await readVersions(batch.map(({ revision, last }) => ({ key: last.key, revision: String(BigInt(revision) - 1n) })));
+      const puts = versions.map((version) => {
+        const [key, { value }] = [targetOf(toBase64(version.key), version.modRevision), version];
+        return { version, key, value, lease: keepsLeases ? version.lease : "0", blocks: blockingOf(key, value) };
+      });
+      const together = puts.some(({ blocks }) => blocks.length > 0) ? undefined : await putAllIfAbsent(puts);
+      for (const one of puts) {
+        // Otherwise write key by key, so that one key does not block the others.
+        const outcome = together === undefined ? await putIfAbsent(one, ...one.blocks) : ({ written: true, revision: together } as const);
+        if (outcome === undefined) expired.push(...batch.filter(({ last }) => last.key === toBase64(one.version.key)));
+        else if (outcome.written) {
+          restored += 1;
+          broughtBack(one.version, outcome.revision);
+        } else rewritten += 1;
+      }
+      onProgress(restored);
+    }
+    return expired;
+  };
+  const planned = planUndo(chosen, all);
+  const alive = planned.filter(({ leaseGone }) => !leaseGone);
+  const expired = [...planned.filter(({ leaseGone }) => leaseGone), ...(await write(alive, true))];
+  const isWanted = expired.length > 0 && (await confirmWithoutLease(expired.length));
+  if (isWanted) await write(expired, false);
+  return { restored, rewritten, leftOut: chosen.length - planned.length, expired: isWanted ? 0 : expired.length };
+}
+
+/** Restores the `count` keys that one revision deleted, and describes the result. */
+export async function undoDeletion(prefix: ByteText, revision: string, count: number): Promise<string> {
+  // If the deletion is compacted, this fails. The list of deleted keys would only be empty.
+  await call("keys", { prefix: toBase64(prefix), revision: String(BigInt(revision) - 1n), limit: 1 });
+  const keys = await allDeleted(prefix, revision);
+  const result = await restoreData(keys, () => undefined);
+  return describeRestored({ ...result, rewritten: result.rewritten + count - keys.length });
 }

@@ -13,7 +13,7 @@ import { topFolders } from "../member/prefetch.ts";
 import { go, past, route } from "../member/route.ts";
 import { SEPARATOR } from "../member/stored.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
-import { KeyName } from "../parts/key-name.tsx";
+import { KeyName, KeyParts } from "../parts/key-name.tsx";
 import { texts } from "../texts.ts";
 
 export const SEPARATORS = ["/", ":", ".", ""] as const;
@@ -94,7 +94,7 @@ function Root({ generation, top }: { readonly generation: number; readonly top: 
 
 function Start({ prefix, generation }: { readonly prefix: ByteText; readonly generation: number }) {
   const { value } = useResponse("tree", treeOf(prefix, 1), { changed: generation });
-  return <Item folder={{ prefix: toBase64(prefix), count: value?.count ?? 0, isKey: false }} parent="" level={1} generation={generation} />;
+  return <Item folder={{ prefix: toBase64(prefix), count: value?.count }} parent="" level={1} generation={generation} />;
 }
 
 function treeOf(prefix: ByteText, limit = 200, from?: string) {
@@ -129,7 +129,15 @@ function Folders({ response: value, prefix, level, generation, from }: BranchPro
   }, [onlyPrefix]);
   if (value.folders.length === 0 && value.next === undefined) return null;
   const rest = value.next !== undefined && (
-    <button type="button" class="quiet" onClick={() => setMore(true)}>
+    <button
+      type="button"
+      class="quiet"
+      onClick={(event) => {
+        // Otherwise the click would also select and collapse the parent folder.
+        event.stopPropagation();
+        setMore(true);
+      }}
+    >
       {texts.moreFolders}
     </button>
   );
@@ -142,7 +150,8 @@ function Folders({ response: value, prefix, level, generation, from }: BranchPro
 }
 
 interface ItemProps {
-  readonly folder: Folder;
+  /** The count is undefined until it is known. */
+  readonly folder: Pick<Folder, "prefix"> & { readonly count: number | undefined };
   readonly parent: ByteText;
   readonly level: number;
   readonly generation: number;
@@ -174,8 +183,9 @@ function Item({ folder, parent, level, generation }: ItemProps) {
         />
         <span class="name">
           <KeyName bytes={prefix} below={parent} />
+          {/(?:\$|#[^/]+)\/$/.test(prefix) && <KeyParts bytes={prefix} below={parent} />}
         </span>
-        <span class="number">{count(folder.count)}</span>
+        <span class="number">{folder.count !== undefined && count(folder.count)}</span>
       </div>
       {isOpen && <Branch prefix={prefix} level={level + 1} generation={generation} />}
     </li>

@@ -3,10 +3,11 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { size } from "../bytes/amounts.ts";
 import { type ByteText, toArray, toText } from "../bytes/byte-text.ts";
-import { type Form, hexLines, isSecret, prettyJson, recognise } from "../bytes/values.ts";
+import { type Form, hexLines, prettyJson, recognise } from "../bytes/values.ts";
 import { useYaml } from "../kubernetes/as-yaml.ts";
 import type { StoredKey } from "../member/writes.ts";
 import { download } from "../parts/download.ts";
+import { Secret } from "../parts/secret.tsx";
 import { texts } from "../texts.ts";
 
 /** Longer values are initially truncated to this size. */
@@ -25,11 +26,9 @@ export function ValueView({ found, msgpack, children }: ValueViewProps) {
   const known = recognise(value);
   const [form, setForm] = useState<Form | undefined>(undefined);
   const [all, setAll] = useState(false);
-  const [uncovered, setUncovered] = useState(!isSecret(key));
   useEffect(() => {
     setForm(undefined);
     setAll(false);
-    setUncovered(!isSecret(key));
   }, [key]);
   const yaml = useYaml(value);
   const plainForms = yaml === undefined ? [known.form] : formsOf(known.form === "yaml" && yaml === "" ? "hex" : known.form, value);
@@ -50,38 +49,33 @@ export function ValueView({ found, msgpack, children }: ValueViewProps) {
           ))}
         </fieldset>
         <span class="space" />
-        {known.readOnlyReason === undefined ? children : null}
+        {children}
         <button type="button" onClick={() => save(found)}>
           {texts.download}
         </button>
       </div>
-      {known.readOnlyReason !== undefined && (
+      {known.readOnlyReason !== undefined && children !== undefined && (
         <p class="muted">
           {known.name}. {known.readOnlyReason}
         </p>
       )}
       {value === "" ? (
         <p class="muted">{texts.emptyValue}</p>
-      ) : uncovered ? (
-        // biome-ignore lint/a11y/noNoninteractiveTabindex: must be keyboard-scrollable.
-        <pre tabIndex={0}>
-          {chosen === "hex" ? hexLines(part) : <Text bytes={part} isJson={(chosen === "json" || chosen === "msgpack") && !isCut} />}
-        </pre>
       ) : (
-        <p>
-          {texts.secretHidden}{" "}
-          <button type="button" onClick={() => setUncovered(true)}>
-            {texts.reveal}
-          </button>
-        </p>
-      )}
-      {isCut && uncovered && (
-        <p class="muted">
-          {texts.firstPart(size(FIRST_BYTES), size(whole.length))}{" "}
-          <button type="button" onClick={() => setAll(true)}>
-            {texts.showAll}
-          </button>
-        </p>
+        <Secret of={key}>
+          {/* biome-ignore lint/a11y/noNoninteractiveTabindex: must be keyboard-scrollable. */}
+          <pre tabIndex={0}>
+            {chosen === "hex" ? hexLines(part) : <Text bytes={part} isJson={(chosen === "json" || chosen === "msgpack") && !isCut} />}
+          </pre>
+          {isCut && (
+            <p class="muted">
+              {texts.firstPart(size(FIRST_BYTES), size(whole.length))}{" "}
+              <button type="button" onClick={() => setAll(true)}>
+                {texts.showAll}
+              </button>
+            </p>
+          )}
+        </Secret>
       )}
     </section>
   );

@@ -21,16 +21,9 @@ export function Welcome() {
       )}
       <div class="ways">
         {allowWriting.value && !isMade && (
-          <section>
+          <section onSubmitCapture={unlock}>
             <h2>{texts.writeHere}</h2>
-            <NewKeyForm
-              prefix=""
-              example={["greetings/first", `Hello from ${name}`]}
-              made={() => {
-                setMade(true);
-                unlock();
-              }}
-            />
+            <NewKeyForm prefix="" example={["greetings/first", `Hello from ${name}`]} made={() => setMade(true)} />
           </section>
         )}
         <section>

@@ -1,7 +1,7 @@
 /** Member status shared by all pages, and the state of the write lock. */
 import { computed, signal } from "@preact/signals";
 import type { AboutResponse } from "../contract.ts";
-import { past } from "./route.ts";
+import { grants } from "./permissions.ts";
 
 const OPEN_MS = 15 * 60_000;
 
@@ -27,13 +27,6 @@ export function lock(): void {
   openUntil.value = 0;
 }
 
-/** Why the console is read-only regardless of the write lock; undefined if it is not. */
-export const readOnlyReason = computed(() => {
-  if (past.value !== undefined) return "You are viewing a past revision. Go back to now to edit.";
-  if (about.value?.readOnly === true) return "The console is read-only on this member (--console read-only).";
-  return undefined;
-});
-
 /**
  * The offset of the member's clock from the browser's, used to interpret the member's timestamps.
  */
@@ -43,5 +36,6 @@ export const memberNow = computed(() => now.value + drift.value);
 
 export function setAbout(response: AboutResponse): void {
   received.value = Date.now();
+  if (response.auth.isRoot) grants.value = "all";
   about.value = response;
 }

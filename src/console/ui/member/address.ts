@@ -23,9 +23,11 @@ export interface Route {
   readonly find?: ByteText | undefined;
   /** The ID of the open job. */
   readonly job?: ByteText | undefined;
+  /** The compared revisions, as `FROM-TO`. */
+  readonly span?: string | undefined;
 }
 
-const TEXT_FIELDS = ["key", "view", "tab", "find", "job"] as const;
+const TEXT_FIELDS = ["key", "view", "tab", "find", "job", "span"] as const;
 
 /** Percent-encodes bytes for a URL. Slashes are kept for readability. */
 function encode(bytes: ByteText): string {

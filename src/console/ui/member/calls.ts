@@ -17,9 +17,12 @@ import {
   TOKEN_HEADER,
 } from "../contract.ts";
 import { texts } from "../texts.ts";
+import type { KeyRange } from "./permissions.ts";
 import { CALL_SETTINGS, PREFETCH_GLOBAL, type PrefetchedResponses } from "./prefetch.ts";
+import { reloadPage } from "./route.ts";
 import { PageSocket } from "./socket.ts";
 import { TOKEN, USER } from "./stored.ts";
+import { passGate } from "./write-gate.ts";
 
 const DEADLINE_MS = 30_000;
 /** The largest round of origin announcements. */
@@ -43,6 +46,8 @@ export class CallError extends Error {
 export const UNREACHABLE = -1;
 /** The error code used when a login in front of the console has rejected the call. */
 export const LOGIN_EXPIRED = -2;
+/** The error code used when the page itself has stopped a write. */
+export const NOT_WRITTEN = -3;
 const UNKNOWN = 2;
 const SIGN_IN = 16;
 /** etcd reports a missing token as an empty user name, not as a permission error. */
@@ -64,7 +69,7 @@ let seen = 0;
 let newUntil = 0;
 const NEW_MS = 2000;
 /** Matches the read-only calls of the etcd API. */
-const READS = /\/(range|leases|timetolive|list|get)$/;
+const READS = /\/(range|leases|timetolive|list|get|status)$/;
 
 export function see(revision: string | undefined): void {
   seen = Math.max(seen, Number(revision ?? 0));
@@ -96,12 +101,19 @@ async function dispatch(name: ConsoleCall, request: object, known: number | unde
   return outcome.answer;
 }
 
-/** Calls etcd's JSON API, for example `kv/txn`. */
-export async function callV3<Result>(path: string, request: object, signal?: AbortSignal): Promise<Result> {
+/** Calls etcd's JSON API, for example `kv/txn`. A write first passes the write gate. */
+export function callV3<Result>(path: string, request: object, signal?: AbortSignal): Promise<Result> {
+  return READS.test(path) ? post(`${CALL_PATH}${path}`, request, signal) : writeV3(path, request, undefined, signal);
+}
+
+/** `range` is the written keys, if the caller knows them. */
+export async function writeV3<Result>(path: string, request: object, range?: KeyRange, signal?: AbortSignal): Promise<Result> {
+  const message = await passGate(range);
+  if (message !== undefined) throw new CallError({ code: NOT_WRITTEN, message });
   try {
     return await post(`${CALL_PATH}${path}`, request, signal);
   } finally {
-    if (!READS.test(path)) newUntil = performance.now() + NEW_MS;
+    newUntil = performance.now() + NEW_MS;
   }
 }
 
@@ -232,24 +244,25 @@ function parsed(text: string): (Partial<ErrorResponse> & { readonly error?: Part
 }
 
 export async function signIn(name: string, password: string): Promise<void> {
-  const result = await callV3<{ token: string }>("auth/authenticate", { name, password });
+  const result = await post<{ token: string }>(`${CALL_PATH}auth/authenticate`, { name, password }, undefined);
   const previous = sessionStorage.getItem(USER) ?? name;
   sessionStorage.setItem(USER, name);
   setToken(result.token);
-  if (previous !== name) location.reload();
+  if (previous !== name) reloadPage();
 }
 
 /** Only a reload certainly discards all that the user has seen, drafts and notices included. */
 export function signOut(): void {
   sessionStorage.removeItem(TOKEN);
   sessionStorage.removeItem(USER);
-  location.reload();
+  reloadPage();
 }
 
 function setToken(value: string): void {
   sessionStorage.setItem(TOKEN, value);
   token.value = value;
   first?.clear();
+  newUntil = performance.now() + NEW_MS;
   socket.reopen();
   signInWanted.value = false;
   caller.value += 1;

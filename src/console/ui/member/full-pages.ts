@@ -12,6 +12,7 @@ const LISTS = {
   deleted: "keys",
   changes: "groups",
   history: "changes",
+  compare: "differences",
   locks: "locks",
   jobs: "rows",
 } as const;

@@ -1,14 +1,14 @@
 /**
  * The console's key writes. Each is a transaction guarded by the version that the user saw, so
- * nothing is written if another client changed the key first. A write can be undone until the
- * previous state is compacted.
+ * nothing is written if another client changed the key first. A key that is written again returns to its lease.
  */
 
 import { signal } from "@preact/signals";
 import { type ByteText, fromBase64, rangeEndOf, toBase64 } from "../bytes/byte-text.ts";
-import type { DeletedKey } from "../contract.ts";
-import { about } from "./about.ts";
-import { callV3 } from "./calls.ts";
+import { texts } from "../texts.ts";
+import { CallError, callV3, NOT_WRITTEN, writeV3 } from "./calls.ts";
+import { confirmed } from "./confirmation.ts";
+import { allBelow, type KeyRange, oneKey } from "./permissions.ts";
 
 /** A key-value in `/v3/` form. Zero and empty fields may be absent. */
 interface RawKey {
@@ -67,15 +67,12 @@ export type Outcome =
   /** Another client changed the key first. `current` is its state now. */
   | { readonly written: false; readonly current: StoredKey | undefined };
 
-const txn = (request: object): Promise<TxnResponse> => callV3("kv/txn", request);
+const txn = (request: object, range?: KeyRange): Promise<TxnResponse> => writeV3("kv/txn", request, range);
 
 async function guarded(key: ByteText, guard: object, ...operations: object[]): Promise<Outcome> {
   const name = toBase64(key);
-  const response = await txn({
-    compare: [{ key: name, result: "EQUAL", ...guard }],
-    success: operations,
-    failure: [{ request_range: { key: name } }],
-  });
+  const request = { compare: [{ key: name, result: "EQUAL", ...guard }], success: operations, failure: [{ request_range: { key: name } }] };
+  const response = await txn(request, oneKey(key));
   if (response.succeeded === true) return { written: true, revision: response.header.revision };
   const raw = response.responses?.[0]?.response_range?.kvs?.[0];
   return { written: false, current: raw === undefined ? undefined : stored(raw) };
@@ -84,27 +81,74 @@ async function guarded(key: ByteText, guard: object, ...operations: object[]): P
 const unchanged = (modRevision: string): object => ({ target: "MOD", mod_revision: modRevision });
 const absent = { target: "CREATE", create_revision: "0" };
 
+type NewKey = Pick<StoredKey, "key" | "value" | "lease">;
+
 /** `ignore_lease` keeps the key's lease. A plain put would detach it. */
 const put = (key: ByteText, value: ByteText): object => ({
   request_put: { key: toBase64(key), value: toBase64(value), ignore_lease: true },
 });
-const putNew = (key: ByteText, value: ByteText): object => ({ request_put: { key: toBase64(key), value: toBase64(value) } });
+const putNew = ({ key, value, lease }: NewKey): object => ({ request_put: { key: toBase64(key), value: toBase64(value), lease } });
 const remove = (key: ByteText): object => ({ request_delete_range: { key: toBase64(key) } });
+
+/** Reads each key at its own revision, in one request. */
+export async function readVersions(versions: readonly { readonly key: string; readonly revision: string }[]): Promise<StoredKey[]> {
+  const { responses = [] } = await txn({ success: versions.map((request_range) => ({ request_range })) });
+  return responses.flatMap(({ response_range: range }) => range?.kvs ?? []).map(stored);
+}
+
+/** Resolves to undefined if a lease of the write no longer exists. */
+async function unlessLeaseEnded<Result>(write: Promise<Result>): Promise<Result | undefined> {
+  try {
+    return await write;
+  } catch (error) {
+    if (error instanceof CallError && error.message.includes("lease not found")) return undefined;
+    throw error;
+  }
+}
+
+/** Writes the key unless it exists. Resolves to undefined if its lease has ended. */
+export function putIfAbsent(one: NewKey, ...operations: object[]): Promise<Outcome | undefined> {
+  return unlessLeaseEnded(guarded(one.key, absent, putNew(one), ...operations));
+}
+
+/** Returns the revision. Writes nothing if a key exists or a lease has ended. */
+export async function putAllIfAbsent(keys: readonly NewKey[]): Promise<string | undefined> {
+  const compare = keys.map(({ key }) => ({ key: toBase64(key), result: "EQUAL", ...absent }));
+  const response = await unlessLeaseEnded(txn({ compare, success: keys.map(putNew) }));
+  return response?.succeeded === true ? response.header.revision : undefined;
+}
+
+export function confirmWithoutLease(keys: number): Promise<boolean> {
+  return confirmed({
+    title: texts.leaseEnded,
+    paragraphs: [texts.leaseEndedEffect(keys)],
+    verb: texts.withoutLease,
+    otherwise: texts.leaveDeleted,
+  });
+}
+
+async function create(one: NewKey): Promise<Outcome> {
+  const outcome = await putIfAbsent(one);
+  if (outcome !== undefined) return outcome;
+  if (!(await confirmWithoutLease(1))) throw new CallError({ code: NOT_WRITTEN, message: texts.leaseEnded });
+  return guarded(one.key, absent, putNew({ ...one, lease: "0" }));
+}
 
 /** A write made in this tab, and how to undo it. */
 export interface Done {
-  readonly what: "created" | "changed" | "deleted" | "restored" | "deleted-folder";
+  readonly what: "created" | "changed" | "deleted" | "deleted-folder";
   readonly key: ByteText;
   readonly count: number;
-  readonly revision: string;
-  /** Resolves to false, without undoing, if the key has changed since. */
-  readonly undo: () => Promise<boolean>;
+  /** The revision of the write, or of the undo that has last brought its result back. */
+  revision: string;
+  /** Resolves to false, without undoing, if the key has changed since. A string has the details. */
+  readonly undo: (revision: string) => Promise<boolean | string>;
 }
 
 /** Oldest first. */
 export const done = signal<readonly Done[]>([]);
 
-function did(entry: Done): void {
+export function did(entry: Done): void {
   done.value = [...done.value.slice(-99), entry];
 }
 
@@ -112,127 +156,56 @@ export function forget(entry: Done): void {
   done.value = done.value.filter((other) => other !== entry);
 }
 
-export async function createKey(key: ByteText, value: ByteText): Promise<Outcome> {
-  const outcome = await guarded(key, absent, putNew(key, value));
-  if (outcome.written) {
-    const { revision } = outcome;
-    did({ what: "created", key, count: 1, revision, undo: async () => (await guarded(key, unchanged(revision), remove(key))).written });
-  }
+/** Records that `version` is back at `revision`, so that the write that made it can still be undone. */
+export function broughtBack(version: StoredKey, revision: string): void {
+  for (const entry of done.peek()) if (entry.key === version.key && entry.revision === version.modRevision) entry.revision = revision;
+}
+
+/** Makes a successful write undoable. `before` is the version that `undo` brings back. */
+function undoable(
+  what: Done["what"],
+  key: ByteText,
+  outcome: Outcome,
+  undo: (revision: string) => Promise<Outcome>,
+  before?: StoredKey,
+): Outcome {
+  const undoAndRecord = async (revision: string): Promise<boolean> => {
+    const undone = await undo(revision);
+    if (undone.written && before !== undefined) broughtBack(before, undone.revision);
+    return undone.written;
+  };
+  if (outcome.written) did({ what, key, count: 1, revision: outcome.revision, undo: undoAndRecord });
   return outcome;
+}
+
+export async function createKey(key: ByteText, value: ByteText, lease = "0"): Promise<Outcome> {
+  return undoable("created", key, await create({ key, value, lease }), (revision) => guarded(key, unchanged(revision), remove(key)));
 }
 
 export async function changeKey(before: StoredKey, value: ByteText): Promise<Outcome> {
   const { key } = before;
   const outcome = await guarded(key, unchanged(before.modRevision), put(key, value));
-  if (outcome.written) {
-    const { revision } = outcome;
-    did({
-      what: "changed",
-      key,
-      count: 1,
-      revision,
-      undo: async () => (await guarded(key, unchanged(revision), put(key, before.value))).written,
-    });
-  }
-  return outcome;
+  return undoable("changed", key, outcome, (revision) => guarded(key, unchanged(revision), put(key, before.value)), before);
 }
 
 export async function deleteKey(before: StoredKey): Promise<Outcome> {
   const { key } = before;
-  const outcome = await guarded(key, unchanged(before.modRevision), remove(key));
-  if (outcome.written) {
-    did({
-      what: "deleted",
-      key,
-      count: 1,
-      revision: outcome.revision,
-      undo: async () => (await guarded(key, absent, putNew(key, before.value))).written,
-    });
-  }
-  return outcome;
+  return undoable("deleted", key, await guarded(key, unchanged(before.modRevision), remove(key)), () => create(before), before);
 }
 
 /**
- * Deletes all keys under `prefix`. If any of them is newer than `revision`, deletes nothing and
- * returns undefined.
+ * Deletes all keys under `prefix`. If `revision` is given and any of them is newer, deletes nothing
+ * and returns undefined.
  */
 export async function deleteFolder(
   prefix: ByteText,
-  revision: string,
+  revision: string | undefined,
 ): Promise<{ readonly count: number; readonly revision: string } | undefined> {
   // The empty key is invalid, so the range of all keys starts at the smallest valid key.
   const range = { key: toBase64(prefix === "" ? "\0" : prefix), range_end: toBase64(rangeEndOf(prefix)) };
-  const response = await txn({
-    compare: [{ ...range, target: "MOD", result: "LESS", mod_revision: String(BigInt(revision) + 1n) }],
-    success: [{ request_delete_range: range }],
-  });
+  const compare = revision === undefined ? [] : [{ ...range, target: "MOD", result: "LESS", mod_revision: String(BigInt(revision) + 1n) }];
+  const response = await txn({ compare, success: [{ request_delete_range: range }] }, allBelow(prefix));
   if (response.succeeded !== true) return undefined;
   const count = Number(response.responses?.[0]?.response_delete_range?.deleted ?? 0);
   return { count, revision: response.header.revision };
-}
-
-export function didDeleteFolder(key: ByteText, count: number, revision: string, undo: () => Promise<boolean>): void {
-  did({ what: "deleted-folder", key, count, revision, undo });
-}
-
-/** Splits keys into batches that fit in one transaction, leaving a margin for encoding overhead. */
-function* steps(keys: readonly DeletedKey[]): Generator<readonly DeletedKey[]> {
-  const limits = about.value?.limits ?? { txnOps: 128, requestBytes: 1_500_000 };
-  const bytesMax = limits.requestBytes * 0.6;
-  let step: DeletedKey[] = [];
-  let bytes = 0;
-  for (const key of keys) {
-    const own = key.last.size + key.last.key.length * 2 + 64;
-    if (step.length > 0 && (step.length >= limits.txnOps || bytes + own > bytesMax)) {
-      yield step;
-      step = [];
-      bytes = 0;
-    }
-    step.push(key);
-    bytes += own;
-  }
-  if (step.length > 0) yield step;
-}
-
-export interface Restored {
-  readonly restored: number;
-  /** The number of keys skipped because they had been recreated. */
-  readonly kept: number;
-  /** The number of keys that the undo rule has left out. */
-  readonly leftOut: number;
-}
-
-interface UndoRule {
-  targetOf(key: string, modRevision: string | undefined): ByteText;
-  /** Operations that must commit together with this key. */
-  blockingOf(key: ByteText, value: ByteText): object[];
-}
-
-/** Restores deleted keys to their last values, in batches. Reports the number processed so far. */
-export async function restore(
-  keys: readonly DeletedKey[],
-  { targetOf, blockingOf }: UndoRule,
-  onProgress: (through: number) => void,
-): Promise<Omit<Restored, "leftOut">> {
-  let [restored, kept] = [0, 0];
-  for (const step of steps(keys)) {
-    const reads = step.map(({ revision, last }) => ({ request_range: { key: last.key, revision: String(BigInt(revision) - 1n) } }));
-    const values = ((await txn({ success: reads })).responses ?? []).flatMap(({ response_range: range }) => range?.kvs ?? []);
-    const puts = values.map((raw) => ({ key: targetOf(raw.key, raw.mod_revision), value: fromBase64(raw.value ?? "") }));
-    const blocks = puts.map(({ key, value }) => blockingOf(key, value));
-    const all = {
-      compare: puts.map(({ key }) => ({ key: toBase64(key), result: "EQUAL", ...absent })),
-      success: puts.map(({ key, value }) => putNew(key, value)),
-    };
-    if (blocks.flat().length === 0 && (await txn(all)).succeeded === true) restored += puts.length;
-    else {
-      // Write key by key, so that one recreated key does not block the others.
-      for (const [at, { key, value }] of puts.entries()) {
-        if ((await guarded(key, absent, putNew(key, value), ...(blocks[at] ?? []))).written) restored += 1;
-        else kept += 1;
-      }
-    }
-    onProgress(restored + kept);
-  }
-  return { restored, kept };
 }

@@ -5,7 +5,7 @@
 import { ago, size } from "../bytes/amounts.ts";
 import { FOREIGN_PAGE } from "../contract.ts";
 import { now } from "../member/about.ts";
-import { type CallError, LOGIN_EXPIRED, UNREACHABLE } from "../member/calls.ts";
+import { type CallError, LOGIN_EXPIRED, NOT_WRITTEN, UNREACHABLE } from "../member/calls.ts";
 import { texts } from "../texts.ts";
 
 export function ErrorMessage({ error, at = 0 }: { readonly error: CallError | undefined; readonly at?: number }) {
@@ -20,6 +20,7 @@ export function ErrorMessage({ error, at = 0 }: { readonly error: CallError | un
 
 function adviceOn({ code, reason }: CallError): string {
   if (code === UNREACHABLE) return texts.unreachable;
+  if (code === NOT_WRITTEN) return texts.notWritten;
   if (code === LOGIN_EXPIRED) return texts.loginExpired;
   if (reason === FOREIGN_PAGE) return texts.requestFailed;
   if (code === 7) return reason === "console-read-only" ? texts.readOnly : texts.notAllowed;

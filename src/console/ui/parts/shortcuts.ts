@@ -1,7 +1,7 @@
 /** Single-key shortcuts, active unless the user is typing in a field. */
 import { useEffect, useRef } from "preact/hooks";
 
-export function useKeys(actions: Readonly<Record<string, () => void>>): void {
+export function useKeys(actions: Readonly<Record<string, (event: KeyboardEvent) => void>>): void {
   const latest = useRef(actions);
   latest.current = actions;
   useEffect(() => {
@@ -10,7 +10,7 @@ export function useKeys(actions: Readonly<Record<string, () => void>>): void {
       const action = latest.current[event.key];
       if (action === undefined) return;
       event.preventDefault();
-      action();
+      action(event);
     };
     document.addEventListener("keydown", pressed);
     return () => document.removeEventListener("keydown", pressed);

@@ -1,0 +1,29 @@
+/**
+ * Reads the keys that the client's `keyPath` builds (see docs/internals/formats.md). Unlike its
+ * `parse`, this also accepts a folder and a key under a namespace.
+ */
+import { type ByteText, shown } from "./byte-text.ts";
+
+/** Only these markers distinguish such a key from any other. */
+const MARKED = /\$\/|(?:^|\/)#(?:[A-Za-z]\d|\d{4}-)/;
+const PART = /#([A-Za-z])(\d+)(?:\/|$)|#(\d{4}-[\d:.TZ-]+)(?:\/|$)|(?!$)([^$#]*?)(?:\$\/|\$?$|\/(?=#))/gy;
+
+const complement = (digits: string): string => digits.replace(/\d/g, (digit) => String(9 - Number(digit)));
+
+/** The parts that end after the first `skipped` bytes, for display. Empty for other keys. */
+export function partsOf(key: ByteText, skipped = 0): string[] {
+  const matches = MARKED.test(key) ? [...key.matchAll(PART)] : [];
+  if (matches.map(([whole]) => whole).join("") !== key) return [];
+  return matches
+    .filter((match) => match.index + match[0].length > skipped)
+    .map(([, length, digits = "", date, text = ""]) => {
+      if (length !== undefined) return length < "a" ? `-${complement(digits)}` : digits;
+      return date ?? `"${shown(text.replace(/%([0-2][0-9A-F])/g, (_, code) => String.fromCharCode(Number.parseInt(code, 16))))}"`;
+    });
+}
+
+/** How `text` appears in a key that has it as a part. Other numbers and dates appear unchanged. */
+export function asPart(text: ByteText): ByteText {
+  if (/^-\d{1,26}$/.test(text)) return `#${String.fromCharCode(0x5c - text.length)}${complement(text.slice(1))}`;
+  return text.replace(/[\0-%]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0").toUpperCase()}`);
+}
