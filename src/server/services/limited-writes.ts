@@ -13,19 +13,19 @@ import { checkTxn } from "../../auth/index.ts";
 import { inSlices } from "../../base/async/steps.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
-import { endOf, overlapOf } from "../../base/bytes/range-end.ts";
+import { overlapOf } from "../../base/bytes/range-end.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { LIMIT_FORM, LIMITS_FOLDER, parseLimit } from "../../base/prefix-limit.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { Limit } from "../space/limit.ts";
-import { type Changes, demandsOf, isUnlimited, ROW_BYTES_MAX } from "../space/limit-demand.ts";
+import { type Changes, demandsOf, intervalOf, isUnlimited, ROW_BYTES_MAX } from "../space/limit-demand.ts";
 import { LIMITS_RANGE } from "../space/prefix-limits.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, requireCurrentRoot } from "./current-state.ts";
 
 export type LimitedCore = Pick<
   ServiceCore,
-  "access" | "clock" | "deadline" | "linearizable" | "requestTimeoutMs" | "scheduler" | "space" | "state"
+  "access" | "clock" | "deadline" | "linearizable" | "reading" | "requestTimeoutMs" | "scheduler" | "space" | "state"
 >;
 
 type Write = api.PutRequest | api.DeleteRangeRequest | api.TxnRequest;
@@ -44,6 +44,13 @@ interface Hold {
   readonly keys: number;
   readonly updated?: readonly KeyString[];
 }
+
+type Verdict =
+  | Hold[]
+  | "wait"
+  /** Its comparisons need the disk, or cover many keys. */
+  | { readonly undecided: api.TxnRequest }
+  | { readonly limit: Limit; readonly error: EtcdError };
 
 export class LimitedWrites {
   readonly #core: LimitedCore;
@@ -99,15 +106,22 @@ export class LimitedWrites {
     if (this.#waiting >= WAITING_MAX) throw rpcError("too-many-requests");
     const startedMs = core.clock.monotonicMs();
     let holds: Hold[] | undefined;
+    const decided = new Map<api.TxnRequest, boolean>();
     this.#waiting += 1;
     try {
       for (let isCurrent = false; holds === undefined; ) {
-        const verdict = this.#judge(write);
+        const verdict = this.#judge(write, decided);
         if (Array.isArray(verdict)) holds = verdict.map((hold) => this.#take(hold));
         else if (verdict === "wait") {
           if (core.clock.monotonicMs() - startedMs >= core.requestTimeoutMs) throw rpcError("timeout");
           await pause(core.clock, POLL_MS, context.signal, abortError);
-        } else if (isCurrent) {
+        } else if (isCurrent && "undecided" in verdict) {
+          const options = { signal: context.signal };
+          const response = await core.reading(context.signal, ({ store }) =>
+            store.reads.readOnlyTxn(comparisonsOf(verdict.undecided), options),
+          );
+          decided.set(verdict.undecided, response.succeeded);
+        } else if (isCurrent && "error" in verdict) {
           verdict.limit.rejections += 1;
           throw verdict.error;
         } else {
@@ -123,15 +137,19 @@ export class LimitedWrites {
   }
 
   /** A write that only the pending ones keep out waits for them, because they may add nothing. */
-  #judge(write: Write): Hold[] | "wait" | { readonly limit: Limit; readonly error: EtcdError } {
+  #judge(write: Write, decided: ReadonlyMap<api.TxnRequest, boolean>): Verdict {
     const { space, state } = this.#core;
     const { limits, view } = space;
     const mayWait = limits.busyMs < MEASURING_MS_MAX;
     if (!limits.isLoaded && mayWait) return "wait";
-    // If a comparison needs the disk, its success is the likelier guess.
-    const holdsNow = ({ compare }: api.TxnRequest): boolean =>
-      state.store.reads.readOnlyTxnNow({ compare, success: [], failure: [] })?.succeeded ?? true;
-    const demands = [...demandsOf(changesOf(write, holdsNow), limits, state.store)];
+    let undecided: api.TxnRequest | undefined;
+    const changes = changesOf(write, (txn) => {
+      const holds = state.store.reads.readOnlyTxnNow(comparisonsOf(txn))?.succeeded ?? decided.get(txn);
+      if (holds === undefined) undecided ??= txn;
+      return holds;
+    });
+    const demands = [...demandsOf(changes, limits, state.store)];
+    if (undecided !== undefined && demands.length > 0) return { undecided };
     let waits = false;
     for (const [limit, demand] of demands) {
       const allowsCleanup = view.usedBytes() + limit.pendingBytes + demand.bytes < CLEANUP_QUOTA_SHARE * view.quotaBytes;
@@ -200,8 +218,12 @@ export class LimitedWrites {
   }
 }
 
-/** Of the branches that `holds` selects, or of all. */
-function changesOf(write: Write, holds?: (txn: api.TxnRequest) => boolean): Changes {
+function comparisonsOf({ compare }: api.TxnRequest): api.TxnRequest {
+  return { compare, success: [], failure: [] };
+}
+
+/** Of the branches that `holds` selects, and of both where it is undefined. */
+function changesOf(write: Write, holds?: (txn: api.TxnRequest) => boolean | undefined): Changes {
   if ("value" in write) return { puts: [write], deletions: [] };
   if ("rangeEnd" in write) return { puts: [], deletions: [write] };
   const changes = { puts: [] as api.PutRequest[], deletions: [] as api.DeleteRangeRequest[] };
@@ -243,8 +265,7 @@ function overlapsLimits(deletion: api.DeleteRangeRequest): boolean {
 }
 
 /** It is empty or inverted if the deletion is outside the folder. */
-function partInLimits({ key, rangeEnd }: api.DeleteRangeRequest): [KeyString, KeyString] {
-  const from = keyStringOf(key);
-  const to = rangeEnd.length === 0 ? (`${from}\0` as KeyString) : endOf(rangeEnd);
-  return overlapOf([from, to], LIMITS_RANGE);
+function partInLimits(deletion: api.DeleteRangeRequest): [KeyString, KeyString] {
+  const { start, end } = intervalOf(deletion);
+  return overlapOf([start, end], LIMITS_RANGE);
 }

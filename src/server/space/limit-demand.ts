@@ -1,6 +1,8 @@
 /** Works out what a request's puts and deletions add to each limited prefix. */
 import type * as api from "../../api/index.ts";
+import { type KeyInterval, KeyIntervals } from "../../auth/index.ts";
 import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
+import { endOf, endOfPrefix } from "../../base/bytes/range-end.ts";
 import { QUEUE_KEYS } from "../../base/job-folders.ts";
 import { LIMITS_FOLDER } from "../../base/prefix-limit.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
@@ -32,7 +34,7 @@ export function isUnlimited(key: KeyString): boolean {
 }
 
 /** Cleanup may add a little, such as a timestamp. */
-const grown = (bytes: number): number => 1.1 * bytes + 256;
+const GROWTH = { bytes: 256, factor: 1.1 } as const;
 
 class Tally {
   readonly since: number;
@@ -53,7 +55,7 @@ class Tally {
     return {
       bytes: this.bytes,
       keys: this.keys - this.deletedKeys,
-      hasOnlyCleanupBytes: this.otherBytes <= (this.deletedKeys > 0 ? grown(this.deletedBytes) : 0),
+      hasOnlyCleanupBytes: this.otherBytes <= (this.deletedKeys > 0 ? this.deletedBytes + GROWTH.bytes : 0),
       hasOnlyCleanupKeys: this.otherKeys <= this.deletedKeys,
       updated: this.updated,
     };
@@ -75,18 +77,25 @@ export function demandsOf({ puts, deletions }: Changes, limits: PrefixLimits, st
       if (existing === undefined) tally.keys += 1;
       if (isJobState) return;
       if (existing === undefined) tally.otherKeys += 1;
-      if (existing !== undefined && existing.changes < CLEANUP_UPDATES && bytes <= grown(existing.bytes)) tally.updated.push(key);
+      if (existing !== undefined && existing.changes < CLEANUP_UPDATES && bytes <= GROWTH.factor * existing.bytes + GROWTH.bytes)
+        tally.updated.push(key);
       else tally.otherBytes += bytes;
     });
   }
-  const deleted = new Set(deletions.flatMap(({ key, rangeEnd }) => (rangeEnd.length === 0 ? keyStringOf(key) : [])));
-  for (const key of deleted) {
-    limits.each(key, (limit) => {
-      const [tally, existing] = [tallies.get(limit), store.meters.describe(key, store.revision)];
-      if (tally === undefined || existing === undefined) return;
-      tally.deletedBytes += existing.bytes;
-      tally.deletedKeys += 1;
-    });
+  const deleted = new KeyIntervals(deletions.map(intervalOf));
+  for (const [{ meter }, tally] of tallies) {
+    for (const [from, to] of deleted.within(meter.prefix, endOfPrefix(meter.prefix))) {
+      const count = store.countNow(from, to);
+      tally.deletedKeys += count;
+      // The size of a range would take a walk, so it is estimated. The ceiling bounds the error.
+      const single = count === 1 ? store.meters.describe(from, store.revision) : undefined;
+      if (count > 0) tally.deletedBytes += single?.bytes ?? (count * meter.currentBytes) / meter.keys;
+    }
   }
   return new Map([...tallies].map(([limit, { demand }]) => [limit, demand]));
+}
+
+export function intervalOf({ key, rangeEnd }: api.DeleteRangeRequest): KeyInterval {
+  const start = keyStringOf(key);
+  return { start, end: rangeEnd.length === 0 ? (`${start}\0` as KeyString) : endOf(rangeEnd) };
 }

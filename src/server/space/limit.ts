@@ -29,6 +29,7 @@ export interface Demand {
 /** A prefix when it was last within its limit, or when this member first saw it beyond. */
 interface Full {
   readonly revision: Revision;
+  /** Without the history, which has the cleanup that other members have admitted. */
   readonly bytes: number;
   readonly keys: number;
 }
@@ -62,8 +63,9 @@ export class Limit {
 
   /** The revision from which updates count as cleanup. `revision` is the store's. */
   fullSince(revision: Revision): Revision {
-    const { bytes, keys, isMeasured } = this.meter;
-    if (this.#full === undefined || !isMeasured || (bytes <= this.bytesMax && keys <= this.keysMax)) this.#full = { revision, bytes, keys };
+    const { bytes, currentBytes, keys, isMeasured } = this.meter;
+    if (this.#full === undefined || !isMeasured || (bytes <= this.bytesMax && keys <= this.keysMax))
+      this.#full = { revision, bytes: currentBytes, keys };
     return this.#full.revision;
   }
 

@@ -9,7 +9,7 @@ import { compare, createClient, type EtcdClient, mayHaveHappened, op } from "../
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
 import { seeds } from "../../support/amounts.ts";
-import { plain, startCluster, text } from "../../support/cluster.ts";
+import { DEFAULT_TIMEOUTS, plain, startCluster, text } from "../../support/cluster.ts";
 import { UsageModel } from "../../support/usage-model.ts";
 import { eventually } from "../../support/waiting.ts";
 
@@ -81,6 +81,28 @@ describe("a limited prefix", { timeout: 60_000 }, () => {
     expect(await outcomeOf(client.txn().if(compare.absent("a/k")).else(op.put("a/other", "")).commit())).toBe("prefix-limit");
   });
 
+  it("judges a comparison over many keys, and counts the deletion of a range", async () => {
+    const { client } = await started();
+    for (let n = 0; n < 30; n += 1)
+      await client
+        .txn()
+        .do(...Array.from({ length: 100 }, (_, i) => op.put(`many/${n}-${i}`, "")))
+        .commit();
+    for (const key of ["many/9-99", "a/old/1", "a/old/2"]) await client.put(key, KB);
+    await setLimit(client, "a/", { keys: 2, bytes: 2200 });
+    const unchanged = client.txn().if(compare.version("many/", "=", 1, { prefix: true }));
+    expect(await outcomeOf(unchanged.else(op.put("a/new", "")).commit())).toBe("prefix-limit");
+    expect((await unchanged.do(op.put("a/new", "")).commit()).succeeded).toBe(false);
+    expect(
+      await outcomeOf(
+        client
+          .txn()
+          .do(op.delete("a/old/", { prefix: true }), op.put("a/new", KB))
+          .commit(),
+      ),
+    ).toBe("ok");
+  });
+
   it.each([1, 50])("stops %i loops that rewrite one key, until a compaction", async (loops) => {
     const { client } = await started();
     await setLimit(client, "", { bytes: 21_000 });
@@ -112,8 +134,9 @@ describe("a limited prefix", { timeout: 60_000 }, () => {
     expect([(await queue.dequeue()).value, await client.count("a/", { prefix: true })]).toEqual(["item", 0]);
   });
 
-  it("stops a loop that deletes as much as it puts, at the ceiling", async () => {
-    const { client } = await started();
+  it("stops a loop that deletes as much as it puts, at one ceiling for all members", async () => {
+    await using cluster = await startCluster(["a", "b"], DEFAULT_TIMEOUTS);
+    const [{ client }, other] = [cluster.member("a"), cluster.member("b")];
     const value = KB.repeat(100);
     await setLimit(client, "a/", { bytes: 200_000 });
     const [accepted] = await untilRejected((n) =>
@@ -123,6 +146,8 @@ describe("a limited prefix", { timeout: 60_000 }, () => {
         .commit(),
     );
     expect(accepted).toBe(20);
+    await other.client.revision();
+    expect(await outcomeOf(other.client.txn().do(op.delete("a/19"), op.put("a/20", value)).commit())).toBe("prefix-limit");
   });
 
   it.each<[PrefixLimit]>([[{ bytes: 50_000 }], [{ keys: 100 }]])("rejects new jobs at %j, and runs those that it has", async (limit) => {
