@@ -31,6 +31,8 @@ export const KV_OPTIONS = {
     limit: true,
     descending: FLAG,
     cursor: true,
+    from: true,
+    before: true,
     serializable: FLAG,
     ...CALL_NAMES,
   }),

@@ -16,6 +16,10 @@ import { headerOf } from "./results.ts";
 import type { Caller } from "./retrying-caller.ts";
 
 export interface CursorOptions<K = string> extends CallOptions, KeySelection<K> {
+  /** Leaves out the keys before this one. The page never leaves its prefix. */
+  readonly from?: KeyInput<K> | undefined;
+  /** Leaves out this key and all after it. */
+  readonly before?: KeyInput<K> | undefined;
   /** The maximum number of key-values. Default 100. */
   readonly limit?: number | undefined;
   /** Orders the pages, and the keys in each, from the last key to the first. */
@@ -36,6 +40,10 @@ export interface Page<V = string, K = string> {
   readonly revision: number;
 }
 
+export interface CursorPage<Item> extends Omit<Page, "kvs"> {
+  readonly kvs: readonly Item[];
+}
+
 /** Selects the keys from `boundary` on, or those before it. */
 interface Cursor {
   readonly boundary: Uint8Array;
@@ -43,6 +51,8 @@ interface Cursor {
 }
 
 const LIMIT = 100;
+/** A key of `keyPath` with several parts, or with a number or date. A prefix ends with a slash. */
+const WHOLE_KEY_PATH = /(?:^#[A-Za-z]?\d|\$\/).*(?<!\/)$/s;
 const ZERO_BYTE = new Uint8Array(1);
 /** A direction and a checksum, which notices a cursor that is cut short or from another prefix. */
 const HEAD_BYTES = 3;
@@ -53,30 +63,49 @@ export async function readPage<V, K>(
   key: KeyInput<K>,
   options: CursorOptions<K>,
 ): Promise<Page<V, K>> {
-  const { limit = LIMIT, end, fromKey, serializable } = options;
-  if (counter(limit, "limit") === 0) throw new InvalidUseError("limit must be at least 1");
-  const descending = options.descending ?? false;
+  const { end, fromKey, serializable, from, before } = options;
   const { prefix = end === undefined && fromKey !== true } = options;
-  const request = rangeRequest(coding, key, { prefix, end, fromKey, limit, serializable });
+  if (prefix && options.prefix === undefined && typeof key === "string" && WHOLE_KEY_PATH.test(key))
+    throw new InvalidUseError(
+      `page would also select keys whose last part only begins like that of ${JSON.stringify(key)}; build the prefix with keyPath.prefix, or pass { prefix: true }`,
+    );
+  const request = rangeRequest(coding, key, { prefix, end, fromKey, serializable });
   if (request.rangeEnd.length === 0) throw new InvalidUseError("a page needs one of prefix, end and fromKey");
   // Other bounds may move between two calls, as a date does, so only a prefix is left out.
   const stem = prefix && compareBytes(request.key, ZERO_BYTE) !== 0 ? request.key : coding.prefix;
+  if (from !== undefined) narrow(request, { boundary: coding.key(from), isUp: true });
+  if (before !== undefined) narrow(request, { boundary: coding.key(before), isUp: false });
+  const page = await readCursorPage(request, stem, options, async () => {
+    const response = await caller.unary(KvService.range, request, options, "read");
+    return { kvs: response.kvs, more: response.more, revision: headerOf(response).revision };
+  });
+  return { ...page, kvs: page.kvs.map((kv) => coding.pair(kv)) };
+}
+
+/** Applies the limit, the order and the cursor to `request`, whose keys all begin with `stem`, and calls `read`. */
+export async function readCursorPage<Item extends { readonly key: Uint8Array }>(
+  request: RangeRequest,
+  stem: Uint8Array,
+  options: Pick<CursorOptions, "limit" | "descending" | "cursor">,
+  read: (request: RangeRequest) => Promise<{ readonly kvs: readonly Item[]; readonly more: boolean; readonly revision: number }>,
+): Promise<CursorPage<Item>> {
+  const { limit = LIMIT, descending = false } = options;
+  request.limit = counter(limit, "limit");
+  if (request.limit === 0) throw new InvalidUseError("limit must be at least 1");
   const cursor = (options.cursor ?? "") === "" ? undefined : decodeCursor(options.cursor, stem);
   const isUp = cursor?.isUp ?? !descending;
   if (!isUp) request.sortOrder = SortOrder.DESCEND;
   if (cursor !== undefined) narrow(request, cursor);
-  const response = await caller.unary(KvService.range, request, options, "read");
-  const last = response.more ? response.kvs.at(-1)?.key : undefined;
+  const { kvs, more, revision } = await read(request);
+  const last = more ? kvs.at(-1)?.key : undefined;
   const onward = last && encodeCursor({ boundary: isUp ? concatBytes([last, ZERO_BYTE]) : last, isUp }, stem);
   const back = cursor && encodeCursor({ boundary: cursor.boundary, isUp: !isUp }, stem);
-  const kvs = response.kvs.map((kv) => coding.pair(kv));
-  const { revision } = headerOf(response);
   return isUp === descending
-    ? { kvs: kvs.reverse(), next: back, previous: onward, revision }
+    ? { kvs: [...kvs].reverse(), next: back, previous: onward, revision }
     : { kvs, next: onward, previous: back, revision };
 }
 
-function narrow(request: RangeRequest, { boundary, isUp }: Cursor): void {
+export function narrow(request: RangeRequest, { boundary, isUp }: Cursor): void {
   const isAboveStart = compareBytes(boundary, request.key) > 0;
   const isBelowEnd = compareBytes(request.rangeEnd, ZERO_BYTE) === 0 || compareBytes(boundary, request.rangeEnd) < 0;
   if (isAboveStart && isBelowEnd) request[isUp ? "key" : "rangeEnd"] = boundary;

@@ -26,6 +26,8 @@ export type ClientErrorReason =
   | "too-many-clients"
   | "already-queued"
   | "stm-conflict"
+  | "duplicate"
+  | "index-not-ready"
   | "unknown-rpc-error";
 
 /** The base class of errors raised by the client. */

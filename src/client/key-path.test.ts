@@ -8,7 +8,9 @@ import { type KeyPart, keyPath } from "./key-path.ts";
 const CHARACTERS = [..."ab0 -./$%#!&\0\né\uffff😀"];
 
 function randomPart(random: Random): KeyPart {
-  const kind = random.below(6);
+  const kind = random.below(8);
+  if (kind === 7) return random.below(2) === 0;
+  if (kind === 6) return (random.below(2001) - 1000) / (1 + random.below(4)) / 10 ** random.below(12);
   if (kind > 2) return Array.from({ length: random.below(4) }, () => CHARACTERS[random.below(CHARACTERS.length)]).join("");
   if (kind === 0) return new Date(random.below(1000) * 10 ** random.below(12) - 1e12);
   const integer = (BigInt(random.below(3)) * 10n ** BigInt(random.below(26)) - BigInt(random.below(2))) * (kind === 1 ? 1n : -1n);
@@ -17,7 +19,7 @@ function randomPart(random: Random): KeyPart {
 
 function compareParts([a, ...restA]: readonly KeyPart[], [b, ...restB]: readonly KeyPart[]): number {
   const rank = (part: KeyPart | undefined): number =>
-    part === undefined ? 0 : part instanceof Date ? 1 : typeof part === "string" ? 3 : 2;
+    part === undefined ? 0 : part instanceof Date ? 1 : typeof part === "string" ? 4 : typeof part === "boolean" ? 3 : 2;
   if (a === undefined || b === undefined || rank(a) !== rank(b)) return Math.sign(rank(a) - rank(b));
   const order = typeof a === "string" ? compareBytes(utf8Bytes(a), utf8Bytes(b as string)) : Number(a > b) - Number(a < b);
   return Math.sign(order) || compareParts(restA, restB);
@@ -48,6 +50,7 @@ test.each<[KeyPart[], string]>([
   [["Ann Lee", "5$/%#é"], "Ann%20Lee$/5%24/%25%23é"],
   [["", ""], "$/$"],
   [[0, 9, 10, -1, -10], "#a0/#a9/#b10/#Z8/#Y89"],
+  [[1.5, -1.25, 1e-7, false, true], "#a1_5/#Z7_75/#a0_0000001/#~false/#~true"],
   [[2n ** 64n], "#t18446744073709551616"],
   [["audit", new Date(0), 7], "audit$/#1970-01-01T00:00:00.000Z/#a7"],
 ])("stores %s as %s", (parts, key) => {
@@ -59,7 +62,7 @@ test.each([
   [],
   [undefined],
   [null],
-  [1.5],
+  [Number.POSITIVE_INFINITY],
   [Number.NaN],
   [2 ** 53],
   [10n ** 26n],

@@ -5,7 +5,7 @@
 import { InvalidUseError } from "./errors.ts";
 import { describe } from "./ids.ts";
 
-export type KeyPart = string | number | bigint | Date;
+export type KeyPart = string | number | bigint | boolean | Date;
 
 export interface KeyPath {
   /** Builds a key. Keys sort by their first part, then by their second, and so on. */
@@ -25,7 +25,8 @@ const STRING_END = "$";
 const ESCAPED = /[\0-%]/g;
 const DIGITS_MAX = 26;
 const PART = /#([^/]*)(?:\/|$)|([^$]*)(?:\$\/|\$?$)/y;
-const INTEGER = /^[A-Za-z]\d+$/;
+const NUMBER = /^([A-Za-z])(\d+)(?:_(\d+))?$/;
+const BOOLEANS: Readonly<Record<string, boolean>> = { "~false": false, "~true": true };
 
 export const keyPath: KeyPath = Object.assign(
   (...parts: readonly KeyPart[]): string => {
@@ -51,12 +52,29 @@ function encode(part: unknown): string {
     if (digits.length > DIGITS_MAX) throw new InvalidUseError(`an integer in a key can have at most ${DIGITS_MAX} digits`);
     if ((part as number) >= 0) return `#${String.fromCharCode(0x60 + digits.length)}${digits}`;
     return `#${String.fromCharCode(0x5b - digits.length)}${complement(digits)}`;
-  } else if (Object.prototype.toString.call(part) === "[object Date]") {
+  } else if (typeof part === "number" && Number.isFinite(part) && !Number.isInteger(part)) {
+    // The fraction above the next lower integer, so that decimals sort among the integers.
+    const fraction = fractionOf(Math.abs(part));
+    return `${encode(Math.floor(part))}_${part > 0 ? fraction : oneMinus(fraction)}`;
+  } else if (typeof part === "boolean") return `#~${part}`;
+  else if (Object.prototype.toString.call(part) === "[object Date]") {
     const year = (part as Date).getUTCFullYear();
     if (year >= 0 && year <= 9999) return `#${(part as Date).toISOString()}`;
     throw new InvalidUseError("a date in a key must be valid, and in the years 0 to 9999");
   }
-  throw new InvalidUseError(`a key's part must be a well-formed string, a safe integer, a bigint or a date, not ${describe(part)}`);
+  throw new InvalidUseError(
+    `a key's part must be a well-formed string, a number within the safe integers, a bigint, a boolean or a date, not ${describe(part)}`,
+  );
+}
+
+/** The digits after the point, in the shortest text that parses back to the number. */
+function fractionOf(positive: number): string {
+  const [mantissa = "", exponent] = String(positive).split("e-");
+  return exponent === undefined ? (mantissa.split(".")[1] as string) : "0".repeat(Number(exponent) - 1) + mantissa.replace(".", "");
+}
+
+function oneMinus(fraction: string): string {
+  return String(10n ** BigInt(fraction.length) - BigInt(fraction)).padStart(fraction.length, "0");
 }
 
 function complement(digits: string): string {
@@ -84,7 +102,9 @@ function partsOf(key: string): KeyPart[] | undefined {
 }
 
 function parseMarked(text: string): KeyPart {
-  if (!INTEGER.test(text)) return new Date(text);
-  const integer = text < "a" ? -BigInt(complement(text.slice(1))) : BigInt(text.slice(1));
+  const [, length, digits, fraction] = NUMBER.exec(text) ?? [];
+  if (length === undefined || digits === undefined) return BOOLEANS[text] ?? new Date(text);
+  const integer = length < "a" ? -BigInt(complement(digits)) : BigInt(digits);
+  if (fraction !== undefined) return Number(integer < 0n ? `-${-integer - 1n}.${oneMinus(fraction)}` : `${integer}.${fraction}`);
   return Number.isSafeInteger(Number(integer)) ? Number(integer) : integer;
 }

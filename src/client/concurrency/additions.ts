@@ -34,7 +34,7 @@ interface Batch {
 /** The batches that have not been sent yet. */
 const openByConnection = new WeakMap<object, Map<string, Batch>>();
 
-export function integerIn(stored: Stored | undefined, key: string): number {
+export function integerIn(stored: Pick<Stored, "value"> | undefined, key: string): number {
   const number = stored === undefined ? 0 : Number(utf8Text(stored.value));
   if (!Number.isSafeInteger(number)) throw new BadAnswerError(`the value of ${key} is not a whole number`);
   return number;

@@ -1,5 +1,6 @@
 /** Distributed counters and sequences. */
 
+import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../client.ts";
 import { bytes } from "../codec.ts";
 import type { CallOptions } from "../deadline.ts";
@@ -10,6 +11,7 @@ import { addTo, integerIn } from "./additions.ts";
 import type { Stored } from "./fair-swap.ts";
 import { KeyedMutex } from "./keyed-mutex.ts";
 import type { RecordClient } from "./records.ts";
+import { type AnyTransaction, StmScope } from "./stm-scope.ts";
 
 /** An integer stored in decimal under one key. It is 0 while the key does not exist. */
 export class Counter {
@@ -31,9 +33,26 @@ export class Counter {
    */
   async add(change: number, options?: CallOptions): Promise<number> {
     CALL_OPTIONS.check("add", options);
-    if (!Number.isSafeInteger(change)) throw new InvalidUseError(`a counter's change must be an integer, not ${describeNumber(change)}`);
-    return (await addTo(this.#client, this.key, change, options)).sum;
+    return (await addTo(this.#client, this.key, checkedChange(change), options)).sum;
   }
+
+  /** Adds `change` inside an `stm` function, and returns the value that its commit stores. */
+  async addIn(transaction: AnyTransaction, change: number): Promise<number> {
+    const scope = new StmScope(transaction, this.#client);
+    return scope.inOrder(async () => {
+      const { stored } = await scope.read(this.key);
+      const sum = integerIn(stored && { value: stored }, this.key) + checkedChange(change);
+      if (!Number.isSafeInteger(sum)) throw new InvalidUseError(`${this.key} would exceed the safe integer range`);
+      // Other clients would take a write of the same value for a request to pause.
+      if (change !== 0) scope.put(this.key, utf8Bytes(String(sum)));
+      return sum;
+    });
+  }
+}
+
+function checkedChange(change: number): number {
+  if (!Number.isSafeInteger(change)) throw new InvalidUseError(`a counter's change must be an integer, not ${describeNumber(change)}`);
+  return change;
 }
 
 export interface SequenceOptions {

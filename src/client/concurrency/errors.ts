@@ -1,6 +1,7 @@
 import { RpcError } from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
 import { ClientError } from "../errors.ts";
+import type { KeyParts } from "./collection/types.ts";
 
 /**
  * The lock or leadership is no longer held, because its lease ended or its key was deleted. Guarded
@@ -78,5 +79,47 @@ export class ScheduleClockError extends ClientError {
       : `It pauses until then, unless you delete the key ${key}`;
     super("wrong-clock", GrpcCode.FailedPrecondition, `${finding}; check the clocks of all replicas. ${effect}`);
     this.name = "ScheduleClockError";
+  }
+}
+
+/** Records that share a key of a unique index. */
+export interface Duplicate {
+  readonly key: KeyParts;
+  readonly ids: readonly KeyParts[];
+}
+
+/** A write would give two records the same key in a unique index, or stored records already share one. */
+export class DuplicateError extends ClientError {
+  readonly index: string;
+  /** For a write, the written record's ID is the last. */
+  readonly duplicates: readonly Duplicate[];
+
+  constructor({ collection, index, duplicates }: { collection: string; index: string; duplicates: readonly Duplicate[] }) {
+    // Keys and IDs may be personal data or secrets, so they stay out of the message.
+    super(
+      "duplicate",
+      GrpcCode.AlreadyExists,
+      `the unique index ${index} of the collection ${collection} has the same key for several records`,
+    );
+    this.name = "DuplicateError";
+    this.index = index;
+    this.duplicates = duplicates;
+  }
+}
+
+/** A read has waited in vain for the backfill of an index. */
+export class IndexNotReadyError extends ClientError {
+  readonly index: string;
+
+  constructor({ collection, index }: { collection: string; index: string }, options?: { cause?: unknown }) {
+    const advice = "try again later, or await indexed() with a user who may write the collection";
+    super(
+      "index-not-ready",
+      GrpcCode.FailedPrecondition,
+      `the index ${index} of the collection ${collection} is not complete yet; ${advice}`,
+      options,
+    );
+    this.name = "IndexNotReadyError";
+    this.index = index;
   }
 }

@@ -3,6 +3,21 @@
  * that etcd has in Go use the same keys.
  */
 export { Barrier } from "./barrier.ts";
+export { Collection } from "./collection/collection.ts";
+export type {
+  BulkResult,
+  CollectionOptions,
+  CollectionTransaction,
+  IndexDefinition,
+  IndexDefinitions,
+  IndexKey,
+  KeyParts,
+  RecordPage,
+  RecordPageOptions,
+  RecordSelection,
+  UndecodableRecord,
+  UniqueIndex,
+} from "./collection/types.ts";
 export { Counter, Sequence, type SequenceOptions } from "./counter.ts";
 export type { DoubleBarrier } from "./double-barrier.ts";
 export {
@@ -14,6 +29,9 @@ export {
 } from "./election.ts";
 export {
   BarrierHeldError,
+  type Duplicate,
+  DuplicateError,
+  IndexNotReadyError,
   JobLostError,
   LockLostError,
   QueueFullError,
@@ -75,4 +93,5 @@ export {
   type Transaction,
   type TypedKeysTransaction,
 } from "./stm.ts";
+export type { AnyTransaction } from "./stm-scope.ts";
 export { withLock } from "./with-lock.ts";

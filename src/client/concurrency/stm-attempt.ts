@@ -25,6 +25,19 @@ const RANGE_OPTIONS = new OptionNames<KeySelection & { codec: unknown }>({ ...SE
 const RANGE_KEYS_MAX = 10_000;
 const REMEDY = "read fewer keys, or keep a count in one key";
 
+/** The property of a transaction through which recipes reach its attempt. */
+export const ATTEMPT: unique symbol = Symbol.for("holdfast.stm");
+
+/** Sends an attempt's conditions and writes in another transaction. False if a condition has failed. */
+export type Committer<V, K> = (conditions: readonly Compare<V, K>[], ops: readonly Op<V, K>[]) => Promise<boolean>;
+
+export interface StoredEntry {
+  /** Undefined if the key does not exist. */
+  readonly stored: Uint8Array | undefined;
+  /** A put with these options ends together with the key. */
+  readonly lifetime: WriteOptions;
+}
+
 interface Entry<V, K> {
   readonly key: KeyInput<K>;
   /** Undefined if the key does not exist. */
@@ -34,6 +47,7 @@ interface Entry<V, K> {
 }
 interface Read<V, K> extends Entry<V, K> {
   readonly modRevision: number;
+  readonly lease: bigint | undefined;
 }
 interface ReadRange<K> {
   readonly key: KeyInput<K>;
@@ -59,12 +73,12 @@ function decodedValue<V, K>(coding: Coding<V, K>, name: KeyString, entry: Entry<
 }
 
 export class Attempt<V, K> {
-  readonly #writer: EtcdClient<V, K>;
+  readonly client: EtcdClient<V, K>;
+  readonly isolation: Isolation;
+  readonly signal: AbortSignal;
   /** It returns bytes: each call can have its own codec, and a decoded key need not encode the same. */
   readonly #client: EtcdClient<Uint8Array, K | Uint8Array>;
   readonly #coding: Coding<V, K>;
-  readonly #isolation: Isolation;
-  readonly #signal: AbortSignal;
   readonly #reads = new Map<KeyString, Read<V, K>>();
   readonly #writes = new Map<KeyString, Write<V, K>>();
   readonly #ranges: ReadRange<K>[] = [];
@@ -73,25 +87,34 @@ export class Attempt<V, K> {
   #revision = 0;
   #first: Promise<unknown> | undefined;
   #over = false;
-  #isCompacted = false;
+  /** The errors after which the function runs again. */
+  readonly #restarts = new Set<unknown>();
 
   constructor(client: EtcdClient<V, K>, isolation: Isolation, signal: AbortSignal) {
-    this.#writer = client;
+    this.client = client;
     const { keys } = client.coding;
     this.#client = client.withValues(bytes).withKeys<K | Uint8Array>({ encode: (key) => keys.encode(key as K), decode: bytes.decode });
     this.#coding = client.coding;
-    this.#isolation = isolation;
-    this.#signal = signal;
+    this.isolation = isolation;
+    this.signal = signal;
   }
 
-  /** Whether a read failed because the pinned revision was compacted. */
-  get isCompacted(): boolean {
-    return this.#isCompacted;
+  /** Whether the error only says that the pinned revision is of no use. */
+  restartsAfter(error: unknown): boolean {
+    return this.#restarts.has(error) || (this.#restarts.size > 0 && isRpcError(error, "compacted"));
+  }
+
+  /** Returns an error that runs the function again, at a new revision. */
+  restart(): Error {
+    const error = new Error("the transaction must run again; do not catch this error");
+    this.#restarts.add(error);
+    return error;
   }
 
   /** The function's argument. Its methods are own properties, so that a copy of it has them. */
   transaction(): Transaction<V, K> {
-    return {
+    const transaction = {
+      [ATTEMPT]: this,
       get: this.get.bind(this),
       range: this.range.bind(this),
       revision: this.revision.bind(this),
@@ -99,6 +122,7 @@ export class Attempt<V, K> {
       delete: this.delete.bind(this),
       do: this.do.bind(this),
     };
+    return transaction;
   }
 
   /** Makes any further use of the transaction throw. */
@@ -133,9 +157,40 @@ export class Attempt<V, K> {
   }
 
   async range(key: KeyInput<K>, options: KeySelection<K> = {}): Promise<RangeEntry<V, K>[]> {
-    this.#throwIfOver();
     RANGE_OPTIONS.check("range", options);
     const coding = this.#coding.forOperation(options);
+    const entries = await this.storedRange(key, options);
+    return entries.map(([name, entry]) => ({ key: coding.keyOf(bytesOfKey(name)), value: decodedValue(coding, name, entry) as V }));
+  }
+
+  /** Like `get`, without a codec. */
+  async stored(key: KeyInput<K>): Promise<StoredEntry> {
+    this.#throwIfOver();
+    const name = keyStringOf(this.#client.encodeKey(key));
+    const write = this.#writes.get(name);
+    if (write !== undefined) return { stored: write.stored, lifetime: write.options ?? {} };
+    const { stored, lease } = await this.#read(name, key);
+    return { stored, lifetime: { lease } };
+  }
+
+  hasWritten(key: KeyInput<K>): boolean {
+    return this.#writes.has(keyStringOf(this.#client.encodeKey(key)));
+  }
+
+  /** Reads at the revision of the earlier reads, but adds no conflict check. */
+  async peek<Result>(read: (options: { signal: AbortSignal; revision: number }) => Promise<Result>): Promise<Result> {
+    try {
+      return await read({ signal: this.signal, revision: this.#revision });
+    } catch (error) {
+      if (isRpcError(error, "compacted")) this.#restarts.add(error);
+      throw error;
+    }
+  }
+
+  /** Like `range`, with the stored keys and without a codec. */
+  async storedRange(key: KeyInput<K>, options: KeySelection<K>): Promise<[KeyString, Entry<V, K>][]> {
+    this.#throwIfOver();
+    const coding = this.#coding;
     const { end, fromKey, prefix = end === undefined && fromKey !== true } = options;
     const selection = { prefix, end, fromKey };
     const bounds = coding.range(key, selection);
@@ -145,17 +200,14 @@ export class Attempt<V, K> {
     const entries = new Map<KeyString, Entry<V, K>>();
     for (const kv of kvs) {
       const name = keyStringOf(concatBytes([coding.prefix, kv.key as Uint8Array]));
-      const read = { key: kv.key, stored: kv.value, modRevision: kv.modRevision };
-      if (this.#isolation === "read-committed") entries.set(name, read);
+      const read = { key: kv.key, stored: kv.value, modRevision: kv.modRevision, lease: kv.lease };
+      if (this.isolation === "read-committed") entries.set(name, read);
       else if (!this.#reads.has(name)) this.#reads.set(name, read);
     }
     const isInside = contains(bounds);
-    for (const known of this.#isolation === "read-committed" ? [this.#writes] : [this.#reads, this.#writes])
+    for (const known of this.isolation === "read-committed" ? [this.#writes] : [this.#reads, this.#writes])
       for (const [name, entry] of known) if (isInside(name)) entries.set(name, entry);
-    return [...entries]
-      .filter(([, { stored }]) => stored !== undefined)
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([name, entry]) => ({ key: coding.keyOf(bytesOfKey(name)), value: decodedValue(coding, name, entry) as V }));
+    return [...entries].filter(([, { stored }]) => stored !== undefined).sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
   async revision(key: KeyInput<K>): Promise<number> {
@@ -165,29 +217,22 @@ export class Attempt<V, K> {
 
   async #read(name: KeyString, key: KeyInput<K>): Promise<Read<V, K>> {
     const known = this.#reads.get(name);
-    if (known !== undefined && this.#isolation !== "read-committed") return known;
+    if (known !== undefined && this.isolation !== "read-committed") return known;
     const kv = (await this.#readRange(key, { prefix: false })).kvs[0];
     // For concurrent reads of one key, the first response applies to both.
     const again = this.#reads.get(name);
-    if (again !== undefined && this.#isolation !== "read-committed") return again;
-    const read = { key, stored: kv?.value, modRevision: kv?.modRevision ?? 0 };
+    if (again !== undefined && this.isolation !== "read-committed") return again;
+    const read = { key, stored: kv?.value, modRevision: kv?.modRevision ?? 0, lease: kv?.lease };
     this.#reads.set(name, read);
     return read;
   }
 
   /** The first read pins the revision, and concurrent ones wait for it. `revision` is the one read. */
   async #readRange(key: KeyInput<K>, options: RangeOptions<K>): Promise<RangeResult<Uint8Array, K | Uint8Array>> {
-    const read = (revision: number) => this.#client.range(key, { ...options, signal: this.#signal, revision });
+    const read = (revision: number) => this.#client.range(key, { ...options, signal: this.signal, revision });
     if (!this.#atOneRevision) return read(0);
     if (this.#revision === 0 && this.#first !== undefined) await this.#first;
-    if (this.#revision > 0) {
-      try {
-        return { ...(await read(this.#revision)), revision: this.#revision };
-      } catch (error) {
-        this.#isCompacted ||= isRpcError(error, "compacted");
-        throw error;
-      }
-    }
+    if (this.#revision > 0) return { ...(await this.peek(({ revision }) => read(revision))), revision: this.#revision };
     const reading = read(0);
     this.#first = reading;
     const result = await reading;
@@ -226,8 +271,9 @@ export class Attempt<V, K> {
   }
 
   /** Returns undefined on a conflict. */
-  async commit(): Promise<{ revision: number } | undefined> {
+  async commit(committer?: Committer<V, K>): Promise<{ revision: number } | undefined> {
     const ops = [...Array.from(this.#writes.values(), ({ operation }) => operation), ...this.#extraOps] as Op<V, K>[];
+    if (committer !== undefined) return (await committer(this.#conditions(), ops)) ? { revision: this.#revision } : undefined;
     // A read-only transaction at a single revision is already consistent and needs no validation.
     if (ops.length === 0 && this.#atOneRevision) return { revision: this.#revision };
     const conditions = this.#conditions();
@@ -239,35 +285,35 @@ export class Attempt<V, K> {
       ops.length === 0 && first !== undefined
         ? [op.range(first.key, { prefix: false, ...first.selection, countOnly: true }) as Op<V, K>]
         : [];
-    const txn = this.#writer.txn().if(...conditions);
+    const txn = this.client.txn().if(...conditions);
     try {
       const { succeeded, revision } = await txn
         .do(...ops, ...proof)
         .else(...proof)
-        .commit({ signal: this.#signal });
+        .commit({ signal: this.signal });
       return succeeded ? { revision } : undefined;
     } catch (error) {
       const keys = this.#ranges.reduce((sum, { length }) => sum + length, 0);
       if (!isRpcError(error, "too-many-ops") || keys === 0 || conditions.length < ops.length) throw error;
       const needed = `stm needs ${conditions.length} conflict checks, of which ${keys} are keys of ranges`;
       const problem = `${needed}, and the server allows fewer (--max-txn-ops, 128 by default)`;
-      throw new InvalidUseError(`${problem}; ${REMEDY}`);
+      throw Object.assign(new InvalidUseError(`${problem}; ${REMEDY}`), { cause: error });
     }
   }
 
   get #atOneRevision(): boolean {
-    return this.#isolation === "serializable-snapshot" || this.#isolation === "serializable";
+    return this.isolation === "serializable-snapshot" || this.isolation === "serializable";
   }
 
   #conditions(): Compare<never, K>[] {
-    if (this.#isolation === "read-committed") return [];
+    if (this.isolation === "read-committed") return [];
     const conditions: Compare<never, K>[] = [];
     for (const [name, { key, modRevision }] of this.#reads) {
       // Only a range can address the key that equals the namespace.
       conditions.push(compare.modRevision(key, "=", modRevision, name.length === this.#coding.prefix.length ? { end: "\0" } : undefined));
     }
     for (const { key, selection, revision } of this.#ranges) conditions.push(compare.modRevision(key, "<", revision + 1, selection));
-    if (this.#isolation === "serializable-snapshot" && this.#revision > 0) {
+    if (this.isolation === "serializable-snapshot" && this.#revision > 0) {
       for (const [name, { key }] of this.#writes) {
         if (!this.#reads.has(name)) conditions.push(compare.modRevision(key, "<", this.#revision + 1));
       }

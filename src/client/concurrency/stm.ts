@@ -4,7 +4,6 @@
  * of etcd's concurrency package.
  */
 
-import { isRpcError } from "../../api/index.ts";
 import { backoffMs } from "../../base/async/backoff.ts";
 import type { EtcdClient } from "../client.ts";
 import type { CodecOption } from "../codec.ts";
@@ -16,7 +15,7 @@ import type { InputOf, OutputOf } from "../schema.ts";
 import type { Op } from "../txn.ts";
 import type { Schemas, TypedKeysClient } from "../typed-keys.ts";
 import { StmConflictError } from "./errors.ts";
-import { Attempt } from "./stm-attempt.ts";
+import { Attempt, type Committer } from "./stm-attempt.ts";
 import { type Footprint, retryLocksOf } from "./stm-locks.ts";
 
 /**
@@ -123,10 +122,12 @@ export function stm(client: unknown, fn: (transaction: never) => unknown, option
   return runUntilCommitted(client as EtcdClient, fn as (transaction: Transaction) => unknown, options);
 }
 
-async function runUntilCommitted<V, K, T>(
+/** @internal */
+export async function runUntilCommitted<V, K, T>(
   client: EtcdClient<V, K>,
   fn: (transaction: Transaction<V, K>) => Promise<T> | T,
   options: StmOptions = {},
+  committer?: Committer<V, K>,
 ): Promise<StmResult<T>> {
   OPTIONS.check("stm", options);
   const { isolation = "serializable-snapshot", attemptsMax = Number.POSITIVE_INFINITY } = options;
@@ -144,10 +145,9 @@ async function runUntilCommitted<V, K, T>(
         value = await fn(attempt.transaction());
         // The commit would not include later writes.
         attempt.end();
-        committed = await attempt.commit();
+        committed = await attempt.commit(committer);
       } catch (error) {
-        // If the pinned read revision was compacted, retry as for a conflict.
-        if (!attempt.isCompacted || !isRpcError(error, "compacted")) throw deadline.error ?? error;
+        if (!attempt.restartsAfter(error)) throw deadline.error ?? error;
       } finally {
         attempt.end();
         release?.();

@@ -5,6 +5,7 @@ import { InvalidUseError } from "../../errors.ts";
 import { type Compare, compare, type Op, op } from "../../txn.ts";
 import { JobLostError } from "../errors.ts";
 import { untilAnswered } from "../outages.ts";
+import { runUntilCommitted, type Transaction } from "../stm.ts";
 import type { ActiveJob } from "./layout.ts";
 import { ABORTED, type Ending, type JobPolicy } from "./policy.ts";
 import { isPostponement } from "./retry-errors.ts";
@@ -34,6 +35,11 @@ export interface AttemptContext<V = string, K = string> {
    * and the handler can read again and call it again.
    */
   readonly finishIf: (conditions: readonly Compare<V, K>[], ...ops: readonly Op<V, K>[]) => Promise<boolean>;
+  /**
+   * Runs an `stm` function on the worker's client, and commits its writes as {@link finish} does.
+   * Returns the function's result.
+   */
+  readonly finishWith: <T>(fn: (transaction: Transaction<V, K>) => Promise<T> | T) => Promise<T>;
 }
 
 /** The worker that an attempt runs in. */
@@ -163,6 +169,10 @@ export class Attempt<V, K> {
     return result;
   }
 
+  async finishWith<T>(fn: (transaction: Transaction<V, K>) => Promise<T> | T): Promise<T> {
+    return (await runUntilCommitted(this.#host.client, fn, {}, (conditions, ops) => this.finishIf(conditions, ops))).value;
+  }
+
   async #commit(conditions: readonly Compare<V, K>[], ops: readonly Op<V, K>[]): Promise<boolean> {
     if (this.#finished) throw new InvalidUseError("the job is already finished; pass all writes to one call of finish");
     const { client, policy, workerKey, stopped } = this.#host;
@@ -228,11 +238,13 @@ class Context<V, K> implements AttemptContext<V, K> {
   declare readonly signal: AbortSignal;
   readonly finishIf: AttemptContext<V, K>["finishIf"];
   readonly finish: AttemptContext<V, K>["finish"];
+  readonly finishWith: AttemptContext<V, K>["finishWith"];
 
   constructor(source: Attempt<V, K>) {
     this.attempt = source.job.record.attempt;
     this.token = source.job.revision;
     this.finishIf = (conditions, ...ops) => source.finishIf(conditions, ops);
+    this.finishWith = (fn) => source.finishWith(fn);
     this.finish = async (...ops) => {
       await source.finishIf([], ops);
     };

@@ -133,7 +133,7 @@ export interface StandardSchema<Input = unknown, Output = Input> {
       | undefined;
   };
 }
-export type KeyPart = string | number | bigint | Date;
+export type KeyPart = string | number | bigint | boolean | Date;
 export interface KeyPath {
   (...parts: readonly KeyPart[]): string;
   readonly prefix: (...parts: readonly KeyPart[]) => string;

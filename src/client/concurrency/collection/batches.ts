@@ -1,0 +1,42 @@
+import { isRpcError } from "../../../api/index.ts";
+import { StmConflictError } from "../errors.ts";
+import type { RecordClient } from "../records.ts";
+import { stm } from "../stm.ts";
+import type { AnyTransaction } from "../stm-scope.ts";
+
+/** With three indexes, so many records fit the default limit of 128 operations. */
+const SIZE_MAX = 16;
+const ATTEMPTS_MAX = 2;
+
+/** Runs transactions over as many records as the server allows, and as concurrent writes let through. */
+export class Batches {
+  readonly #client: RecordClient;
+  readonly #signal: AbortSignal | undefined;
+  #size = SIZE_MAX;
+  #sizeMax = SIZE_MAX;
+
+  constructor(client: RecordClient, signal: AbortSignal | undefined) {
+    this.#client = client;
+    this.#signal = signal;
+  }
+
+  /** `batch` handles at most `size` records. */
+  async next<Result>(batch: (transaction: AnyTransaction, size: number) => Promise<Result>): Promise<Result> {
+    for (;;) {
+      const size = this.#size;
+      const options = { isolation: "serializable", signal: this.#signal, attemptsMax: size === 1 ? undefined : ATTEMPTS_MAX } as const;
+      try {
+        const { value } = await stm(this.#client, (transaction) => batch(transaction, size), options);
+        this.#size = Math.min(this.#sizeMax, 2 * size);
+        return value;
+      } catch (error) {
+        const hasTooManyOps = [error, (error as Error | undefined)?.cause].some((one) => isRpcError(one, "too-many-ops"));
+        const isTooLarge =
+          isRpcError(error, "request-too-large") || (error as { reason?: string } | undefined)?.reason === "message-too-large";
+        if (size === 1 || !(hasTooManyOps || isTooLarge || error instanceof StmConflictError)) throw error;
+        this.#size = size >> 1;
+        if (hasTooManyOps) this.#sizeMax = this.#size;
+      }
+    }
+  }
+}

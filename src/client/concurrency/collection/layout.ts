@@ -1,0 +1,149 @@
+/**
+ * The keys of a collection, below `<name>/`. docs/internals/formats.md specifies them.
+ *
+ *     records/<id>                       the record
+ *     owned/<id>                         the keys below `index/` that belong to the record
+ *     indexes/<index>                    the index is registered
+ *     index/<index>/entries/<parts>!<id>
+ *     index/<index>/pending/             the backfill has passed the ID in this key's value
+ *     index/<index>/pending/<id>         a program without the index has written the record
+ *     index/<index>/skipped/<id>         the record could not be decoded
+ *     index/<index>/duplicates/<parts>   a unique index may have several such entries
+ *
+ * Invariants:
+ * 1. For each registered index, a record that the backfill has passed owns exactly one of: its right
+ *    entry, a `pending` key, a `skipped` key, or nothing if the index leaves it out.
+ * 2. A write replaces the record and all that it owns in one transaction, on one lease. It needs
+ *    neither the old record nor the functions of other programs' indexes, so no entry is ever stale.
+ * 3. That transaction fails if an index was registered since it read `indexes/`.
+ */
+import { type Codec, codecIn, json } from "../../codec.ts";
+import { InvalidUseError } from "../../errors.ts";
+import { type KeyPart, keyPath } from "../../key-path.ts";
+import { checkValue, FLAG, OptionNames, shown, type Values } from "../../option-names.ts";
+import { isStandardSchema } from "../../schema.ts";
+import type { CollectionOptions, IndexDefinition, IndexDefinitions, KeyParts } from "./types.ts";
+
+const NAME: Values = {
+  expected: 'a text of letters, digits, "_" and "-"',
+  includes: (name) => typeof name === "string" && /^[\w-]+$/.test(name),
+};
+const FUNCTION: Values = { expected: "a function", includes: (value) => typeof value === "function" };
+const VERSION: Values = { expected: "a positive integer", includes: (value) => Number.isSafeInteger(value) && (value as number) > 0 };
+const OPTIONS = new OptionNames<CollectionOptions<unknown, unknown, unknown>>({ schema: true, codec: true, id: true, indexes: true });
+const INDEX_OPTIONS = new OptionNames<IndexDefinition<unknown>>({ key: true, unique: FLAG, version: VERSION });
+/** No key part contains it, and it sorts before every part. */
+const END_OF_PARTS = "!";
+
+export function listOf(parts: KeyParts): readonly KeyPart[] {
+  return Array.isArray(parts) ? parts : [parts as KeyPart];
+}
+
+/** The inverse of `keyPath(...listOf(parts))`. A key that a plain put has written stays as it is. */
+export function partsIn(path: string): KeyParts {
+  try {
+    const parts = keyPath.parse(path);
+    return parts.length === 1 ? (parts[0] as KeyPart) : parts;
+  } catch {
+    return path;
+  }
+}
+
+export class Index<T> {
+  readonly name: string;
+  readonly isUnique: boolean;
+  /** Its name in keys. Another version is another index. */
+  readonly id: string;
+  readonly registration: string;
+  readonly folder: string;
+  readonly entries: string;
+  readonly pending: string;
+  readonly skipped: string;
+  readonly duplicates: string;
+  readonly #definition: IndexDefinition<T>;
+
+  constructor(layout: Layout<T>, name: string, definition: IndexDefinition<T>) {
+    checkValue("an index's name", name, NAME);
+    INDEX_OPTIONS.check(`the index ${name}`, definition);
+    checkValue(`the key of the index ${name}`, definition?.key, FUNCTION);
+    this.#definition = definition;
+    this.name = name;
+    this.isUnique = definition.unique === true;
+    this.id = `${name}.${definition.version ?? 1}${this.isUnique ? ".unique" : ""}`;
+    this.registration = layout.registrations + this.id;
+    this.folder = `${layout.indexFolders}${this.id}/`;
+    this.entries = `${this.folder}entries/`;
+    this.pending = layout.pendingOf(this.id);
+    this.skipped = `${this.folder}skipped/`;
+    this.duplicates = `${this.folder}duplicates/`;
+  }
+
+  /** The prefix of the entries with exactly these parts. */
+  entriesWith(parts: KeyParts): string {
+    try {
+      if (listOf(parts).length === 0) throw new Error("it needs at least one part");
+      return this.entries + keyPath.prefix(...listOf(parts)) + END_OF_PARTS;
+    } catch (error) {
+      throw new InvalidUseError(`a key of the index ${this.name} is invalid: ${(error as Error).message}`);
+    }
+  }
+
+  /** Undefined if the index leaves the record out. */
+  entryOf(record: T, id: string): string | undefined {
+    const parts = this.#definition.key(record) ?? undefined;
+    return parts === undefined ? undefined : this.entriesWith(parts) + id;
+  }
+
+  /** Splits an entry into the prefix that {@link entriesWith} returns, and the record's ID. */
+  split(entry: string): [same: string, id: string] {
+    const end = entry.indexOf(END_OF_PARTS, this.entries.length) + 1;
+    return [entry.slice(0, end), entry.slice(end)];
+  }
+}
+
+/** An ID is passed around as its `keyPath`. */
+export class Layout<T> {
+  readonly name: string;
+  readonly codec: Codec<T>;
+  readonly records: string;
+  readonly owned: string;
+  readonly registrations: string;
+  readonly indexFolders: string;
+  readonly indexes: readonly Index<T>[];
+  readonly #idOf: (record: T) => KeyParts;
+
+  /** @throws InvalidUseError */
+  constructor(name: string, options: CollectionOptions<T, KeyParts, IndexDefinitions<T>>) {
+    checkValue("a collection's name", name, NAME);
+    OPTIONS.check("Collection", options);
+    checkValue("id", options?.id, FUNCTION);
+    const { schema, indexes = {} } = options;
+    const codec = codecIn(options) as Codec<T> | undefined;
+    if (codec === undefined ? !isStandardSchema(schema) : schema !== undefined)
+      throw new InvalidUseError("a collection needs either schema, a Standard Schema such as zod's, or codec, such as json()");
+    this.name = name;
+    this.codec = codec ?? json(schema as NonNullable<typeof schema>);
+    this.#idOf = options.id;
+    this.records = `${name}/records/`;
+    this.owned = `${name}/owned/`;
+    this.registrations = `${name}/indexes/`;
+    this.indexFolders = `${name}/index/`;
+    this.indexes = Object.entries(indexes).map(([indexName, definition]) => new Index(this, indexName, definition));
+  }
+
+  idOf(record: T): string {
+    return keyPath(...listOf(this.#idOf(record)));
+  }
+
+  pendingOf(indexId: string): string {
+    return `${this.indexFolders}${indexId}/pending/`;
+  }
+
+  /** @throws InvalidUseError */
+  index(name: string, mustBeUnique = false): Index<T> {
+    const index = this.indexes.find((one) => one.name === name);
+    if (index === undefined) throw new InvalidUseError(`the collection ${this.name} declares no index ${shown(name)}`);
+    if (mustBeUnique && !index.isUnique) throw new InvalidUseError(`the index ${name} is not unique; read it with page`);
+    return index;
+  }
+}

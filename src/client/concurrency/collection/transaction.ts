@@ -1,0 +1,83 @@
+/** A collection inside one `stm` attempt. */
+import { keyPath } from "../../key-path.ts";
+import { OptionNames } from "../../option-names.ts";
+import { checkOneLease } from "../../time-to-live.ts";
+import type { WriteOptions } from "../stm.ts";
+import type { AnyTransaction } from "../stm-scope.ts";
+import type { Backfill } from "./backfill.ts";
+import { listOf } from "./layout.ts";
+import { duplicateIn, RecordWrites } from "./record-writes.ts";
+import { pendingIds, type Stored } from "./stored.ts";
+import type { KeyParts } from "./types.ts";
+
+export const WRITE_NAMES = { lease: true, ttlSeconds: true, keepLease: true } as const;
+const WRITE_OPTIONS = new OptionNames<WriteOptions>(WRITE_NAMES);
+/** Each pending record takes two of the transaction's 128 comparisons. */
+const PENDING_MAX = 16;
+
+export class RecordTransaction<T> {
+  readonly #stored: Stored<T>;
+  readonly #backfill: Backfill<T>;
+  readonly #writes: RecordWrites<T>;
+
+  constructor(stored: Stored<T>, backfill: Backfill<T>, transaction: AnyTransaction) {
+    this.#stored = stored;
+    this.#backfill = backfill;
+    this.#writes = new RecordWrites(stored, transaction, backfill.start);
+  }
+
+  get(id: KeyParts): Promise<T | undefined> {
+    return this.#writes.scope.inOrder(() => this.#get(keyPath(...listOf(id))));
+  }
+
+  getBy(name: string, key: KeyParts): Promise<T | undefined> {
+    return this.#writes.scope.inOrder(async () => {
+      const { client, layout } = this.#stored;
+      const { scope } = this.#writes;
+      const index = layout.index(name, true);
+      const same = index.entriesWith(key);
+      const registration = await scope.read(index.registration);
+      const first = await scope.attempt.peek((options) => client.keys(index.pending, { ...options, prefix: true, limit: PENDING_MAX + 1 }));
+      if (registration.stored === undefined || pendingIds(index, first.keys, PENDING_MAX) === undefined) {
+        await this.#backfill.wait(index, { signal: scope.attempt.signal });
+        throw scope.attempt.restart();
+      }
+      const [entries, pending] = await Promise.all([scope.keys(same), scope.keys(index.pending)]);
+      if (pending.length > 0) this.#backfill.start(index);
+      for (const id of pending.map((mark) => mark.slice(index.pending.length))) {
+        const { stored } = await scope.read(layout.records + id);
+        if (stored !== undefined && this.#stored.placeOf(index, id, stored) === same + id) entries.push(same + id);
+      }
+      if (entries.length > 1) throw duplicateIn(this.#stored, index, [entries]);
+      return entries[0] === undefined ? undefined : this.#get(index.split(entries[0])[1]);
+    });
+  }
+
+  put(record: T, options?: WriteOptions): Promise<void> {
+    return this.#writes.scope.inOrder(async () => void (await this.#writes.put(record, checked("put", options))));
+  }
+
+  update(id: KeyParts, change: (record: T) => T, options?: WriteOptions): Promise<T | undefined> {
+    return this.#writes.scope.inOrder(async () => {
+      const path = keyPath(...listOf(id));
+      const { lease, ttlSeconds, keepLease = (lease ?? ttlSeconds) === undefined } = checked("update", options) ?? {};
+      const record = await this.#get(path);
+      return record === undefined ? undefined : this.#writes.put(change(record), { lease, ttlSeconds, keepLease }, path);
+    });
+  }
+
+  delete(id: KeyParts): Promise<boolean> {
+    return this.#writes.scope.inOrder(() => this.#writes.delete(keyPath(...listOf(id))));
+  }
+
+  async #get(id: string): Promise<T | undefined> {
+    const { stored } = await this.#writes.scope.read(this.#stored.layout.records + id);
+    return stored && this.#stored.decode(id, stored);
+  }
+}
+
+function checked(call: string, options: WriteOptions | undefined): WriteOptions | undefined {
+  WRITE_OPTIONS.check(call, options);
+  checkOneLease(options);
+  return options;
+}

@@ -1,0 +1,67 @@
+/** Lets a recipe read and write its own keys inside an `stm` function. */
+import { bytesOfKey, concatBytes, equalBytes, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { bytes } from "../codec.ts";
+import { InvalidUseError } from "../errors.ts";
+import type { RecordClient } from "./records.ts";
+import type { Transaction, WriteOptions } from "./stm.ts";
+import { ATTEMPT, type Attempt, type StoredEntry } from "./stm-attempt.ts";
+
+/** The argument of any `stm` function, whatever its codecs are. */
+export type AnyTransaction = Pick<Transaction, "do">;
+
+const lastCalls = new WeakMap<object, Promise<unknown>>();
+
+/** Its keys are relative to the recipe's client. */
+export class StmScope {
+  readonly attempt: Attempt<unknown, unknown>;
+  /** The part of the recipe's namespace that the transaction's lacks. */
+  readonly #offset: Uint8Array;
+  readonly #namespaceLength: number;
+
+  /** @throws InvalidUseError if the transaction cannot cover the client's keys */
+  constructor(transaction: AnyTransaction, client: RecordClient) {
+    const attempt = (transaction as { [ATTEMPT]?: Attempt<unknown, unknown> } | undefined)?.[ATTEMPT];
+    if (attempt === undefined) throw new InvalidUseError("pass the transaction that stm gives to its function");
+    const [outer, inner] = [attempt.client.coding.prefix, client.coding.prefix];
+    if (attempt.client.caller !== client.caller || !equalBytes(inner.subarray(0, outer.length), outer))
+      throw new InvalidUseError("stm cannot reach these keys; run it on their client, or on one from which that client is derived");
+    if (attempt.isolation === "read-committed")
+      throw new InvalidUseError('counters and collections need an isolation other than "read-committed"');
+    this.attempt = attempt;
+    this.#offset = inner.subarray(outer.length);
+    this.#namespaceLength = inner.length;
+  }
+
+  /** Runs calls one after the other, so that those of a `Promise.all` see each other's writes. */
+  async inOrder<Result>(call: () => Promise<Result>): Promise<Result> {
+    const result = lastCalls.get(this.attempt)?.then(call, call) ?? call();
+    lastCalls.set(this.attempt, result);
+    return result;
+  }
+
+  read(key: string): Promise<StoredEntry> {
+    return this.attempt.stored(this.#key(key));
+  }
+
+  /** The transaction runs again if they change. */
+  async keys(prefix: string): Promise<string[]> {
+    const entries = await this.attempt.storedRange(this.#key(prefix), {});
+    return entries.map(([name]) => utf8Text(bytesOfKey(name).subarray(this.#namespaceLength)));
+  }
+
+  hasWritten(key: string): boolean {
+    return this.attempt.hasWritten(this.#key(key));
+  }
+
+  put(key: string, value: Uint8Array, lifetime?: WriteOptions): void {
+    this.attempt.put(this.#key(key), value, { ...lifetime, codec: bytes } as WriteOptions);
+  }
+
+  delete(key: string): void {
+    this.attempt.delete(this.#key(key));
+  }
+
+  #key(key: string): string | Uint8Array {
+    return this.#offset.length === 0 ? key : concatBytes([this.#offset, utf8Bytes(key)]);
+  }
+}
