@@ -1,6 +1,7 @@
 /** All mutants. */
 
 import { AUTOPILOT_MUTANTS } from "./autopilot.ts";
+import { COLLECTION_MUTANTS } from "./collections.ts";
 import { CONTINUOUS_BACKUP_MUTANTS } from "./continuous-backup.ts";
 import { DEPLOY_MUTANTS } from "./deploy.ts";
 import { ENCODED_RANGE_MUTANTS } from "./encoded-range.ts";
@@ -50,6 +51,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: SCHEDULER_MUTANTS, file: "test/mutants/scheduler.ts", tests: "src/base/scheduler src/transports" },
   { mutants: JOB_MUTANTS, file: "test/mutants/jobs.ts", tests: "test/suites/recipes src/client/concurrency/jobs" },
   { mutants: RECIPE_MUTANTS, file: "test/mutants/recipes.ts", tests: "test/suites/recipes/healthy-bodies.test.ts" },
+  { mutants: COLLECTION_MUTANTS, file: "test/mutants/collections.ts", tests: "test/suites/recipes/collections.test.ts" },
   { mutants: MOUNT_MUTANTS, file: "test/mutants/mount.ts", tests: "test/modules/console/mount-mutants.test.ts" },
   { mutants: START_MUTANTS, file: "test/mutants/start.ts", tests: "test/chaos/sweep/starts src/add-ons/recovery src/server" },
   { mutants: HISTORY_IDENTITY_MUTANTS, file: "test/mutants/history-identity.ts" },

@@ -152,6 +152,7 @@ const FROM_CI = [
   "test/suites/foreign/**",
   "test/suites/helm/chart.test.ts",
   "test/suites/real-input/real-input.test.ts",
+  "test/suites/recipes/collections.test.ts",
   "test/suites/recipes/faults.test.ts",
   "test/suites/recipes/healthy-bodies.test.ts",
   "test/suites/recipes/keyed-jobs.test.ts",
