@@ -11,7 +11,7 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import express from "express";
 import { EtcdError, InvalidCursorError, joinCluster, json, keyPath } from "holdfast";
-import { stm, WorkQueue } from "holdfast/concurrency";
+import { Collection, stm, WorkQueue } from "holdfast/concurrency";
 
 const { PEERS, ADDRESS, CLUSTER_SECRET, DATA = ".data", HOST = "localhost", PORT = "8080" } = process.env;
 const SESSION = { ttlSeconds: 1800 };
@@ -27,24 +27,20 @@ const member = await joinCluster(config, { signal: stop.signal }).catch((error) 
 });
 member.failed.then((error) => Promise.reject(error)); // Exits, so that the replica is restarted.
 
-// flags/<name>           { name, team, enabled, version }
-// teams/<team>/<name>    the flag's name
-// audit/<name>/<version> { user, at, flag }
-// sessions/<token>       { user }
 const db = member.client.withValues(json());
+const flags = new Collection(db, "flags", { codec: json(), id: (flag) => flag.name, indexes: { team: { key: (flag) => flag.team } } });
+const audit = new Collection(db, "audit", { codec: json(), id: ({ flag }) => [flag.name, flag.version] });
 const announcements = new WorkQueue(db, "announcements");
 // Post to your chat here.
 const worker = announcements.work(({ value: { user, flag } }) => console.log(`${user} saved version ${flag.version} of ${flag.name}`));
 
 function saveFlag(user, name, { team, enabled }) {
   return stm(db, async (tx) => {
-    const old = await tx.get(keyPath("flags", name));
+    const old = await flags.in(tx).get(name);
     if (old?.team === team && old.enabled === enabled) return old; // A retry adds no second audit entry.
     const flag = { name, team, enabled, version: (old?.version ?? 0) + 1 };
-    tx.put(keyPath("flags", name), flag);
-    if (old !== undefined && old.team !== team) tx.delete(keyPath("teams", old.team, name));
-    tx.put(keyPath("teams", team, name), name);
-    tx.put(keyPath("audit", name, flag.version), { user, at: new Date(), flag });
+    await flags.in(tx).put(flag);
+    await audit.in(tx).put({ user, at: new Date(), flag });
     tx.do(announcements.addOp({ user, flag }));
     return flag;
   });
@@ -55,10 +51,10 @@ function check(condition, message) {
 }
 const isName = (text) => typeof text === "string" && /^[\w .@-]{1,64}$/.test(text);
 
-async function list(prefix, { cursor, limit = "20" }, descending = false) {
+async function list(collection, { cursor, limit = "20" }, selection) {
   check(/^([1-9]\d?|100)$/.test(limit), "limit must be from 1 to 100");
-  const { kvs, ...rest } = await db.page(prefix, { cursor, limit: Number(limit), descending });
-  return { items: kvs.map(({ value }) => value), ...rest };
+  const { records, next, previous, revision } = await collection.page({ ...selection, cursor, limit: Number(limit) });
+  return { items: records, next, previous, revision };
 }
 
 const app = express().use(express.json());
@@ -86,18 +82,14 @@ app.put("/flags/:name", async ({ params: { name }, body }, response) => {
   response.json((await saveFlag(response.locals.user, name, body)).value);
 });
 
-app.get("/flags", async ({ query }, response) => response.json(await list(keyPath.prefix("flags"), query)));
+app.get("/flags", async ({ query }, response) => response.json(await list(flags, query)));
 
 app.get("/flags/:name/audit", async ({ params, query }, response) => {
-  response.json(await list(keyPath.prefix("audit", params.name), query, true));
+  response.json(await list(audit, query, { parts: [params.name], descending: true }));
 });
 
 app.get("/teams/:team/flags", async ({ params, query }, response) => {
-  const page = await list(keyPath.prefix("teams", params.team), query);
-  const keys = page.items.map((name) => keyPath("flags", name));
-  // At the index's revision, every flag still belongs to this team.
-  const flags = await db.getMany(keys, { revision: page.revision });
-  response.json({ ...page, items: flags.map(({ value }) => value) });
+  response.json(await list(flags, query, { index: "team", parts: [params.team] }));
 });
 
 // A browser passes a list's `revision` as `after`. It reconnects to any replica with Last-Event-ID.
@@ -106,7 +98,7 @@ app.get("/events", async (request, response) => {
   const after = request.get("last-event-id") ?? request.query.after;
   check(/^\d{1,15}$/.test(after), "after must be a revision");
   if (response.closed || stop.signal.aborted) return response.destroy();
-  const watch = db.watch(keyPath.prefix("flags"), { prefix: true, only: "puts", fromRevision: Number(after) + 1 });
+  const watch = db.watch(flags.prefix, { prefix: true, only: "puts", fromRevision: Number(after) + 1 });
   watches.add(watch);
   response.on("close", () => watch.close());
   response.writeHead(200, { "content-type": "text/event-stream", "cache-control": "no-store", connection: "close" }).flushHeaders();
