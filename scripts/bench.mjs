@@ -44,7 +44,7 @@ const { args, options } = chooseProgram("bench", {
     args: typescript("test/bench/start/main.ts", ...server, ...library),
   },
   embedded: {
-    about: "a member inside the calling program; --deno-kv DIR compares it with Deno KV",
+    about: "a member inside the calling program; --deno-kv DIR [--collections] compares it with Deno KV",
     args: typescript("test/bench/embedded/main.ts", "--module", join(ROOT, "dist")),
   },
   calls: {

@@ -2,12 +2,8 @@
  * An application's reads and transactions on an embedded member and on Deno KV, in interleaved runs.
  * Both sides build each key from parts, decode each value, and fsync before a commit returns.
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { createRequire } from "node:module";
-import { join, resolve } from "node:path";
-import { pathToFileURL } from "node:url";
 import { inFlight } from "../in-flight.ts";
-import { recordFigure } from "../series/figures.ts";
+import { type Comparison, compareStores, loadBuild, openKv, type Workload } from "./deno-kv-harness.ts";
 
 const KEYS = 50_000;
 const FILL_BATCH = 100;
@@ -32,28 +28,8 @@ interface Store {
   close(): Promise<void> | void;
 }
 
-/** The part of `@deno/kv` that is used. It is not a dependency, so it has no types here. */
-interface DenoKv {
-  get(key: DenoKey): Promise<DenoEntry>;
-  getMany(keys: readonly DenoKey[]): Promise<DenoEntry[]>;
-  list(selector: { prefix: DenoKey }, options: { limit: number; reverse: boolean }): AsyncIterable<DenoEntry>;
-  atomic(): DenoAtomic;
-  close(): void;
-}
-interface DenoAtomic {
-  check(entry: DenoEntry): DenoAtomic;
-  set(key: DenoKey, value: Item): DenoAtomic;
-  commit(): Promise<{ readonly ok: boolean }>;
-}
-interface DenoEntry {
-  readonly value: Item;
-}
-type DenoKey = readonly (string | number)[];
-
 async function openHoldfast(dist: string, dataDir: string): Promise<Store> {
-  const load = (path: string): Promise<unknown> => import(pathToFileURL(join(dist, path)).href);
-  const { startEtcd, json, keyPath, op } = (await load("index.js")) as typeof import("../../../src/index.ts");
-  const { stm } = (await load("client/concurrency/index.js")) as typeof import("../../../src/client/concurrency/index.ts");
+  const { startEtcd, json, keyPath, op, stm } = await loadBuild(dist);
   const server = await startEtcd({ dataDir, listenClientUrls: [], listenPeerUrls: [] });
   await server.ready;
   const client = server.client.withValues(json<Item>());
@@ -77,12 +53,11 @@ async function openHoldfast(dist: string, dataDir: string): Promise<Store> {
 }
 
 async function openDenoKv(project: string, file: string): Promise<Store> {
-  const { openKv } = createRequire(resolve(project, "package.json"))("@deno/kv") as { openKv(path: string): Promise<DenoKv> };
-  const kv = await openKv(file);
+  const kv = await openKv<Item>(project, file);
   return {
     insert: (items) => items.reduce((atomic, item) => atomic.set(["items", item.id], item), kv.atomic()).commit(),
-    get: async (id) => (await kv.get(["items", id])).value,
-    getMany: async (ids) => (await kv.getMany(ids.map((id) => ["items", id]))).map(({ value }) => value),
+    get: async (id) => (await kv.get(["items", id])).value ?? undefined,
+    getMany: async (ids) => (await kv.getMany(ids.map((id) => ["items", id]))).map(({ value }) => value ?? undefined),
     async page(reverse) {
       const items: Item[] = [];
       for await (const { value } of kv.list({ prefix: ["items"] }, { limit: PAGE, reverse })) items.push(value);
@@ -91,7 +66,7 @@ async function openDenoKv(project: string, file: string): Promise<Store> {
     async update(id) {
       for (;;) {
         const entry = await kv.get(["items", id]);
-        const item = nextVersion(entry.value);
+        const item = nextVersion(entry.value as Item);
         const { ok } = await kv.atomic().check(entry).set(["items", id], item).set(["audit", id, item.version], item).commit();
         if (ok) return;
       }
@@ -120,7 +95,7 @@ async function fillAndCheck(store: Store): Promise<void> {
   if ((await store.get(0))?.version !== 3) throw new Error("one of two concurrent updates was lost");
 }
 
-const WORKLOADS: readonly (readonly [name: string, callers: number, call: (store: Store) => Promise<unknown>])[] = [
+const WORKLOADS: readonly Workload<Store>[] = [
   ["get", 1, (store) => store.get(randomId())],
   [`getMany of ${MANY} keys`, 1, (store) => store.getMany(Array.from({ length: MANY }, randomId))],
   [`oldest page of ${PAGE}`, 1, (store) => store.page(false)],
@@ -129,48 +104,13 @@ const WORKLOADS: readonly (readonly [name: string, callers: number, call: (store
   [`transaction x${CALLERS}`, CALLERS, (store) => store.update(randomId())],
 ];
 
-async function callsPerSecond(callers: number, durationMs: number, call: () => Promise<unknown>): Promise<number> {
-  let calls = 0;
-  const began = performance.now();
-  await inFlight(callers, callers, async () => {
-    for (; performance.now() < began + durationMs; calls += 1) await call();
+export function compareWithDenoKv(comparison: Comparison): Promise<void> {
+  return compareStores(comparison, {
+    table: "Calls per second",
+    rival: "Deno KV",
+    openHoldfast,
+    openDenoKv,
+    fillAndCheck,
+    workloads: WORKLOADS,
   });
-  return (calls * 1000) / (performance.now() - began);
-}
-
-export interface Comparison {
-  /** holdfast's build. */
-  readonly dist: string;
-  /** A project with `@deno/kv` installed. */
-  readonly project: string;
-  readonly directory: string;
-  readonly rounds: number;
-  readonly durationMs: number;
-}
-
-export async function compareWithDenoKv({ dist, project, directory, rounds, durationMs }: Comparison): Promise<void> {
-  const data = mkdtempSync(join(directory, "holdfast-bench-"));
-  const stores: Store[] = [];
-  try {
-    stores.push(await openDenoKv(project, join(data, "deno.db")));
-    stores.unshift(await openHoldfast(dist, join(data, "holdfast")));
-    for (const store of stores) {
-      await fillAndCheck(store);
-      for (const [, callers, call] of WORKLOADS) await callsPerSecond(callers, durationMs / 2, () => call(store));
-    }
-    for (let round = 1; round <= rounds; round += 1) {
-      console.log(`-- round ${round} of ${rounds}`);
-      for (const [row, callers, call] of WORKLOADS) {
-        const rates: number[] = [];
-        for (const store of stores) rates.push(await callsPerSecond(callers, durationMs, () => call(store)));
-        const [ours = 0, theirs = 0] = rates;
-        for (const [column, value] of Object.entries({ holdfast: ours, "Deno KV": theirs, Ratio: ours / theirs }))
-          recordFigure({ table: "Calls per second", row, column, value });
-        console.log(`${row}: holdfast ${ours.toFixed(0)}/s, Deno KV ${theirs.toFixed(0)}/s, ratio ${(ours / theirs).toFixed(2)}`);
-      }
-    }
-  } finally {
-    for (const store of stores) await store.close();
-    rmSync(data, { recursive: true, force: true });
-  }
 }

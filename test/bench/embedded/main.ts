@@ -5,7 +5,8 @@
  * compiled while it runs; ratios are of medians. `--directory` chooses the disk: one in memory
  * leaves the waiting for disks out.
  *
- * `--deno-kv DIR` runs the comparison with Deno KV instead. DIR is a project with `@deno/kv`.
+ * `--deno-kv DIR` runs the comparison with Deno KV instead. DIR is a project with `@deno/kv`. With
+ * `--collections`, it compares a collection with indexes kept by hand on Deno KV.
  */
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,6 +20,7 @@ import { ProcessCluster } from "../../support/process-cluster.ts";
 import { etcdKind, processorMs, threadMs } from "../../support/server-process.ts";
 import { inFlight } from "../in-flight.ts";
 import { recordFigure } from "../series/figures.ts";
+import { compareCollections } from "./collections.ts";
 import { compareWithDenoKv } from "./deno-kv.ts";
 
 const { values: options } = parseArgs({
@@ -26,6 +28,7 @@ const { values: options } = parseArgs({
     module: { type: "string" },
     against: { type: "string" },
     "deno-kv": { type: "string" },
+    collections: { type: "boolean" },
     rounds: { type: "string", default: "3" },
     seconds: { type: "string" },
     port: { type: "string", default: "23300" },
@@ -36,6 +39,7 @@ const { values: options } = parseArgs({
 });
 const rounds = Number(options.rounds);
 const denoKv = options["deno-kv"];
+if (options.collections && denoKv === undefined) throw new Error("--collections needs --deno-kv DIR, a project with @deno/kv");
 const seconds = options.seconds ?? (denoKv === undefined ? "3" : "1");
 const durationMs = Number(seconds) * 1000;
 const callers = Number(options.callers);
@@ -275,7 +279,8 @@ async function goSequence(endpoint: string, pid: number): Promise<void> {
 }
 
 if (denoKv !== undefined) {
-  await compareWithDenoKv({ dist, project: denoKv, directory: options.directory, rounds, durationMs });
+  const compare = options.collections ? compareCollections : compareWithDenoKv;
+  await compare({ dist, project: denoKv, directory: options.directory, rounds, durationMs });
   process.exit();
 }
 
