@@ -276,7 +276,7 @@ describe("the packed package", () => {
     const script = outputFiles[0]?.text ?? "";
     expect(script).toContain("etcdserverpb.KV");
     // Certificates or binary messages alone would make it more than this.
-    expect(gzipSync(script, { level: 9 }).length).toBeLessThan(58_600);
+    expect(gzipSync(script, { level: 9 }).length).toBeLessThan(59_200);
     writeFileSync(join(directory, "client.js"), script);
     writeFileSync(
       join(directory, "main.js"),
@@ -310,7 +310,7 @@ describe("the packed package", () => {
   it("has types for both", async () => {
     const program = `import { type EtcdServer, startEtcd, op, compare } from "holdfast";
       import { createClient, type EtcdClient, json } from "holdfast/client";
-      import { type Election, withLock } from "holdfast/concurrency";
+      import { Collection, DuplicateError, type Election, IndexNotReadyError, type RecordPage, withLock } from "holdfast/concurrency";
       import "holdfast/console";
       import "holdfast/fastify";
       import "holdfast/msgpack";
@@ -326,6 +326,16 @@ describe("the packed package", () => {
         const election: Election | undefined = undefined;
         void election;
         const token: number = await withLock(client, "x", async ({ token }) => token);
+        type User = { id: number; email: string };
+        const users = new Collection(client, "users", {
+          codec: json<User>(),
+          id: (user) => user.id,
+          indexes: { email: { unique: true, key: (user) => user.email } },
+        });
+        const page: RecordPage<User> = await users.page({ index: "email" });
+        void [page, DuplicateError, IndexNotReadyError, await users.getBy("email", "a")];
+        // @ts-expect-error the index's key is a string
+        await users.getBy("email", 1);
         await server.metrics.text();
         server.metrics.registry.getSingleMetric("a");
         // @ts-expect-error it is internal
