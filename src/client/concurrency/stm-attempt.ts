@@ -210,6 +210,21 @@ export class Attempt<V, K> {
     return [...entries].filter(([, { stored }]) => stored !== undefined).sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
+  /** At least the first `count` stored keys with the prefix. It takes one comparison, so only a put among them is a conflict. */
+  async firstKeys(key: KeyInput<K>, count: number): Promise<KeyString[]> {
+    this.#throwIfOver();
+    const selection = { prefix: true, end: undefined, fromKey: undefined };
+    const { kvs, revision } = await this.#readRange(key, { ...selection, limit: count + this.#writes.size });
+    this.#ranges.push({ key, selection, revision, length: 0 });
+    const names = new Set(kvs.map((kv) => keyStringOf(concatBytes([this.#coding.prefix, kv.key as Uint8Array]))));
+    const isInside = contains(this.#coding.range(key, selection));
+    for (const [name, { stored }] of this.#writes) {
+      if (stored === undefined) names.delete(name);
+      else if (isInside(name)) names.add(name);
+    }
+    return [...names].sort();
+  }
+
   async revision(key: KeyInput<K>): Promise<number> {
     this.#throwIfOver();
     return (await this.#read(keyStringOf(this.#client.encodeKey(key)), key)).modRevision;

@@ -1,5 +1,5 @@
 /** Lets a recipe read and write its own keys inside an `stm` function. */
-import { bytesOfKey, concatBytes, equalBytes, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { bytesOfKey, concatBytes, equalBytes, type KeyString, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { bytes } from "../codec.ts";
 import { InvalidUseError } from "../errors.ts";
 import type { RecordClient } from "./records.ts";
@@ -46,7 +46,12 @@ export class StmScope {
   /** The transaction runs again if they change. */
   async keys(prefix: string): Promise<string[]> {
     const entries = await this.attempt.storedRange(this.#key(prefix), {});
-    return entries.map(([name]) => utf8Text(bytesOfKey(name).subarray(this.#namespaceLength)));
+    return entries.map(([name]) => this.#relative(name));
+  }
+
+  /** Up to `count`. The transaction runs again if a key is put there, but not if one is deleted. */
+  async firstKeys(prefix: string, count: number): Promise<string[]> {
+    return (await this.attempt.firstKeys(this.#key(prefix), count)).slice(0, count).map((name) => this.#relative(name));
   }
 
   hasWritten(key: string): boolean {
@@ -59,6 +64,10 @@ export class StmScope {
 
   delete(key: string): void {
     this.attempt.delete(this.#key(key));
+  }
+
+  #relative(name: KeyString): string {
+    return utf8Text(bytesOfKey(name).subarray(this.#namespaceLength));
   }
 
   #key(key: string): string | Uint8Array {

@@ -134,6 +134,51 @@ describe("a collection", { timeout: 60_000 }, () => {
     expect(await users.page({ index: "team" })).toMatchObject({ records: { length: 30 }, undecodable: [] });
   });
 
+  it("finds and protects a record that another program has skipped, behind many that nobody decodes", async () => {
+    const client = await started();
+    const users = newUsers(client);
+    await users.indexed();
+    const indexes = { email: { unique: true, key: ({ email }: { email?: string | undefined }) => email } };
+    const narrow = new Collection(client, "users", { schema: schema.extend({ age: z.number() }), id: ({ id }) => id, indexes });
+    const untyped = new Collection(client, "users", { schema: z.object({ id: z.number() }), id: ({ id }) => id });
+    for (let id = 0; id < 12; id++) await untyped.put({ id });
+    const skipped = async (id: number): Promise<string> => {
+      await oldUsers(client).put(user(id));
+      await narrow.indexed();
+      return `${id}@x`;
+    };
+    expect(await users.getBy("email", await skipped(20))).toEqual(user(20));
+    await users.indexed();
+    await expect(users.put(user(30, { email: await skipped(21) }))).rejects.toThrow(DuplicateError);
+    await users.indexed();
+    const email = await skipped(22);
+    expect((await stm(client, (tx) => users.in(tx).getBy("email", email))).value).toEqual(user(22));
+    await oldUsers(client).put(user(31, { email: await skipped(23) }));
+    await narrow.indexed();
+    await expect(users.indexed()).rejects.toThrow(DuplicateError);
+    // They may belong to another tenant.
+    expect((await users.page({ index: "email", parts: ["20@x"] })).undecodable).toEqual([]);
+  });
+
+  it("completes a unique index although more records share a key than a transaction can compare", async () => {
+    const client = await started();
+    await Promise.all(Array.from({ length: 140 }, (_, id) => oldUsers(client).put(user(id, { email: "" }))));
+    await oldUsers(client).put(user(200));
+    const users = newUsers(client);
+    await expect(users.indexed()).rejects.toThrow(DuplicateError);
+    expect(await users.getBy("email", "200@x")).toEqual(user(200));
+  });
+
+  it("registers a dropped index again with the next write", async () => {
+    const client = await started();
+    const users = newUsers(client);
+    await users.put(user(1));
+    await users.indexed();
+    await oldUsers(client).dropOtherIndexes();
+    await users.put(user(2));
+    await eventually(async () => expect(await client.count("users/index/email.1.unique/entries/", { prefix: true })).toBe(2));
+  });
+
   it("rewrites and deletes more records than a transaction can, each once", async () => {
     const client = await started();
     await filled(client, 300);

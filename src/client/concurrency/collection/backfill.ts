@@ -13,17 +13,14 @@ import type { WaitOptions } from "../session.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
 import { Batches } from "./batches.ts";
 import type { Index } from "./layout.ts";
-import { duplicateIn, RecordWrites } from "./record-writes.ts";
+import { DUPLICATES_MAX, duplicateIn, RecordWrites } from "./record-writes.ts";
 import type { Stored } from "./stored.ts";
 
 const WAIT_MS = 15_000;
-const DUPLICATES_MAX = 100;
 
 export class Backfill<T> {
   readonly #stored: Stored<T>;
   readonly #running = new Map<Index<T>, Promise<void>>();
-  /** The indexes whose skipped records this program has tried. Its schema may accept more. */
-  readonly retried = new Set<Index<T>>();
   #mayWrite = true;
 
   constructor(stored: Stored<T>) {
@@ -99,12 +96,17 @@ export class Backfill<T> {
       if (step.hasDuplicates) this.#warn(index, "several records have the same key; indexed() lists them");
       isDone = step.isDone;
     }
-    if (this.retried.has(index)) return;
-    for (let after: string | undefined = ""; after !== undefined; ) {
+    const { client, triedUpTo } = this.#stored;
+    const { keys, revision } = await client.keys(index.skipped, {
+      prefix: true,
+      limit: 1,
+      minModRevision: this.#stored.untriedFrom(index),
+    });
+    for (let after: string | undefined = keys.length > 0 ? "" : undefined; after !== undefined; ) {
       const last: string = after;
       after = await batches.next((transaction, size) => this.#retrySkipped(index, transaction, last, size));
     }
-    this.retried.add(index);
+    triedUpTo.set(index, revision);
   }
 
   /** Returns the ID after which to continue. */
@@ -114,7 +116,10 @@ export class Backfill<T> {
     const { ids, more } = await this.#idsAfter(writes, index.skipped, after, size);
     for (const id of ids) {
       const { stored } = await writes.current(id);
-      if (stored !== undefined && typeof this.#stored.placeOf(index, id, stored) === "object") continue;
+      if (stored !== undefined && typeof this.#stored.placeOf(index, id, stored) === "object") {
+        this.#warn(index, "it lacks records that the schema rejects; a page of the whole index lists them");
+        continue;
+      }
       await writes.reindex(index, id);
       writes.scope.delete(index.skipped + id);
     }

@@ -9,7 +9,10 @@ import type { WriteOptions } from "../stm.ts";
 import type { StoredEntry } from "../stm-attempt.ts";
 import { type AnyTransaction, StmScope } from "../stm-scope.ts";
 import { type Index, partsIn } from "./layout.ts";
-import { PENDING_MAX, pendingIds, type Stored } from "./stored.ts";
+import { PENDING_MAX, type Stored } from "./stored.ts";
+
+/** So many records with one key are reported. */
+export const DUPLICATES_MAX = 100;
 
 interface Current extends StoredEntry {
   readonly owned: readonly string[];
@@ -64,6 +67,8 @@ export class RecordWrites<T> {
     const isNew = (entry: string | undefined): entry is string => entry !== undefined && !kept.includes(entry);
     await Promise.all(layout.indexes.map((index, at) => index.isUnique && isNew(entries[at]) && this.#requireUnique(index, entries[at])));
 
+    // Another program may have dropped it, or the first use may have failed to register it.
+    for (const index of layout.indexes) if (!registered.includes(index.registration)) this.#onPending(index);
     const unknown = registered.filter((key) => !layout.indexes.some(({ registration }) => registration === key));
     const pending = unknown.map((key) => layout.pendingOf(key.slice(layout.registrations.length)) + id);
     const lifetime = options?.keepLease === true ? current.lifetime : { lease: options?.lease, ttlSeconds: options?.ttlSeconds };
@@ -91,7 +96,7 @@ export class RecordWrites<T> {
     this.#own(id, current, place === undefined ? others : [...others, typeof place === "string" ? place : index.skipped + id], others);
     if (!index.isUnique || typeof place !== "string") return false;
     const [same] = index.split(place);
-    if ((await this.scope.keys(same)).length === 1) return false;
+    if ((await this.scope.firstKeys(same, 2)).length === 1) return false;
     this.scope.put(index.duplicates + same.slice(index.entries.length), EMPTY_BYTES);
     return true;
   }
@@ -112,15 +117,15 @@ export class RecordWrites<T> {
    * as well write its duplicate after this commit, and any other write of one adds an entry.
    */
   async #requireUnique(index: Index<T>, entry: string): Promise<void> {
-    const { client, layout } = this.#stored;
+    const { layout } = this.#stored;
     const { attempt } = this.scope;
     const [same, id] = index.split(entry);
-    const [entries, pending] = await Promise.all([
-      this.scope.keys(same),
-      attempt.peek((options) => client.keys(index.pending, { ...options, prefix: true, limit: PENDING_MAX + 1 })),
+    const [entries, waiting] = await Promise.all([
+      this.scope.firstKeys(same, DUPLICATES_MAX),
+      attempt.peek((options) => this.#stored.waiting(index, PENDING_MAX, options)),
     ]);
-    if (pending.keys.length > 0) this.#onPending(index);
-    const ids = pendingIds(index, pending.keys)?.filter((other) => !this.scope.hasWritten(layout.records + other)) ?? [];
+    if (waiting?.length !== 0) this.#onPending(index);
+    const ids = waiting?.filter((other) => !this.scope.hasWritten(layout.records + other)) ?? [];
     const places = await attempt.peek((options) => this.#stored.places(index, ids, options));
     const taken = [...entries, ...places].filter(
       (place): place is string => typeof place === "string" && place.startsWith(same) && place !== same + id,

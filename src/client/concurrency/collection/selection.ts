@@ -2,7 +2,7 @@
  * Reads a range of a collection's IDs or of an index, at one revision.
  *
  * Invariant: a result has every decodable record of its range. The read of an index therefore also
- * places the pending records, and waits if the backfill runs or there are too many.
+ * places the pending and newly skipped records, and waits if the backfill runs or there are too many.
  */
 import { isRpcError, RangeRequest, SortOrder } from "../../../api/index.ts";
 import { compareBytes, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
@@ -14,7 +14,7 @@ import { op } from "../../txn.ts";
 import type { WaitOptions } from "../session.ts";
 import type { Backfill } from "./backfill.ts";
 import { type Index, listOf } from "./layout.ts";
-import { PENDING_MAX, pendingIds, type Stored } from "./stored.ts";
+import { type Stored, waitingIds } from "./stored.ts";
 import type { RecordPageOptions, RecordSelection, UndecodableRecord } from "./types.ts";
 
 const SKIPPED_MAX = 10;
@@ -42,6 +42,8 @@ export class Selection<T> {
   readonly #backfill: Backfill<T>;
   readonly #stem: Uint8Array;
   readonly #range: RangeRequest;
+  /** Only then are unplaced records reported: they may belong to another tenant. */
+  readonly #isWhole: boolean;
 
   /** `stem` is the prefix of all selected keys. */
   constructor(stored: Stored<T>, backfill: Backfill<T>, index: Index<T> | undefined, stem: string, { from, before }: RecordSelection = {}) {
@@ -49,6 +51,7 @@ export class Selection<T> {
     this.#stored = stored;
     this.#backfill = backfill;
     this.#stem = utf8Bytes(stem);
+    this.#isWhole = stem === index?.entries && from === undefined && before === undefined;
     this.#range = RangeRequest.create({ key: this.#stem, rangeEnd: prefixEnd(this.#stem) });
     if (from !== undefined) narrow(this.#range, { boundary: utf8Bytes(stem + keyPath(...listOf(from))), isUp: true });
     if (before !== undefined) narrow(this.#range, { boundary: utf8Bytes(stem + keyPath(...listOf(before))), isUp: false });
@@ -104,24 +107,20 @@ export class Selection<T> {
       .txn()
       .do(
         op.get(index.registration),
-        op.range(index.pending, { prefix: true, limit: PENDING_MAX + 1 }),
-        op.range(index.skipped, { prefix: true, limit: SKIPPED_MAX }),
         op.range(request.key, rangeOptionsOf(request)),
+        op.range(index.skipped, { prefix: true, limit: SKIPPED_MAX }),
+        ...stored.waitingOps(index),
       )
       .commit(options);
-    const [registration, pending, skipped, entries] = results;
-    const ids = registration && pending && pendingIds(index, pending.kvs);
+    const [registration, entries, skipped, ...waiting] = results;
+    const ids = registration && waitingIds(index, waiting);
     if (ids === undefined || skipped === undefined || entries === undefined) return undefined;
     if (ids.length > 0) this.#backfill.start(index);
 
-    // A newer schema may accept a skipped record.
     const at = { ...options, revision };
-    const places = await stored.places(index, [...ids, ...skipped.kvs.map(({ key }) => key.slice(index.skipped.length))], at);
-    const unplaced = places.filter((place) => typeof place !== "string");
-    if (skipped.more && unplaced.length < SKIPPED_MAX) {
-      this.#backfill.retried.delete(index);
-      return undefined;
-    }
+    const reported = this.#isWhole ? skipped.kvs.map(({ key }) => key.slice(index.skipped.length)) : [];
+    const places = await stored.places(index, [...new Set([...ids, ...reported])], at);
+    const unplaced = this.#isWhole ? places.filter((place) => typeof place !== "string").slice(0, SKIPPED_MAX) : [];
     const keys = entries.kvs.map(({ key }) => utf8Bytes(key));
     const added = places.flatMap((place) => (typeof place === "string" ? utf8Bytes(place) : [])).filter((key) => isWithin(request, key));
     const direction = request.sortOrder === SortOrder.DESCEND ? -1 : 1;

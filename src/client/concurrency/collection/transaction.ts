@@ -7,12 +7,12 @@ import type { AnyTransaction } from "../stm-scope.ts";
 import type { Backfill } from "./backfill.ts";
 import { listOf } from "./layout.ts";
 import { duplicateIn, RecordWrites } from "./record-writes.ts";
-import { pendingIds, type Stored } from "./stored.ts";
+import type { Stored } from "./stored.ts";
 import type { KeyParts } from "./types.ts";
 
 export const WRITE_NAMES = { lease: true, ttlSeconds: true, keepLease: true } as const;
 const WRITE_OPTIONS = new OptionNames<WriteOptions>(WRITE_NAMES);
-/** Each pending record takes two of the transaction's 128 comparisons. */
+/** Each pending record takes one of the transaction's 128 comparisons. */
 const PENDING_MAX = 16;
 
 export class RecordTransaction<T> {
@@ -32,19 +32,20 @@ export class RecordTransaction<T> {
 
   getBy(name: string, key: KeyParts): Promise<T | undefined> {
     return this.#writes.scope.inOrder(async () => {
-      const { client, layout } = this.#stored;
+      const { layout } = this.#stored;
       const { scope } = this.#writes;
       const index = layout.index(name, true);
       const same = index.entriesWith(key);
       const registration = await scope.read(index.registration);
-      const first = await scope.attempt.peek((options) => client.keys(index.pending, { ...options, prefix: true, limit: PENDING_MAX + 1 }));
-      if (registration.stored === undefined || pendingIds(index, first.keys, PENDING_MAX) === undefined) {
+      const waiting = await scope.attempt.peek((options) => this.#stored.waiting(index, PENDING_MAX, options));
+      if (registration.stored === undefined || waiting === undefined) {
         await this.#backfill.wait(index, { signal: scope.attempt.signal });
         throw scope.attempt.restart();
       }
-      const [entries, pending] = await Promise.all([scope.keys(same), scope.keys(index.pending)]);
-      if (pending.length > 0) this.#backfill.start(index);
-      for (const id of pending.map((mark) => mark.slice(index.pending.length))) {
+      // The marks are read so that a new one is a conflict.
+      const [entries] = await Promise.all([scope.keys(same), scope.firstKeys(index.pending, 1), scope.firstKeys(index.skipped, 1)]);
+      if (waiting.length > 0) this.#backfill.start(index);
+      for (const id of waiting.filter((one) => !scope.hasWritten(layout.records + one))) {
         const { stored } = await scope.read(layout.records + id);
         if (stored !== undefined && this.#stored.placeOf(index, id, stored) === same + id) entries.push(same + id);
       }

@@ -63,7 +63,7 @@ export interface UndecodableRecord {
 
 export interface RecordPage<T> {
   readonly records: readonly T[];
-  /** Those of this page, and up to ten that the index could not place. */
+  /** Those of this page. Without `parts` and bounds, also up to ten that the index could not place. */
   readonly undecodable: readonly UndecodableRecord[];
   readonly next: string | undefined;
   readonly previous: string | undefined;
