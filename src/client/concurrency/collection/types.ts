@@ -22,9 +22,11 @@ export type IndexDefinitions<T> = Readonly<Record<string, IndexDefinition<T>>>;
 export interface CollectionOptions<T, Id, Indexes> {
   /** Validates each record, which is stored as JSON. Pass either this or `codec`. */
   readonly schema?: StandardSchema<unknown, T> | undefined;
+  /** Encodes each record, such as `json<User>()`. */
   readonly codec?: Codec<T> | undefined;
   /** It must not change once records are stored. */
   readonly id: (record: T) => Id;
+  /** By name. */
   readonly indexes?: Indexes | undefined;
 }
 
@@ -49,6 +51,7 @@ export interface RecordSelection<Name extends string = string> extends WaitOptio
 export interface RecordPageOptions<Name extends string = string> extends RecordSelection<Name> {
   /** Default 100. */
   readonly limit?: number | undefined;
+  /** Default false. */
   readonly descending?: boolean | undefined;
   /** The `next` or `previous` of another page with the same `index` and `parts`. */
   readonly cursor?: string | null | undefined;
