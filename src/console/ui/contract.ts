@@ -202,6 +202,9 @@ export interface SearchRequest {
   /** Searching values reads from disk and is much slower. Default false. */
   readonly inValues?: boolean;
   readonly prefix?: Bytes;
+  /** These narrow the prefix to the keys in [start, end). */
+  readonly start?: Bytes;
+  readonly end?: Bytes;
   /** Applies to ASCII letters only. Default false. */
   readonly ignoreCase?: boolean;
   readonly revision?: Int64;

@@ -77,6 +77,8 @@ describe("editing in the console", { timeout: 300_000 }, () => {
         await page.page.evaluate(`document.activeElement.setSelectionRange(${at}, ${at})`);
         await page.press("Enter", "Backspace");
         expect(await button(page, "Compare").isDisabled(), "there is nothing to save without an edit").toBe(true);
+        await page.press("Control+a", "Delete", "Control+z");
+        await page.page.evaluate(`document.activeElement.setSelectionRange(${at}, ${at})`);
         await page.type("Z");
         await save(page);
         const saved = (await bytesAt(key)).toString("latin1");
@@ -198,6 +200,74 @@ describe("editing in the console", { timeout: 300_000 }, () => {
     });
   });
 
+  it("brings back no lock, and does not call an undo done that has restored nothing", async () => {
+    const lease = await shared.client.lease({ ttlSeconds: 3000 });
+    const lock = `held/${BigInt(lease.id).toString(16)}`;
+    for (const key of [lock, "held/data"]) await shared.client.put(key, "", { lease: lease.id });
+    await use(`#/keys/held/?key=${lock}`, async (page) => {
+      await button(page, "Delete").click();
+      await page.page.getByRole("dialog").getByRole("button", { name: "Delete", exact: true }).click();
+      await button(page, "Undo u").click();
+      await page.sees(/Only its client can create it again.*Not undone/);
+      await page.page.locator(".history .row").nth(1).click();
+      await button(page, "Restore this version").click();
+      await page.sees(/Not written.*Only its client/);
+      expect(await valueAt(lock)).toBeUndefined();
+      await deleteFolder(page, "held/");
+      await page.sees("1 key deleted");
+      await lease.close();
+      await button(page, "Undo u").click();
+      await button(page, "Leave deleted").click();
+      await page.sees(/0 keys restored.*Not undone/);
+      await button(page, "Deleted keys").click();
+      await page.sees("apart from any with expired leases.");
+    });
+  });
+
+  it("restores no outdated value, and reports an interrupted restore", async () => {
+    const { client } = shared;
+    const writeAndDelete = async (value: string): Promise<void> => {
+      await client.put("cut/0", value);
+      await client.delete("cut/0");
+    };
+    await writeAndDelete("old");
+    await use("#/keys/cut/?view=bin", async (page) => {
+      await button(page, "Restore all …").click();
+      await page.sees(button(page, "Restore 1 key"));
+      await writeAndDelete("newer");
+      await button(page, "Restore 1 key").click();
+      await page.sees("0 keys restored. Skipped 1 key");
+      await page.page.getByRole("checkbox", { name: "Select cut/0" }).check();
+      await writeAndDelete("newest");
+      await button(page, "Restore 1 key").click();
+      await page.sees("1 key restored.");
+      expect(await valueAt("cut/0")).toBe("newest");
+
+      await putAll(
+        client,
+        Array.from({ length: 300 }, (_, n) => `cut/${n}`),
+      );
+      await deleteFolder(page, "cut/");
+      await page.sees("300 keys deleted");
+      // A batch takes two transactions, so each attempt fails in its second batch.
+      let sent = 0;
+      await page.page.route("**/kv/txn", (route) =>
+        ++sent % 3 === 0 ? route.fulfill({ status: 503, json: { code: 14, message: "down" } }) : route.continue(),
+      );
+      await button(page, "Undo u").click();
+      await page.sees("Interrupted after restoring at least 128 keys.");
+      await button(page, "Undo u").click();
+      await page.sees("Interrupted after restoring at least 256 keys.");
+      await button(page, "Undo u").click();
+      await page.sees(/^300 keys restored\.$/);
+      await client.delete("cut/", { prefix: true });
+      sent = 0;
+      await button(page, "Restore all …").click();
+      await button(page, "Restore 300 keys").click();
+      await page.sees(page.page.locator(".bin").getByText("Interrupted after restoring at least 128 keys."));
+    });
+  });
+
   it("undoes one write for a double click, and each earlier write of the key for a further u", async () => {
     await shared.client.put("undo/a", "one");
     // The undo of a single key needs no history.
@@ -256,7 +326,8 @@ describe("editing in the console", { timeout: 300_000 }, () => {
       await shared.client.put("busy/1", "again");
       await shared.client.delete("busy/1");
       await button(page, "Undo u").click();
-      await page.sees("2 keys restored. Skipped 1 key that a client has written since.");
+      await page.sees("2 keys restored. Skipped 1 key that had already been restored or rewritten.");
+      await page.sees("Partly undone");
     });
   });
 

@@ -67,7 +67,7 @@ describe("the console's lists", { timeout: 300_000 }, () => {
     await shared.use("#/changes/?view=compare", work, member);
   });
 
-  it("hides a secret in History, in Changes and in a comparison until it is revealed", async () => {
+  it("hides a secret in History, in Changes, in a comparison and in a conflict until it is revealed", async () => {
     const { revision } = await shared.client.put("svc/db/password", "hunter2");
     await shared.client.put("svc/db/password", "hunter3");
     await shared.use("#/keys/svc/?key=svc/db/password", async (page) => {
@@ -83,6 +83,14 @@ describe("the console's lists", { timeout: 300_000 }, () => {
       await reveal(".change-view");
       await page.go(`#/changes/svc/?key=svc/db/password&view=compare&span=${revision}-${revision + 1}`);
       await reveal(".keys");
+      await page.go("#/keys/svc/?key=svc/db/password");
+      await unlock(page);
+      await button(page, "Edit").click();
+      await page.page.getByRole("textbox", { name: "New value" }).fill("mine");
+      await shared.client.put("svc/db/password", "hunter2");
+      await page.press("Control+s");
+      await button(page, "Save").click();
+      await reveal(".conflict");
     });
   });
 
@@ -164,6 +172,12 @@ describe("the console's lists", { timeout: 300_000 }, () => {
     for (const key of ["own/gone", "read/gone"]) await client.delete(key);
     await addUser(client, "ann", "READWRITE", "own/");
     await client.auth.grantPermission("ann", { type: "READ", key: "read/", prefix: true });
+    await putAll(client, numbered("range/", 30));
+    for (const [key, end] of [
+      ["range/1010", "range/1017"],
+      ["range/1012", "range/1021"],
+    ] as const)
+      await client.auth.grantPermission("ann", { type: "READ", key, end });
     await addUser(client, "bob");
     for (const role of ["ann", "bob"]) await client.auth.grantPermission(role, { type: "READ", key: "single-doc" });
     await addUser(client, "root");
@@ -183,6 +197,8 @@ describe("the console's lists", { timeout: 300_000 }, () => {
       await showsKey(page, "own/doc");
       expect(await offered(page)).toEqual(["Delete folder", "New key", "Edit", "Delete"]);
       await page.go("#/access/");
+      await search(page, "range/10");
+      await page.sees(/^11 found in 13 keys$/);
       await search(page, "doc");
       await page.sees(/^3 found in \d+ keys$/);
       await page.page.getByRole("option", { name: "read/doc" }).click();

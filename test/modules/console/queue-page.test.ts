@@ -199,8 +199,17 @@ describe("a queue's page", { timeout: 300_000 }, () => {
       await unlock(page);
       await page.button("Cancel all jobs of this key");
       await page.sees("Cancel 25 jobs of the key");
+      await queue.add("", { key: MARKUP });
       await page.press("Enter");
-      await page.sees("Cancelled 25 jobs.");
+      await page.sees("Cancel 26 jobs of the key");
+      await page.button("Keep the jobs");
+      await page.page.getByRole("dialog").first().waitFor({ state: "detached" });
+      await page.button("Cancel all jobs of this key");
+      await page.sees("Cancel 26 jobs of the key");
+      await queue.add("", { key: MARKUP });
+      await page.press("Enter");
+      await page.page.getByRole("dialog", { name: "Cancel 27 jobs" }).getByRole("button", { name: "Cancel all" }).click();
+      await page.sees("Cancelled 27 jobs.");
     });
     expect((await queue.counts()).waiting).toBe(0);
   });
@@ -233,15 +242,20 @@ describe("a queue's page", { timeout: 300_000 }, () => {
 
   it("shows jobs to a user who may only read, and rejects the user's retry", async () => {
     await using own = await memberWithConsole();
-    for (const name of ["mails", "audit"]) await addDeadJobs(own.client, name, 1);
+    for (const name of ["mails", "audit", "own"]) await addDeadJobs(own.client, name, 1);
     await addUser(own.client, "reader", "READ", "holdfast/queues/mails/");
+    await addUser(own.client, "owner", "READWRITE", "holdfast/queues/own/");
+    await own.client.auth.grantPermission("owner", { type: "READ", key: "holdfast/queues/mails/", prefix: true });
     await addUser(own.client, "root");
     await own.client.auth.enable();
-    const work = async (page: ConsolePage): Promise<void> => {
-      await page.page.locator("input[autocomplete=username]").fill("reader");
+    const signIn = async (page: ConsolePage, user: string): Promise<void> => {
+      await page.page.locator("input[autocomplete=username]").fill(user);
       await page.page.locator("input[type=password]").fill("pw");
       await page.press("Enter");
       await page.sees("ECONNREFUSED");
+    };
+    const work = async (page: ConsolePage): Promise<void> => {
+      await signIn(page, "reader");
       await page.sees("Read-only");
       expect(await page.page.getByRole("button", { name: "Retry job-000000" }).isDisabled()).toBe(true);
       await page.go("#/jobs/?view=audit");
@@ -250,6 +264,16 @@ describe("a queue's page", { timeout: 300_000 }, () => {
       expect(await page.page.textContent("main")).not.toContain("job-000000");
     };
     await use("?view=mails", work, own);
+    const asOwner = async (page: ConsolePage): Promise<void> => {
+      await signIn(page, "owner");
+      await page.sees("Editing locked");
+      expect(await page.page.getByRole("button", { name: /^(Pause|Retry|Discard)/, disabled: false }).count()).toBe(0);
+      await page.go("#/jobs/?view=own");
+      await unlock(page);
+      await confirm(page, "Retry all");
+      await page.sees("Retried 1 job.");
+    };
+    await use("?view=mails", asOwner, own);
   });
 
   it("works behind a prefix in a fastify worker that is not the host, and tries no WebSocket", async () => {

@@ -109,7 +109,17 @@ describe("a draft", () => {
     );
   });
 
+  it("gets its line endings back with undo and redo", () => {
+    const stored = "a\r\nb\nc\r";
+    const joined = edited(edited(draftOf(stored), "ab\nc\n", 1), "abc\n", 2);
+    const undone = edited(edited(edited(joined, "", 0), "abc\n", 4, "historyUndo"), "a\nb\nc\n", 2, "historyUndo");
+    expect(textOf(undone)).toBe(stored);
+    const redone = edited(undone, "abc\n", 2, "historyRedo");
+    expect([redone, edited(redone, "a\nb\nc\n", 2, "historyUndo")].map(textOf)).toEqual(["abc\r", stored]);
+  });
+
   it("gives a new line the ending of its neighbors", () => {
+    expect(textOf(edited(edited(draftOf("a\r\nb"), "", 0), "a\nb", 3))).toBe("a\r\nb");
     expect(textOf(edited(draftOf("a\r\nb"), "a\nb\n", 4))).toBe("a\r\nb\r\n");
   });
 });

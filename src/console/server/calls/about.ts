@@ -1,6 +1,7 @@
 /**
  * The `about` call: member status and the caller's identity. It needs no authentication, because
- * `/version`, `/health` and `/metrics` expose the same information.
+ * `/version`, `/health` and `/metrics` expose similar information. While there is no leader, signing
+ * in is impossible, so it also names the unreachable members.
  */
 import { AlarmType } from "../../../api/index.ts";
 import { SERVER_VERSION } from "../../../api/versions.ts";

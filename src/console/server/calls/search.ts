@@ -27,6 +27,8 @@ export const search: ConsoleHandler = async (core, request, context) => {
   const fields = new Fields(request);
   const text = fields.bytes("text") ?? ("" as KeyString);
   const prefix = fields.bytes("prefix") ?? ("" as KeyString);
+  const start = notBefore(prefix, fields.bytes("start"));
+  const end = fields.bytes("end");
   const ignoreCase = fields.flag("ignoreCase", false);
   const inValues = fields.flag("inValues", false);
   const revision = fields.revision("revision");
@@ -34,18 +36,19 @@ export const search: ConsoleHandler = async (core, request, context) => {
   const page = fields.next();
   fields.end();
   if (text.length < 1 || text.length > 1024) throw wrongRequest('"text" must be 1 to 1024 bytes');
-  const to = endOfPrefix(prefix);
+  const to = end !== undefined && end < endOfPrefix(prefix) ? end : endOfPrefix(prefix);
+  if (start >= to) throw wrongRequest('"start" and "end" must include a key under "prefix"');
   const reader = await Reader.of(core, context);
-  reader.require(prefix, to);
+  reader.require(start, to);
   const find = ignoreCase ? anyCase(text) : exactly(text);
   return withReadView(core, context, page?.revision ?? revision, async (browser, budget): Promise<SearchResponse> => {
     // Count first: counting gets slower as more changes follow the read revision.
-    const count = await browser.count(prefix, to);
-    const begin = notBefore(prefix, page?.key);
+    const count = await browser.count(start, to);
+    const begin = notBefore(start, page?.key);
     const { keys: found, next } = inValues
       ? await searchValues(browser, budget, begin, to, find, limit)
       : await browser.search(begin, to, { find, length: text.length }, limit, budget.isExhausted);
-    const looked = next === undefined ? count : Math.min(count, browser.countNow(prefix, next));
+    const looked = next === undefined ? count : Math.min(count, browser.countNow(start, next));
     reader.confirm();
     return {
       revision: String(browser.revision),

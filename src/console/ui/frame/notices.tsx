@@ -1,7 +1,7 @@
 /** Shows the last write made in this tab with an undo button, and then the result of the undo. */
 import { useState } from "preact/hooks";
 import { about } from "../member/about.ts";
-import { type Done, done, forget } from "../member/writes.ts";
+import { type Done, done, forget, type Undone } from "../member/writes.ts";
 import { inWords } from "../parts/commands.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
@@ -12,7 +12,7 @@ import { texts } from "../texts.ts";
 interface Attempt {
   readonly entry: Done;
   /** Absent while the undo runs, and if its call has failed. */
-  readonly result?: boolean | string;
+  readonly result?: Undone;
   /** The writes that remained. A new write replaces the notice. */
   readonly remaining?: readonly Done[];
 }
@@ -29,6 +29,10 @@ export function Notices() {
       run(async () => {
         setAttempt({ entry: last });
         const result = await last.undo(last.revision);
+        if (result.error !== undefined) {
+          setAttempt({ entry: last, result });
+          throw result.error;
+        }
         forget(last);
         setAttempt({ entry: last, result, remaining: done.peek() });
       }),
@@ -38,12 +42,12 @@ export function Notices() {
   // The result takes the place of the button, so a double click cannot undo the previous write too.
   const finished = attempt?.remaining === done.value ? attempt : undefined;
   const entry = finished?.entry ?? last;
+  const result = attempt?.entry === entry ? attempt?.result : undefined;
   return (
     <div class="notices" role="status">
       {entry !== undefined && (
         <div class="notice">
-          {finished?.result === false && <p class="trouble">{texts.notUndone}</p>}
-          {typeof finished?.result === "string" && <p>{finished.result}</p>}
+          {result?.details !== undefined && <p class={result.extent === "none" ? "trouble" : undefined}>{result.details}</p>}
           {attempt?.entry === entry && <ErrorMessage error={error} />}
           <span>
             <span class="good" aria-hidden="true">
@@ -56,7 +60,7 @@ export function Notices() {
               {isBusy ? texts.undoing : texts.undo} <kbd>u</kbd>
             </button>
           ) : (
-            <strong>{finished.result === false ? texts.stillDone : texts.undone}</strong>
+            <strong>{result && texts.undone[result.extent]}</strong>
           )}
           <button
             type="button"

@@ -4,7 +4,7 @@ import { type ByteText, fromBase64, toBase64, typed } from "../bytes/byte-text.t
 import { asPart } from "../bytes/key-parts.ts";
 import type { OwnRanges } from "../keys/own-ranges.ts";
 import { type CallError, call } from "../member/calls.ts";
-import { allBelow, may, oneKey } from "../member/permissions.ts";
+import { allBelow, END, type KeyRange, may, oneKey, readableRanges } from "../member/permissions.ts";
 import { past, route } from "../member/route.ts";
 import { readKey } from "../member/writes.ts";
 
@@ -35,7 +35,7 @@ export function useSearch(text: string, inValues: boolean, own: OwnRanges | "all
     const ended = new AbortController();
     const run = async (): Promise<void> => {
       try {
-        for await (const value of search(text, inValues, own, ended.signal)) setState({ input, value });
+        for await (const value of search(text, inValues, ended.signal)) setState({ input, value });
       } catch (error) {
         if (!ended.signal.aborted) setState({ input, error: error as CallError });
       }
@@ -49,16 +49,12 @@ export function useSearch(text: string, inValues: boolean, own: OwnRanges | "all
   return state.input === input ? state : {};
 }
 
-/** The prefixes to search. None lies within another. */
-function scopeOf(inValues: boolean, own: OwnRanges | "all"): readonly ByteText[] {
-  const { prefix } = route.peek();
-  const open = may("READ", allBelow(prefix)) ? [prefix] : [];
-  if (inValues && open.length > 0) return open;
-  const all = own === "all" ? [""] : [...new Set([...open, ...own.folders])];
-  return all.filter((folder) => !all.some((other) => other !== folder && folder.startsWith(other)));
+function scopeOf(inValues: boolean): readonly KeyRange[] {
+  const open = allBelow(route.peek().prefix);
+  return inValues && may("READ", open) ? [open] : readableRanges();
 }
 
-async function* search(text: string, inValues: boolean, own: OwnRanges | "all", signal: AbortSignal): AsyncGenerator<Found> {
+async function* search(text: string, inValues: boolean, signal: AbortSignal): AsyncGenerator<Found> {
   const sought = typed(text);
   const at = past.peek();
   const ignoreCase = text === text.toLowerCase();
@@ -67,15 +63,16 @@ async function* search(text: string, inValues: boolean, own: OwnRanges | "all", 
   const keys = new Set<ByteText>();
   let looked = 0;
   const found = (state: Found["state"]): Found => ({ exact, keys: [...keys], looked, state });
-  for (const key of own === "all" || inValues ? [] : own.keys) {
-    if ((ignoreCase ? key.toLowerCase() : key).includes(sought) && (await readKey(key, at, signal)) !== undefined) keys.add(key);
-  }
-  for (const prefix of scopeOf(inValues, own)) {
+  for (const [start, end] of scopeOf(inValues)) {
+    // A role can have many single keys. Those whose name cannot match need no call.
+    const name = ignoreCase ? start.replace(/[A-Z]/g, (letter) => letter.toLowerCase()) : start;
+    if (!inValues && end === `${start}\0` && !forms.some((form) => name.includes(form))) continue;
     const before = looked;
     for (const form of forms) {
       const request = {
         text: toBase64(form),
-        prefix: toBase64(prefix),
+        start: toBase64(start),
+        ...(end === END ? {} : { end: toBase64(end) }),
         ignoreCase,
         inValues,
         ...(at === undefined ? {} : { revision: at }),

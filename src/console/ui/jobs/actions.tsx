@@ -2,13 +2,16 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import type { JobAction, JobRow, JobState, JobTxnResponse, QueueName } from "../contract.ts";
-import { CallError, call, callV3 } from "../member/calls.ts";
+import { CallError, call, writeV3 } from "../member/calls.ts";
+import { confirmed } from "../member/confirmation.ts";
+import { allBelow, type KeyRange } from "../member/permissions.ts";
 import { useResponse } from "../member/polling.ts";
+import { readOnlyReason } from "../member/write-gate.ts";
 import { inWords } from "../parts/commands.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { Dialog } from "../parts/dialog.tsx";
 import { ListState } from "../parts/list-state.tsx";
-import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
+import { whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "./texts.ts";
 
 const ABORTED = 10;
@@ -34,7 +37,20 @@ interface TxnResult {
   readonly responses?: readonly { readonly response_txn?: TxnResult }[];
 }
 
-export function JobButtons({ job, choose }: { readonly job: JobRow; readonly choose: (task: Task) => void }) {
+/** An action needs write permission on all keys of its queue. */
+const keysOf = ({ prefix = "", name }: QueueName): KeyRange => allBelow(`${fromBase64(prefix)}holdfast/queues/${fromBase64(name)}/`);
+
+export const isReadOnly = (queue: QueueName): boolean => readOnlyReason(keysOf(queue)) !== undefined;
+
+export function JobButtons({
+  queue,
+  job,
+  choose,
+}: {
+  readonly queue: QueueName;
+  readonly job: JobRow;
+  readonly choose: (task: Task) => void;
+}) {
   return (
     <span class="buttons">
       {BUTTONS[job.state].map((button) => (
@@ -42,7 +58,7 @@ export function JobButtons({ job, choose }: { readonly job: JobRow; readonly cho
           key={button}
           type="button"
           aria-label={`${texts.jobActions[button].verb} ${inWords(fromBase64(job.id))}`}
-          disabled={!allowWriting.value}
+          disabled={isReadOnly(queue)}
           onClick={() => whenUnlocked(() => choose({ button, job }))}
         >
           {texts.jobActions[button].verb}
@@ -74,7 +90,7 @@ export function TaskDialog({ queue, task: { button, job }, report, close }: Dial
     const { txn, warning } = await call("jobTxn", { ...queue, action: ACTIONS[button], key: job.key, modRevision: job.modRevision });
     const wasInDoubt = isInDoubt.current;
     isInDoubt.current = true;
-    const result = txn && (await callV3<TxnResult>("kv/txn", txn));
+    const result = txn && (await writeV3<TxnResult>("kv/txn", txn, keysOf(queue)));
     isInDoubt.current = wasInDoubt;
     if (result?.succeeded !== true)
       throw new CallError({ code: ABORTED, message: wasInDoubt ? texts.jobChangedInDoubt : texts.jobChanged });
@@ -95,7 +111,7 @@ export function PauseDialog({ queue, action, report, close }: DialogProps & { re
   const name = inWords(fromBase64(queue.name));
   const run = async (): Promise<void> => {
     const { txn = {}, warning } = await call("pauseTxn", { ...queue, paused: action === "pause" });
-    const { header } = await callV3<{ header: { revision: string } }>("kv/txn", txn);
+    const { header } = await writeV3<{ header: { revision: string } }>("kv/txn", txn, keysOf(queue));
     const paused = { isPaused: action === "pause", revision: Number(header.revision) };
     report(`${done} ${name}.${warning === undefined ? "" : ` ${texts.warning(warning)}`}`, paused);
   };
@@ -116,16 +132,31 @@ export interface DeadJobs {
 export function AllDeadDialog({ queue, dead, ...dialog }: DialogProps & { readonly dead: DeadJobs }) {
   const { question, ...words } = texts.allDead[dead.action];
   const batch = (from: string | undefined) => call(dead.action, { ...queue, upTo: dead.revision, from });
-  return <BatchDialog {...dialog} {...words} title={question(dead.count)} batch={batch} />;
+  return <BatchDialog queue={queue} {...dialog} {...words} title={question(dead.count)} batch={batch} />;
 }
 
 export function CancelKeyDialog({ queue, line, ...dialog }: DialogProps & { readonly line: ByteText }) {
-  const { question, ...words } = texts.cancelKey;
+  const { question, grown, keep, ...words } = texts.cancelKey;
   const request = { ...queue, key: toBase64(line) };
   const counted = useResponse("cancelKeyCount", request);
   const batch = () => call("cancelKeyTxn", request);
+  const isStillWanted = async (): Promise<boolean> => {
+    const { count } = await call("cancelKeyCount", request);
+    if (count <= (counted.value?.count ?? 0)) return true;
+    // This answer is final. Otherwise a key that keeps getting jobs could never be cancelled.
+    return confirmed({ title: question(count, inWords(line)), paragraphs: [grown], verb: words.verb, otherwise: keep });
+  };
   if (counted.value !== undefined)
-    return <BatchDialog {...dialog} {...words} title={question(counted.value.count, inWords(line))} batch={batch} />;
+    return (
+      <BatchDialog
+        queue={queue}
+        {...dialog}
+        {...words}
+        title={question(counted.value.count, inWords(line))}
+        batch={batch}
+        isStillWanted={isStillWanted}
+      />
+    );
   return (
     <Dialog title={words.verb} close={dialog.close}>
       <ListState of={counted} count={0} />
@@ -133,26 +164,29 @@ export function CancelKeyDialog({ queue, line, ...dialog }: DialogProps & { read
   );
 }
 
-interface BatchDialogProps extends Omit<DialogProps, "queue"> {
+interface BatchDialogProps extends DialogProps {
   readonly title: string;
   readonly verb: string;
   readonly effect: string;
   readonly done: (jobs: number) => string;
   /** Builds the next transaction, which has a nested one for each job. */
   readonly batch: (from: string | undefined) => Promise<JobTxnResponse>;
+  /** Called before the first batch. False closes the dialog. */
+  readonly isStillWanted?: () => Promise<boolean>;
 }
 
-function BatchDialog({ title, verb, effect, done, batch, report, close }: BatchDialogProps) {
+function BatchDialog({ queue, title, verb, effect, done, batch, isStillWanted, report, close }: BatchDialogProps) {
   const [handled, setHandled] = useState(0);
   const [closed] = useState(() => new AbortController());
   useEffect(() => () => closed.abort(), []);
   const run = async (): Promise<void> => {
+    if ((await isStillWanted?.()) === false) return;
     let total = handled;
     let from: string | undefined;
     do {
       const { txn, next } = await batch(from);
       if (txn !== undefined && !closed.signal.aborted) {
-        const { responses = [] } = await callV3<TxnResult>("kv/txn", txn);
+        const { responses = [] } = await writeV3<TxnResult>("kv/txn", txn, keysOf(queue));
         total += responses.filter(({ response_txn: one }) => hasWritten(one)).length;
         setHandled(total);
       }

@@ -2,7 +2,7 @@
 import { ago, duration, size } from "../bytes/amounts.ts";
 import { fromBase64, toText } from "../bytes/byte-text.ts";
 import { isSecret, recognise } from "../bytes/values.ts";
-import type { Bytes, JobRow, KeyRow } from "../contract.ts";
+import type { Bytes, JobRow, KeyRow, QueueName } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
 import { route } from "../member/route.ts";
@@ -13,6 +13,7 @@ import { msgpackAsJson } from "./msgpack.ts";
 import { texts } from "./texts.ts";
 
 interface JobListProps {
+  readonly queue: QueueName;
   readonly label: string;
   readonly jobs: readonly JobRow[];
   readonly choose: (task: Task) => void;
@@ -20,7 +21,7 @@ interface JobListProps {
   readonly showsState?: boolean;
 }
 
-export function JobList({ label, jobs, choose, showsState = false }: JobListProps) {
+export function JobList({ queue, label, jobs, choose, showsState = false }: JobListProps) {
   if (jobs.length === 0) return null;
   return (
     <ul class="jobs" aria-label={label}>
@@ -35,7 +36,7 @@ export function JobList({ label, jobs, choose, showsState = false }: JobListProp
               {showsState && !job.isInterrupted && `${texts.jobCounts[job.state]} · `}
               <Summary job={job} />
             </span>
-            <JobButtons job={job} choose={choose} />
+            <JobButtons queue={queue} job={job} choose={choose} />
             {job.isInterrupted && <p class="job-note muted">{texts.whyInterrupted(job.isAborting === true)}</p>}
             {job.error !== undefined && <p class="job-line bad">{job.error}</p>}
             {job.payload !== undefined && <p class="job-line name muted">{previewOf(job.payload)}</p>}

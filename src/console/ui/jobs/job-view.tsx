@@ -54,7 +54,7 @@ export function JobView({ queue, id, choose, changed }: JobViewProps) {
         <>
           <Facts job={job} />
           {job.isInterrupted && <p class="muted">{texts.whyInterrupted(job.isAborting === true)}</p>}
-          <JobButtons job={job} choose={choose} />
+          <JobButtons queue={queue} job={job} choose={choose} />
           {job.error !== undefined && (
             <>
               <h3>{texts.lastError}</h3>

@@ -8,11 +8,12 @@ import { useResponse } from "../member/polling.ts";
 import { go, route } from "../member/route.ts";
 import { KeyName } from "../parts/key-name.tsx";
 import { ListState } from "../parts/list-state.tsx";
-import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
+import { whenUnlocked } from "../parts/write-lock.tsx";
 import {
   AllDeadDialog,
   CancelKeyDialog,
   type DeadJobs,
+  isReadOnly,
   PauseDialog,
   type Pausing,
   type Reported,
@@ -78,7 +79,7 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
         <a href={addressOf({ page: "keys", prefix: `${prefix}holdfast/queues/${name}/` })}>{texts.showKeys}</a>
         {exists === false && <strong class="warning">{texts.noSuchQueue}</strong>}
         {exists && (
-          <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setPausing(toggle))}>
+          <button type="button" disabled={isReadOnly(queue)} onClick={() => whenUnlocked(() => setPausing(toggle))}>
             {texts.pausing[toggle].verb}
           </button>
         )}
@@ -108,7 +109,7 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
                     <button
                       key={action}
                       type="button"
-                      disabled={!allowWriting.value}
+                      disabled={isReadOnly(queue)}
                       onClick={() => whenUnlocked(() => setDead({ action, count: counts.dead, revision: latest.current?.revision ?? "0" }))}
                     >
                       {texts.allDead[action].verb}
@@ -122,7 +123,9 @@ export function QueuePage({ prefix, name }: { readonly prefix: ByteText; readonl
           {state !== "dead" && value?.jobs.some(({ line }) => line !== undefined) && (
             <p class="muted">{state === "blocking" ? texts.blockedBy : texts.keyedLast}</p>
           )}
-          {value !== undefined && <JobList label={label} jobs={value.jobs} choose={setTask} showsState={state === "blocking"} />}
+          {value !== undefined && (
+            <JobList queue={queue} label={label} jobs={value.jobs} choose={setTask} showsState={state === "blocking"} />
+          )}
         </section>
         {job !== undefined && <JobView key={job} queue={queue} id={job} choose={setTask} changed={changed} />}
       </div>

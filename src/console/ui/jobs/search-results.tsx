@@ -8,8 +8,8 @@ import type { JobRow, QueueName } from "../contract.ts";
 import { type CallError, call, caller } from "../member/calls.ts";
 import { useFresh } from "../member/polling.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
-import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
-import type { Task } from "./actions.tsx";
+import { whenUnlocked } from "../parts/write-lock.tsx";
+import { isReadOnly, type Task } from "./actions.tsx";
 import { JobList } from "./job-list.tsx";
 import { texts } from "./texts.ts";
 import { useJob } from "./use-job.ts";
@@ -64,7 +64,7 @@ export function SearchResults({ queue, text, choose, cancelKey, changed }: Searc
           </span>
         )}
         {!isText && keyed.value?.jobs.some(({ state }) => state !== "active") && (
-          <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(cancelKey)}>
+          <button type="button" disabled={isReadOnly(queue)} onClick={() => whenUnlocked(cancelKey)}>
             {texts.cancelKey.verb}
           </button>
         )}
@@ -82,7 +82,7 @@ export function SearchResults({ queue, text, choose, cancelKey, changed }: Searc
           </button>
         </p>
       )}
-      <JobList label={texts.searchResults} jobs={jobs} choose={choose} showsState />
+      <JobList queue={queue} label={texts.searchResults} jobs={jobs} choose={choose} showsState />
     </>
   );
 }

@@ -94,6 +94,8 @@ export const texts = {
     question: (jobs: number, key: string) => `Cancel ${plural(jobs, "job")} of the key ${key}?`,
     effect:
       "Its waiting, delayed and dead jobs are deleted, the last one first, and so are any that arrive meanwhile. A running job continues. Close this dialog to stop.",
+    grown: "More jobs have arrived since they were counted. Any that arrive from now on are deleted too.",
+    keep: "Keep the jobs",
     done: (jobs: number) => `Cancelled ${plural(jobs, "job")}.`,
   },
   allDead: {

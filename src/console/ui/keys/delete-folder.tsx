@@ -16,7 +16,7 @@ import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { useAction } from "../parts/use-action.ts";
 import { texts } from "../texts.ts";
-import { undoDeletion } from "./restore.ts";
+import { undoOfDeletion } from "./restore.ts";
 
 const SHOWN = 5;
 
@@ -52,7 +52,7 @@ export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; rea
       return;
     }
     if (outcome.count > 0)
-      did({ what: "deleted-folder", key: prefix, ...outcome, undo: () => undoDeletion(prefix, outcome.revision, outcome.count) });
+      did({ what: "deleted-folder", key: prefix, ...outcome, undo: undoOfDeletion(prefix, outcome.revision, outcome.count) });
     close();
   };
   const submit = (event: Event): void => {

@@ -15,7 +15,7 @@ import { ListState } from "../parts/list-state.tsx";
 import { useAction } from "../parts/use-action.ts";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
-import { allDeleted, describeRestored, type Restored, restoreData } from "./restore.ts";
+import { allDeleted, describeRestored, latestDeletions, type Restored, restoreData } from "./restore.ts";
 
 const SHOWN = 200;
 
@@ -41,7 +41,9 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
     setOutcome(undefined);
     setProgress(0);
     try {
-      setOutcome(await restoreData(chosen, setProgress, all));
+      const result = await restoreData(chosen, setProgress, all);
+      setOutcome(result);
+      if (result.error !== undefined) throw result.error;
       setPicked(new Map());
       setAt([]);
     } finally {
@@ -66,6 +68,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
     }
     setPicked(next);
   };
+  const isSuccess = outcome !== undefined && outcome.restored > 0 && outcome.error === undefined;
   const isIdle = allowWriting.value && mayWriteSome(allBelow(prefix)) && !action.isBusy;
 
   return (
@@ -80,8 +83,9 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
       {past.value !== undefined && <p class="warning">{texts.binIsCurrent}</p>}
       <ErrorMessage error={action.error} />
       {outcome !== undefined && (
-        <p class="good" role="status">
-          ✓ {describeRestored(outcome)}
+        <p class={isSuccess ? "good" : "warning"} role="status">
+          {isSuccess && "✓ "}
+          {describeRestored(outcome)}
         </p>
       )}
       <div class="tools">
@@ -89,7 +93,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
           type="button"
           class="main"
           disabled={!isIdle || picked.size === 0}
-          onClick={() => start(() => restore([...picked.values()]))}
+          onClick={() => start(async () => restore(await latestDeletions([...picked.values()])))}
         >
           {progress !== undefined ? texts.restoring(progress) : picked.size > 0 ? texts.restoreCount(picked.size) : texts.restoreSelected}
         </button>
@@ -109,7 +113,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
           {texts.withLeased}
         </label>
       </div>
-      <ListState of={bin} count={keys.length} empty={!more && texts.nothingDeleted(bin.value?.compactRevision ?? "")} />
+      <ListState of={bin} count={keys.length} empty={!more && texts.nothingDeleted(bin.value?.compactRevision ?? "", !leased)} />
       {keys.length > 0 && (
         <div class="scrolls">
           <table>

@@ -12,6 +12,7 @@ import { guardRoute, past } from "../member/route.ts";
 import { changeKey, createKey, type StoredKey } from "../member/writes.ts";
 import { Difference } from "../parts/difference.tsx";
 import { ErrorMessage } from "../parts/error-message.tsx";
+import { Secret } from "../parts/secret.tsx";
 import { useAction } from "../parts/use-action.ts";
 import { texts } from "../texts.ts";
 
@@ -100,7 +101,9 @@ export function Editor({ from, current, close, saved }: EditorProps) {
             value={draft.text}
             rows={Math.min(24, Math.max(6, draft.endings.length + 2))}
             spellcheck={false}
-            onInput={({ currentTarget: { value: input, selectionEnd } }) => setDraft((last) => edited(last, input, selectionEnd))}
+            onInput={({ currentTarget: { value: input, selectionEnd }, inputType }) =>
+              setDraft((last) => edited(last, input, selectionEnd, inputType))
+            }
           />
           {spread !== undefined && (
             <label class="check">
@@ -109,8 +112,12 @@ export function Editor({ from, current, close, saved }: EditorProps) {
             </label>
           )}
         </>
-      ) : (
+      ) : conflicting?.value === undefined ? (
         <Difference before={base?.value ?? ""} after={value} />
+      ) : (
+        <Secret of={from.key}>
+          <Difference before={conflicting.value.value} after={value} />
+        </Secret>
       )}
       {problem !== undefined && <p class="warning">{texts.invalidJson(problem)}</p>}
       <footer>
@@ -154,7 +161,9 @@ function Conflict({ from, conflicting }: { readonly from: StoredKey; readonly co
       {conflicting !== undefined && (
         <details open>
           <summary>{texts.whatTheyChanged}</summary>
-          <Difference before={from.value} after={conflicting.value} />
+          <Secret of={from.key}>
+            <Difference before={from.value} after={conflicting.value} />
+          </Secret>
         </details>
       )}
     </section>

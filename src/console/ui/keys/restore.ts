@@ -1,22 +1,26 @@
 /** Finds and restores the deleted keys under a prefix. */
-import { type ByteText, toBase64 } from "../bytes/byte-text.ts";
+import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
+import { commonEdges } from "../bytes/draft.ts";
 import type { DeletedKey } from "../contract.ts";
 import { about } from "../member/about.ts";
 import { call } from "../member/calls.ts";
-import { broughtBack, confirmWithoutLease, putAllIfAbsent, putIfAbsent, readVersions } from "../member/writes.ts";
+import { broughtBack, confirmWithoutLease, putAllIfAbsent, putIfAbsent, readVersions, type Undone, undoRule } from "../member/writes.ts";
 import { texts } from "../texts.ts";
 
 export interface Restored {
   readonly restored: number;
-  /** The number of keys skipped because a client has written them since. */
+  /** The number of keys skipped because they were written since, possibly by an earlier restore. */
   readonly rewritten: number;
   /** The number of keys that the undo rule has left out. */
   readonly leftOut: number;
   /** The number of keys whose lease has ended, and that the user did not want without one. */
   readonly expired: number;
+  /** Set if a failure has interrupted the restore. The failed request may have restored more keys. */
+  readonly error?: unknown;
 }
 
-export function describeRestored({ restored, rewritten, leftOut, expired }: Restored): string {
+export function describeRestored({ restored, rewritten, leftOut, expired, error }: Restored): string {
+  if (error !== undefined) return texts.restoreInterrupted(restored);
   const skipped = [
     rewritten > 0 && texts.skippedRewritten(rewritten),
     leftOut > 0 && texts.leftOut(leftOut),
@@ -38,6 +42,17 @@ export async function allDeleted(prefix: ByteText, revision?: string): Promise<D
     from = page.next;
   } while (from !== undefined);
   return keys;
+}
+
+/**
+ * Replaces each key by its latest deletion. A transaction cannot detect that a key was written and
+ * deleted again, because it is absent either way.
+ */
+export async function latestDeletions(keys: readonly DeletedKey[]): Promise<DeletedKey[]> {
+  if (keys.length === 0) return [];
+  const prefix = keys.map(({ last }) => fromBase64(last.key)).reduce((a, b) => a.slice(0, commonEdges(a, b, 0)[0]));
+  const latest = new Map((await allDeleted(prefix)).map((key) => [key.last.key, key]));
+  return keys.map((key) => latest.get(key.last.key) ?? key);
 }
 
 /** Splits keys into batches that fit in one transaction, leaving a margin for encoding overhead. */
@@ -68,12 +83,16 @@ export async function restoreData(
   onProgress: (restored: number) => void,
   all?: readonly DeletedKey[],
 ): Promise<Restored> {
-  const { planUndo, targetOf, blockingOf } = await import("./undo-plan.ts");
+  const { planUndo, targetOf, blockingOf } = await undoRule();
   let [restored, rewritten] = [0, 0];
   /** Returns the keys whose lease has ended. */
   const write = async (keys: readonly DeletedKey[], keepsLeases: boolean): Promise<DeletedKey[]> => {
     const expired: DeletedKey[] = [];
-    for (const batch of batches(keys)) {
+    // A dialog may have been open since the keys were listed.
+    const latest = await latestDeletions(keys);
+    const unchanged = keys.filter(({ revision }, at) => revision === latest[at]?.revision);
+    rewritten += keys.length - unchanged.length;
+    for (const batch of batches(unchanged)) {
       const versions = await readVersions(batch.map(({ revision, last }) => ({ key: last.key, revision: String(BigInt(revision) - 1n) })));
       const puts = versions.map((version) => {
         const [key, { value }] = [targetOf(toBase64(version.key), version.modRevision), version];
@@ -95,17 +114,27 @@ export async function restoreData(
   };
   const planned = planUndo(chosen, all);
   const alive = planned.filter(({ leaseGone }) => !leaseGone);
-  const expired = [...planned.filter(({ leaseGone }) => leaseGone), ...(await write(alive, true))];
-  const isWanted = expired.length > 0 && (await confirmWithoutLease(expired.length));
-  if (isWanted) await write(expired, false);
-  return { restored, rewritten, leftOut: chosen.length - planned.length, expired: isWanted ? 0 : expired.length };
+  const result = (expired: number): Restored => ({ restored, rewritten, leftOut: chosen.length - planned.length, expired });
+  try {
+    const expired = [...planned.filter(({ leaseGone }) => leaseGone), ...(await write(alive, true))];
+    const isWanted = expired.length > 0 && (await confirmWithoutLease(expired.length));
+    if (isWanted) await write(expired, false);
+    return result(isWanted ? 0 : expired.length);
+  } catch (error) {
+    if (restored === 0) throw error;
+    return { ...result(0), error };
+  }
 }
 
-/** Restores the `count` keys that one revision deleted, and describes the result. */
-export async function undoDeletion(prefix: ByteText, revision: string, count: number): Promise<string> {
-  // If the deletion is compacted, this fails. The list of deleted keys would only be empty.
-  await call("keys", { prefix: toBase64(prefix), revision: String(BigInt(revision) - 1n), limit: 1 });
-  const keys = await allDeleted(prefix, revision);
-  const result = await restoreData(keys, () => undefined);
-  return describeRestored({ ...result, rewritten: result.rewritten + count - keys.length });
+/** Returns the undo of a revision that deleted `count` keys. Its result includes earlier attempts. */
+export function undoOfDeletion(prefix: ByteText, revision: string, count: number): () => Promise<Undone> {
+  let restored = 0;
+  return async () => {
+    // If the deletion is compacted, this fails. The list of deleted keys would only be empty.
+    await call("keys", { prefix: toBase64(prefix), revision: String(BigInt(revision) - 1n), limit: 1 });
+    const result = await restoreData(await allDeleted(prefix, revision), () => undefined);
+    restored += result.restored;
+    const details = describeRestored({ ...result, restored, rewritten: count - restored - result.leftOut - result.expired });
+    return { extent: restored === 0 ? "none" : restored < count ? "part" : "all", details, error: result.error };
+  };
 }

@@ -19,6 +19,11 @@ export function blockingOf(key: ByteText, value: ByteText): object[] {
   ];
 }
 
+/** Whether the key belongs to a lock, an election, a worker or a schedule. */
+export function isOwned(key: ByteText, lease: string): boolean {
+  return ownedAs(key, BigInt(lease)) !== undefined;
+}
+
 /** The chosen keys to write, in order. With `all` deleted keys, finished jobs are left out too. */
 export function planUndo(chosen: readonly DeletedKey[], all: readonly DeletedKey[] | undefined): DeletedKey[] {
   const jobs = all && new JobFates();

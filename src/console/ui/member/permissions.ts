@@ -10,7 +10,7 @@ export const grants = signal<AccessResponse["ranges"] | "all" | undefined>(undef
 export type KeyRange = readonly [from: ByteText, to: ByteText];
 
 /** Sorts after every key, because it is not a byte. */
-const END = "\u0100";
+export const END = "\u0100";
 
 /** Takes a range in `/v3/` form. */
 function rangeOf(key: ByteText, end: ByteText): KeyRange {
@@ -28,6 +28,17 @@ function granted(type: "READ" | "WRITE"): KeyRange[] {
     .filter((grant) => grant.type.includes(type))
     .map(({ key, rangeEnd }) => rangeOf(fromBase64(key), fromBase64(rangeEnd)))
     .sort(([a], [b]) => (a < b ? -1 : 1));
+}
+
+/** The ranges that the user can read, in key order. No two overlap. */
+export function readableRanges(): KeyRange[] {
+  const merged: [ByteText, ByteText][] = [];
+  for (const [start, end] of granted("READ")) {
+    const last = merged.at(-1);
+    if (last === undefined || start > last[1]) merged.push([start, end]);
+    else if (end > last[1]) last[1] = end;
+  }
+  return merged.filter(([start, end]) => start < end);
 }
 
 /** Whether the roles together allow access to every key of the range. */

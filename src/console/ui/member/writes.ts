@@ -127,11 +127,20 @@ export function confirmWithoutLease(keys: number): Promise<boolean> {
   });
 }
 
-async function create(one: NewKey): Promise<Outcome> {
-  const outcome = await putIfAbsent(one);
+async function create(one: NewKey, ...operations: object[]): Promise<Outcome> {
+  const outcome = await putIfAbsent(one, ...operations);
   if (outcome !== undefined) return outcome;
   if (!(await confirmWithoutLease(1))) throw new CallError({ code: NOT_WRITTEN, message: texts.leaseEnded });
-  return guarded(one.key, absent, putNew({ ...one, lease: "0" }));
+  return guarded(one.key, absent, putNew({ ...one, lease: "0" }), ...operations);
+}
+
+export const undoRule = () => import("../keys/undo-plan.ts");
+
+export interface Undone {
+  readonly extent: keyof typeof texts.undone;
+  readonly details?: string;
+  /** Set if the undo was interrupted. It can be repeated. */
+  readonly error?: unknown;
 }
 
 /** A write made in this tab, and how to undo it. */
@@ -141,8 +150,8 @@ export interface Done {
   readonly count: number;
   /** The revision of the write, or of the undo that has last brought its result back. */
   revision: string;
-  /** Resolves to false, without undoing, if the key has changed since. A string has the details. */
-  readonly undo: (revision: string) => Promise<boolean | string>;
+  /** Leaves alone a key that has changed since. */
+  readonly undo: (revision: string) => Promise<Undone>;
 }
 
 /** Oldest first. */
@@ -166,19 +175,22 @@ function undoable(
   what: Done["what"],
   key: ByteText,
   outcome: Outcome,
-  undo: (revision: string) => Promise<Outcome>,
+  undo: (revision: string) => Promise<Outcome | "owned">,
   before?: StoredKey,
 ): Outcome {
-  const undoAndRecord = async (revision: string): Promise<boolean> => {
+  const undoAndRecord = async (revision: string): Promise<Undone> => {
     const undone = await undo(revision);
+    if (undone === "owned") return { extent: "none", details: texts.ownedKey };
     if (undone.written && before !== undefined) broughtBack(before, undone.revision);
-    return undone.written;
+    return undone.written ? { extent: "all" } : { extent: "none", details: texts.notUndone };
   };
   if (outcome.written) did({ what, key, count: 1, revision: outcome.revision, undo: undoAndRecord });
   return outcome;
 }
 
 export async function createKey(key: ByteText, value: ByteText, lease = "0"): Promise<Outcome> {
+  // History and the editor pass the lease of a deleted key, which may have been a lock.
+  if (lease !== "0" && (await undoRule()).isOwned(key, lease)) throw new CallError({ code: NOT_WRITTEN, message: texts.ownedKey });
   return undoable("created", key, await create({ key, value, lease }), (revision) => guarded(key, unchanged(revision), remove(key)));
 }
 
@@ -190,7 +202,13 @@ export async function changeKey(before: StoredKey, value: ByteText): Promise<Out
 
 export async function deleteKey(before: StoredKey): Promise<Outcome> {
   const { key } = before;
-  return undoable("deleted", key, await guarded(key, unchanged(before.modRevision), remove(key)), () => create(before), before);
+  const restore = async (): Promise<Outcome | "owned"> => {
+    const { isOwned, targetOf, blockingOf } = await undoRule();
+    if (isOwned(key, before.lease)) return "owned";
+    const target = targetOf(toBase64(key), before.modRevision);
+    return create({ ...before, key: target }, ...blockingOf(target, before.value));
+  };
+  return undoable("deleted", key, await guarded(key, unchanged(before.modRevision), remove(key)), restore, before);
 }
 
 /**
