@@ -151,11 +151,13 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
                   </td>
                   <td>
                     {key.time === undefined ? texts.atRevision(key.revision) : moment(key.time, memberNow.value)}
-                    {key.leaseGone && <span class="muted"> {texts.withItsLease}</span>}{" "}
+                    {key.leaseGone && <span class="muted"> {texts.withItsLease}</span>}
                     {key.revision !== keys[row - 1]?.revision && (
-                      <button type="button" class="link" disabled={!isIdle} onClick={() => start(() => restoreMany(key.revision))}>
-                        {texts.restoreDeletion} …
-                      </button>
+                      <div>
+                        <button type="button" class="link" disabled={!isIdle} onClick={() => start(() => restoreMany(key.revision))}>
+                          {texts.restoreDeletion} …
+                        </button>
+                      </div>
                     )}
                   </td>
                 </tr>

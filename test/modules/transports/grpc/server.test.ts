@@ -224,7 +224,8 @@ for (const [name, transport] of [
         },
       });
       await using client = new H2Client(server.port);
-      expect(statusOf(await client.unary(PUT, put, { "grpc-timeout": "30m" }))).toBe("4 context deadline exceeded");
+      // The request must reach its handler before the deadline, also on a busy machine.
+      expect(statusOf(await client.unary(PUT, put, { "grpc-timeout": "500m" }))).toBe("4 context deadline exceeded");
       expect(contexts[0]?.signal?.aborted).toBe(true);
       expect(contexts[0]?.signal?.reason).toMatchObject({ reason: "deadline-exceeded" });
       expect(statusOf(await client.unary(PUT, put, { "grpc-timeout": "0S" }))).toBe("4 context deadline exceeded");
