@@ -11,8 +11,8 @@ export class GoLoads implements Disposable {
   readonly #client: GoRun;
   #onLine: (line: string) => void = () => undefined;
 
-  constructor(program: string, url: string, sizes: Options["sizes"]) {
-    const flags = Object.entries({ ...sizes, endpoints: new URL(url).host }).map(([name, value]) => `-${name}=${value}`);
+  constructor(program: string, url: string, sizes: Options["sizes"], valuesFile: string) {
+    const flags = Object.entries({ ...sizes, values: valuesFile, endpoints: new URL(url).host }).map(([name, value]) => `-${name}=${value}`);
     this.#client = runGo(program, ["documents", ...flags], (line) => this.#onLine(line));
   }
 

@@ -24,6 +24,9 @@ ${SHARED_USAGE}
   --rounds N        each round fills a new store for each server; default 3
   --count N         the number of documents; default 60000
   --bytes N         the size of each, at least 512; default 8000
+  --pods            use recorded pods of about 10 KB instead of the synthetic documents
+  --members N       default 1; the client uses the leader
+  --allocations     also report the bytes that holdfast allocates in pieces of 1 KiB or more; needs cc and glibc
   --namespaces N    default 200
   --updates N       of different documents, at most --count; default 15000
   --seconds N       how long a list or a get is repeated; default 2
@@ -46,6 +49,9 @@ export interface Options {
   readonly rounds: number;
   readonly restarts: boolean;
   readonly isCold: boolean;
+  readonly members: number;
+  readonly usesPods: boolean;
+  readonly countsAllocations: boolean;
   /** The flags of the Go client. */
   readonly sizes: Readonly<Record<"count" | "bytes" | "namespaces" | "updates" | "seconds", number>>;
 }
@@ -62,6 +68,9 @@ export function readOptions(args: readonly string[]): Options {
       namespaces: { type: "string", default: "200" },
       updates: { type: "string", default: "15000" },
       seconds: { type: "string", default: "2" },
+      members: { type: "string", default: "1" },
+      pods: { type: "boolean", default: false },
+      allocations: { type: "boolean", default: false },
       cold: { type: "boolean", default: false },
       restart: { type: "boolean", default: false },
     },
@@ -75,6 +84,9 @@ export function readOptions(args: readonly string[]): Options {
     rounds: Math.ceil(positive(values, "rounds")),
     restarts: values.restart,
     isCold: values.cold,
+    members: Math.ceil(positive(values, "members")),
+    usesPods: values.pods,
+    countsAllocations: values.allocations,
     sizes: {
       count,
       bytes: Math.ceil(positive(values, "bytes")),

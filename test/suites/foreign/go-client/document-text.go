@@ -4,8 +4,10 @@
 package main
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -50,7 +52,23 @@ var documentParts = []string{
 }
 
 // Documents are numbered in the order of their keys.
-type documentSet struct{ count, bytes, namespaces int }
+type documentSet struct {
+	count, bytes, namespaces int
+	// If it is not empty, it replaces the synthetic values, and bytes is their mean size.
+	recorded [][]byte
+}
+
+// readValues reads a file in which each value follows its length, as four little-endian bytes.
+func readValues(path string) (values [][]byte) {
+	if path == "" {
+		return nil
+	}
+	for rest := must(os.ReadFile(path)); len(rest) > 0; {
+		end := 4 + binary.LittleEndian.Uint32(rest)
+		values, rest = append(values, rest[4:end]), rest[end:]
+	}
+	return values
+}
 
 func (set documentSet) namespaceOf(n int) int { return n * set.namespaces / set.count }
 
@@ -66,8 +84,11 @@ func (set documentSet) key(n int) string {
 	return fmt.Sprintf("%sdocument-%09d", namespacePrefix(set.namespaceOf(n)), n)
 }
 
-// value has exactly set.bytes bytes, and is the same in every run.
+// value is the same in every run. A synthetic one has exactly set.bytes bytes.
 func (set documentSet) value(n, version int) []byte {
+	if len(set.recorded) > 0 {
+		return set.recorded[(n+version)%len(set.recorded)]
+	}
 	workload := rand.New(rand.NewPCG(uint64(n/documentsPerWorkload), 0))
 	own := rand.New(rand.NewPCG(uint64(n), uint64(version)))
 	text := fmt.Appendf(make([]byte, 0, set.bytes+documentBytesMin),

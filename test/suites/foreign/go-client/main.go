@@ -46,7 +46,9 @@ func main() {
 		flags.IntVar(&set.namespaces, "namespaces", 200, "namespaces")
 		updates := flags.Int("updates", 15000, "documents that are updated")
 		seconds := flags.Float64("seconds", 2, "how long a read is repeated")
+		values := flags.String("values", "", "a file with the values; default: synthetic ones")
 		_ = flags.Parse(os.Args[2:])
+		set.recorded = readValues(*values)
 		documents(strings.Split(*endpoints, ","), set, *updates, time.Duration(*seconds*float64(time.Second)))
 	case "failover":
 		writers := flags.Int("writers", 8, "concurrent writers")
