@@ -498,7 +498,7 @@ describe("names", () => {
   it("are in kebab-case", () => {
     const ours = files.filter((path) => /^(src|test|scripts)\//.test(path) && !isForeign(path));
     const good =
-      /^[a-z0-9]+(-[a-z0-9]+)*(\.(test|spec|contract|bench))?\.(ts|tsx|cts|cjs|mjs|json|jsonl|txt|md|html|css|js|svg|go|mod|sum|yaml|bin)$/;
+      /^[a-z0-9]+(-[a-z0-9]+)*(\.(test|spec|contract|bench))?\.(ts|tsx|cts|cjs|mjs|json|jsonl|txt|md|html|css|js|svg|c|go|mod|sum|yaml|bin)$/;
     expect(
       ours.filter(
         (path) =>

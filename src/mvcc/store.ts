@@ -26,6 +26,7 @@ import {
 import { assert } from "../base/assert.ts";
 import { Slicer } from "../base/async/slicer.ts";
 import { inSlices } from "../base/async/steps.ts";
+import { BufferPool } from "../base/bytes/buffer-pool.ts";
 import { ByteArena } from "../base/bytes/byte-arena.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import type { Revision } from "../base/ids.ts";
@@ -48,7 +49,6 @@ import { knownLeases, PastLeases } from "./requests/key-leases.ts";
 import { LongTxn } from "./requests/long-txn.ts";
 import { Prefetcher } from "./requests/prefetch.ts";
 import { ReadRoutes } from "./requests/read-routes.ts";
-import { ResponseBuffers } from "./requests/response-buffers.ts";
 import { Stretch } from "./requests/stretch.ts";
 import { WriteTxn, type WriteTxnParts } from "./requests/write-txn.ts";
 import { Caches } from "./rows/caches.ts";
@@ -159,7 +159,7 @@ export class MvccStore {
       ...this.#history,
       readers: this.#readers,
       stretch: new Stretch(this.#history),
-      buffers: new ResponseBuffers(options.cacheBytesMax / BUFFERS_SHARE),
+      buffers: new BufferPool(options.cacheBytesMax / BUFFERS_SHARE),
       pastLeases: new PastLeases(options.cacheBytesMax / PAST_LEASES_SHARE),
       pieceBytes: options.pieceBytes,
     };

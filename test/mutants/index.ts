@@ -1,6 +1,7 @@
 /** All mutants. */
 
 import { AUTOPILOT_MUTANTS } from "./autopilot.ts";
+import { BUFFER_MUTANTS } from "./buffers.ts";
 import { COLLECTION_MUTANTS } from "./collections.ts";
 import { CONTINUOUS_BACKUP_MUTANTS } from "./continuous-backup.ts";
 import { DEPLOY_MUTANTS } from "./deploy.ts";
@@ -44,6 +45,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: MVCC_MUTANTS, file: "test/mutants/mvcc.ts", tests: "test/modules/mvcc test/chaos/sweep" },
   { mutants: ENCODED_RANGE_MUTANTS, file: "test/mutants/encoded-range.ts", tests: "test/modules/mvcc/encoded-range.test.ts" },
   { mutants: RANGE_RESPONSE_MUTANTS, file: "test/mutants/range-responses.ts", tests: "test/modules/server/range-mutants.test.ts" },
+  { mutants: BUFFER_MUTANTS, file: "test/mutants/buffers.ts", tests: "test/modules/server/reused-buffers.test.ts" },
   { mutants: SEGMENT_MUTANTS, file: "test/mutants/segments.ts", tests: "src/storage/backend/segments test/modules/server/erasure.test.ts" },
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
   { mutants: [...WATCH_MUTANTS, ...BACKLOG_MUTANTS], file: "test/mutants/watch.ts", tests: "test/modules/watch" },

@@ -55,7 +55,8 @@ export function stubServices(overrides: StubOverrides = {}, options: { record?: 
     for (const [name, method] of Object.entries(methods) as [string, api.MethodDescriptor<object, object>][]) {
       const answer = replaced?.[name] ?? defaultAnswer(method);
       service[name] = (request: object, context: CallContext) => {
-        if (record) calls.push({ method: method.path, request, context });
+        // A copy, because a service only borrows the bytes of a write.
+        if (record) calls.push({ method: method.path, request: structuredClone(request), context });
         return answer(request, context);
       };
     }

@@ -122,6 +122,7 @@ const FROM_CI = [
   "test/modules/server/memory-pool.test.ts",
   "test/modules/server/noisy-client.test.ts",
   "test/modules/server/range-mutants.test.ts",
+  "test/modules/server/reused-buffers.test.ts",
   "test/modules/server/range-transfer.test.ts",
   "test/modules/server/reconfiguration.test.ts",
   "test/modules/server/recovery-process.test.ts",

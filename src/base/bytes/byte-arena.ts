@@ -48,6 +48,12 @@ export class ByteArena {
     return this.view(this.offset, this.offset + size);
   }
 
+  copy(bytes: Uint8Array): Uint8Array {
+    const copy = this.take(bytes.length);
+    copy.set(bytes);
+    return copy;
+  }
+
   /** `bytes[from, to)`. */
   view(from: number, to: number): Uint8Array {
     return new Uint8Array(this.#memory, from, to - from);

@@ -21,7 +21,7 @@ test("direct reads deliver chunks in order after unshifted bytes, and never over
   for (const head of [...sent].reverse()) near.unshift(head);
   const chunks: Uint8Array[] = [];
   let throughStream = 0;
-  readChunks(near, (chunk) => chunks.push(chunk));
+  readChunks(near, (chunk) => chunks.push(chunk.bytes));
   near.on("data", (chunk: Buffer) => {
     throughStream += chunk.length;
   });
@@ -41,7 +41,7 @@ test("a socket that is paused is not read on, and loses nothing", async () => {
   const sent = randomBytes(2_000_000);
   const chunks: Uint8Array[] = [];
   readChunks(near, (chunk) => {
-    if (chunks.push(chunk) === 3) near.pause();
+    if (chunks.push(chunk.bytes) === 3) near.pause();
   });
   far.end(sent);
   await once(near, "pause");

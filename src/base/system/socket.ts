@@ -7,7 +7,7 @@
  */
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { ByteArena } from "../bytes/byte-arena.ts";
+import { type LentBuffer, transitBuffers, unpooled } from "../bytes/buffer-pool.ts";
 import { plainBytes } from "../bytes/bytes.ts";
 
 /** Private Node APIs, unchanged since version 12. */
@@ -19,8 +19,6 @@ interface SocketInside {
 /** The read buffer shared by all sockets of a thread. */
 const landingMemory = new ArrayBuffer(65_536);
 const landing = new Uint8Array(landingMemory);
-/** The slabs are small, because a request that waits for hours keeps its slab alive. */
-const chunks = new ByteArena(8192);
 
 function insideOf(socket: Duplex): SocketInside | undefined {
   const isNode = process.versions.bun === undefined && process.versions.deno === undefined;
@@ -28,10 +26,10 @@ function insideOf(socket: Duplex): SocketInside | undefined {
 }
 
 /**
- * Like the "data" event, for a socket's only reader. A chunk's memory is never reused. Data that
+ * Like the "data" event, for a socket's only reader. The reader owns each chunk. Data that
  * was already read may still arrive after `pause`.
  */
-export function readChunks(socket: Duplex, onChunk: (chunk: Uint8Array) => void): void {
+export function readChunks(socket: Duplex, onChunk: (chunk: LentBuffer) => void): void {
   let isTried = false;
   socket.on("data", (chunk: Buffer) => {
     // Switch only when the stream's buffer is empty, to keep the bytes in order.
@@ -39,21 +37,19 @@ export function readChunks(socket: Duplex, onChunk: (chunk: Uint8Array) => void)
       isTried = true;
       readPastStream(socket, onChunk);
     }
-    onChunk(plainBytes(chunk));
+    onChunk(unpooled(plainBytes(chunk)));
   });
 }
 
 /** Emulates the `onread` option, which Node offers only for outgoing sockets. */
-function readPastStream(socket: Duplex, onChunk: (chunk: Uint8Array) => void): void {
+function readPastStream(socket: Duplex, onChunk: (chunk: LentBuffer) => void): void {
   const inside = insideOf(socket);
   const fields = Object.getOwnPropertySymbols(socket);
   const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) => fields.find(({ description }) => description === name));
   if (inside?._handle?.useUserBuffer === undefined || buffer === undefined || callback === undefined) return;
   inside[buffer] = landing;
   inside[callback] = (length: number): boolean => {
-    const chunk = chunks.take(length);
-    chunk.set(new Uint8Array(landingMemory, 0, length));
-    onChunk(chunk);
+    onChunk(transitBuffers.copy(new Uint8Array(landingMemory, 0, length)));
     return !socket.isPaused();
   };
   inside._handle.useUserBuffer(landing);

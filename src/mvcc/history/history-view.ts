@@ -8,7 +8,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Slicer } from "../../base/async/slicer.ts";
 import type { Revision } from "../../base/ids.ts";
-import type { BackendIterator, BackendRow } from "../../storage/backend/backend.ts";
+import type { BackendIterator, BackendRow, IterateOptions } from "../../storage/backend/backend.ts";
 import type { RowTotals } from "../open.ts";
 import { walkChanges } from "../rows/change-walk.ts";
 import { isTombstoneKey, mainOf, rowKeyFrom, subOf, TOMBSTONE_KEY_BYTES } from "../rows/revision.ts";
@@ -61,7 +61,7 @@ export class HistoryView {
    * The rows from the key `from` on. An empty slice marks the end. The caller verifies the
    * checksums of the returned rows. @throws RowCorruptError
    */
-  rows(from: Uint8Array = rowKeyFrom(0)): BackendIterator {
+  rows(from: Uint8Array = rowKeyFrom(0), options?: IterateOptions): BackendIterator {
     assert(this.#open && this.#revision > 0, "view is closed or not settled");
     const {
       index,
@@ -79,7 +79,7 @@ export class HistoryView {
       reader.read(value, main, sub, isTombstoneKey(key));
       return false;
     };
-    const walk = walkChanges(this.#parts.rows, { gte: from, lt: rowKeyFrom(this.#revision + 1) });
+    const walk = walkChanges(this.#parts.rows, { gte: from, lt: rowKeyFrom(this.#revision + 1) }, options);
     return {
       async next(limit, bytesMax) {
         for (;;) {

@@ -14,6 +14,7 @@
 import { EncodedRange, type RangeRequest, type RangeRest, SortOrder, SortTarget } from "../../api/index.ts";
 import { assert } from "../../base/assert.ts";
 import type { Slicer } from "../../base/async/slicer.ts";
+import type { BufferPool, LentBuffer } from "../../base/bytes/buffer-pool.ts";
 import { allocateBytes, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { HistoryParts } from "../history/history.ts";
 import type { Readers } from "../history/readers.ts";
@@ -21,7 +22,6 @@ import type { Gaps } from "../rows/rows.ts";
 import { cacheKey } from "../rows/value-cache.ts";
 import { loadLeases, type PastLeases } from "./key-leases.ts";
 import { endOf, hasFilters, responseHeader } from "./range.ts";
-import type { ResponseBuffers } from "./response-buffers.ts";
 import { type RangeAt, STRETCH_PAIRS_MAX, type Stretch } from "./stretch.ts";
 
 const PIECE_BYTES = 256 << 10;
@@ -33,7 +33,7 @@ const MEASURED_BYTES_MAX = 2 ** 32 - 1;
 export interface CursorParts extends HistoryParts {
   readonly readers: Readers;
   readonly stretch: Stretch;
-  readonly buffers: ResponseBuffers;
+  readonly buffers: BufferPool;
   readonly pastLeases: PastLeases;
   /** Default: 256 KiB. */
   readonly pieceBytes: number | undefined;
@@ -60,10 +60,10 @@ export function encodeNow(parts: CursorParts, request: RangeRequest, revision: n
   stretch.plan(from, { to, revision, keysOnly: request.keysOnly }, length, PIECE_BYTES);
   if (stretch.length < length || stretch.unknownLeases !== undefined) return undefined;
   const buffer = buffers.take(stretch.bytes);
-  if (stretch.write(buffer, 0) === undefined) {
-    return new EncodedRange(responseHeader(revision), [buffer], length, count > length, count, () => buffers.give(buffer));
+  if (stretch.write(buffer.bytes, 0) === undefined) {
+    return new EncodedRange(responseHeader(revision), [buffer.bytes], length, count > length, count, () => buffer.release());
   }
-  buffers.give(buffer);
+  buffer.release();
   return undefined;
 }
 
@@ -91,7 +91,7 @@ export class RangeCursor {
   #unreadKey: KeyString | undefined;
   #unreadPairs = 0;
   #unreadBytes = 0;
-  #buffer: Uint8Array | undefined;
+  #buffer: LentBuffer | undefined;
   /** Bytes that this read has offered to the range cache. */
   #cachedBytes = 0;
 
@@ -153,9 +153,9 @@ export class RangeCursor {
     const { buffers } = this.#parts;
     if (this.#unreadBytes > 0) {
       this.#buffer ??= buffers.take(this.pieceBytes);
-      return this.#fill(this.#buffer, slicer);
+      return this.#fill(this.#buffer.bytes, slicer);
     }
-    if (this.#buffer !== undefined) buffers.give(this.#buffer);
+    this.#buffer?.release();
     this.#buffer = undefined;
     return undefined;
   }
@@ -169,7 +169,7 @@ export class RangeCursor {
   async readAll(slicer: Slicer): Promise<EncodedRange> {
     const { buffers } = this.#parts;
     const buffer = buffers.take(this.bytes);
-    return this.#response(await this.#fillAll(buffer, slicer), () => buffers.give(buffer));
+    return this.#response(await this.#fillAll(buffer.bytes, slicer), () => buffer.release());
   }
 
   /** The response whose key-values come from `rest`. */

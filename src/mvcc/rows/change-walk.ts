@@ -2,7 +2,7 @@
  * Iterates over rows in revision order. Change rows are interleaved with the link rows of the
  * server's batches (see `linkKey`), so every ordered scan must go through this module.
  */
-import type { Backend, BackendIterator, BackendRange, BackendRow } from "../../storage/backend/backend.ts";
+import type { Backend, BackendIterator, BackendRange, BackendRow, IterateOptions } from "../../storage/backend/backend.ts";
 import { isLinkKey } from "../../storage/backend/row-spaces.ts";
 import { RowCorruptError } from "../errors.ts";
 import { isRowKey, mainOf, subOf } from "./revision.ts";
@@ -18,8 +18,9 @@ export type LinkVisitor = (key: Uint8Array, value: Uint8Array) => void;
 export function walkChanges(
   { backend, list }: Pick<Rows, "backend" | "list">,
   range: { readonly gte: Uint8Array; readonly lt: Uint8Array },
+  options?: IterateOptions,
 ): BackendIterator {
-  const rows = walkUnchecked(backend, range);
+  const rows = walkUnchecked(backend, range, undefined, options);
   // The first position that was not seen yet.
   let main = mainOf(range.gte);
   let sub = subOf(range.gte);
@@ -48,8 +49,8 @@ export function walkChanges(
 }
 
 /** As the backend's `iterate`, without the links: those are shown to `onLink`. */
-export function walkUnchecked(backend: Backend, range: BackendRange, onLink?: LinkVisitor): BackendIterator {
-  const rows = backend.iterate(range);
+export function walkUnchecked(backend: Backend, range: BackendRange, onLink?: LinkVisitor, options?: IterateOptions): BackendIterator {
+  const rows = backend.iterate(range, options);
   return {
     async next(limit, bytesMax) {
       for (;;) {

@@ -93,6 +93,8 @@ export const NUMBER_BYTES = 8;
 const numberBytes = new Uint8Array(NUMBER_BYTES);
 const numberView = new DataView(numberBytes.buffer);
 const numberFrames = new ByteArena();
+/** The slabs are small, because one entry of the log keeps its slab alive. */
+const receivedFrames = new ByteArena(16_384);
 
 /**
  * A frame with a counter or time, followed by a copy of `rest`. The number is an 8-byte big-endian
@@ -143,17 +145,18 @@ export class FrameDecoder {
     this.#onFrame = onFrame;
   }
 
+  /** The caller may reuse the chunk afterwards. */
   push(chunk: Uint8Array): void {
     let at = 0;
     const end = chunk.length;
     while (at < end && !this.#ended) {
       if (this.#held === 0) {
-        // The usual case: the whole frame is in this chunk and is not copied.
+        // The usual case: the whole frame is in this chunk.
         const rest = end - at;
         if (rest >= PREFIX_BYTES) {
           const size = PREFIX_BYTES + this.#bodyLength(chunk, at);
           if (rest >= size) {
-            this.#emit(chunk.subarray(at, at + size));
+            this.#emit(receivedFrames.copy(chunk.subarray(at, at + size)));
             at += size;
             continue;
           }

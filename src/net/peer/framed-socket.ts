@@ -1,6 +1,7 @@
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { soon } from "../../base/async/waiting.ts";
+import type { LentBuffer } from "../../base/bytes/buffer-pool.ts";
 import { concatBytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import { readChunks } from "../../base/system/socket.ts";
@@ -51,7 +52,10 @@ export class FramedSocket {
     if (socket instanceof Socket) socket.setTimeout(0).setNoDelay(true);
     // Unshift before adding a listener, so that no frame is delivered from the constructor.
     if (head.length > 0) socket.unshift(head);
-    readChunks(socket, (chunk) => this.#receive(chunk));
+    readChunks(socket, (chunk) => {
+      this.#receive(chunk.bytes);
+      chunk.release();
+    });
     socket.on("end", () => {
       this.#finish(undefined);
       // After a local `end`, the peer's end completes the close.
@@ -85,6 +89,15 @@ export class FramedSocket {
     this.#flush();
     this.#socket.write(bytes, (error) => {
       if ((error === undefined || error === null) && this.#open) onFlushed();
+    });
+  }
+
+  /** Like `write`, for bytes in `memory`, which it takes over. */
+  writeLent(bytes: Uint8Array, memory: LentBuffer, onFlushed: () => void): void {
+    this.write(bytes, () => {
+      // Any other stream may still hold the bytes.
+      if (this.#socket instanceof Socket) memory.release();
+      onFlushed();
     });
   }
 

@@ -204,12 +204,25 @@ function writeIds(ids: readonly bigint[]): void {
  * frame's header.
  */
 export function encodeMessages(messages: readonly Message[], headerBytes = 0): Uint8Array {
+  writer.start(messagesBytesMax(messages), headerBytes);
+  writeMessages(messages);
+  return writer.finish();
+}
+
+/** Like `encodeMessages`, in `memory`, which has space for the header and `messagesBytesMax`. */
+export function encodeMessagesIn(memory: Uint8Array, messages: readonly Message[], headerBytes: number): Uint8Array {
+  return writer.writeIn(memory, headerBytes, () => writeMessages(messages));
+}
+
+export function messagesBytesMax(messages: readonly Message[]): number {
   let bytesMax = ARRAY_HEAD_BYTES_MAX;
   for (let i = 0; i < messages.length; i++) bytesMax += messageBytesMax(messages[i] as Message);
-  writer.start(bytesMax, headerBytes);
+  return bytesMax;
+}
+
+function writeMessages(messages: readonly Message[]): void {
   writer.array(messages.length);
   for (let i = 0; i < messages.length; i++) writeMessage(messages[i] as Message);
-  return writer.finish();
 }
 
 /**

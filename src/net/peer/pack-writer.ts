@@ -27,6 +27,20 @@ export class PackWriter {
     this.#at += headerBytes;
   }
 
+  /** Runs `write` on the caller's memory instead of `start` and `finish`, and returns the result. */
+  writeIn(memory: Uint8Array, headerBytes: number, write: () => void): Uint8Array {
+    const [slab, view, at] = [this.#slab, this.#view, this.#at];
+    this.#slab = memory;
+    this.#view = new DataView(memory.buffer, memory.byteOffset, memory.length);
+    this.#at = headerBytes;
+    try {
+      write();
+      return memory.subarray(0, this.#at);
+    } finally {
+      [this.#slab, this.#view, this.#at] = [slab, view, at];
+    }
+  }
+
   finish(): Uint8Array {
     return this.#slab.subarray(this.#from, this.#at);
   }

@@ -7,6 +7,7 @@
 import { RpcError } from "../../api/rpc-errors.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { soon } from "../../base/async/waiting.ts";
+import { transitBuffers } from "../../base/bytes/buffer-pool.ts";
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Timer } from "../../base/clock.ts";
 import { PassingMap } from "../../base/collections/passing-map.ts";
@@ -20,13 +21,15 @@ import { FramedSocket } from "./framed-socket.ts";
 import { CLUSTER_MISMATCH, DUPLICATE_STATUS, LOG_CONNECTED, RAFT_PATH, RAFT_PROTOCOL } from "./handshake.ts";
 import { isConnectionRefused } from "./http-request.ts";
 import type { MemberLink } from "./member-link.ts";
-import { decodeError, encodeMessages, encodeRequest, messageBytesMax } from "./message-codec.ts";
+import { decodeError, encodeMessages, encodeMessagesIn, encodeRequest, messageBytesMax, messagesBytesMax } from "./message-codec.ts";
 import { MessageQueue } from "./message-queue.ts";
 import type { PeerRequestKind, PeerRequestOptions } from "./transport.ts";
 import { REQUESTS_MAX, reconnectDelayMs, SOCKET_BUFFER_BYTES_MAX, type TransportContext } from "./transport-context.ts";
 
 /** Encoded bytes per frame of messages. */
 const FRAME_TARGET_BYTES = 1024 * 1024;
+/** For a shorter frame, a piece of a slab costs less. */
+const POOLED_FRAME_BYTES_MIN = 1024;
 /** Bytes that may wait in the socket when another request is written. */
 const REQUEST_BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 const WARN_INTERVAL_MS = 5000;
@@ -386,11 +389,22 @@ export class PeerLink implements MemberLink {
     this.#sendStamp();
     while (this.#queue.length > 0 && connection.open && connection.bufferedBytes < SOCKET_BUFFER_BYTES_MAX) {
       const messages = this.#queue.take(FRAME_TARGET_BYTES);
-      const frame = sealFrame(encodeMessages(messages, FRAME_HEADER_BYTES), FrameKind.messages);
-      connection.write(frame, this.#flushed);
-      observer.sent?.(this.id, frame.length, messages.length);
+      const frameBytes = this.#writeMessages(connection, messages);
+      observer.sent?.(this.id, frameBytes, messages.length);
     }
     if (this.#queue.length === 0) this.#reported = false;
+  }
+
+  /** Returns the length of the frame. */
+  #writeMessages(connection: FramedSocket, messages: readonly Message[]): number {
+    const bytesMax = FRAME_HEADER_BYTES + messagesBytesMax(messages);
+    const memory = bytesMax < POOLED_FRAME_BYTES_MIN ? undefined : transitBuffers.take(bytesMax);
+    const frame =
+      memory === undefined ? encodeMessages(messages, FRAME_HEADER_BYTES) : encodeMessagesIn(memory.bytes, messages, FRAME_HEADER_BYTES);
+    sealFrame(frame, FrameKind.messages);
+    if (memory === undefined) connection.write(frame, this.#flushed);
+    else connection.writeLent(frame, memory, this.#flushed);
+    return frame.length;
   }
 
   #lost(connection: FramedSocket, reason: Error | undefined): void {

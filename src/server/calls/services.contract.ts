@@ -14,6 +14,7 @@ import type { Flow } from "../../base/scheduler/flow.ts";
  * - `wire`: the response to a range may be an `EncodedRange`.
  * - `pieces`: an `EncodedRange` may have a `rest`. That needs `carry`, whose release ends the read.
  *   A watch response may come as several `WatchResponsePart`s, each alone in its batch.
+ *   The blob of a snapshot is valid only until the next response is requested.
  * @internal
  */
 export type ResponseForm = "lazy" | "wire" | "pieces";

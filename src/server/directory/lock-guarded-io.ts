@@ -125,7 +125,7 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
     ...(backend.checkFiles === undefined ? {} : { checkFiles: backend.checkFiles.bind(backend) }),
     deletedFile: async () => backend.deletedFile?.(),
     onFailure: (listener) => backend.onFailure?.(listener),
-    iterate: (range) => backend.iterate(range),
+    iterate: (range, options) => backend.iterate(range, options),
     write: async (batch) => {
       lock.confirmLately();
       await backend.write(batch);

@@ -2,6 +2,7 @@ import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { SERVER_VERSION, storedVersion } from "../../api/versions.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
+import { copyBytes } from "../../base/bytes/bytes.ts";
 import type { MemberId, Revision } from "../../base/ids.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";
@@ -112,7 +113,7 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
     try {
       for await (const { blob, remainingBytes } of deps.backup(context.signal)) {
         sentBytes += blob.length;
-        yield api.SnapshotResponse.create({ blob, remainingBytes, version });
+        yield api.SnapshotResponse.create({ blob: context.form === "pieces" ? blob : copyBytes(blob), remainingBytes, version });
       }
       failure = undefined;
     } catch (error) {

@@ -36,7 +36,7 @@ import type { StateCopy } from "./state-copy.ts";
 /** The part of a `StateCopy` from which a backup is written. */
 export interface CopiedState extends Pick<StateCopy, "confState" | "few" | "leaseCount" | "deadlineCount" | "measureRevisions"> {
   readonly position: Pick<StateCopy["position"], "index" | "term">;
-  slices(options: { space: number; verify: false }): AsyncIterable<readonly BackendRow[]>;
+  slices(options: { space: number; verify: false; borrows?: boolean }): AsyncIterable<readonly BackendRow[]>;
 }
 
 const META_ROWS: BackendRange = { gte: Uint8Array.of(RowSpace.meta), lt: Uint8Array.of(RowSpace.meta + 1) };
@@ -152,7 +152,7 @@ export async function* writeContents(copy: CopiedState, writer: BoltWriter): Asy
   writer.beginBucket("key");
   let bump = bumpRecordOf(copy);
   const rows = new EtcdRows();
-  for await (const slice of copy.slices({ space: RowSpace.revision, verify: false })) {
+  for await (const slice of copy.slices({ space: RowSpace.revision, verify: false, borrows: true })) {
     for (const row of slice) {
       const [key, value] = rows.toEtcd(...row);
       if (bump !== undefined && compareBytes(bump, key) < 0) {

@@ -39,8 +39,9 @@ export async function beginBackup(state: State, clusterVersion?: string): Promis
 
 /**
  * Blobs of 32 KiB, the last ones shorter; the very last one is the digest of all others.
- * `remainingBytes` counts what is still to come, without the digest. Rejects with CopyAbortedError,
- * with the store's error (a damaged row, too) or the signal's reason: what came is no backup then.
+ * A blob is valid only until the next is requested. `remainingBytes` counts what is still to
+ * come, without the digest. Rejects with CopyAbortedError, with the store's error (a damaged row,
+ * too) or the signal's reason: what came is no backup then.
  */
 export async function* sendBackup(
   { copy, writer }: BegunBackup,
@@ -75,13 +76,13 @@ export async function* sendBackup(
   }
 }
 
-/** The file in pieces of one size, whose memory is not used again. */
+/** The file in pieces of one size. Each is valid only until the next is requested. */
 export async function* blobsOf(
   copy: CopiedState,
   writer: BoltWriter,
   defer: BackupOptions["defer"],
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  let blob = allocateBytes(BLOB_BYTES);
+  const blob = allocateBytes(BLOB_BYTES);
   let used = 0;
   const full = function* (pages: readonly Uint8Array[]): Generator<Uint8Array, void, undefined> {
     for (const page of pages) {
@@ -96,7 +97,6 @@ export async function* blobsOf(
         used += part.length;
         if (used < BLOB_BYTES) continue;
         yield blob;
-        blob = allocateBytes(BLOB_BYTES);
         used = 0;
       }
     }

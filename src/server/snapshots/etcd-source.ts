@@ -3,6 +3,7 @@
  * state copy that holdfast members receive.
  */
 
+import { copyBytes } from "../../base/bytes/bytes.ts";
 import type { SnapshotInfo, SnapshotSource } from "../../net/peer/transport.ts";
 import { encodeOldStore } from "../../storage/etcd-compat/files/index.ts";
 import { MEMBER_ROWS, Membership } from "../state/membership.ts";
@@ -47,7 +48,7 @@ export class EtcdSource implements SnapshotSource {
       const from = Math.max(0, offset - position);
       position += blob.length;
       if (from >= blob.length) continue;
-      yield blob.subarray(from);
+      yield copyBytes(blob.subarray(from));
       this.#options.onMoved(blob.length - from);
     }
   }

@@ -117,7 +117,7 @@ export class StateCopy {
     if (!this.#isCompacting) return this.#history.measure(this.#state.slicer());
     // The rows that are about to be removed may be most of the store.
     const totals = { rows: 0, bytes: 0 };
-    for await (const slice of this.slices({ space: RowSpace.revision, verify: false })) {
+    for await (const slice of this.slices({ space: RowSpace.revision, verify: false, borrows: true })) {
       totals.rows += slice.length;
       for (const [, value] of slice) totals.bytes += value.length;
     }
@@ -139,12 +139,18 @@ export class StateCopy {
 
   /**
    * All rows from the key `from` on, in order and in slices, or those of one space; the same ones
-   * each time. `verify`: each is compared with its checksum.
+   * each time. `verify`: each is compared with its checksum. `borrows`: a slice's values are valid
+   * only until the next slice is requested.
    * @throws RowCorruptError and its like, the backend's error
    */
-  async *slices(options: { from?: Uint8Array; space?: number; verify: boolean }): AsyncGenerator<readonly BackendRow[], void, undefined> {
+  async *slices(options: {
+    from?: Uint8Array;
+    space?: number;
+    verify: boolean;
+    borrows?: boolean;
+  }): AsyncGenerator<readonly BackendRow[], void, undefined> {
     if (this.#ended !== undefined) throw this.#ended;
-    const { from = EMPTY_BYTES, space, verify } = options;
+    const { from = EMPTY_BYTES, space, verify, borrows } = options;
     const isWanted = ([key]: BackendRow): boolean => (space === undefined || key[0] === space) && compareBytes(key, from) >= 0;
     const held = function* (rows: PackedRows): Generator<readonly BackendRow[], void, undefined> {
       for (const slice of rows.slices()) {
@@ -156,7 +162,7 @@ export class StateCopy {
     yield* held(this.#front);
     if ((space ?? RowSpace.revision) === RowSpace.revision && compareBytes(from, REVISION_ROWS.lt) < 0) {
       const inside = compareBytes(from, REVISION_ROWS.gte) > 0;
-      const rows = this.#history.rows(inside ? from : undefined);
+      const rows = this.#history.rows(inside ? from : undefined, { borrows });
       try {
         for (;;) {
           const slice = await rows.next(ROWS_PER_SLICE, SLICE_BYTES);

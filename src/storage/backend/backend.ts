@@ -35,9 +35,10 @@ export interface Backend {
   /**
    * Iterates over [gte, lt) in slices. Concurrent writes and deletions may or may not be seen.
    * Revisions are immutable, so a caller that needs a stable view only has to block their removal
-   * (`StateCopy`).
+   * (`StateCopy`). With `borrows`, the values of a slice are valid only until the next call of the
+   * iterator, which can then reuse their memory.
    */
-  iterate(range: BackendRange): BackendIterator;
+  iterate(range: BackendRange, options?: IterateOptions): BackendIterator;
   /**
    * Atomic. Resolves when the write is in the store (in the page cache), not when it is on
    * disk. Calls must not overlap.
@@ -122,6 +123,10 @@ export interface WantedRows {
    * during the call. It must not throw.
    */
   take(slot: number, bytes: Uint8Array, from: number, to: number): void;
+}
+
+export interface IterateOptions {
+  readonly borrows?: boolean | undefined;
 }
 
 export interface BackendIterator {

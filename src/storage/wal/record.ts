@@ -152,7 +152,9 @@ interface RecordPlace {
 
 /** Enough for one small request. Under load the buffer grows within a few records. */
 const FIRST_BYTES = 2 * BLOCK_BYTES;
+/** A larger buffer is dropped after so many records in a row that did not need it. */
 const KEPT_BYTES_MAX = 2 << 20;
+const SMALLER_RECORDS_MAX = 32;
 
 /**
  * Builds one record at a time in a reused buffer. Call `start`, add the items, then call `finish`.
@@ -163,11 +165,13 @@ export class RecordEncoder {
   #view = new DataView(this.#bytes.buffer);
   #at = HEADER_BYTES;
   #items = 0;
+  #smallerRecords = 0;
 
   /** `payloadBytes` must be the exact sum of the items' bytes. */
   start(payloadBytes: number): void {
     const needed = recordBytes(payloadBytes);
-    if (needed > this.#bytes.length || (this.#bytes.length > KEPT_BYTES_MAX && needed <= KEPT_BYTES_MAX)) {
+    this.#smallerRecords = this.#bytes.length > KEPT_BYTES_MAX && needed <= KEPT_BYTES_MAX ? this.#smallerRecords + 1 : 0;
+    if (needed > this.#bytes.length || this.#smallerRecords > SMALLER_RECORDS_MAX) {
       this.#bytes = new Uint8Array(2 ** Math.ceil(Math.log2(needed)));
       this.#view = new DataView(this.#bytes.buffer);
     }

@@ -1,5 +1,13 @@
 /** The methods that a client can call, derived from the API's service tables. */
-import { ElectionService, LockService, type MethodDescriptor, type MethodKind, methodKind, SERVICE_METHODS } from "../../api/index.ts";
+import {
+  ElectionService,
+  KvService,
+  LockService,
+  type MethodDescriptor,
+  type MethodKind,
+  methodKind,
+  SERVICE_METHODS,
+} from "../../api/index.ts";
 import type { RpcSeries, ServerMetrics } from "../../observability/metrics/metrics.ts";
 import type { CallContext, CallServices } from "../../server/calls/services.contract.ts";
 
@@ -10,11 +18,18 @@ type ServerStream = (request: object, context: CallContext) => AsyncIterable<obj
 /** Unary methods that block until another client acts. */
 const WAITING: ReadonlySet<string> = new Set([LockService.lock.path, ElectionService.campaign.path]);
 
+const BORROWING: ReadonlySet<string> = new Set([KvService.put.path, KvService.txn.path]);
+
 export class Method {
   readonly descriptor: Descriptor;
   readonly kind: MethodKind;
   /** True if the method may block on other calls. */
   readonly waits: boolean;
+  /**
+   * True if the service holds no view of the request once it has succeeded. A write succeeds only
+   * after it is applied, and the log entry and the row are copies.
+   */
+  readonly borrowsRequest: boolean;
   /** Invokes a unary method, or handles one keep-alive of a stream. */
   readonly unary: Unary;
   /** Invokes a server-streaming method. */
@@ -26,6 +41,7 @@ export class Method {
     this.descriptor = descriptor;
     this.kind = methodKind(descriptor);
     this.waits = WAITING.has(descriptor.path);
+    this.borrowsRequest = BORROWING.has(descriptor.path);
     this.unary = invoke as Unary;
     this.serverStream = invoke as ServerStream;
     this.#metrics = metrics;

@@ -1,6 +1,8 @@
 /** Splits a request's bytes into gRPC messages: a flag, a four-byte length, and the message. */
 import { messageTooLarge, rpcError, unknownPayloadFormat } from "../../api/index.ts";
-import { allocateBytes } from "../../base/bytes/bytes.ts";
+import { type LentBuffer, transitBuffers, unpooled } from "../../base/bytes/buffer-pool.ts";
+import { ByteArena } from "../../base/bytes/byte-arena.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { ReceiveBudget } from "./transport.ts";
 
 export const PREFIX_BYTES = 5;
@@ -15,7 +17,14 @@ const FIRST_BYTES = 16_384;
  */
 const FAST_GROWTH_BYTES_MAX = 128 * 1024;
 
-const NOTHING = new Uint8Array(0);
+const NOTHING = unpooled(EMPTY_BYTES);
+/** The slabs are small, because a request that waits for hours keeps its slab alive. */
+const keptMessages = new ByteArena(8192);
+
+/** A copy of a received message, in memory that is never reused. */
+export function keptCopy(message: Uint8Array): Uint8Array {
+  return keptMessages.copy(message);
+}
 
 /** One per call. It is ready for the next message as soon as one is complete. */
 export class MessageReader {
@@ -25,19 +34,15 @@ export class MessageReader {
   #prefixFilled = 0;
   #length = 0;
   #filled = 0;
-  #memory: Uint8Array = NOTHING;
+  #memory: LentBuffer = NOTHING;
   #inside = false;
 
   /** The flag of the message that {@link read} has completed. */
   flag = 0;
-  /**
-   * The buffer with the completed message: the input of {@link read}, or a buffer that the reader
-   * will not reuse.
-   */
-  bytes: Uint8Array = NOTHING;
-  from = 0;
-  to = 0;
   complete = false;
+  /** The completed message: a view of the input of {@link read}, or the bytes of `#assembled`. */
+  #message: Uint8Array = EMPTY_BYTES;
+  #assembled: LentBuffer | undefined;
 
   /** No message longer than `limit` bytes. */
   constructor(limit: number, budget: ReceiveBudget) {
@@ -73,24 +78,43 @@ export class MessageReader {
       this.#open();
       if (to - at >= this.#length) {
         // All of it is here: no copy.
-        this.#complete(bytes, at, at + this.#length);
+        this.#complete(bytes.subarray(at, at + this.#length), undefined);
         return at + this.#length;
       }
     }
     const take = Math.min(to - at, this.#length - this.#filled);
     this.#append(bytes, at, at + take);
     if (this.#filled === this.#length) {
-      this.#budget.give(this.#memory.byteLength);
       const memory = this.#memory;
+      this.#budget.give(memory.bytes.length);
       this.#memory = NOTHING;
-      this.#complete(memory, 0, this.#length);
+      this.#complete(memory.bytes, memory);
     }
     return at + take;
   }
 
+  /** Hands over the completed message. Call it once, while the input of {@link read} is valid. */
+  lendMessage(): LentBuffer {
+    const message = this.#assembled ?? transitBuffers.copy(this.#message);
+    this.#forgetMessage();
+    return message;
+  }
+
+  /** Like `lendMessage`, in memory that is never reused. */
+  takeMessage(): Uint8Array {
+    const message = this.#assembled?.bytes ?? keptCopy(this.#message);
+    this.#forgetMessage();
+    return message;
+  }
+
+  #forgetMessage(): void {
+    this.#message = EMPTY_BYTES;
+    this.#assembled = undefined;
+  }
+
   /** Nothing more will be read. */
   close(): void {
-    this.#budget.give(this.#memory.byteLength);
+    this.#budget.give(this.#memory.bytes.length);
     this.#memory = NOTHING;
     this.#inside = false;
     this.#prefixFilled = 0;
@@ -110,21 +134,20 @@ export class MessageReader {
   #append(bytes: Uint8Array, from: number, to: number): void {
     const need = this.#filled + to - from;
     const memory = this.#memory;
-    if (need > memory.byteLength) {
+    if (need > memory.bytes.length) {
       const capacity = Math.min(this.#length, Math.max(need * 2, Math.min(need * 8, FAST_GROWTH_BYTES_MAX), FIRST_BYTES));
-      if (!this.#budget.take(capacity - memory.byteLength)) throw rpcError("too-many-requests");
-      const grown = allocateBytes(capacity);
-      grown.set(memory.subarray(0, this.#filled));
-      this.#memory = grown;
+      if (!this.#budget.take(capacity - memory.bytes.length)) throw rpcError("too-many-requests");
+      this.#memory = transitBuffers.take(capacity);
+      this.#memory.bytes.set(memory.bytes.subarray(0, this.#filled));
+      memory.release();
     }
-    this.#memory.set(bytes.subarray(from, to), this.#filled);
+    this.#memory.bytes.set(bytes.subarray(from, to), this.#filled);
     this.#filled = need;
   }
 
-  #complete(bytes: Uint8Array, from: number, to: number): void {
-    this.bytes = bytes;
-    this.from = from;
-    this.to = to;
+  #complete(message: Uint8Array, assembled: LentBuffer | undefined): void {
+    this.#message = message;
+    this.#assembled = assembled;
     this.complete = true;
     this.#inside = false;
     this.#prefixFilled = 0;

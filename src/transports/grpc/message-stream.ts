@@ -4,6 +4,7 @@
  */
 
 import { bytesAfter, encodedRangeIn, rpcError, undecodableStreamMessage, WatchResponse } from "../../api/index.ts";
+import { copyBytes } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Method } from "../calls/methods.ts";
 import { type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
@@ -24,7 +25,7 @@ export class MessageStream implements CallHandler, StreamCarrier {
   readonly #call: StreamingCall;
   readonly #reader: MessageReader;
   /** Received bytes that have not been processed. Defined while the input is paused. */
-  #held: { readonly bytes: Uint8Array; readonly at: number; readonly to: number } | undefined;
+  #held: Uint8Array | undefined;
   #inputOver = false;
   /** A message is being decompressed; what follows it has to wait. */
   #inflating = false;
@@ -123,9 +124,9 @@ export class MessageStream implements CallHandler, StreamCarrier {
 
   readOn(): void {
     if (this.#held === undefined || this.#inflating || this.#call.over) return;
-    const { bytes, at, to } = this.#held;
+    const held = this.#held;
     this.#held = undefined;
-    this.#consume(bytes, at, to);
+    this.#consume(held, 0, held.length);
     if (this.#held === undefined && !this.#call.over) this.#transport.resume();
   }
 
@@ -200,7 +201,7 @@ export class MessageStream implements CallHandler, StreamCarrier {
           if (before === 0 && reader.missing > 0) this.#transport.expect(reader.missing);
           return;
         }
-        const message = reader.bytes.subarray(reader.from, reader.to);
+        const message = reader.takeMessage();
         if (reader.flag === 0) {
           this.#decoded(message);
           if (this.#call.over) return;
@@ -227,7 +228,7 @@ export class MessageStream implements CallHandler, StreamCarrier {
   }
 
   #hold(bytes: Uint8Array, at: number, to: number): void {
-    this.#held = { bytes, at, to };
+    this.#held = copyBytes(bytes.subarray(at, to));
     this.#transport.pause();
   }
 

@@ -58,7 +58,7 @@ describe("messages", () => {
           const to = Math.min(bytes.byteLength, from + cut);
           for (let at = from; at < to; ) {
             at = read.read(bytes, at, to);
-            if (read.complete) found.push([read.bytes.slice(read.from, read.to), read.flag]);
+            if (read.complete) found.push([read.takeMessage(), read.flag]);
           }
           from = to;
         }

@@ -107,8 +107,7 @@ export interface CallHandler {
    */
   readonly respondsImmediately: boolean;
   /**
-   * Delivers the next request bytes, `[from, to)`. The buffer is never reused, but may be much
-   * larger than that range.
+   * Delivers the next request bytes, `[from, to)`. They are valid only during the call.
    */
   data(bytes: Uint8Array, from: number, to: number): void;
   /** The client has half-closed the stream. */

@@ -2,13 +2,14 @@
 
 import { abortError, EncodedRange, encodePieces, isSlowToEncode, rpcError, undecodableRequest } from "../../api/index.ts";
 import { type Carried, requestKind, SMALL_BYTES, tooManyBytes } from "../../base/async/byte-pool.ts";
+import { type LentBuffer, transitBuffers } from "../../base/bytes/buffer-pool.ts";
 import { concatBytes, copyBytes } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { ResponseForm } from "../../server/calls/services.contract.ts";
 import type { Method } from "../calls/methods.ts";
 import { RunningCall } from "../calls/running-call.ts";
 import { compress, decompress } from "./compression.ts";
-import { framed, lengthIn, MessageReader, PREFIX_BYTES } from "./message-reader.ts";
+import { framed, keptCopy, lengthIn, MessageReader, PREFIX_BYTES } from "./message-reader.ts";
 import type { GrpcParts } from "./parts.ts";
 import type { CallHandler, GrpcCall, RequestHead } from "./transport.ts";
 
@@ -32,6 +33,8 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
   /** The pool's bytes for a large request, and for a large response that is being sent. */
   private incoming: Carried | undefined;
   private outgoing: Carried | undefined;
+  /** The memory of a request that the service only borrows. See {@link Method.borrowsRequest}. */
+  private lent: LentBuffer | undefined;
 
   constructor(parts: GrpcParts, method: Method, call: GrpcCall, head: RequestHead, gzip: boolean) {
     super(parts, method, head, parts.tracer?.begin(head.path, head));
@@ -59,7 +62,9 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
       const begin = from + PREFIX_BYTES;
       if (length <= to - begin && length <= this.parts.messageBytesMax) {
         this.complete = true;
-        this.run(bytes.subarray(begin, begin + length));
+        const message = bytes.subarray(begin, begin + length);
+        if (this.method.borrowsRequest) this.runLent(transitBuffers.copy(message));
+        else this.run(keptCopy(message));
         return;
       }
     }
@@ -118,9 +123,9 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
       if (!reader.complete) return;
       this.incoming?.awaitClient(undefined);
       this.complete = true;
-      const message = reader.bytes.subarray(reader.from, reader.to);
-      if (reader.flag === 0) this.run(message);
-      else if (this.gzip) void this.inflateAndRun(message);
+      if (reader.flag === 0 && this.method.borrowsRequest) this.runLent(reader.lendMessage());
+      else if (reader.flag === 0) this.run(reader.takeMessage());
+      else if (this.gzip) void this.inflateAndRun(reader.takeMessage());
       else this.fail(rpcError("compressed-without-encoding"));
     } catch (error) {
       this.fail(error);
@@ -160,6 +165,11 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
     } catch (error) {
       this.fail(error);
     }
+  }
+
+  private runLent(message: LentBuffer): void {
+    this.lent = message;
+    this.run(message.bytes);
   }
 
   private run(message: Uint8Array): void {
@@ -219,6 +229,9 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
       return;
     }
     this.end(GrpcCode.OK, undefined);
+    // Only here: after an error the write may still be applied, and a response that is encoded
+    // later may have views of the request's keys.
+    this.lent?.release();
   };
 
   private readonly reject = (error: unknown): void => {

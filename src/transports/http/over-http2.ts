@@ -125,7 +125,7 @@ class Http2Request implements CallHandler {
 
   data(bytes: Uint8Array, from: number, to: number): void {
     this.#begin(true);
-    if (this.#request?.write(bytes.subarray(from, to)) !== false) return;
+    if (this.#request?.write(Buffer.from(bytes.subarray(from, to))) !== false) return;
     this.#call.pause();
     this.#request.once("drain", () => this.#call.resume());
   }

@@ -1,6 +1,6 @@
 /** Writes a restored state as a snapshot file in etcd's format. */
 import { createHash } from "node:crypto";
-import { bytesOfKey, compareBytes, EMPTY_BYTES, keyStringOf } from "../../../base/bytes/bytes.ts";
+import { bytesOfKey, compareBytes, copyBytes, EMPTY_BYTES, keyStringOf } from "../../../base/bytes/bytes.ts";
 import type { DiskFile } from "../../../base/disk.ts";
 import type { Revision } from "../../../base/ids.ts";
 import { bumpMark, compactionMarks } from "../../../mvcc/index.ts";
@@ -29,7 +29,7 @@ export async function writeSnapshotFile(file: DiskFile, replayed: Replayed, spoo
     digest.update(blob);
     bytes += blob.length;
     options.onProgress(`writing the snapshot, ${Math.floor((100 * bytes) / writer.sizeBytes)}%`);
-    await appender.add(blob);
+    await appender.add(copyBytes(blob));
   }
   await appender.add(digest.digest());
   await appender.flush();

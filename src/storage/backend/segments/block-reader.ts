@@ -10,7 +10,7 @@ import { copyBytes } from "../../../base/bytes/bytes.ts";
 import type { WantedRows } from "../backend.ts";
 import { isBrotli } from "./blocks.ts";
 import type { BlockCodec } from "./codec.ts";
-import { type BlockPlace, type Segment, uncompressed } from "./segment.ts";
+import { type BlockPlace, uncompressed } from "./segment.ts";
 import type { RowPlace, SegmentList } from "./segment-list.ts";
 
 /** A larger block is worth a job in the thread pool. */
@@ -126,11 +126,11 @@ export class BlockReader {
   }
 }
 
-/** Groups the blocks that one read can get. Sorts `blocks`. */
+/** Groups the blocks that one read can get. */
 function runsOf(blocks: Wanted[]): Wanted[][] {
   const runs: Wanted[][] = [];
   let last: Wanted | undefined;
-  for (const wanted of blocks.sort((a, b) => a.segment.id - b.segment.id || a.block - b.block)) {
+  for (const wanted of blocks) {
     if (last?.segment === wanted.segment && wanted.segment.isNear(last.block, wanted.block)) runs.at(-1)?.push(wanted);
     else runs.push([wanted]);
     last = wanted;
@@ -138,25 +138,25 @@ function runsOf(blocks: Wanted[]): Wanted[][] {
   return runs;
 }
 
+/** Sorted by segment and block, also because the decoder copies a dictionary for each change of segment. */
 function blocksOf(wanted: WantedRows, segments: SegmentList): Wanted[] {
-  const byPlace = new Map<Segment, Map<number, Wanted>>();
   const all: Wanted[] = [];
   for (let slot = 0; slot < wanted.length; slot += 1) {
     const place = segments.find(wanted.keyAt(slot));
     if (place === undefined) continue;
     const { segment, row } = place;
-    const block = segment.table.blockOf(row);
-    const blocks = byPlace.get(segment) ?? new Map<number, Wanted>();
-    byPlace.set(segment, blocks);
-    const known = blocks.get(block);
-    if (known !== undefined) known.rows.push(slot, row);
+    all.push({ segment, block: segment.table.blockOf(row), rows: [slot, row] });
+  }
+  const blocks: Wanted[] = [];
+  let last: Wanted | undefined;
+  for (const one of all.sort((a, b) => a.segment.id - b.segment.id || a.block - b.block)) {
+    if (last?.segment === one.segment && last.block === one.block) last.rows.push(one.rows[0] as number, one.rows[1] as number);
     else {
-      const first = { segment, block, rows: [slot, row] };
-      blocks.set(block, first);
-      all.push(first);
+      blocks.push(one);
+      last = one;
     }
   }
-  return all;
+  return blocks;
 }
 
 function sizeOf({ segment, block }: Wanted): number {

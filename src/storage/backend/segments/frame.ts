@@ -4,7 +4,8 @@
  * several frames, and counts only if its last frame is there.
  */
 import { readUint32, writeUint32 } from "../../../base/bytes/big-endian.ts";
-import { allocateBytes, crc32, crc32In } from "../../../base/bytes/bytes.ts";
+import { type LentBuffer, transitBuffers } from "../../../base/bytes/buffer-pool.ts";
+import { crc32, crc32In } from "../../../base/bytes/bytes.ts";
 import type { BackendOperation } from "../backend.ts";
 import { type BlockEncoder, lengthOf } from "./blocks.ts";
 import { RowTable } from "./row-table.ts";
@@ -72,14 +73,15 @@ export class FrameBuilder {
     this.#changesBytes += 8 + change.key.length + (change.type === "put" ? change.value.length : 0);
   }
 
-  /** Call it once. */
-  async encode(place: FramePlace, facts: FrameFacts): Promise<{ bytes: Uint8Array; frame: Frame }> {
+  /** Call it once. The frame has no view of `memory`, which holds its bytes. */
+  async encode(place: FramePlace, facts: FrameFacts): Promise<{ memory: LentBuffer; frame: Frame }> {
     const table = this.#table;
     const blocks = await this.#encoder.encode(this.#values, place.offset);
     const blocksBytes = blocks.reduce((total, { pieces }) => total + lengthOf(pieces), 0);
     const tableBytes = table.encodedBytes(blocks.length);
     const start = HEADER_BYTES + tableBytes + this.#changesBytes;
-    const bytes = allocateBytes(start + blocksBytes);
+    const memory = transitBuffers.take(start + blocksBytes);
+    const { bytes } = memory;
     let at = start;
     for (const { rowEnd, pieces } of blocks) {
       const from = at;
@@ -101,7 +103,7 @@ export class FrameBuilder {
     writeUint32(bytes, BLOCKS_BYTES, blocksBytes);
     writeUint32(bytes, CHECKSUM, checksumOf(bytes, start, place));
     const offsets = { blocksOffset: place.offset + start, end: place.offset + bytes.length };
-    return { bytes, frame: { ...facts, ...offsets, table, changes: this.#changes } };
+    return { memory, frame: { ...facts, ...offsets, table, changes: this.#changes } };
   }
 }
 

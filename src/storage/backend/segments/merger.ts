@@ -15,6 +15,7 @@
 import { Serializer } from "../../../base/async/serializer.ts";
 import type { MergeThrottle, StoreFormat } from "../backend.ts";
 import { BackendSpaceError, DeletedFileError } from "../errors.ts";
+import { Examinations } from "./examinations.ts";
 import { choosePair, chooseRun, copyRows, hasSpareFiles, KEPT_SHARE, neededBytes, sparseShare, windowBytesOf } from "./merge.ts";
 import { type PlannedSegment, plannedBytes, planSegments } from "./merge-plan.ts";
 import type { Segment, SegmentDirectory } from "./segment.ts";
@@ -80,8 +81,7 @@ export class Merger {
   readonly #options: MergerOptions;
   readonly #store: MergedStore;
   readonly #jobs = new Serializer();
-  /** Segments whose dictionary was planned or examined since the store was opened. */
-  readonly #examined = new WeakSet<Segment>();
+  readonly #examinations = new Examinations();
   /** The segment whose conversion waits, and the free disk space that it needs. */
   #awaited: { readonly segment: Segment; readonly bytes: number } | undefined;
 
@@ -105,7 +105,7 @@ export class Merger {
       const share = sparseShare(before);
       await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share, pause);
       await this.#convertOne(pause);
-      if (!keepsDictionaries) await this.#improveDictionaries(pause);
+      if (!keepsDictionaries) await this.#improveDictionaries("some", pause);
       // A store that only grows has no need to write its rows a second time.
       const after = new Set(store.sealed());
       if (hasSealedEarly || before.some((segment) => !after.has(segment))) await this.#mergePairs(pause);
@@ -122,7 +122,7 @@ export class Merger {
       // The merges that succeed may free the space for the others.
       const skipped = new Set(await this.#mergeAll(isDue, pause));
       for (const segment of this.#store.sealed().filter((one) => skipped.has(one))) await this.#shrink([segment], pause);
-      await this.#improveDictionaries(pause);
+      await this.#improveDictionaries("all", pause);
       await this.#mergePairs(pause);
       await this.#store.removeUnusedFiles();
     });
@@ -194,14 +194,18 @@ export class Merger {
   }
 
   /** The active segment samples its first rows, which need not resemble its later ones. */
-  async #improveDictionaries(pause: Pause): Promise<void> {
+  async #improveDictionaries(which: "some" | "all", pause: Pause): Promise<void> {
+    const examinations = this.#examinations;
     for (const segment of this.#store.sealed()) {
       const { liveBlockBytes, liveBytes } = segment.table;
       const bytesMax = Math.min(neededBytes(segment) * IMPROVED_SHARE, neededBytes(segment) - IMPROVED_BYTES_MIN);
-      if (segment.hasBrotli || this.#examined.has(segment) || liveBlockBytes <= liveBytes * POOR_SHARE || bytesMax <= 0) continue;
+      if (segment.hasBrotli || examinations.isDone(segment) || liveBlockBytes <= liveBytes * POOR_SHARE || bytesMax <= 0) continue;
+      if (which === "some" && examinations.skips(segment, liveBlockBytes / liveBytes)) continue;
       if ((await this.#freeBytes()) < WRITE_RESERVE_BYTES + bytesMax) return;
       const terms = { format: 3, reserveBytes: WRITE_RESERVE_BYTES, bytesMax } as const;
-      if (await unlessPutOff(this.#merge([segment], pause, terms))) this.#examined.add(segment);
+      if (!(await unlessPutOff(this.#merge([segment], pause, terms)))) continue;
+      if (this.#store.sealed().includes(segment)) examinations.wasFutile(segment, liveBlockBytes / liveBytes);
+      else examinations.wasUseful();
     }
   }
 
@@ -220,7 +224,7 @@ export class Merger {
         writer = await store.createSegment(format, dictionary);
         const { table } = writer.segment;
         copies.push(writer.segment);
-        this.#examined.add(writer.segment);
+        this.#examinations.wasPlanned(writer.segment);
         await copyRows(spans, writer, async (copiedBytes) => {
           await pause(copiedBytes);
           const freeBytes = await this.#freeBytes();

@@ -10,6 +10,7 @@
 import { readUint32, writeUint32 } from "../../../base/bytes/big-endian.ts";
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import type { RowVisitor } from "../backend.ts";
+import { RowSpace } from "../row-spaces.ts";
 import { NO_NUMBERS, trimmed, withLength } from "./growing-arrays.ts";
 
 /** Where a row key has its sub revision (docs/internals/formats.md, "MVCC rows"). */
@@ -21,9 +22,31 @@ const STORED = 1;
 const IMPLIED = 2;
 const RUN_FIELDS = 3;
 
+/** The bytes that a rank covers: a row key's space and its main revision. */
+const RANK_BYTES = 9;
+/** The space and the high bytes of the revision, which are 0 in any real store. */
+const RANK_HEAD_BYTES = 3;
+const FIRST_RANKED_HEAD = RowSpace.revision << 16;
+
+/**
+ * A number that never falls as the key `bytes[from, to)` rises. For a row key it is the main
+ * revision, so it also says about where the row is.
+ */
+export function rankOf(bytes: Uint8Array, from: number, to: number): number {
+  let head = 0;
+  for (let at = from; at < from + RANK_HEAD_BYTES; at += 1) head = (head << 8) | (at < to ? (bytes[at] as number) : 0);
+  if (head !== FIRST_RANKED_HEAD) return head < FIRST_RANKED_HEAD ? -1 : Number.MAX_SAFE_INTEGER;
+  let rank = 0;
+  for (let at = from + RANK_HEAD_BYTES; at < from + RANK_BYTES; at += 1) rank = rank * 256 + (at < to ? (bytes[at] as number) : 0);
+  return rank;
+}
+
 export class RowKeys {
   /** The length of all keys, also the implied ones. */
   bytes = 0;
+  /** See {@link rankOf}. */
+  lastRank = 0;
+  #firstRank = 0;
   #rows = 0;
   /** The stored keys, one after the other. */
   #keys: Uint8Array = EMPTY_BYTES;
@@ -57,6 +80,8 @@ export class RowKeys {
     const keys = this.#keys;
     for (let i = from; i < to; i += 1) keys[start + i - from] = source[i] as number;
     this.#ends[this.#stored] = start + to - from;
+    this.lastRank = rankOf(source, from, to);
+    if (this.#stored === 0) this.#firstRank = this.lastRank;
     this.#stored += 1;
     this.#rows += 1;
     this.bytes += to - from;
@@ -121,19 +146,12 @@ export class RowKeys {
 
   /** The first row whose key is not less than `key`. */
   lowerBound(key: Uint8Array): number {
-    let low = 0;
-    let high = this.#stored;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (compareIn(this.#keys, this.#startOf(middle), this.#startOf(middle + 1), 0, key) < 0) low = middle + 1;
-      else high = middle;
-    }
-    const stored = low;
+    const stored = this.#storedFrom(key);
     const run = this.#runUpTo(STORED, stored - 1);
     if (run < 0) return stored;
     const between = stored - 1 - this.#field(run, STORED);
-    low = this.#field(run, ROW) + 1;
-    high = low + this.#field(run, IMPLIED);
+    let low = this.#field(run, ROW) + 1;
+    let high = low + this.#field(run, IMPLIED);
     if (between > 0) return high + between;
     // The last lesser key that is stored starts this run. A key of the run says where it is.
     const step = key.length < SUB_TO ? 0 : readUint32(key, SUB_FROM) - readUint32(this.#keys, this.#startOf(stored - 1) + SUB_FROM);
@@ -145,6 +163,38 @@ export class RowKeys {
       else high = middle;
     }
     return low;
+  }
+
+  /**
+   * The first stored key that is not less than `key`. Revisions are spread about evenly, so the search
+   * widens from an estimate. Each step of a plain binary search would miss the CPU's cache.
+   */
+  #storedFrom(key: Uint8Array): number {
+    const last = this.#stored - 1;
+    if (last < 0) return 0;
+    const share = (rankOf(key, 0, key.length) - this.#firstRank) / Math.max(1, this.lastRank - this.#firstRank);
+    let low = Math.min(last, Math.max(0, Math.round(share * last))) | 0;
+    let high = low;
+    for (let step = 1; high <= last && this.#isLess(high, key); step *= 4) {
+      low = high + 1;
+      high = Math.min(last + 1, high + step);
+    }
+    if (low === high) {
+      for (let step = 1; low > 0 && !this.#isLess(low - 1, key); step *= 4) {
+        high = low - 1;
+        low = Math.max(0, low - step);
+      }
+    }
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#isLess(middle, key)) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  #isLess(stored: number, key: Uint8Array): boolean {
+    return compareIn(this.#keys, this.#startOf(stored), this.#startOf(stored + 1), 0, key) < 0;
   }
 
   /** True if the key is the last one with the next sub revision. */

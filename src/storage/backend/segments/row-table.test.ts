@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { compareBytes, concatBytes, latin1Text } from "../../../base/bytes/bytes.ts";
 import { type Random, seededRandom } from "../../../base/random.ts";
 import { linkKey } from "../row-spaces.ts";
+import { rankOf } from "./row-keys.ts";
 import { RowTable } from "./row-table.ts";
 
 function rowKey(main: number, sub: number, suffix: string): Uint8Array {
@@ -66,6 +67,26 @@ test.for([1, 2, 3])("a table behaves as if it stored every key, seed %i", (seed)
     expect(keys.findIndex(isWrong)).toBe(-1);
     expect(table.keys.bytes).toBe(concatBytes(keys).length);
   }
+});
+
+test.for([1, 2, 3])("a key is found among revisions that are spread unevenly, seed %i", (seed) => {
+  const random = seededRandom(seed);
+  const anyKey = (): Uint8Array => {
+    const key = rowKey(random.below(2 ** random.below(31)), 0, "");
+    // Also revisions that no real store has, and keys that are cut short or of another space.
+    if (random.below(10) === 0) key[random.below(5)] = random.below(256);
+    return random.below(10) === 0 ? key.subarray(0, random.below(13)) : key;
+  };
+  const keys = [...new Map(Array.from({ length: 2000 }, anyKey).map((key) => [latin1Text(key), key])).values()].sort(compareBytes);
+  const realKeys = keys.filter((key) => latin1Text(key).startsWith("k\0\0\0\0"));
+  for (const stored of [keys, realKeys, realKeys.slice(0, 1), []]) {
+    const table = tableOf(stored);
+    const probes = [...stored.slice(0, 500), ...Array.from({ length: 500 }, anyKey)];
+    const lesser = (probe: Uint8Array): number => stored.filter((key) => compareBytes(key, probe) < 0).length;
+    expect(probes.map((probe) => table.keys.lowerBound(probe))).toEqual(probes.map(lesser));
+  }
+  const ranks = keys.map((key) => rankOf(key, 0, key.length));
+  expect(ranks).toEqual(ranks.toSorted((a, b) => a - b));
 });
 
 test("the stored form has every key, also when it takes many pieces", () => {

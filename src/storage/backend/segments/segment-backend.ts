@@ -34,6 +34,7 @@ import type {
   BackendOperation,
   BackendRange,
   FormatStatus,
+  IterateOptions,
   MergeThrottle,
   RowVisitor,
   StoreFormat,
@@ -85,6 +86,7 @@ export class SegmentBackend implements Backend {
   readonly #otherRows: MemoryBackend;
   readonly #reader: BlockReader;
   readonly #pendingReads = new PendingReads();
+  /** For the values that reads return, because the caller may keep one much longer than its block. */
   readonly #arena = new ByteArena();
   /** Everything that changes the active segment or the list of segments. */
   readonly #changes = new Serializer();
@@ -181,7 +183,7 @@ export class SegmentBackend implements Backend {
     const place = this.#segments.find(key);
     try {
       const value = place && read(place);
-      return value && this.#copy(value);
+      return value && this.#arena.copy(value);
     } catch (error) {
       throw this.#readError(error);
     }
@@ -202,7 +204,7 @@ export class SegmentBackend implements Backend {
       length: keys.length,
       keyAt: (slot) => keys[slot] as Uint8Array,
       take: (slot, bytes, from, to) => {
-        values[slot] = this.#copy(bytes.subarray(from, to));
+        values[slot] = this.#arena.copy(bytes.subarray(from, to));
       },
     });
     return values.map((value, i) => value ?? this.#otherRows.getSync(keys[i] as Uint8Array));
@@ -213,24 +215,17 @@ export class SegmentBackend implements Backend {
     this.#assertUsable();
   }
 
-  /** The caller may keep a value much longer than its block. */
-  #copy(value: Uint8Array): Uint8Array {
-    const copy = this.#arena.take(value.length);
-    copy.set(value);
-    return copy;
-  }
-
   valueBytes(key: Uint8Array): number | undefined {
     this.#assertUsable();
     const place = this.#segments.find(key);
     return place?.segment.table.valueBytes(place.row) ?? this.#otherRows.valueBytes(key);
   }
 
-  iterate(range: BackendRange): BackendIterator {
+  iterate(range: BackendRange, { borrows = false }: IterateOptions = {}): BackendIterator {
     this.#assertUsable();
     const { before, inside, after } = split(range);
-    const segments = new SegmentIterator(inside.gte, (gte, rowsMax, bytesMax) =>
-      this.#read(() => this.#segments.read(gte, inside.lt, rowsMax, bytesMax)),
+    const segments = new SegmentIterator(inside.gte, borrows, (gte, limits) =>
+      this.#read(() => this.#segments.read(gte, inside.lt, limits)),
     );
     return concatenated([this.#otherRows.iterate(before), segments, this.#otherRows.iterate(after)], () => this.#assertUsable());
   }

@@ -2,7 +2,8 @@
 import { assert } from "../../../base/assert.ts";
 import { concatBytes } from "../../../base/bytes/bytes.ts";
 import type { BackendRow, RowVisitor } from "../backend.ts";
-import type { Segment } from "./segment.ts";
+import { rankOf } from "./row-keys.ts";
+import type { ReadLimits, Segment } from "./segment.ts";
 
 /** Rows that `visit` shows between two yields. */
 const VISIT_ROWS = 8192;
@@ -50,15 +51,10 @@ export class SegmentList {
    * Reads the first rows of [gte, lt) in one segment. `rest` is the key to continue from, which
    * stays valid when segments are replaced. Undefined at the end.
    */
-  async read(
-    gte: Uint8Array,
-    lt: Uint8Array,
-    rowsMax: number,
-    bytesMax: number,
-  ): Promise<{ rows: BackendRow[]; rest: Uint8Array } | undefined> {
+  async read(gte: Uint8Array, lt: Uint8Array, limits: ReadLimits): Promise<{ rows: BackendRow[]; rest: Uint8Array } | undefined> {
     const span = this.#span(gte, lt);
     if (span === undefined) return undefined;
-    const { rows, next } = await span.segment.rows(span.from, span.to, rowsMax, bytesMax);
+    const { rows, next } = await span.segment.rows(span.from, span.to, limits);
     return { rows, rest: keyAfter(span.segment, next - 1) };
   }
 
@@ -87,12 +83,13 @@ export class SegmentList {
 
   /** The index of the first segment whose last key is not less than `key`. */
   #from(key: Uint8Array): number {
+    const rank = rankOf(key, 0, key.length);
     let low = 0;
     let high = this.#segments.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const { table } = this.#segments[middle] as Segment;
-      if (table.keys.compare(table.rows - 1, key) < 0) low = middle + 1;
+      const { keys, rows } = (this.#segments[middle] as Segment).table;
+      if ((keys.lastRank - rank || keys.compare(rows - 1, key)) < 0) low = middle + 1;
       else high = middle;
     }
     return low;

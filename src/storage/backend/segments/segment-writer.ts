@@ -58,8 +58,9 @@ export class SegmentWriter {
     const flush = async (endsBatch: boolean): Promise<void> => {
       const offset = frames.at(-1)?.end ?? segment.sizeBytes;
       const facts = { endsBatch, syncedBytes: this.#syncedBytes };
-      const { bytes, frame } = await builder.encode({ segment: segment.id, offset }, facts);
-      await segment.file.write(offset, bytes);
+      const { memory, frame } = await builder.encode({ segment: segment.id, offset }, facts);
+      await segment.file.write(offset, memory.bytes);
+      memory.release();
       frames.push(frame);
     };
     for (const operation of operations) {

@@ -27,6 +27,15 @@ export interface Footer {
   readonly checksum: number;
 }
 
+/** Supplies the memory for decompressed values. */
+export type Allocate = (bytes: number) => Uint8Array;
+
+export interface ReadLimits {
+  readonly rowsMax: number;
+  readonly bytesMax: number;
+  readonly allocate: Allocate;
+}
+
 /** Blocks that are closer than this are read with one call. */
 const GAP_BYTES_MAX = 32 << 10;
 const CHECK_BYTES = 1 << 20;
@@ -208,10 +217,10 @@ export class Segment {
    * The rows in [from, to) that are not deleted, in whole blocks, until `rowsMax` or `bytesMax` is
    * reached. `next` is the row to continue from. The values are views of shared buffers.
    */
-  async rows(from: number, to: number, rowsMax: number, bytesMax: number): Promise<{ rows: BackendRow[]; next: number }> {
+  async rows(from: number, to: number, { rowsMax, bytesMax, allocate }: ReadLimits): Promise<{ rows: BackendRow[]; next: number }> {
     const { table } = this;
     const { blocks, next } = this.#liveBlocks(from, to, rowsMax, bytesMax);
-    const plain = await this.#plain(blocks);
+    const plain = await this.#plain(blocks, allocate);
     const rows: BackendRow[] = [];
     for (const [i, block] of blocks.entries()) {
       for (let row = Math.max(from, table.firstRow(block)), end = Math.min(to, table.firstRow(block + 1)); row < end; row += 1) {
@@ -226,7 +235,7 @@ export class Segment {
     const { table } = this;
     const blockOfRow = rows.map((row) => table.blockOf(row));
     const blocks = [...new Set(blockOfRow)];
-    const plain = await this.#plain(blocks);
+    const plain = await this.#plain(blocks, allocateBytes);
     let at = 0;
     return rows.map((row, i) => {
       if (blocks[at] !== blockOfRow[i]) at += 1;
@@ -234,11 +243,11 @@ export class Segment {
     });
   }
 
-  async #plain(blocks: readonly number[]): Promise<Uint8Array[]> {
+  async #plain(blocks: readonly number[], allocate: Allocate): Promise<Uint8Array[]> {
     this.hold();
     const stored = await this.stored(blocks).finally(() => this.release());
     const places = blocks.map((block) => ({ segment: this, block }));
-    return uncompressed(this.#place.codec, places, stored);
+    return uncompressed(this.#place.codec, places, stored, allocate);
   }
 
   /**
@@ -296,14 +305,19 @@ export interface BlockPlace {
 }
 
 /** The values of these blocks, given as they are `stored`. Brotli may run on another thread. */
-export async function uncompressed(codec: BlockCodec, places: readonly BlockPlace[], stored: readonly Uint8Array[]): Promise<Uint8Array[]> {
+export async function uncompressed(
+  codec: BlockCodec,
+  places: readonly BlockPlace[],
+  stored: readonly Uint8Array[],
+  allocate: Allocate = allocateBytes,
+): Promise<Uint8Array[]> {
   const sizes = places.map(({ segment, block }) => segment.table.plainBytes(block));
   const isSlow = (_: unknown, i: number): boolean => isBrotli(stored[i] as Uint8Array, sizes[i] as number);
   const slow = stored.some(isSlow) ? await codec.decompress(stored.filter(isSlow), sizes.filter(isSlow)) : [];
   const results = slow.values();
   // One buffer for all costs the garbage collector much less than one for each.
   const isFast = (_: unknown, i: number): boolean => (stored[i] as Uint8Array).length < (sizes[i] as number) && !isSlow(_, i);
-  const buffer = allocateBytes(sizes.filter(isFast).reduce((total, size) => total + size, 0));
+  const buffer = allocate(sizes.filter(isFast).reduce((total, size) => total + size, 0));
   let end = 0;
   return stored.map((bytes, i) => {
     if (!isFast(bytes, i)) return isSlow(bytes, i) ? (results.next().value as Uint8Array) : bytes;

@@ -10,6 +10,7 @@
  *     meta pages | small buckets | large buckets | free pages | root
  */
 import { assert } from "../../../base/assert.ts";
+import { type LentBuffer, transitBuffers, unpooled } from "../../../base/bytes/buffer-pool.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { compareShort } from "../../../base/bytes/short-bytes.ts";
 import {
@@ -17,7 +18,6 @@ import {
   BUCKET_FLAG,
   BUCKET_HEADER_BYTES,
   encodeMetaPage,
-  LEAF_ELEMENT_BYTES,
   NO_FREELIST,
   PAGE_BYTES,
   PAGE_HEADER_BYTES,
@@ -26,6 +26,7 @@ import {
   viewOf,
   writePageHeader,
 } from "./format.ts";
+import { Leaf } from "./leaf.ts";
 
 /**
  * A leaf is closed at this size. Large leaves waste little space, and bbolt splits them on change.
@@ -70,7 +71,8 @@ export class BoltWriter {
   /** Of the whole file. */
   readonly sizeBytes: number;
   /** Finished pages that were not taken yet. */
-  #output: Uint8Array[] = [];
+  #output: LentBuffer[] = [];
+  #taken: LentBuffer[] = [];
   #outputBytes = 0;
   #nextPage = FIRST_PAGE;
   readonly #rootPage: number;
@@ -85,9 +87,9 @@ export class BoltWriter {
    * `transaction` is the ID in the newer meta page, and must be even.
    */
   constructor(small: ReadonlyMap<string, readonly BoltPair[]>, large: readonly LargeBucket[], transaction = 2) {
-    this.#tree = new TreeWriter((flags, count, bytes) => this.#page(flags, count, bytes));
+    this.#tree = new TreeWriter((flags, count, page) => this.#page(flags, count, page));
     const heads = new Uint8Array(FIRST_PAGE * PAGE_BYTES);
-    this.#put(heads);
+    this.#put(unpooled(heads));
     for (const [name, pairs] of small) this.#entries.push({ name: utf8Bytes(name), value: this.#small(pairs), endPage: 0 });
     let endPage = this.#nextPage;
     for (const { name, bytesMax } of large) {
@@ -108,12 +110,13 @@ export class BoltWriter {
     return this.#outputBytes;
   }
 
-  /** The finished pages so far, in order. */
+  /** The finished pages so far, in order. They are valid until the next call. */
   take(): Uint8Array[] {
-    const taken = this.#output;
+    for (const page of this.#taken) page.release();
+    this.#taken = this.#output;
     this.#output = [];
     this.#outputBytes = 0;
-    return taken;
+    return this.#taken.map(({ bytes }) => bytes);
   }
 
   /** The next one of the large buckets. */
@@ -125,10 +128,7 @@ export class BoltWriter {
     });
   }
 
-  /**
-   * Keys ascend inside a bucket. Key and value are kept until their page is finished: leave them
-   * unchanged, and let them pin no large buffers.
-   */
+  /** Keys ascend inside a bucket. The value is copied, but the key is kept: leave it unchanged. */
   put(key: Uint8Array, value: Uint8Array): void {
     assert(this.#open !== undefined && key.length <= LARGE_KEY_BYTES_MAX, "no bucket is open, or the key is too long");
     this.#tree.put(key, value);
@@ -161,31 +161,28 @@ export class BoltWriter {
   /** One leaf with all buckets. Its size does not depend on where they begin. */
   #root(): Uint8Array {
     const entries = this.#entries.sort((a, b) => compareShort(a.name, b.name));
-    const bytes = entries.reduce((sum, { name, value }) => sum + LEAF_ELEMENT_BYTES + name.length + value.length, PAGE_HEADER_BYTES);
-    const page = new Uint8Array(wholePages(bytes));
-    writeLeaf(
-      page,
-      BUCKET_FLAG,
-      entries.map(({ name }) => name),
-      entries.map(({ value }) => value),
-    );
+    const leaf = new Leaf();
+    for (const { name, value } of entries) leaf.add(name, value);
+    const page = new Uint8Array(wholePages(leaf.bytes));
+    leaf.write(page, BUCKET_FLAG);
     writePageHeader(viewOf(page), this.#rootPage, PageFlag.leaf, entries.length, page.length / PAGE_BYTES - 1);
     return page;
   }
 
   /** Numbers a page and hands it out. */
-  #page(flags: number, count: number, bytes: Uint8Array): number {
+  #page(flags: number, count: number, page: LentBuffer): number {
+    const { bytes } = page;
     const id = this.#nextPage;
     const spans = bytes.length / PAGE_BYTES;
     writePageHeader(viewOf(bytes), id, flags, count, spans - 1);
     this.#nextPage += spans;
-    this.#put(bytes);
+    this.#put(page);
     return id;
   }
 
-  #put(bytes: Uint8Array): void {
-    this.#output.push(bytes);
-    this.#outputBytes += bytes.length;
+  #put(page: LentBuffer): void {
+    this.#output.push(page);
+    this.#outputBytes += page.bytes.length;
   }
 }
 
@@ -207,61 +204,43 @@ function pagesMax(bytes: number): number {
   return leafPages + branches;
 }
 
-function writeLeaf(page: Uint8Array, flags: number, keys: readonly Uint8Array[], values: readonly Uint8Array[]): void {
-  const view = viewOf(page);
-  let data = PAGE_HEADER_BYTES + keys.length * LEAF_ELEMENT_BYTES;
-  for (let i = 0; i < keys.length; i += 1) {
-    const key = keys[i] as Uint8Array;
-    const value = values[i] as Uint8Array;
-    const element = PAGE_HEADER_BYTES + i * LEAF_ELEMENT_BYTES;
-    view.setUint32(element, flags, true);
-    view.setUint32(element + 4, data - element, true);
-    view.setUint32(element + 8, key.length, true);
-    view.setUint32(element + 12, value.length, true);
-    page.set(key, data);
-    page.set(value, data + key.length);
-    data += key.length + value.length;
-  }
-}
+/** Takes over a finished page, and returns its number. */
+type Emit = (flags: number, count: number, page: LentBuffer) => number;
 
 /** One tree at a time; empty again after `finish` and `takeSmall`. */
 class TreeWriter {
-  readonly #emit: (flags: number, count: number, bytes: Uint8Array) => number;
+  readonly #emit: Emit;
   /** From the leaves' parents upwards. */
   #levels: Branch[] = [];
-  #keys: Uint8Array[] = [];
-  #values: Uint8Array[] = [];
-  #bytes = PAGE_HEADER_BYTES;
+  readonly #leaf = new Leaf();
   #leaves = 0;
   #lastKey: Uint8Array = EMPTY_BYTES;
 
-  constructor(emit: (flags: number, count: number, bytes: Uint8Array) => number) {
+  constructor(emit: Emit) {
     this.#emit = emit;
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
     assert(key.length > 0 && key.length <= KEY_BYTES_MAX, "key is empty or too long for bbolt");
     assert(compareShort(this.#lastKey, key) < 0, "leaf keys are out of order");
-    this.#keys.push(key);
-    this.#values.push(value);
-    this.#bytes += LEAF_ELEMENT_BYTES + key.length + value.length;
+    this.#leaf.add(key, value);
     this.#lastKey = key;
-    if (this.#bytes >= LEAF_BYTES) this.#flush();
+    if (this.#leaf.bytes >= LEAF_BYTES) this.#flush();
   }
 
   /** The whole tree as an inline page, if it is small enough. */
   takeSmall(): Uint8Array | undefined {
-    if (this.#leaves > 0 || this.#bytes > INLINE_BYTES_MAX) return undefined;
-    const bytes = new Uint8Array(this.#bytes);
-    writeLeaf(bytes, 0, this.#keys, this.#values);
-    writePageHeader(viewOf(bytes), 0, PageFlag.leaf, this.#keys.length, 0);
+    if (this.#leaves > 0 || this.#leaf.bytes > INLINE_BYTES_MAX) return undefined;
+    const bytes = new Uint8Array(this.#leaf.bytes);
+    this.#leaf.write(bytes, 0);
+    writePageHeader(viewOf(bytes), 0, PageFlag.leaf, this.#leaf.count, 0);
     this.#reset();
     return bytes;
   }
 
   /** Writes what is open on all levels; returns the root's page. */
   finish(): number {
-    if (this.#leaves === 0 || this.#keys.length > 0) this.#flush();
+    if (this.#leaves === 0 || this.#leaf.count > 0) this.#flush();
     let level = 0;
     for (;;) {
       const branch = this.#levels[level] as Branch;
@@ -277,25 +256,19 @@ class TreeWriter {
 
   #reset(): void {
     this.#levels = [];
-    this.#clearLeaf();
+    this.#leaf.clear();
     this.#leaves = 0;
     this.#lastKey = EMPTY_BYTES;
   }
 
-  #clearLeaf(): void {
-    this.#keys = [];
-    this.#values = [];
-    this.#bytes = PAGE_HEADER_BYTES;
-  }
-
   #flush(): void {
-    const page = new Uint8Array(wholePages(this.#bytes));
-    writeLeaf(page, 0, this.#keys, this.#values);
-    const firstKey = this.#keys[0] ?? EMPTY_BYTES;
-    const id = this.#emit(PageFlag.leaf, this.#keys.length, page);
+    const leaf = this.#leaf;
+    const page = transitBuffers.take(wholePages(leaf.bytes));
+    leaf.write(page.bytes, 0);
+    const id = this.#emit(PageFlag.leaf, leaf.count, page);
     this.#leaves += 1;
-    this.#clearLeaf();
-    this.#append(0, firstKey, id);
+    this.#append(0, leaf.firstKey, id);
+    leaf.clear();
   }
 
   #append(level: number, key: Uint8Array, page: number): void {
@@ -327,7 +300,7 @@ class TreeWriter {
       page.set(key, data);
       data += key.length;
     }
-    const id = this.#emit(PageFlag.branch, pages.length, page);
+    const id = this.#emit(PageFlag.branch, pages.length, unpooled(page));
     const firstKey = keys[0] as Uint8Array;
     branch.keys = [];
     branch.pages = [];

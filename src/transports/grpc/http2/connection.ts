@@ -7,7 +7,8 @@
 import type { Duplex } from "node:stream";
 import { rpcError } from "../../../api/index.ts";
 import { readUint32 } from "../../../base/bytes/big-endian.ts";
-import { concatBytes, EMPTY_BYTES, plainBytes } from "../../../base/bytes/bytes.ts";
+import { type LentBuffer, transitBuffers } from "../../../base/bytes/buffer-pool.ts";
+import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { PassingMap } from "../../../base/collections/passing-map.ts";
 import type { Scheduler } from "../../../base/scheduler/scheduler.ts";
@@ -92,7 +93,9 @@ export class Connection implements StreamHost, SenderOwner, FrameSink {
    * Received bytes that wait for a time slice, for the rate limit, or for the client to read. The
    * socket is paused meanwhile.
    */
-  #unread: Uint8Array | undefined;
+  #unread: LentBuffer | undefined;
+  /** Where the unread bytes begin. */
+  #unreadFrom = 0;
   #rest: Timer | undefined;
   /** Reading is paused until the client reads its responses. */
   #stalled = false;
@@ -287,12 +290,22 @@ export class Connection implements StreamHost, SenderOwner, FrameSink {
 
   // -- reading --
 
-  #read(chunk: Uint8Array): void {
+  #read(chunk: LentBuffer): void {
     this.#options.beforeRead();
     if (this.#dead) return;
     this.#lastReadMs = this.#options.clock.monotonicMs();
-    if (this.#unread === undefined) this.#readFrames(chunk, this.#lastReadMs);
-    else this.#unread = plainBytes(concatBytes([this.#unread, chunk]));
+    if (this.#unread === undefined) this.#readFrames(chunk, 0, this.#lastReadMs);
+    else this.#addUnread(this.#unread, chunk);
+  }
+
+  #addUnread(unread: LentBuffer, chunk: LentBuffer): void {
+    const rest = unread.bytes.subarray(this.#unreadFrom);
+    this.#unread = transitBuffers.take(rest.length + chunk.bytes.length);
+    this.#unread.bytes.set(rest);
+    this.#unread.bytes.set(chunk.bytes, rest.length);
+    this.#unreadFrom = 0;
+    unread.release();
+    chunk.release();
   }
 
   #readLater(): void {
@@ -303,21 +316,21 @@ export class Connection implements StreamHost, SenderOwner, FrameSink {
     const chunk = this.#unread;
     if (this.#dead || chunk === undefined) return;
     this.#unread = undefined;
-    this.#readFrames(chunk, this.#options.clock.monotonicMs());
+    this.#readFrames(chunk, this.#unreadFrom, this.#options.clock.monotonicMs());
     if (this.#unread === undefined && !this.#dead) this.#socket.resume();
   }
 
-  #readFrames(chunk: Uint8Array, nowMs: number): void {
+  #readFrames(chunk: LentBuffer, from: number, nowMs: number): void {
     const { scheduler } = this.#options;
     this.nowMs = nowMs;
     this.#untilMs = scheduler.untilMs(nowMs);
     this.#rateLimiter.elapsed(nowMs, this.#sender.dataFrames);
     this.#sender.dataFrames = 0;
-    let at = 0;
+    let at = from;
     if (nowMs < this.#untilMs) {
       const mark = scheduler.mark(nowMs);
       try {
-        at = this.#frames.read(chunk);
+        at += this.#frames.read(from === 0 ? chunk.bytes : chunk.bytes.subarray(from));
         scheduler.chargeSince(this.#fields.flow, mark);
       } catch (error) {
         if (error instanceof ConnectionError) {
@@ -336,14 +349,15 @@ export class Connection implements StreamHost, SenderOwner, FrameSink {
     } else if (this.#sender.unread) {
       this.#stalled = true;
       this.#stop(chunk, at);
-    } else if (at < chunk.length) {
+    } else if (at < chunk.bytes.length) {
       this.#stop(chunk, at);
       this.#readLater();
-    }
+    } else chunk.release();
   }
 
-  #stop(chunk: Uint8Array, at: number): void {
-    this.#unread = chunk.subarray(at);
+  #stop(chunk: LentBuffer, at: number): void {
+    this.#unread = chunk;
+    this.#unreadFrom = at;
     this.#socket.pause();
   }
 

@@ -1,10 +1,11 @@
-import { allocateBytes } from "../../../base/bytes/bytes.ts";
+import { type LentBuffer, transitBuffers } from "../../../base/bytes/buffer-pool.ts";
 import { ConnectionError, H2Code } from "./errors.ts";
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, PREFACE } from "./frame.ts";
 
 export interface FrameSink {
   /**
-   * Receives a complete frame with its payload at `bytes[at, at + length)`. Returns false to pause.
+   * Receives a complete frame with its payload at `bytes[at, at + length)`, which is valid only
+   * during the call. Returns false to pause.
    */
   frame(bytes: Uint8Array, at: number, length: number, type: number, flags: number, streamId: number): boolean;
 }
@@ -18,7 +19,7 @@ export class FrameReader {
   #prefaceSeen = 0;
   readonly #head = new Uint8Array(FRAME_HEADER_BYTES);
   #headFilled = 0;
-  #payload: Uint8Array | undefined;
+  #payload: LentBuffer | undefined;
   #payloadFilled = 0;
 
   constructor(sink: FrameSink) {
@@ -27,7 +28,7 @@ export class FrameReader {
 
   /**
    * Returns the offset at which it stopped: the end of the chunk, or the end of the frame at which
-   * the sink paused. The caller must not reuse the chunk's memory.
+   * the sink paused.
    */
   read(chunk: Uint8Array): number {
     const end = chunk.length;
@@ -73,10 +74,11 @@ export class FrameReader {
         if (at === chunk.length) return [at, true];
         this.#head[this.#headFilled++] = chunk[at++] as number;
       }
-      this.#payload = allocateBytes(payloadLength(this.#head, 0));
+      this.#payload = transitBuffers.take(payloadLength(this.#head, 0));
       this.#payloadFilled = 0;
     }
-    const payload = this.#payload;
+    const lent = this.#payload;
+    const payload = lent.bytes;
     const take = Math.min(chunk.length - at, payload.length - this.#payloadFilled);
     payload.set(chunk.subarray(at, at + take), this.#payloadFilled);
     this.#payloadFilled += take;
@@ -85,7 +87,9 @@ export class FrameReader {
     this.#payload = undefined;
     this.#headFilled = 0;
     const head = this.#head;
-    return [at, this.#sink.frame(payload, 0, payload.length, head[3] as number, head[4] as number, uint31(head, 5))];
+    const goesOn = this.#sink.frame(payload, 0, payload.length, head[3] as number, head[4] as number, uint31(head, 5));
+    lent.release();
+    return [at, goesOn];
   }
 }
 

@@ -1,4 +1,4 @@
-import { copyBytes } from "../../../base/bytes/bytes.ts";
+import { type LentBuffer, transitBuffers } from "../../../base/bytes/buffer-pool.ts";
 import type { CallHandler, GrpcCall } from "../transport.ts";
 import { H2Code } from "./errors.ts";
 import { FRAME_BYTES_MAX, WINDOW_BYTES_DEFAULT } from "./frame.ts";
@@ -61,6 +61,8 @@ export class Stream implements GrpcCall {
   /** Unsent data. The first buffer starts at `queueAt`. */
   private queue: Uint8Array[] | undefined;
   private queueAt = 0;
+  /** Those pieces of the queue that this stream has copied, in the same order. */
+  private copies: LentBuffer[] | undefined;
   queuedBytes = 0;
   /** All data so far, sent or queued. A unary response that fits one frame is not counted. */
   responseBytes = 0;
@@ -127,8 +129,15 @@ export class Stream implements GrpcCall {
     if (sent === frame.length) return true;
     const rest = frame.subarray(sent);
     this.queue ??= [];
-    this.queue.push(owned ? rest : copyBytes(rest));
+    this.queue.push(owned ? rest : this.copied(rest));
     return this.queued(rest.length, QUEUE_BYTES_MAX);
+  }
+
+  private copied(bytes: Uint8Array): Uint8Array {
+    const copy = transitBuffers.copy(bytes);
+    this.copies ??= [];
+    this.copies.push(copy);
+    return copy.bytes;
   }
 
   /**
@@ -329,6 +338,7 @@ export class Stream implements GrpcCall {
       this.queueAt += take;
       if (this.queueAt === first.length) {
         queue.shift();
+        if (this.copies?.[0]?.bytes === first) this.copies.shift()?.release();
         this.queueAt = 0;
       }
     }
@@ -387,6 +397,7 @@ export class Stream implements GrpcCall {
     this.sender.queuedBytes -= this.queuedBytes;
     this.queuedBytes = 0;
     this.queue = undefined;
+    this.copies = undefined;
     this.dropInbox();
     const { left } = this;
     this.left = undefined;

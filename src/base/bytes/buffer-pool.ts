@@ -1,0 +1,104 @@
+/**
+ * Reusable buffers for bytes in transit. New ones would be allocated outside the V8 heap, and every
+ * 64 MB of those cause a full garbage collection.
+ *
+ * Invariants (docs/internals/storage.md, "Buffers", lists the owners):
+ * 1. A buffer has one owner from `take` until `release`. No view of it is used afterwards.
+ * 2. Releasing is optional. An owner that cannot prove 1, as after an error, leaves its buffer to
+ *    the garbage collector.
+ * 3. A released buffer is overwritten immediately, in production too. A breach of 1 therefore fails
+ *    the first test that reaches it, and no response can leak the bytes of an earlier one.
+ */
+import { allocateBytes } from "./bytes.ts";
+
+export const POISON = 0xdb;
+
+const CAPACITY_MIN = 256;
+/** Longer buffers are not reused. */
+const CAPACITY_MAX = 2 << 20;
+/** Four capacities for each power of two, so a buffer wastes at most a fifth. */
+const STEP_BITS = 2;
+/** What a free buffer takes besides its bytes. */
+const OVERHEAD_BYTES = 256;
+
+export interface LentBuffer {
+  /** The caller must fill all of it. */
+  readonly bytes: Uint8Array;
+  /** Idempotent. */
+  release(): void;
+}
+
+/** For memory that is not from a pool. */
+export function unpooled(bytes: Uint8Array): LentBuffer {
+  return new Loan(bytes, undefined, undefined);
+}
+
+class Loan implements LentBuffer {
+  readonly bytes: Uint8Array;
+  readonly #pool: BufferPool | undefined;
+  #memory: ArrayBufferLike | undefined;
+
+  constructor(bytes: Uint8Array, pool: BufferPool | undefined, memory: ArrayBufferLike | undefined) {
+    this.bytes = bytes;
+    this.#pool = pool;
+    this.#memory = memory;
+  }
+
+  release(): void {
+    const memory = this.#memory;
+    if (memory === undefined) return;
+    this.#memory = undefined;
+    this.bytes.fill(POISON);
+    this.#pool?.keep(memory, capacityFor(this.bytes.length));
+  }
+}
+
+export class BufferPool {
+  readonly #freeBytesMax: number;
+  /** By capacity. */
+  readonly #free = new Map<number, ArrayBufferLike[]>();
+  #freeBytes = 0;
+
+  constructor(freeBytesMax: number) {
+    this.#freeBytesMax = freeBytesMax;
+  }
+
+  take(length: number): LentBuffer {
+    if (length > CAPACITY_MAX) return unpooled(allocateBytes(length));
+    const capacity = capacityFor(length);
+    const free = this.#free.get(capacity)?.pop();
+    if (free !== undefined) this.#freeBytes -= capacity + OVERHEAD_BYTES;
+    const memory = free ?? allocateBytes(capacity).buffer;
+    return new Loan(new Uint8Array(memory, 0, length), this, memory);
+  }
+
+  copy(bytes: Uint8Array): LentBuffer {
+    const lent = this.take(bytes.length);
+    lent.bytes.set(bytes);
+    return lent;
+  }
+
+  /** Only for `LentBuffer.release`. A full pool drops the other capacities, which an earlier load may have left. */
+  keep(memory: ArrayBufferLike, capacity: number): void {
+    const bytes = capacity + OVERHEAD_BYTES;
+    if (bytes > this.#freeBytesMax) return;
+    const free = this.#free.get(capacity) ?? [];
+    if (this.#freeBytes + bytes > this.#freeBytesMax) {
+      this.#free.clear();
+      this.#freeBytes = free.length * bytes;
+    }
+    this.#free.set(capacity, free);
+    if (this.#freeBytes + bytes > this.#freeBytesMax) return;
+    free.push(memory);
+    this.#freeBytes += bytes;
+  }
+}
+
+function capacityFor(length: number): number {
+  if (length <= CAPACITY_MIN) return CAPACITY_MIN;
+  const shift = 31 - Math.clz32(length - 1) - STEP_BITS;
+  return (((length - 1) >>> shift) + 1) << shift;
+}
+
+/** The pool of this thread's sockets and files. It holds the requests of 64 clients with 64 KB each. */
+export const transitBuffers: BufferPool = new BufferPool(6 << 20);
