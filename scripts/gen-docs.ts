@@ -42,7 +42,8 @@ function setting(name: SettingName): string {
   const { kind, file, deprecated } = settingSpec(name);
   const [head = "", ...help] = settingLines(name).map((line) => line.trim());
   const value = head.slice(head.indexOf("'") + 1, -1);
-  const facts = [kind, ...(value === "" ? [] : [`default \`${value}\``]), ...(deprecated === undefined ? [] : ["deprecated"])];
+  const hasDefault = value !== "" && value !== "false";
+  const facts = [kind, ...(hasDefault ? [`default \`${value}\``] : []), ...(deprecated === undefined ? [] : ["deprecated"])];
   const start = `\`--${name}\` (${facts.join(", ")}).`;
   if (kind === "gates") return [item(`${start} ${help[0]}`), ...help.slice(1).map((gate) => item(`\`${gate}\``, "  "))].join("\n");
   if (file !== undefined) help.push(file === "none" ? "Not available in the configuration file." : `File key: \`${file.join(".")}\`.`);
@@ -94,33 +95,48 @@ function errors(): string[] {
 
 function flag({ name, short, kind, help, default: value }: FlagSpec): string {
   const names = `${short === undefined ? "" : `-${short}, `}--${name}${kind === "bool" ? "" : ` ${kind}`}`;
-  const shown = ["undefined", "", "false", "0"].includes(String(value)) ? "" : ` (default \`${value}\`)`;
+  const shown = ["undefined", "", "false", "0", "0s"].includes(String(value)) ? "" : ` (default \`${value}\`)`;
   return item(`\`${names}\`: ${help}${shown}`, "  ");
 }
 
+/** The flags of each command that the page has listed so far. */
+type Listed = Map<string, readonly string[]>;
+
+/** Flags that an earlier command shares are described only there, if there are several. */
+function flagItems(name: string, specs: readonly FlagSpec[], listed: Listed): string[] {
+  const overlaps = [...listed].map(([other, items]) => ({ other, shared: specs.filter((spec) => items.includes(flag(spec))) }));
+  const [most] = overlaps.filter(({ shared }) => shared.length > 1).sort((a, b) => b.shared.length - a.shared.length);
+  const items = specs.filter((spec) => !most?.shared.includes(spec)).map(flag);
+  listed.set(name, items);
+  if (most === undefined) return items;
+  return [...items, item(`${most.shared.map((spec) => `\`--${spec.name}\``).join(", ")}: as for \`${most.other}\``, "  ")];
+}
+
 /** One list item for each command that runs, with its flags. */
-function commandItems(parent: string, command: Command<never>): string[] {
+function commandItems(parent: string, command: Command<never>, listed: Listed): string[] {
   const specs = [...(command.flags ?? []), ...(command.persistentFlags ?? [])];
   assert.equal(new Set(specs.map(({ name }) => name)).size, specs.length, `${parent}${command.use} has a flag twice`);
   const isClient = command !== ctlTool && specs.some(({ name }) => name === "endpoints");
   const own = isClient ? specs.filter((spec) => !GLOBAL_FLAGS.includes(spec)) : specs;
-  const flags = [...(own.length < specs.length ? [item("the connection flags of `holdfastctl`", "  ")] : []), ...own.map(flag)];
-  const isListed = command.run !== undefined || flags.length > 0;
   const path = `${parent}${command.use.split(" ")[0]} `;
+  const connection = own.length < specs.length ? [item("the connection flags of `holdfastctl`", "  ")] : [];
+  const flags = [...connection, ...flagItems(path.trim(), own, listed)];
+  const isListed = command.run !== undefined || flags.length > 0;
   return [
     ...(isListed ? [item(`\`${parent}${command.use}\`: ${command.short}`), ...flags] : []),
-    ...(command.commands ?? []).flatMap((child) => commandItems(path, child)),
+    ...(command.commands ?? []).flatMap((child) => commandItems(path, child, listed)),
   ];
 }
 
 function cli(): string[] {
+  const listed: Listed = new Map();
   return [
     "## holdfastctl commands",
-    commandItems("", ctlTool).join("\n"),
+    commandItems("", ctlTool, listed).join("\n"),
     "## holdfastutl commands",
-    commandItems("", utlTool).join("\n"),
+    commandItems("", utlTool, listed).join("\n"),
     "## Proxy commands",
-    [gateway, grpcProxy].flatMap((proxy) => commandItems("holdfast ", proxy)).join("\n"),
+    [gateway, grpcProxy].flatMap((proxy) => commandItems("holdfast ", proxy, listed)).join("\n"),
   ];
 }
 
