@@ -27,6 +27,10 @@ const { args, options, isolated, asShipped } = chooseProgram("suite", {
     about: "destroys some or all machines of examples/service, with a real S3 server and under load",
     args: typescript("test/suites/examples/disasters/main.ts"),
   },
+  defaults: {
+    about: "runs the README's program and a default client through compactions, a deploy and a lost disk",
+    args: typescript("test/suites/defaults/main.ts"),
+  },
   compatibility: {
     about: "runs each release's own public-API tests and doc examples against this build",
     args: typescript("test/released/compatibility/main.ts"),

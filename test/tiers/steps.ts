@@ -101,6 +101,7 @@ const FULL: Steps = {
   compatibility: { run: "suite compatibility --short", seconds: 94, ...RELEASED },
   rollouts: { run: "suite rollouts --only short,upgrade-stop-first,upgrade-join-volumes", seconds: 112 },
   disasters: { run: "suite disasters --only two-of-three,old-volumes,zone-promises", seconds: 206 },
+  defaults: { run: "suite defaults", seconds: 155 },
   backup: { run: "suite backup --seconds 30 --points 30", seconds: 36 },
   "real-input": { run: "suite real-input", seconds: 4 },
   diff: { run: `${DIFF} --requests 5000 --round 2500 --budget 45`, seconds: 50, countsAsOne: true },
