@@ -61,7 +61,10 @@ export class MessageStream implements CallHandler, StreamCarrier {
   }
 
   data(bytes: Uint8Array, from: number, to: number): void {
-    if (!this.#inputOver && !this.#call.over) this.#consume(bytes, from, to);
+    if (this.#inputOver || this.#call.over) return;
+    this.#consume(bytes, from, to);
+    // The rest outlives this call. Later rests are views of this copy.
+    if (this.#held !== undefined) this.#held = copyBytes(this.#held);
   }
 
   ended(): void {
@@ -228,7 +231,7 @@ export class MessageStream implements CallHandler, StreamCarrier {
   }
 
   #hold(bytes: Uint8Array, at: number, to: number): void {
-    this.#held = copyBytes(bytes.subarray(at, to));
+    this.#held = bytes.subarray(at, to);
     this.#transport.pause();
   }
 

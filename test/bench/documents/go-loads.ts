@@ -12,7 +12,9 @@ export class GoLoads implements Disposable {
   #onLine: (line: string) => void = () => undefined;
 
   constructor(program: string, url: string, sizes: Options["sizes"], valuesFile: string) {
-    const flags = Object.entries({ ...sizes, values: valuesFile, endpoints: new URL(url).host }).map(([name, value]) => `-${name}=${value}`);
+    const flags = Object.entries({ ...sizes, values: valuesFile, endpoints: new URL(url).host }).map(
+      ([name, value]) => `-${name}=${value}`,
+    );
     this.#client = runGo(program, ["documents", ...flags], (line) => this.#onLine(line));
   }
 

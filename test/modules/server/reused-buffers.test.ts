@@ -58,7 +58,7 @@ async function storedDigests(member: EtcdServer): Promise<string[]> {
 function isWholeBackup(blobs: readonly Uint8Array[]): boolean {
   const file = Buffer.concat(blobs);
   const body = file.subarray(0, -SHA_256_BYTES);
-  return sha256(body) === file.subarray(-SHA_256_BYTES).toString("hex") && VALUES.every((value) => body.includes(value));
+  return sha256(body) === file.subarray(-SHA_256_BYTES).toString("hex") && VALUES.every((value) => body.includes(Buffer.from(value)));
 }
 
 test("each member stores the values that clients sent to the leader and to followers", async () => {

@@ -4,7 +4,7 @@ import { ALIKE_SEGMENTS, Examinations } from "./examinations.ts";
 /** Returns the positions of the segments that are examined, each in vain. */
 function examine(examinations: Examinations, segments: readonly { share: number }[]): number[] {
   return segments.flatMap((segment, at) => {
-    if (examinations.isDone(segment) || examinations.skips(segment, segment.share)) return [];
+    if (examinations.stateOf(segment, segment.share) !== "due") return [];
     examinations.wasFutile(segment, segment.share);
     return [at];
   });
@@ -19,14 +19,19 @@ test("a steady load has one in eight segments examined, however often the store 
   expect(examine(examinations, segments)).toEqual([]);
 });
 
-test("a segment that compresses differently is examined immediately", () => {
-  expect(examine(new Examinations(), segmentsOf([0.3, 0.3, 0.5, 0.5, 0.3]))).toEqual([0, 2, 4]);
+test("a segment that compresses differently is examined immediately, and those that were skipped before it later", () => {
+  const examinations = new Examinations();
+  const segments = segmentsOf([0.3, 0.3, 0.5, 0.5]);
+  expect(examine(examinations, segments)).toEqual([0, 2]);
+  expect(examine(examinations, segments)).toEqual([1]);
+  segments.push({ share: 0.1 });
+  expect([...examine(examinations, segments), ...examine(examinations, segments)]).toEqual([4, 3]);
 });
 
 test("a useful examination makes the skipped segments due again", () => {
   const examinations = new Examinations();
   const segments = segmentsOf([0.3, 0.3]);
   expect(examine(examinations, segments)).toEqual([0]);
-  examinations.wasUseful();
+  examinations.loadChanged();
   expect(examine(examinations, segments)).toEqual([1]);
 });

@@ -63,6 +63,14 @@ it("a sealed segment whose first rows differ from its later ones gets a better d
   expect(await contentsOf(reopened)).toEqual(expected);
 });
 
+it("the segment in which the load changes gets a better dictionary, although it compresses like the one before", async () => {
+  const random = seededRandom(1);
+  const mostlyNoise = Array.from({ length: 2600 }, () => Buffer.concat([new Uint8Array(300), noise(random, 1700)]));
+  const { machine, backend } = await storeOf(3, [...mostlyNoise, ...objectBursts(random, 3, 2600)]);
+  for (let times = 0; times < 2; times += 1) await backend.reclaim?.();
+  expect(machine.fileBytes).toBeLessThan(9 * 2 ** 20);
+});
+
 it("a segment that no dictionary would improve is not rewritten", async () => {
   const value = noise(seededRandom(1), 50_000);
   const { machine, backend } = await storeOf(3, new Array<Uint8Array>(150).fill(value));

@@ -31,6 +31,8 @@ const POOR_SHARE = 0.2;
 /** It is rewritten if that leaves at most this share of it, and frees at least so much. */
 const IMPROVED_SHARE = 0.7;
 const IMPROVED_BYTES_MIN = 256 << 10;
+/** Fewer bytes do not show how the current load compresses. */
+const TYPICAL_BYTES_MIN = 1 << 20;
 /** A conversion also leaves this share of the disk, up to a size that no member's writes need. */
 const CONVERSION_RESERVE_SHARE = 0.1;
 const CONVERSION_RESERVE_BYTES_MAX = 10 * 2 ** 30;
@@ -49,7 +51,8 @@ export interface MergerOptions extends SegmentDirectory {
 export interface MergedStore {
   /** In the order of their keys. */
   sealed(): Segment[];
-  /** Those of them that have Brotli blocks. */
+  active(): Segment;
+  /** The sealed segments that have Brotli blocks. */
   unconverted(): Segment[];
   segmentBytes(): number;
   deletedFile(): Promise<string | undefined>;
@@ -196,16 +199,19 @@ export class Merger {
   /** The active segment samples its first rows, which need not resemble its later ones. */
   async #improveDictionaries(which: "some" | "all", pause: Pause): Promise<void> {
     const examinations = this.#examinations;
+    const active = this.#store.active();
+    if (active.table.liveBytes >= TYPICAL_BYTES_MIN) examinations.seeActive(shareOf(active));
     for (const segment of this.#store.sealed()) {
-      const { liveBlockBytes, liveBytes } = segment.table;
       const bytesMax = Math.min(neededBytes(segment) * IMPROVED_SHARE, neededBytes(segment) - IMPROVED_BYTES_MIN);
-      if (segment.hasBrotli || examinations.isDone(segment) || liveBlockBytes <= liveBytes * POOR_SHARE || bytesMax <= 0) continue;
-      if (which === "some" && examinations.skips(segment, liveBlockBytes / liveBytes)) continue;
+      const share = shareOf(segment);
+      const state = examinations.stateOf(segment, share);
+      if (state === "done" || (state === "skipped" && which === "some")) continue;
+      if (segment.hasBrotli || share <= POOR_SHARE || bytesMax <= 0) continue;
       if ((await this.#freeBytes()) < WRITE_RESERVE_BYTES + bytesMax) return;
       const terms = { format: 3, reserveBytes: WRITE_RESERVE_BYTES, bytesMax } as const;
       if (!(await unlessPutOff(this.#merge([segment], pause, terms)))) continue;
-      if (this.#store.sealed().includes(segment)) examinations.wasFutile(segment, liveBlockBytes / liveBytes);
-      else examinations.wasUseful();
+      if (this.#store.sealed().includes(segment)) examinations.wasFutile(segment, share);
+      else examinations.loadChanged();
     }
   }
 
@@ -269,6 +275,11 @@ export class Merger {
     const { disk, directory } = this.#options;
     return (await disk.freeBytes?.(directory)) ?? Number.POSITIVE_INFINITY;
   }
+}
+
+/** The part of a segment's values that remains after compression. */
+function shareOf({ table }: Segment): number {
+  return table.liveBlockBytes / table.liveBytes;
 }
 
 function* deletedMeanwhile(plan: readonly PlannedSegment[]): Generator<Uint8Array, void, undefined> {

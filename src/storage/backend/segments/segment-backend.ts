@@ -127,6 +127,7 @@ export class SegmentBackend implements Backend {
     this.#reader = new BlockReader(options);
     this.#merger = new Merger(options, {
       sealed: () => this.#sealed,
+      active: () => this.#active,
       unconverted: () => this.#sealed.filter(({ hasBrotli }) => hasBrotli),
       segmentBytes: () => this.#segmentBytes,
       deletedFile: () => this.deletedFile(),
