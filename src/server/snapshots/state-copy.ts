@@ -17,9 +17,9 @@ import { CONF_STATE_KEY } from "../state/meta-rows.ts";
 import { decodeConfState, type State } from "../state/state.ts";
 import { PackedRows } from "./packed-rows.ts";
 
-const ROWS_PER_SLICE = 1024;
-/** A slice takes well below a millisecond. */
-const SLICE_BYTES = 64 * 1024;
+const ROWS_PER_SLICE = 512;
+/** A slice takes about half a millisecond. */
+const SLICE_BYTES = 256 * 1024;
 
 /** The blocks that are read ahead, and the chunks on their way. */
 const COPY_BYTES = 4 * 1024 * 1024;
