@@ -11,6 +11,12 @@ test("a released buffer is overwritten, and is then lent again", () => {
   expect(pool.take(8100).bytes.buffer).toBe(first.bytes.buffer);
 });
 
+test("no 512 bytes of a long buffer survive its release", () => {
+  const lent = new BufferPool(MIB).copy(new Uint8Array(100_000));
+  lent.release();
+  expect(Buffer.from(lent.bytes).includes(Buffer.alloc(512))).toBe(false);
+});
+
 test("a second release neither touches the next owner's bytes nor lends them twice", () => {
   const pool = new BufferPool(MIB);
   const first = pool.take(100);

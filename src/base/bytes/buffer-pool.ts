@@ -6,12 +6,15 @@
  * 1. A buffer has one owner from `take` until `release`. No view of it is used afterwards.
  * 2. Releasing is optional. An owner that cannot prove 1, as after an error, leaves its buffer to
  *    the garbage collector.
- * 3. A released buffer is overwritten immediately, in production too. A breach of 1 therefore fails
- *    the first test that reaches it, and no response can leak the bytes of an earlier one.
+ * 3. A released buffer is poisoned immediately, in production too. A breach of 1 therefore fails the
+ *    first test that reaches it.
  */
 import { allocateBytes } from "./bytes.ts";
 
 export const POISON = 0xdb;
+/** Overwriting all of a longer buffer would slow a cached list by a tenth, so it gets one byte per stride. */
+const FULL_POISON_BYTES_MAX = 16_384;
+const POISON_STRIDE = 512;
 
 const CAPACITY_MIN = 256;
 /** Longer buffers are not reused. */
@@ -22,7 +25,7 @@ const STEP_BITS = 2;
 const OVERHEAD_BYTES = 256;
 
 export interface LentBuffer {
-  /** The caller must fill all of it. */
+  /** The caller must fill all of it, because it may hold the bytes of an earlier owner. */
   readonly bytes: Uint8Array;
   /** Idempotent. */
   release(): void;
@@ -48,7 +51,7 @@ class Loan implements LentBuffer {
     const memory = this.#memory;
     if (memory === undefined) return;
     this.#memory = undefined;
-    this.bytes.fill(POISON);
+    poison(this.bytes);
     this.#pool?.keep(memory, capacityFor(this.bytes.length));
   }
 }
@@ -92,6 +95,11 @@ export class BufferPool {
     free.push(memory);
     this.#freeBytes += bytes;
   }
+}
+
+function poison(bytes: Uint8Array): void {
+  if (bytes.length <= FULL_POISON_BYTES_MAX) bytes.fill(POISON);
+  else for (let at = 0; at < bytes.length; at += POISON_STRIDE) bytes[at] = POISON;
 }
 
 function capacityFor(length: number): number {
