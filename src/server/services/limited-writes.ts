@@ -38,12 +38,10 @@ const WAITING_MAX = 10_000;
 const CLEANUP_QUOTA_SHARE = 0.9;
 
 /** What an admitted write holds until it has ended. */
-interface Hold {
-  readonly limit: Limit;
-  readonly bytes: number;
-  readonly keys: number;
-  readonly updated?: readonly KeyString[];
-}
+type Hold =
+  | { readonly limit: Limit; readonly bytes: number; readonly keys: number }
+  /** The keys on whose state its admission relies. */
+  | { readonly relied: readonly KeyString[] };
 
 type Verdict =
   | Hold[]
@@ -54,8 +52,8 @@ type Verdict =
 
 export class LimitedWrites {
   readonly #core: LimitedCore;
-  /** The keys with a cleanup update in flight, which the index does not count yet. */
-  readonly #updating = new Set<KeyString>();
+  /** The `relied` keys of the writes in flight, whose changes the index does not show yet. */
+  readonly #relied = new Set<KeyString>();
   #waiting = 0;
 
   constructor(core: LimitedCore) {
@@ -151,6 +149,7 @@ export class LimitedWrites {
     const demands = [...demandsOf(changes, limits, state.store)];
     if (undecided !== undefined && demands.length > 0) return { undecided };
     let waits = false;
+    const relied = this.#guessedKeys(write, changes);
     for (const [limit, demand] of demands) {
       const allowsCleanup = view.usedBytes() + limit.pendingBytes + demand.bytes < CLEANUP_QUOTA_SHARE * view.quotaBytes;
       const exceeded = limit.exceededBy(demand, false, allowsCleanup);
@@ -159,10 +158,21 @@ export class LimitedWrites {
       if (exceeded !== undefined && !isUnsure) return { limit, error: limit.errorFor(exceeded, demand) };
       waits ||= isUnsure || limit.exceededBy(demand, true, allowsCleanup) !== undefined;
       // An update within the limit is no cleanup.
-      if (limit.exceededBy(demand, true, false) !== "bytes") demand.updated.length = 0;
-      waits ||= demand.updated.some((key) => this.#updating.has(key));
+      if (limit.exceededBy(demand, true, false) === "bytes") relied.push(...demand.updated);
     }
-    return waits ? "wait" : demands.map(([limit, { bytes, keys, updated }]) => ({ limit, bytes, keys: Math.max(0, keys), updated }));
+    if (waits || relied.some((key) => this.#relied.has(key))) return "wait";
+    return [{ relied }, ...demands.map(([limit, { bytes, keys }]) => ({ limit, bytes, keys: Math.max(0, keys) }))];
+  }
+
+  /**
+   * Concurrent writes would all get credit for the same deletion, or be judged by a comparison that
+   * the first of them changes. A range counts by its start.
+   */
+  #guessedKeys(write: Write, selected: Changes): KeyString[] {
+    const compared: KeyString[] = [];
+    const all = changesOf(write, ({ compare }) => void compared.push(...compare.map(({ key }) => keyStringOf(key))));
+    const deleted = selected.deletions.map(intervalOf).filter(({ start, end }) => this.#core.state.store.countNow(start, end) > 0);
+    return [...deleted.map(({ start }) => start), ...(all.puts.length > selected.puts.length ? compared : [])];
   }
 
   #whileHeld<T>(holds: readonly Hold[], propose: () => Promise<T>): Promise<T> {
@@ -179,17 +189,21 @@ export class LimitedWrites {
   }
 
   #take(hold: Hold): Hold {
-    hold.limit.pendingBytes += hold.bytes;
-    hold.limit.pendingKeys += hold.keys;
-    if (hold.updated !== undefined) for (const key of hold.updated) this.#updating.add(key);
+    if ("relied" in hold) for (const key of hold.relied) this.#relied.add(key);
+    else {
+      hold.limit.pendingBytes += hold.bytes;
+      hold.limit.pendingKeys += hold.keys;
+    }
     return hold;
   }
 
   #release(holds: readonly Hold[]): void {
-    for (const { limit, bytes, keys, updated } of holds) {
-      limit.pendingBytes -= bytes;
-      limit.pendingKeys -= keys;
-      if (updated !== undefined) for (const key of updated) this.#updating.delete(key);
+    for (const hold of holds) {
+      if ("relied" in hold) for (const key of hold.relied) this.#relied.delete(key);
+      else {
+        hold.limit.pendingBytes -= hold.bytes;
+        hold.limit.pendingKeys -= hold.keys;
+      }
     }
   }
 

@@ -44,15 +44,23 @@ export class Limit {
   /** The writes that this member has rejected. */
   rejections = 0;
   #full: Full | undefined;
+  /** The history that the prefix had when this member read the limit, less what was compacted since. */
+  #earlierHistoryBytes: number | undefined;
 
   constructor(meter: PrefixMeter) {
     this.meter = meter;
   }
 
   set({ bytes = Number.POSITIVE_INFINITY, keys = Number.POSITIVE_INFINITY }: PrefixLimit): this {
-    if (bytes !== this.bytesMax || keys !== this.keysMax) this.#full = undefined;
+    if (bytes !== this.bytesMax || keys !== this.keysMax) [this.#full, this.#earlierHistoryBytes] = [undefined, undefined];
     [this.bytesMax, this.keysMax] = [bytes, keys];
     return this;
+  }
+
+  /** Call it whenever the meter has been measured or has followed a compaction. */
+  onSettled(): void {
+    const historyBytes = this.meter.bytes - this.meter.currentBytes;
+    this.#earlierHistoryBytes = Math.min(historyBytes, this.#earlierHistoryBytes ?? historyBytes);
   }
 
   /** With the pending writes. */
@@ -76,7 +84,9 @@ export class Limit {
       CEILING.factor * Math.max(max, this.#full?.[what] ?? 0) + CEILING[what];
     const keysMax = demand.hasOnlyCleanupKeys && allowsCleanup ? ceiling("keys", this.keysMax) : this.keysMax;
     if (demand.keys > 0 && meter.keys + demand.keys + (countsPending ? this.pendingKeys : 0) > keysMax) return "keys";
-    const bytesMax = demand.hasOnlyCleanupBytes && allowsCleanup ? ceiling("bytes", this.bytesMax) : this.bytesMax;
+    // An operator often limits a prefix only after its history has grown.
+    const cleanupBytesMax = ceiling("bytes", this.bytesMax) + (this.#earlierHistoryBytes ?? 0);
+    const bytesMax = demand.hasOnlyCleanupBytes && allowsCleanup ? cleanupBytesMax : this.bytesMax;
     return demand.bytes > 0 && meter.bytes + demand.bytes + (countsPending ? this.pendingBytes : 0) > bytesMax ? "bytes" : undefined;
   }
 

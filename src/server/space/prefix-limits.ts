@@ -105,6 +105,7 @@ export class PrefixLimits {
         await (followed.isLoaded ? followed.store.meters.settleNext(slicer) : this.#load(state, followed, signal));
         if (slicer.due) await slicer.pause();
       }
+      for (const limit of followed.limits.values()) limit.onSettled();
       followed.busySinceMs = undefined;
     } catch (error) {
       if (!signal.aborted && !member.installer.running) member.shutdown.onError(error);

@@ -275,3 +275,45 @@ it.for(seeds(10))("members agree with a model through expiries, snapshots and re
   await restarted.ready;
   expect(await outcomeOf(restarted.client.put("a/new", ""))).toBe("prefix-limit");
 });
+
+/** Sends rounds of 50 concurrent transactions to a prefix at its limit of ten keys. Returns its keys afterwards. */
+async function keysAfter(commit: (client: EtcdClient, round: number, n: number) => Promise<unknown>): Promise<number> {
+  const etcd = await startTestEtcd();
+  onTestFinished(() => etcd.close());
+  const { client } = etcd;
+  await client.put(`${LIMITS_FOLDER}a/`, JSON.stringify({ keys: 10 }));
+  for (let n = 0; n < 10; n += 1) await client.put(`a/0-${n}`, "");
+  for (let round = 0; round < 3; round += 1) await Promise.allSettled(Array.from({ length: 50 }, (_, n) => commit(client, round, n)));
+  return client.count("a/", { prefix: true });
+}
+
+it("gives only one of several concurrent transactions credit for a deletion", async () => {
+  const replace = (client: EtcdClient, round: number, n: number): Promise<unknown> =>
+    client
+      .txn()
+      .do(op.delete(`a/0-${round}`), op.put(`a/${round + 1}-${n}`, ""))
+      .commit();
+  expect(await keysAfter(replace)).toBe(10);
+});
+
+it("judges concurrent transactions with the same comparison one after the other", async () => {
+  const lockOrPut = (client: EtcdClient, round: number, n: number): Promise<unknown> =>
+    client
+      .txn()
+      .if(compare.absent(`lock/${round}`))
+      .do(op.put(`lock/${round}`, ""))
+      .else(op.put(`a/${round + 1}-${n}`, ""))
+      .commit();
+  expect(await keysAfter(lockOrPut)).toBe(10);
+});
+
+it("accepts cleanup in a prefix whose history had exceeded the ceiling before the limit was set", async () => {
+  const etcd = await startTestEtcd();
+  onTestFinished(() => etcd.close());
+  const { client } = etcd;
+  await client.put("a/object", "x".repeat(100));
+  for (let n = 0; n < 30; n += 1) await client.put("a/hot", "x".repeat(100_000));
+  await client.put(`${LIMITS_FOLDER}a/`, JSON.stringify({ bytes: 200_000 }));
+  await client.put("a/object", "y".repeat(100));
+  await expect(client.put("a/new", "")).rejects.toMatchObject({ reason: "prefix-limit" });
+});
