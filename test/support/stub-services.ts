@@ -55,8 +55,7 @@ export function stubServices(overrides: StubOverrides = {}, options: { record?: 
     for (const [name, method] of Object.entries(methods) as [string, api.MethodDescriptor<object, object>][]) {
       const answer = replaced?.[name] ?? defaultAnswer(method);
       service[name] = (request: object, context: CallContext) => {
-        // A copy, because a service only borrows the bytes of a write.
-        if (record) calls.push({ method: method.path, request: structuredClone(request), context });
+        if (record) calls.push({ method: method.path, request, context });
         return answer(request, context);
       };
     }

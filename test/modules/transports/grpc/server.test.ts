@@ -59,13 +59,19 @@ for (const [name, transport] of [
     });
 
     it("receive the caller's request, credentials and metadata options", async () => {
-      await using server = await testGrpc({ transport });
+      const printed: string[] = [];
+      // A service only borrows the bytes of a write, so it must read them before it answers.
+      const record = (request: api.PutRequest): Promise<api.PutResponse> => {
+        printed.push(api.PutRequest.printJson(request));
+        return Promise.resolve(api.PutResponse.create());
+      };
+      await using server = await testGrpc({ transport, overrides: { kv: { put: record } } });
       await using client = new H2Client(server.port);
       await client.unary(PUT, put, { token: "Bearer t.1", authorization: "other", hasleader: "true", "client-api-version": "3.7" });
       await client.unary(PUT, put, { authorization: "Bearer t.2", hasleader: "yes" });
       await client.unary(PUT, put);
-      const [one, two, three] = server.services.calls as { request: object; context: CallContext }[];
-      expect(JSON.parse(api.PutRequest.printJson(one?.request as api.PutRequest))).toEqual({ key: btoa("k"), value: btoa("v") });
+      const [one, two, three] = server.services.calls as { context: CallContext }[];
+      expect(JSON.parse(printed[0] as string)).toEqual({ key: btoa("k"), value: btoa("v") });
       expect(one?.context).toMatchObject({ token: "t.1", requireLeader: true, clientApiVersion: "3.7", commonName: undefined });
       expect(two?.context).toMatchObject({ token: "t.2", requireLeader: false, clientApiVersion: undefined });
       expect(three?.context.token).toBeUndefined();
