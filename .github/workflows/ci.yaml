@@ -24,7 +24,7 @@ jobs:
           && '["full", "extended"]' || '["ci"]') }}
     # The release needs Debian's libraries, and some tests create namespaces and mounts.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
@@ -57,7 +57,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version-file: .node-version
       - run: npm test
       - if: ${{ !cancelled() }}
         run: npm run conformance

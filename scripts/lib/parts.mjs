@@ -17,6 +17,7 @@ const LIBRARY_LICENSES = {
   libc6: "LGPL-2.1-or-later",
   "libstdc++6": "GPL-3.0-or-later WITH GCC-exception-3.1",
   "libgcc-s1": "GPL-3.0-or-later WITH GCC-exception-3.1",
+  libatomic1: "GPL-3.0-or-later WITH GCC-exception-3.1",
   "ca-certificates": "MPL-2.0",
 };
 

@@ -2,9 +2,9 @@
 import { join } from "node:path";
 import { packageFolder } from "../release/packages.mjs";
 
-/** The oldest supported version, that of the executables, and the newest. */
+/** The oldest supported version, the previous LTS version, and that of the executables. */
 export const NODE_VERSIONS = { 20: "20.19.0", 24: "24.24.0", 26: "26.15.1" };
-export const SHIPPED_NODE = 24;
+export const SHIPPED_NODE = 26;
 
 /** Downloads that major version for Linux if necessary, and returns the path of its program. */
 export function nodeProgram(major) {

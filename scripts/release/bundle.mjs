@@ -36,7 +36,7 @@ const SETTINGS = {
   write: false,
   format: "cjs",
   platform: "node",
-  target: "node24",
+  target: "node26",
   // Names stay, for stacks of errors.
   minifyWhitespace: true,
   minifySyntax: true,

@@ -12,7 +12,7 @@ import { prependEntry, withoutSymbols } from "./elf.mjs";
 import { ENTRIES } from "./entry.mjs";
 import { packageFolder } from "./packages.mjs";
 
-const KOFFI = "3.3.4";
+const KOFFI = "3.5.1";
 /** Node's own mark of the place that tells it that a program is inside. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 

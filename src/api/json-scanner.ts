@@ -356,7 +356,7 @@ function quoteByte(c: number): string {
 /** Go's %q for bytes, one char per byte. What is not UTF-8 shows as hexadecimal bytes. */
 export function quoteGo(bytes: string): string {
   let quoted = '"';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const first = bytes.charCodeAt(at);
     const length = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
     const char = at + length > bytes.length ? undefined : utf8TextStrict(latin1Bytes(bytes.slice(at, at + length)));

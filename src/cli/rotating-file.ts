@@ -40,7 +40,7 @@ export class RotatingFile {
     const bytes = Buffer.from(text);
     if (this.#bytes > 0 && this.#bytes + bytes.length > this.#rotation.maxBytes) this.#rotate();
     try {
-      for (let done = 0; done < bytes.length; ) done += writeSync(this.#fd, bytes, done);
+      for (let done = 0; done < bytes.length;) done += writeSync(this.#fd, bytes, done);
       this.#bytes += bytes.length;
     } catch {
       this.lost += 1;

@@ -126,7 +126,7 @@ async function eachEvent(
   const { caller, deadline } = past;
   const request = api.RangeRequest.create({ ...range, countOnly: true });
   const { revision } = headerOf(await caller.unary(api.KvService.range, request, { signal: deadline.signal }, "read"));
-  for (let compacted = 0; ; ) {
+  for (let compacted = 0; ;) {
     begin();
     try {
       await follow(past, { ...range, ...wanted, startRevision: Math.max(1, compacted) }, revision, visit);

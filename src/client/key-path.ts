@@ -90,7 +90,7 @@ function parse(key: string): KeyPart[] {
 function partsOf(key: string): KeyPart[] | undefined {
   const parts: KeyPart[] = [];
   try {
-    for (PART.lastIndex = 0; PART.lastIndex < key.length; ) {
+    for (PART.lastIndex = 0; PART.lastIndex < key.length;) {
       const [, marked, text] = PART.exec(key) as RegExpExecArray;
       parts.push(marked === undefined ? decodeURIComponent(text as string) : parseMarked(marked));
     }

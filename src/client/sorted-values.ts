@@ -36,7 +36,7 @@ export class SortedValues<T> {
     const [keys, values] = [this.#keys, this.#values.slice()];
     for (const key of changed) {
       let at = 0;
-      for (let end = keys.length; at < end; ) {
+      for (let end = keys.length; at < end;) {
         const middle = (at + end) >> 1;
         if ((keys[middle] as KeyString) < key) at = middle + 1;
         else end = middle;

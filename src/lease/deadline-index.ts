@@ -115,7 +115,7 @@ function* sortKeys(group: Group): Steps<readonly KeyString[]> {
 
 function firstFrom(keys: readonly KeyString[], from: KeyString): number {
   let low = 0;
-  for (let high = keys.length; low < high; ) {
+  for (let high = keys.length; low < high;) {
     const middle = (low + high) >>> 1;
     if ((keys[middle] as KeyString) < from) low = middle + 1;
     else high = middle;

@@ -194,7 +194,7 @@ export async function* saveIndex(
   slicer: Slicer,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const block = new Block();
-  for (let next: KeyString | undefined = FIRST_KEY; next !== undefined; ) {
+  for (let next: KeyString | undefined = FIRST_KEY; next !== undefined;) {
     while (next !== undefined && !block.isFull) {
       let stoppedAt: KeyString | undefined;
       const rest = walkLeaves(index.root, next, undefined, 1, (leaf, begin, end) => {

@@ -253,7 +253,7 @@ export class StoreBrowser {
    * only when it must yield.
    */
   async #inSlices(from: KeyString, slice: (from: KeyString) => KeyString | undefined): Promise<void> {
-    for (let next: KeyString | undefined = from; next !== undefined; ) {
+    for (let next: KeyString | undefined = from; next !== undefined;) {
       next = slice(next);
       const turn = this.#turn();
       if (turn !== undefined) await turn;

@@ -1095,7 +1095,7 @@ export class Raft {
   }
 
   #sendProposals(payloads: readonly Payload[], term: Term): void {
-    for (let start = 0; start < payloads.length; ) {
+    for (let start = 0; start < payloads.length;) {
       const end = endOfMessage(payloads, start, this.#config.appendBytesMax);
       const message: Propose = { type: "propose", from: this.id, to: this.leader, term, entries: payloads.slice(start, end) };
       // Term 0 promises nothing, so it need not wait for a former leader's disk, which may be hung.

@@ -51,12 +51,7 @@ export type TraceEvent =
   | { readonly type: "quorum-lost"; readonly term: Term };
 
 export type HoldReason =
-  | "unapplied-conf-change"
-  | "snapshot-pending"
-  | "not-voter"
-  | "quarantined"
-  | "behind-reported-commit"
-  | "surveying";
+  "unapplied-conf-change" | "snapshot-pending" | "not-voter" | "quarantined" | "behind-reported-commit" | "surveying";
 
 export type IgnoreReason =
   | "malformed"

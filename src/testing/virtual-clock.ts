@@ -162,7 +162,7 @@ export class VirtualClock implements Clock {
     const longestMs = ms / (this.activity.servers === undefined ? BLIND_STEPS_MIN : STEPS_MIN);
     let idle = { ms: 0, programSteps: 0 };
     try {
-      for (let leftMs = ms; leftMs > 0; ) {
+      for (let leftMs = ms; leftMs > 0;) {
         // The first step is short, for work that the test has started without awaiting it.
         const step = this.#nextStep(leftMs === ms ? STEP_MS : longestMs);
         this.#aheadMs += Math.min(step.ms, leftMs);

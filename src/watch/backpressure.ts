@@ -57,7 +57,7 @@ export function* portionOf(
   const events: SharedEvent[] = [];
   let bytes = 0;
   let waits: Revision | undefined;
-  for (let at = 0; at < matching.length && waits === undefined; ) {
+  for (let at = 0; at < matching.length && waits === undefined;) {
     const begin = at;
     const { revision } = matching[at] as WatchEvent;
     let revisionBytes = 0;

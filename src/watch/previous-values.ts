@@ -107,7 +107,7 @@ export class PreviousValues {
   /** After a failure the events stay pending, until the member stops or replaces its store. */
   async #load(): Promise<void> {
     this.#isLoading = true;
-    for (let isUsable = true; isUsable && this.#requested.size > 0; ) {
+    for (let isUsable = true; isUsable && this.#requested.size > 0;) {
       await this.#options.yieldNow();
       isUsable = await this.#loadOldest();
     }

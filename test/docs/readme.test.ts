@@ -153,7 +153,7 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
     const interrupt = 'process.on("newListener", (name) => name === "SIGINT" && setImmediate(() => process.emit(name)));';
     writeFileSync(join(cwd, "interrupt.cjs"), interrupt);
     const options = { cwd, env: { PORT: "0" }, encoding: "utf8", timeout: 60_000 } as const;
-    const { status, stderr } = spawnSync(process.execPath, ["--require", "./interrupt.cjs", "app.mjs"], options);
+    const { status, stderr } = spawnSync(process.execPath, ["--require", join(cwd, "interrupt.cjs"), "app.mjs"], options);
     expect([status, stderr]).toEqual([0, ""]);
   });
 

@@ -35,7 +35,7 @@ export class ManualLoop {
   }
 
   async run(ms: number): Promise<void> {
-    for (const endMs = this.clock.nowMs + ms; this.clock.nowMs < endMs; ) await this.iterate();
+    for (const endMs = this.clock.nowMs + ms; this.clock.nowMs < endMs;) await this.iterate();
   }
 
   /** Starts endless work, which counts its time. */

@@ -25,16 +25,7 @@ const spareBlocks: Uint8Array[] = [];
 const SPARE_BLOCKS_MAX = 64;
 
 export type DiskEventKind =
-  | "make-directory"
-  | "create"
-  | "write"
-  | "sync"
-  | "truncate"
-  | "rename"
-  | "link"
-  | "remove"
-  | "sync-directory"
-  | "read";
+  "make-directory" | "create" | "write" | "sync" | "truncate" | "rename" | "link" | "remove" | "sync-directory" | "read";
 
 export interface DiskEvent {
   /** Counts every event of the disk from 1. */

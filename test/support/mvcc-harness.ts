@@ -193,7 +193,7 @@ export class MvccHarness {
   /** Events from `from` on, as text with the previous pair's mod revision. */
   async events(from: number): Promise<string[]> {
     const result: string[] = [];
-    for (let next = from; next <= this.store.revision; ) {
+    for (let next = from; next <= this.store.revision;) {
       const page = await this.store.history(next, this.store.revision, { revisionsMax: 2, bytesMax: 1000 });
       for (const { type, kv, previous } of page.events) {
         const before =

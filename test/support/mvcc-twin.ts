@@ -531,7 +531,7 @@ export class MvccTwin {
     const key = from % 2 === 0 ? undefined : (this.#maker.key() as KeyString);
     const limits = { revisionsMax: 1 + this.#random.below(10), bytesMax: 1 + this.#random.below(500), key };
     const events: MvccEvent[] = [];
-    for (let next = from; next <= Math.min(upTo, model.revision); ) {
+    for (let next = from; next <= Math.min(upTo, model.revision);) {
       const page = await outcomeOf(async () => await store.history(next, upTo, limits));
       if (page !== null && typeof page === "object" && "refused" in page) {
         this.#same(`history ${from} to ${upTo}`, page, expected);

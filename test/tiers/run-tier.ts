@@ -98,7 +98,7 @@ function summarize(results: readonly Result[]): Summary {
   };
 }
 
-function needsOf({ needs = [], node = 24 }: Step): Program[] {
+function needsOf({ needs = [], node = 26 }: Step): Program[] {
   return [...needs, `Node ${node}`];
 }
 
@@ -107,7 +107,7 @@ function expand(text: string, env: NodeJS.ProcessEnv): string {
 }
 
 function environmentOf(step: Step, env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  const node = env[`HOLDFAST_NODE_${step.node ?? 24}`] as string;
+  const node = env[`HOLDFAST_NODE_${step.node ?? 26}`] as string;
   const own = Object.entries(step.env ?? {}).map(([name, value]) => [name, expand(value, env)]);
   return { ...env, ...Object.fromEntries(own), HOLDFAST_NODE: node, PATH: `${dirname(node)}${delimiter}${env.PATH}` };
 }

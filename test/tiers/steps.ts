@@ -8,7 +8,7 @@ export interface Step {
   readonly seconds: number;
   /** CI skips the step without them. The other tiers also require all `RELEASE_PROGRAMS`. */
   readonly needs?: readonly Program[];
-  /** Default: 24, as in the executables. */
+  /** Default: 26, as in the executables. */
   readonly node?: 20 | 24 | 26;
   readonly env?: Readonly<Record<string, string>>;
   /** It uses one core, no port and no real time, so it can run beside another such step. */
@@ -42,12 +42,8 @@ const shapes = (...names: string[]): string => names.map((name) => `--shape ${na
 const CI: Steps = {
   typecheck: { run: "typecheck", seconds: 21 },
   lint: { run: "lint", seconds: 17 },
-  test: { run: "test", seconds: 925, node: 20 },
-  "node-24": {
-    run: "test test/modules/transports/http/streams test/modules/transports/http/gateway test/modules/transports/grpc/server test/modules/client/kv",
-    seconds: 22,
-    ...FAST_TESTS,
-  },
+  test: { run: "test", seconds: 850 },
+  "node-20": { run: "test", seconds: 97, node: 20, ...FAST_TESTS },
   conformance: { run: "conformance", seconds: 88 },
   "client-threads": { run: "conformance --filter watch", seconds: 23, ...WITH_THREAD },
   explore: { run: "suite explore --only crash,two,healing,restored,keep,lease,deposed,in-sync", seconds: 72, oneCore: true },
@@ -74,7 +70,7 @@ const FULL: Steps = {
   release: { run: "release", seconds: 202 },
   test: { run: "test", seconds: 2082 },
   "node-20": { run: "test", seconds: 135, node: 20, ...FAST_TESTS },
-  "node-26": { run: "test", seconds: 200, node: 26, ...FAST_TESTS },
+  "node-24": { run: "test", seconds: 200, node: 24, ...FAST_TESTS },
   conformance: { run: "conformance", seconds: 63 },
   "conformance-three": { run: "conformance --three", seconds: 229, ...WITH_THREAD },
   "client-threads": { run: "conformance", seconds: 95, ...WITH_THREAD },

@@ -107,7 +107,7 @@ async function foldersOf(browser: StoreBrowser, kind: Folder["kind"]): Promise<F
     length: marker.length,
   };
   const folders: Folder[] = [];
-  for (let from = "" as KeyString; folders.length < FOLDERS_MAX; ) {
+  for (let from = "" as KeyString; folders.length < FOLDERS_MAX;) {
     const [key] = (await browser.search(from, OPEN_END, part, 1, () => false)).keys;
     if (key === undefined) break;
     const prefix = key.slice(0, key.indexOf("/", key.indexOf(marker) + marker.length) + 1) as KeyString;

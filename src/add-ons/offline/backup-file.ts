@@ -34,7 +34,7 @@ export async function checkDigest(source: BoltSource, options: { required: boole
   }
   const end = source.sizeBytes - DIGEST_BYTES;
   const digest = createHash("sha256");
-  for (let at = 0; at < end; ) {
+  for (let at = 0; at < end;) {
     const bytes = await source.read(at, Math.min(READ_BYTES, end - at));
     if (bytes.byteLength === 0) throw new BackupRefusedError("the file became shorter");
     digest.update(bytes);

@@ -107,7 +107,7 @@ function writes(messages: number, length: number): Script {
   return ({ memory, wake, asleep }) => {
     const writer = new RingWriter(memory, wake);
     for (let i = 0; i < messages; i += 1) {
-      for (let rest = length; rest > 0; ) {
+      for (let rest = length; rest > 0;) {
         const written = writer.write(new Uint8Array(rest));
         rest -= written;
         if (rest > 0) asleep();
@@ -119,7 +119,7 @@ function writes(messages: number, length: number): Script {
 function reads(total: number, Reader = RingReader): Script {
   return ({ memory, wake, asleep }) => {
     const reader = new Reader(memory, wake);
-    for (let left = total; left > 0; ) {
+    for (let left = total; left > 0;) {
       const bytes = reader.read();
       if (bytes !== undefined) left -= bytes.length;
       else if (reader.sleep()) asleep();
@@ -153,7 +153,7 @@ describe("a ring", () => {
     const sent = Uint8Array.from({ length: 100 }, (_, i) => i);
     const got: number[] = [];
     expect(reader.read()).toBeUndefined();
-    for (let at = 0; at < sent.length; ) {
+    for (let at = 0; at < sent.length;) {
       at += writer.write(sent.subarray(at, at + 7));
       at += writer.write(sent.subarray(at));
       got.push(...(reader.read() ?? []));

@@ -72,7 +72,7 @@ class ThreadedHash implements StreamHash {
   }
 
   async update(bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const part = bytes.subarray(at, at + SLOT_BYTES - this.#used);
       this.#ring.set(part, this.#slot * SLOT_BYTES + this.#used);
       this.#used += part.length;

@@ -96,7 +96,7 @@ function parseValue(spec: FlagSpec, text: string): Value {
 /** One line of comma-separated values; double quotes keep commas together. */
 function splitCsv(text: string): string[] {
   const fields: string[] = [];
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     let end: number;
     if (text[at] === '"') {
       let field = "";

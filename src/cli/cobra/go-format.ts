@@ -17,7 +17,7 @@ const PRINTABLE = /[\p{L}\p{M}\p{N}\p{P}\p{S} ]/u;
 export function quoted(bytes: Uint8Array | string): string {
   const data = typeof bytes === "string" ? Buffer.from(bytes, "utf8") : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   let text = '"';
-  for (let at = 0; at < data.length; ) {
+  for (let at = 0; at < data.length;) {
     const length = characterLength(data, at);
     if (length === 0) {
       text += `\\x${hexByte(data[at] as number)}`;

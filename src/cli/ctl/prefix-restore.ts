@@ -91,7 +91,7 @@ export class PrefixRestore {
       if (lease !== 0n && !grants.has(lease)) grants.set(lease, this.#grant(lease, ttlOf(lease)));
       if (!(await this.#write(difference, await grants.get(lease)))) conflicts.push(difference);
     };
-    for (let at = 0; at < differences.length; ) {
+    for (let at = 0; at < differences.length;) {
       onDone(at);
       const batch = batchAt(differences, at);
       at += batch.length;
@@ -110,7 +110,7 @@ export class PrefixRestore {
 
   /** Each page is read at the newest revision, so a compaction cannot interrupt the comparison. */
   async *#current(): AsyncGenerator<api.KeyValue, void, undefined> {
-    for (let { key } = this.#range; ; ) {
+    for (let { key } = this.#range; ;) {
       const request = api.RangeRequest.create({ ...this.#range, key, limit: PAGE_KEYS });
       const { kvs, more } = await this.#client.call(api.KvService.range, request, this.#options);
       yield* kvs;

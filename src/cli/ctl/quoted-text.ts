@@ -15,7 +15,7 @@ export function takeQuoted(line: string): { bytes: Uint8Array; rest: string } | 
   }
   if (!text.startsWith('"')) return undefined;
   const pieces: Buffer[] = [];
-  for (let at = 1; at < text.length; ) {
+  for (let at = 1; at < text.length;) {
     const character = String.fromCodePoint(text.codePointAt(at) as number);
     if (character === '"') return { bytes: Buffer.concat(pieces), rest: text.slice(at + 1) };
     if (character !== "\\") {

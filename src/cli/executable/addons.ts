@@ -22,7 +22,7 @@ function load(name: string): unknown {
   const fd = takeMemoryFile(name);
   try {
     const bytes = asset(`addons/${name}.node`);
-    for (let at = 0; at < bytes.length; ) at += writeSync(fd, bytes, at);
+    for (let at = 0; at < bytes.length;) at += writeSync(fd, bytes, at);
     const module = { exports: {} };
     process.dlopen(module, `${DESCRIPTORS}/${fd}`);
     return module.exports;

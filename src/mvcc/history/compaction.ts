@@ -189,7 +189,7 @@ export class Compactor {
     const slicer = new Slicer(this.#options);
     const walk = walkChanges(rows, { gte: rowKey(unhashed.main, unhashed.sub), lt: rowKeyFrom(job.revision + 1) });
     try {
-      for (let left = rowsMax; left > 0 && job.unhashed !== undefined; ) {
+      for (let left = rowsMax; left > 0 && job.unhashed !== undefined;) {
         const chunk = await walk.next(Math.min(left, READ_ROWS), READ_BYTES);
         if (chunk.length === 0) job.unhashed = undefined;
         for (const [key, value] of chunk) {

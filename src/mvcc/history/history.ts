@@ -153,7 +153,7 @@ async function readRows(
   slicer: Slicer,
 ): Promise<Revision> {
   const lt = rowKeyFrom(upTo + 1);
-  for (let gte = rowKeyFrom(from); ; ) {
+  for (let gte = rowKeyFrom(from); ;) {
     // An iterator that is read twice decompresses a megabyte ahead, which a page would discard.
     const walk = walkChanges(parts.rows, { gte, lt });
     const chunk = await walk.next(page.rowsToRead, page.bytesToRead).finally(() => walk.close());

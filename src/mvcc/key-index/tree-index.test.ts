@@ -76,13 +76,13 @@ function listOf(positions: PositionList): [KeyString, Change][] {
 
 function collect(index: TreeIndex, from: KeyString, to: KeyString | undefined, revision: number, keysMax: number): [KeyString, Change][] {
   const positions = new PositionList();
-  for (let at: KeyString | undefined = from; at !== undefined; ) at = index.collectSlice(at, to, revision, positions, NEWEST, keysMax);
+  for (let at: KeyString | undefined = from; at !== undefined;) at = index.collectSlice(at, to, revision, positions, NEWEST, keysMax);
   return listOf(positions);
 }
 
 function countAt(index: TreeIndex, from: KeyString, to: KeyString | undefined, revision: number, leavesMax: number): number {
   index.counted = 0;
-  for (let at: KeyString | undefined = from; at !== undefined; ) at = index.countSlice(at, to, revision, leavesMax);
+  for (let at: KeyString | undefined = from; at !== undefined;) at = index.countSlice(at, to, revision, leavesMax);
   return index.counted;
 }
 
@@ -298,7 +298,7 @@ describe("TreeIndex", () => {
     const expected = collect(index, keyOf(0), undefined, revision, 100_000);
     const at = revision;
     const positions = new PositionList();
-    for (let from: KeyString | undefined = keyOf(0); from !== undefined; ) {
+    for (let from: KeyString | undefined = keyOf(0); from !== undefined;) {
       from = index.collectSlice(from, undefined, at, positions, NEWEST, 100);
       for (let i = 0; i < 200; i += 1) {
         revision += 1;

@@ -79,7 +79,7 @@ class CompareScan {
   readonly #isOpen = ({ guard }: Check): boolean => !this.failed.has(guard);
 
   async #scan({ from, to, checks }: Span, byRow: boolean): Promise<void> {
-    for (let next: KeyString | undefined = from; next !== undefined && checks.some(this.#isOpen); ) {
+    for (let next: KeyString | undefined = from; next !== undefined && checks.some(this.#isOpen);) {
       const positions = new PositionList();
       const length: number = byRow ? this.#rowsFitting(next, to) : LOAD_CHUNK_ROWS;
       next = this.#parts.index.collectSlice(next, to, this.#revision, positions, length, LOAD_CHUNK_ROWS);

@@ -151,7 +151,7 @@ export class LongTxn extends WriteTxn {
     const prevKvs = (request.prevKv && this.isAnswered ? (await this.#readMany(all, NEWEST, 0))?.kvs : undefined) ?? [];
     const list = this.#beginDeleting();
     const removed = { push: (key: KeyString, main: number, sub: number): void => this.#deleted(list, key, main, sub) };
-    for (let next: KeyString | undefined = from; next !== undefined; ) {
+    for (let next: KeyString | undefined = from; next !== undefined;) {
       const end = index.keyAhead(next, to, DELETE_KEYS);
       index.removeRange(next, end ?? to, this.before + 1, this.count, removed);
       next = end;

@@ -261,7 +261,7 @@ export class RangeCursor {
   async #countFrom(from: KeyString, slicer: Slicer): Promise<number> {
     const { index } = this.#parts;
     let counted = 0;
-    for (let next: KeyString | undefined = from; next !== undefined; ) {
+    for (let next: KeyString | undefined = from; next !== undefined;) {
       index.counted = 0;
       next = index.countSlice(next, this.#range.to, this.revision, COUNT_LEAVES);
       counted += index.counted;

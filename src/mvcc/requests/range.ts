@@ -230,7 +230,7 @@ export class RangeRead {
       while (!this.#countStep(COUNT_LEAVES)) if (slicer.due) await slicer.pause();
       return this.#response(headerRevision, this.#counted, []);
     }
-    for (let isWalked = false; !isWalked; ) {
+    for (let isWalked = false; !isWalked;) {
       isWalked = this.#walk(this.#fetchMax, WALK_KEYS);
       budget.scratch(this.#positions.bytes);
       // A response that will be too large need not be walked to its end.

@@ -201,7 +201,7 @@ export class Stretch {
     let gaps: Gaps | undefined;
     let runs = 0;
     let cached = 0;
-    for (let i = 0; i < length; ) {
+    for (let i = 0; i < length;) {
       const place = places[i] as number;
       const from = at + (this.#starts[i] as number);
       if (place !== 0) {

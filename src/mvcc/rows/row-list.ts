@@ -82,7 +82,7 @@ export class RowList {
     const first = (main % PAGE_REVISIONS) * SUBS;
     const pages: Page[] = [];
     let digest = 0;
-    for (let sub = 0; sub < count; ) {
+    for (let sub = 0; sub < count;) {
       if (sub > 0) yield;
       const page = pageOf(main, PAGE_END, NO_ENTRIES);
       page.first = first + sub;

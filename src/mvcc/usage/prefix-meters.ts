@@ -157,7 +157,7 @@ export class PrefixMeters {
   #innermost(key: KeyString): Meter | undefined {
     const prefixes = this.#prefixes;
     let low = 0;
-    for (let high = prefixes.length; low < high; ) {
+    for (let high = prefixes.length; low < high;) {
       const middle = (low + high) >>> 1;
       if ((prefixes[middle] as KeyString) <= key) low = middle + 1;
       else high = middle;

@@ -67,7 +67,7 @@ export async function walkUsage(
     return stoppedAt !== undefined;
   }
 
-  for (let next: KeyString | undefined = from; next !== undefined; ) {
+  for (let next: KeyString | undefined = from; next !== undefined;) {
     rowsLeft = STEP_ROWS;
     stoppedAt = undefined;
     next = walkLeaves(index.root, next, to, STEP_LEAVES, addLeaf) ?? stoppedAt;

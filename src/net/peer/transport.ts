@@ -89,15 +89,7 @@ export type PeerKind = "holdfast" | "etcd";
  * "autopilot", "vitals" and "join", which are between our own members.
  */
 export type PeerRequestKind =
-  | "lease-renew"
-  | "lease-time-to-live"
-  | "member-promote"
-  | "hash-kv"
-  | "status"
-  | "progress-reset"
-  | "autopilot"
-  | "vitals"
-  | "join";
+  "lease-renew" | "lease-time-to-live" | "member-promote" | "hash-kv" | "status" | "progress-reset" | "autopilot" | "vitals" | "join";
 
 export interface PeerRequestOptions {
   /** A cheaper equivalent of `signal`, for code that only listens for the abort. */

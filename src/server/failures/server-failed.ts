@@ -13,15 +13,7 @@ import { EtcdError, GrpcCode } from "../../base/errors.ts";
  * - "duplicate": another process runs as this member.
  */
 export type FailureReason =
-  | "space"
-  | "descriptors"
-  | "storage"
-  | "invariant"
-  | "removed"
-  | "replaced"
-  | "state-lost"
-  | "other-history"
-  | "duplicate";
+  "space" | "descriptors" | "storage" | "invariant" | "removed" | "replaced" | "state-lost" | "other-history" | "duplicate";
 
 export class ServerFailedError extends EtcdError {
   readonly failure: FailureReason;

@@ -35,7 +35,7 @@ export function excludesLeader({ memberId, raft, isLeader, state }: OwnData, { f
 }
 
 function mayChangeConfAfter(log: LogView, index: LogIndex): boolean {
-  for (let from = index + 1; from <= log.last; ) {
+  for (let from = index + 1; from <= log.last;) {
     const entries = log.slice(from, log.last + 1, SCAN_BYTES);
     // Undefined while a snapshot is being installed.
     if (entries === undefined || entries.some(({ type }) => type === "conf-change")) return true;

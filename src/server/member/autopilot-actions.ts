@@ -4,14 +4,7 @@ import type { LogFields, Logger } from "../../base/logger.ts";
 
 /** The `action` label of `holdfast_autopilot_actions_total`. */
 export type AutopilotActionKind =
-  | "compact"
-  | "clear-alarm"
-  | "add-standby"
-  | "promote"
-  | "demote"
-  | "update"
-  | "remove"
-  | "transfer-leadership";
+  "compact" | "clear-alarm" | "add-standby" | "promote" | "demote" | "update" | "remove" | "transfer-leadership";
 
 export interface AutopilotAction {
   /** Wall-clock time. */

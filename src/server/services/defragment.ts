@@ -44,7 +44,7 @@ export function createDefragment(core: DefragmentCore, deps: DefragmentDependenc
     logger.info({}, "starting defragment");
     try {
       // A snapshot may replace the store, and have a compaction pending too.
-      for (let isErased = false; !isErased; ) isErased = await erase(await core.reading(undefined, usable));
+      for (let isErased = false; !isErased;) isErased = await erase(await core.reading(undefined, usable));
       logger.info({ took: formatDurationMs(Math.round(clock.monotonicMs() - startMs)) }, "finished defragment");
     } catch (error) {
       logger.warn({ error: String(error) }, "failed to defragment");

@@ -107,7 +107,7 @@ export class LimitedWrites {
     const decided = new Map<api.TxnRequest, boolean>();
     this.#waiting += 1;
     try {
-      for (let isCurrent = false; holds === undefined; ) {
+      for (let isCurrent = false; holds === undefined;) {
         const verdict = this.#judge(write, decided);
         if (Array.isArray(verdict)) holds = verdict.map((hold) => this.#take(hold));
         else if (verdict === "wait") {

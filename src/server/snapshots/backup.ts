@@ -86,7 +86,7 @@ export async function* blobsOf(
   let used = 0;
   const full = function* (pages: readonly Uint8Array[]): Generator<Uint8Array, void, undefined> {
     for (const page of pages) {
-      for (let at = 0; at < page.length; ) {
+      for (let at = 0; at < page.length;) {
         const part = page.subarray(at, at + BLOB_BYTES - used);
         at += part.length;
         if (part.length === BLOB_BYTES) {

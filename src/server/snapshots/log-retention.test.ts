@@ -85,7 +85,7 @@ test("the entries after a snapshot outlast a long transfer, installation and cat
   expect(readdirSync(directory)).toEqual([]);
   expect(storage.term(19)).toBeUndefined();
   // The receiver gains on the leader, slowly.
-  for (receiver.match = 20; receiver.match < written.length; ) {
+  for (receiver.match = 20; receiver.match < written.length;) {
     const from: LogIndex = receiver.match + 1;
     expect(storage.term(from - 1)).toBe(written[from - 2]?.term);
     const entries = await loaded(storage, from, written.length + 1, 1500);

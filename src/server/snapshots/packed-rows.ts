@@ -35,7 +35,7 @@ export class PackedRows {
   *slices(): Generator<BackendRow[], void, undefined> {
     for (const piece of [...this.#pieces, this.#open.subarray(0, this.#used)]) {
       const rows: BackendRow[] = [];
-      for (let at = 0; at < piece.length; ) {
+      for (let at = 0; at < piece.length;) {
         const value = at + PREFIX_BYTES + readUint32(piece, at);
         const end = value + readUint32(piece, at + 4);
         rows.push([piece.subarray(at + PREFIX_BYTES, value), piece.subarray(value, end)]);

@@ -41,7 +41,7 @@ async function* filesIn(disk: Disk, directory: string): AsyncGenerator<string, v
 async function lastingFault({ deps }: BootstrapOptions, path: string): Promise<Error | undefined> {
   const file = await deps.disk.open(path, { readOnly: true });
   try {
-    for (let [position, retries] = [0, 0]; ; ) {
+    for (let [position, retries] = [0, 0]; ;) {
       try {
         if ((await file.read(position, READ_BYTES)).length < READ_BYTES) return undefined;
         [position, retries] = [position + READ_BYTES, 0];

@@ -66,7 +66,7 @@ async function attempt(given: BootstrapOptions): Promise<MemberData | "inspect-a
     if (config.forceNewCluster && !config.inMemory && isEmpty(directory))
       deps.logger.warn({}, "--force-new-cluster is set, but there is no data yet; ignoring it");
     const preparation = new Preparation(options, applicant);
-    for (let responses: Responses = {}; ; ) {
+    for (let responses: Responses = {}; ;) {
       const plan = decide(settings, directory, responses);
       if (plan.kind === "wait") responses = { ...responses, ...(await inquire(options, plan.question)) };
       else if (plan.kind === "prepare") responses = { ...responses, ...(await preparation.take(plan.step)) };

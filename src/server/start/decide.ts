@@ -64,9 +64,7 @@ export type Plan =
 export type PlanOf<Kind> = Extract<Plan, { kind: Kind }>;
 
 export type PlanName =
-  | Exclude<Plan["kind"], "clear" | "recover">
-  | `clear ${PlanOf<"clear">["leftovers"]}`
-  | `recover ${PlanOf<"recover">["step"]}`;
+  Exclude<Plan["kind"], "clear" | "recover"> | `clear ${PlanOf<"clear">["leftovers"]}` | `recover ${PlanOf<"recover">["step"]}`;
 
 export function nameOf(plan: Plan): PlanName {
   return plan.kind === "clear" ? `clear ${plan.leftovers}` : plan.kind === "recover" ? `recover ${plan.step}` : plan.kind;

@@ -44,7 +44,7 @@ export class BlockWriter {
     const buffer = this.#buffer;
     if (offset === 0) this.#keptBytes = 0;
     assert(offset % BLOCK_BYTES === this.#keptBytes, "a WAL record does not follow the previous one", { offset });
-    for (let done = 0; done < record.length; ) {
+    for (let done = 0; done < record.length;) {
       const position = offset + done - this.#keptBytes;
       const length = Math.min(record.length - done, BUFFER_BYTES - this.#keptBytes);
       const end = this.#keptBytes + length;

@@ -10,7 +10,7 @@ class Content {
 
   read(position: number, length: number): Uint8Array {
     const bytes = new Uint8Array(Math.max(0, Math.min(length, this.sizeBytes - position)));
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const at = position + done;
       const within = at % BLOCK_BYTES;
       const count = Math.min(BLOCK_BYTES - within, bytes.length - done);
@@ -22,7 +22,7 @@ class Content {
   }
 
   write(position: number, bytes: Uint8Array): void {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const at = position + done;
       const within = at % BLOCK_BYTES;
       const count = Math.min(BLOCK_BYTES - within, bytes.length - done);

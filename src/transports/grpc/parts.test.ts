@@ -56,7 +56,7 @@ describe("messages", () => {
         let from = 0;
         for (const cut of [...cuts, bytes.byteLength]) {
           const to = Math.min(bytes.byteLength, from + cut);
-          for (let at = from; at < to; ) {
+          for (let at = from; at < to;) {
             at = read.read(bytes, at, to);
             if (read.complete) found.push([read.takeMessage(), read.flag]);
           }

@@ -165,7 +165,7 @@ function isLargeWatchResponse(message: object): message is WatchResponse {
 }
 
 async function sendAll(call: GrpcCall, pieces: readonly Uint8Array[], writable: () => Promise<void>, running: RunningCall): Promise<void> {
-  for (let at = 0; at < pieces.length && !running.over; ) {
+  for (let at = 0; at < pieces.length && !running.over;) {
     const from = at;
     for (let some = 0; at < pieces.length && some < BATCH_BYTES; at += 1) some += (pieces[at] as Uint8Array).length;
     if (!call.sendPieces(pieces.slice(from, at))) await writable();

@@ -74,7 +74,7 @@ async function openIndexesByHand(project: string, file: string): Promise<Users> 
       if (!(await atomic.commit()).ok) throw duplicate();
     },
     async update(id, change) {
-      for (let entry = await kv.get(["users", id]); entry.value !== null; ) {
+      for (let entry = await kv.get(["users", id]); entry.value !== null;) {
         const [old, user, atomic] = [entry.value, change(entry.value), kv.atomic().check(entry)];
         if (user.email !== old.email) atomic.check(absent("emails", user.email)).delete(["emails", old.email]);
         if (user.team !== old.team) atomic.delete(["teams", old.team, id]);

@@ -229,7 +229,7 @@ async function standStill(): Promise<void> {
       "late heartbeats": "etcd_server_heartbeat_send_failures_total",
     };
     const before = await Promise.all(Object.values(names).map(counted));
-    for (const endMs = performance.now() + 10_000; performance.now() < endMs; );
+    for (const endMs = performance.now() + 10_000; performance.now() < endMs;);
     for (const [i, [what, name]] of Object.entries(names).entries())
       note(`${what} while the program blocks for 10 s, in a thread`, "", (await counted(name)) - (before[i] as number));
   } finally {

@@ -112,7 +112,7 @@ export const smallValues: Scenario = {
     const { connection } = server;
     let listed = 0;
     const listSeconds = await secondsOf(async () => {
-      for (let key: Buffer | undefined = ALL_KEYS.key; key !== undefined; ) {
+      for (let key: Buffer | undefined = ALL_KEYS.key; key !== undefined;) {
         const page = await range(connection, { ...ALL_KEYS, key, limit: PAGE });
         listed += page.length;
         key = page.next;

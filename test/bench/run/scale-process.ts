@@ -196,7 +196,7 @@ async function lease(job: LeaseJob): Promise<ScaleAnswer> {
   const periodMs = (job.ttl * 1000) / 3;
   const renew = async (): Promise<void> => {
     const begin = performance.now();
-    for (let sent = 0; !ended; ) {
+    for (let sent = 0; !ended;) {
       const due = Math.floor(((performance.now() - begin) * ids.length) / periodMs);
       for (; sent < due; sent += 1) {
         const n = sent % ids.length;

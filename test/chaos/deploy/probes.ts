@@ -31,7 +31,7 @@ export async function runProbe(container: Container, { httpGet, timeoutSeconds }
  */
 export async function untilKilled(container: Container, sigterm: AbortSignal): Promise<string | undefined> {
   let name: keyof typeof PROBES = "startupProbe";
-  for (let failures = 0; !sigterm.aborted; ) {
+  for (let failures = 0; !sigterm.aborted;) {
     const probe: Probe = PROBES[name];
     const due = container.sleep(1000 * probe.periodSeconds);
     const failure = await runProbe(container, probe);

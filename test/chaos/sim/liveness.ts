@@ -120,7 +120,7 @@ export class Liveness {
     if (world.backup !== undefined) await world.backup.check();
     // Watchers have what their members have. A member that had given up can still heal meanwhile.
     const damaged = (): number => world.machines.filter((machine) => machine.damaged).length;
-    for (let before = Number.POSITIVE_INFINITY; damaged() < before; ) {
+    for (let before = Number.POSITIVE_INFINITY; damaged() < before;) {
       before = damaged();
       await world.sleep(Math.max(2000, 2 * plan.settings.electionMs));
     }
@@ -377,7 +377,7 @@ export class Liveness {
     const end = world.now + this.#catchUpMs;
     // The leader's own log grows by its retries, which is no progress.
     const progress = (): number => position() - Math.max(...matches());
-    for (let before = Number.NEGATIVE_INFINITY; progress() > before && world.now < end; ) {
+    for (let before = Number.NEGATIVE_INFINITY; progress() > before && world.now < end;) {
       before = progress();
       if (await world.until(() => this.#followed(leader), 10 * this.#electionMs, 100)) return true;
     }

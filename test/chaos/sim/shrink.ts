@@ -32,7 +32,7 @@ export async function shrink(plan: Plan, check: string, options: ShrinkOptions):
   for (const list of ["operator", "faults", "clients"] as const) {
     // Halves, quarters, ... down to one at a time.
     for (let size = Math.ceil(best[list].length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-      for (let from = 0; from < best[list].length; ) {
+      for (let from = 0; from < best[list].length;) {
         const kept = [...best[list].slice(0, from), ...best[list].slice(from + size)];
         if (list === "clients" && kept.length === 0) break;
         if (!(await fails({ ...best, [list]: kept }))) from += size;

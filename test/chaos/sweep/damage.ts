@@ -470,7 +470,7 @@ function coversTheEnd(image: Image, path: string, at: number): boolean {
   const bytes = image.disk.peek(path);
   const seed = seedOfHead(bytes.subarray(HEADER_BYTES));
   let lastGroup = 0;
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const header = decodeHeader(bytes.subarray(offset, offset + HEADER_BYTES), seed);
     if (header === undefined) break;
     if (header.type === "group") lastGroup = offset;

@@ -100,7 +100,7 @@ export function makeWorkload(count: number, seed = 3, isMostlyLarge = false): Wo
   const steps: Operation[][] = [];
   const states = [model.text()];
   const history = new Map([[1, ""]]);
-  for (let done = 0; done < count; ) {
+  for (let done = 0; done < count;) {
     const together = Math.min(count - done, random.chance({ of: 1, outOf: 3 }) ? 2 + random.below(4) : 1);
     const step: Operation[] = [];
     const used = new Set<string>();

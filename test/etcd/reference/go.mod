@@ -1,7 +1,7 @@
 // Pins etcd's published programs. .ci/build-etcd builds them.
 module holdfast/etcd
 
-go 1.26.0
+go 1.27.0
 
 tool go.etcd.io/etcd/server/v3
 

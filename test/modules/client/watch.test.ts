@@ -16,7 +16,7 @@ import { type Faults, failureOf, faultyMembers, WAYS } from "./support.ts";
 /** Batches until `count` events have come. */
 async function take(watcher: Watcher, count: number): Promise<WatchBatch[]> {
   const batches: WatchBatch[] = [];
-  for (let events = 0; events < count; ) {
+  for (let events = 0; events < count;) {
     const { done, value } = await watcher.next();
     if (done === true) throw new Error("the watch ended early");
     batches.push(value);

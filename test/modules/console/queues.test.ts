@@ -336,7 +336,7 @@ it("cancels the jobs of a blocked key in batches, and runs none of them", async 
   await Promise.all([queue.add("unordered", { key }), queue.add("delayed", { key, delayMs: HOUR_MS })]);
   await queue.add("", { key: "other", delayMs: HOUR_MS });
   const counts: unknown[] = [];
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const { txn, next } = await request("cancelKeyTxn", { ...name, key: utf8(key) });
     await succeeds(txn);
     counts.push(await queue.counts());

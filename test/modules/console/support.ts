@@ -36,7 +36,7 @@ export async function allPages<Answer extends { readonly next?: string }>(
   page: (from: string | undefined) => Promise<Answer>,
 ): Promise<Answer[]> {
   const pages: Answer[] = [];
-  for (let from: string | undefined; ; ) {
+  for (let from: string | undefined; ;) {
     const answer = await page(from);
     pages.push(answer);
     from = answer.next;

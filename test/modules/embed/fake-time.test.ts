@@ -42,7 +42,7 @@ describe("with fake timers", () => {
     await Promise.all([first, queue.add("2")]);
     const seen: string[] = [];
     await using _worker = queue.work(({ value }) => seen.push(value), { concurrency: 2 });
-    for (let counts = await queue.counts(); counts.waiting + counts.delayed + counts.active > 0; ) counts = await queue.counts();
+    for (let counts = await queue.counts(); counts.waiting + counts.delayed + counts.active > 0;) counts = await queue.counts();
     expect(seen).toEqual(["1", "2"]);
   });
 

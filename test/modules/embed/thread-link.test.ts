@@ -46,7 +46,7 @@ describe("a link between threads", () => {
       worker.on("message", () => link.woken());
       const random = seededRandom(1);
       const all = amount(10_000);
-      for (let sent = 0; sent < all; ) {
+      for (let sent = 0; sent < all;) {
         for (let burst = random.below(50); burst >= 0 && sent < all; burst -= 1) {
           const size = length(random);
           sizes.push(size);

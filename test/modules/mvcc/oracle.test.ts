@@ -169,7 +169,7 @@ class Pair {
       async () => {
         this.store.compact(request, this.#batch);
         await this.flush();
-        for (let done = false; !done; ) {
+        for (let done = false; !done;) {
           const batch = createBatch();
           done = await this.store.compactSlice(() => batch, 100);
           await this.backend.write(batch);

@@ -138,7 +138,7 @@ describe("the store browser", () => {
       expect(expected.length).toBeGreaterThanOrEqual(least / (range === ALL ? 1 : 8));
       const found: string[] = [];
       await looking(newest, async (browser) => {
-        for (let next: KeyString | undefined = range[0]; next !== undefined; ) {
+        for (let next: KeyString | undefined = range[0]; next !== undefined;) {
           const page = await browser.search(next, range[1], part, 40, () => false);
           expect(page.keys.length).toBeLessThanOrEqual(40);
           found.push(...page.keys);
@@ -176,7 +176,7 @@ describe("the store browser", () => {
       for (const { key, revision } of changesIn(range, COMPACTED, newest)) if (!there.has(key)) expected.set(key, revision);
       const found: [string, number][] = [];
       await looking(0, async (browser) => {
-        for (let next: KeyString | undefined = range[0]; next !== undefined; ) {
+        for (let next: KeyString | undefined = range[0]; next !== undefined;) {
           const page = await browser.deleted(next, range[1], 9, () => false);
           for (const { deleted, last } of page.keys) {
             found.push([last.key, deleted]);
@@ -195,7 +195,7 @@ describe("the store browser", () => {
     for (const range of RANGES) {
       const found: [number, number][] = [];
       await looking(0, async (browser) => {
-        for (let upTo = newest; ; ) {
+        for (let upTo = newest; ;) {
           const { groups, reached } = await browser.changes(...range, { after: 0, upTo }, 20, 3);
           for (const { main, count, changes } of groups) {
             found.push([main, count]);

@@ -914,7 +914,7 @@ describe("rows", () => {
     await h.flush();
     expect(h.store.bytesInUse).toBe(expected());
     h.compact(h.store.revision - 3);
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       await h.flush();
       done = await h.compactSlice(5);
       expect(h.store.bytesInUse).toBe(expected());
@@ -1053,7 +1053,7 @@ describe("compaction", () => {
     }
     h.compact(h.store.revision - 1);
     await h.flush();
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       const before = h.batch;
       const slice = h.store.compactSlice(() => h.batch, 7);
       // The batch that was open at the call is written and replaced while the slice reads.
@@ -1091,7 +1091,7 @@ describe("hashes", () => {
     h.compact(target);
     const before = await Promise.all(revisions.map(async (r) => await h.store.hashByRevision(r)));
     await h.flush();
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       expect(await Promise.all(revisions.map(async (r) => await h.store.hashByRevision(r)))).toEqual(before);
       const slice = h.compactSlice(17);
       expect(await Promise.all(revisions.slice(1).map(async (r) => await h.store.hashByRevision(r)))).toEqual(before.slice(1));

@@ -70,7 +70,7 @@ function receiverIn(into: string): StateReceiver {
 
 async function write(backend: Backend, rows: number, seed: number): Promise<void> {
   const random = seededRandom(seed);
-  for (let done = 0; done < rows; ) {
+  for (let done = 0; done < rows;) {
     const batch = createBatch();
     for (let i = 0; i < 1000 && done < rows; i++, done++) {
       const key = Buffer.alloc(17, RowSpace.revision);

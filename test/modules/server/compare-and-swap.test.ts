@@ -62,7 +62,7 @@ it("contending compare-and-swap clients all succeed, with few failed proposals",
   const each = 5;
   const count = async (): Promise<void> => {
     let known = seen.revision;
-    for (let done = 0; done < each; ) {
+    for (let done = 0; done < each;) {
       const { succeeded, header } = await swap(known);
       known = header?.revision ?? 0;
       if (succeeded) done += 1;

@@ -232,7 +232,7 @@ it.for(seeds(10))("members agree with a model through expiries, snapshots and re
   );
   let modelled = 1;
   const follow = async (): Promise<void> => {
-    for (const revision = await client.revision(); modelled < revision; )
+    for (const revision = await client.revision(); modelled < revision;)
       for (const { kv } of (await session.next())?.flatMap(({ events }) => events) ?? []) {
         model.add(kv as api.KeyValue);
         modelled = kv?.modRevision ?? 0;

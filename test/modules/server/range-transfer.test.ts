@@ -84,7 +84,7 @@ async function receive(method: typeof RANGE | typeof RANGE_STREAM, stream: Clien
   if (!stream.destroyed) await new Promise((resolve) => stream.on("close", resolve));
   const bytes = Buffer.concat(chunks);
   const kvs: api.KeyValue[] = [];
-  for (let at = 0; at + PREFIX_BYTES <= bytes.length && at + PREFIX_BYTES + lengthIn(bytes, at) <= bytes.length; ) {
+  for (let at = 0; at + PREFIX_BYTES <= bytes.length && at + PREFIX_BYTES + lengthIn(bytes, at) <= bytes.length;) {
     const message = bytes.subarray(at + PREFIX_BYTES, at + PREFIX_BYTES + lengthIn(bytes, at));
     kvs.push(
       ...((method === RANGE ? api.RangeResponse.decode(message) : api.RangeStreamResponse.decode(message).rangeResponse)?.kvs ?? []),

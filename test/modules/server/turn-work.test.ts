@@ -52,7 +52,7 @@ async function revision(): Promise<number> {
 async function watch(create: Partial<api.WatchCreateRequest>, events: number): Promise<void> {
   const session = member.services.watch.watch({});
   session.send(api.WatchRequest.create({ createRequest: api.WatchCreateRequest.create({ ...ALL, ...create }) }));
-  for (let seen = 0; seen < events; ) for (const one of (await session.next()) ?? []) seen += one.events.length;
+  for (let seen = 0; seen < events;) for (const one of (await session.next()) ?? []) seen += one.events.length;
   session.close();
 }
 
@@ -83,7 +83,7 @@ test("writes to many keys, and their watchers, yield to the event loop", async (
   await session.next();
   await expectSlices("a delete with previous pairs, and its watcher", async () => {
     await kv.deleteRange(api.DeleteRangeRequest.create({ ...ALL, prevKv: true }), {});
-    for (let seen = 0; seen < KEYS; ) for (const one of (await session.next()) ?? []) seen += one.events.length;
+    for (let seen = 0; seen < KEYS;) for (const one of (await session.next()) ?? []) seen += one.events.length;
   });
   session.close();
   await expectSlices("watching one large revision of the past", async () => watch({ startRevision: await revision(), prevKv: true }, KEYS));

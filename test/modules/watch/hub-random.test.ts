@@ -152,7 +152,7 @@ class Run {
     harness.member.gate = () => Promise.resolve();
     this.#reading = true;
     this.notifyAll();
-    for (let idle = 0; idle < 2; ) {
+    for (let idle = 0; idle < 2;) {
       idle += 1;
       for (const stream of this.live) if (stream.drain().length > 0) idle = 0;
       if (harness.hub.lagging || harness.member.pins.size > 0) idle = 0;

@@ -15,8 +15,8 @@ import {
   isInterfaceDeclaration,
   isMethodDeclaration,
   isVariableDeclaration,
-} from "typescript/unstable/ast";
-import { API, type Symbol as Named, type Project, SymbolFlags } from "typescript/unstable/sync";
+} from "typescript/ast";
+import { API, type Symbol as Named, type Project, SymbolFlags } from "typescript/sync";
 import { ANYTHING, type Callable, intersection, TypeTexts } from "./type-texts.ts";
 
 /** The package's entries, by the names that they have in the output. */
@@ -64,7 +64,7 @@ export async function makeDeclarations(
   );
   const api = new API();
   try {
-    const project = api.updateSnapshot({ openProjects: [config] }).getProject(config);
+    const project = api.createSnapshot({ openProjects: [config] }).getConfiguredProject(config);
     if (project === undefined) throw new Error("the declarations cannot be read");
     const exported = new Map(NAMES.map((entry) => [entry, exportsOf(project, fileOf(entry))]));
     const classes = new Map<Named, string>();

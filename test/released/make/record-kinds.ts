@@ -30,12 +30,12 @@ const REQUESTS = [
 
 function kindsIn(log: Buffer): Set<string> {
   const found = new Set<string>();
-  for (let at = 0; log.toString("latin1", at, at + 4) === "HFW1"; ) {
+  for (let at = 0; log.toString("latin1", at, at + 4) === "HFW1";) {
     const length = log.readUInt32LE(at + 16);
     const record = RECORDS[log.readUInt32LE(at + 20)] as string;
     found.add(record);
     const payload = log.subarray(at + HEADER_BYTES, at + HEADER_BYTES + length);
-    for (let item = 0; record === "group" && item < payload.byteLength; ) {
+    for (let item = 0; record === "group" && item < payload.byteLength;) {
       const kind = payload.readUInt32LE(item + 4);
       found.add(`${ITEMS[kind & 0xff]}${kind >> 8 === 0 ? "" : REPLACES}`);
       item += 8 + payload.readUInt32LE(item);

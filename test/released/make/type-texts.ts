@@ -22,8 +22,8 @@ import {
   isVariableDeclaration,
   type Node,
   type TypeParameterDeclaration,
-} from "typescript/unstable/ast";
-import { type Checker, type Symbol as Named, NodeBuilderFlags, type Project, SymbolFlags } from "typescript/unstable/sync";
+} from "typescript/ast";
+import { type Checker, type Symbol as Named, type Project, SymbolFlags, TypeFormatFlags } from "typescript/sync";
 
 /** Parts of the package's inside that declarations mention: nothing is promised about them. */
 const INNER = new Set(["Server", "ServerMetrics", "PeerTransport"]);
@@ -146,7 +146,7 @@ export class TypeTexts {
     const node = this.declarationsOf(symbol).find(isClassDeclaration) as ClassDeclaration;
     const [base] = node.heritageClauses?.find((clause) => clause.getText().startsWith("extends"))?.types ?? [];
     let above = "";
-    if (base !== undefined) {
+    if (base !== undefined && isExpressionWithTypeArguments(base)) {
       const of = this.target(this.checker.getSymbolAtLocation(base.expression) as Named);
       const given = base.typeArguments === undefined ? "" : `<${base.typeArguments.map((one) => this.of(one)).join(", ")}>`;
       above = ` extends ${this.#isOurs(of) ? this.membersOf(of) : of.name}${given}`;
@@ -224,7 +224,7 @@ export class TypeTexts {
     const text = (property: Named): string => {
       const of = this.checker.getTypeOfSymbol(property);
       if (of === undefined) throw new Error(`${property.name} has no type`);
-      return `readonly ${property.name}?: ${this.checker.typeToString(of, undefined, NodeBuilderFlags.NoTruncation)};`;
+      return `readonly ${property.name}?: ${this.checker.typeToString(of, undefined, TypeFormatFlags.NoTruncation)};`;
     };
     return this.checker.getPropertiesOfType(type).map(text).join("\n");
   }
@@ -268,6 +268,6 @@ export class TypeTexts {
     const member = members.find((one) => "name" in one && (one.name as Node).getText() === name);
     if (member === undefined) return undefined;
     if (isMethodSignatureDeclaration(member)) return `(${this.signature(member as unknown as Callable)})`;
-    return isPropertySignatureDeclaration(member) ? `(${this.of(member.type)})` : undefined;
+    return isPropertySignatureDeclaration(member) && member.type !== undefined ? `(${this.of(member.type)})` : undefined;
   }
 }

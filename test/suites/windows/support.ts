@@ -9,7 +9,8 @@ export const CTL = resolve("dist/cli/etcdctl.js");
 export const UTL = resolve("dist/cli/etcdutl.js");
 
 const load = (path: string): Promise<unknown> => import(pathToFileURL(resolve("dist", path)).href);
-export const { joinCluster, startEtcd } = (await load("index.js")) as typeof import("../../../src/index.ts");
+const library = (await load("index.js")) as typeof import("../../../src/index.ts");
+export const { joinCluster } = library;
 export const { createClient } = (await load("client/index.js")) as typeof import("../../../src/client/index.ts");
 export const { grpc } = (await load("client/grpc/index.js")) as typeof import("../../../src/client/grpc/index.ts");
 export const kit = (await load("testing/index.js")) as typeof import("../../../src/testing/index.ts");
@@ -19,7 +20,7 @@ export const toClose: (() => unknown)[] = [];
 
 /** A member without ports, unless `config` has some. It may not be ready yet. */
 export async function startMember(config: EtcdConfig): Promise<EtcdServer> {
-  const server = await startEtcd({ listenClientUrls: [], listenPeerUrls: [], ...config }, { readyTimeoutMs: 60_000 });
+  const server = await library.startEtcd({ listenClientUrls: [], listenPeerUrls: [], ...config }, { readyTimeoutMs: 60_000 });
   toClose.push(() => server.close());
   return server;
 }

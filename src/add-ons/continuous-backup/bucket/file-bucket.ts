@@ -86,7 +86,7 @@ export class FileBucket implements ConditionalBucket {
     });
     try {
       const { size } = await this.#call(signal, () => file.stat());
-      for (let position = offset; position < size; ) {
+      for (let position = offset; position < size;) {
         const buffer = Buffer.allocUnsafe(Math.min(READ_BYTES, size - position));
         const { bytesRead } = await this.#call(signal, () => file.read({ buffer, position }));
         if (bytesRead === 0) return;

@@ -28,14 +28,14 @@ export function patientBucket(bucket: Bucket, clock: Clock, onRetry: (status: st
 
   return {
     async list(folder, signal) {
-      for (const sinceMs = clock.monotonicMs(); ; ) {
+      for (const sinceMs = clock.monotonicMs(); ;) {
         const names = await bucket.list(folder, signal).catch((error: unknown) => beforeRetry(error, sinceMs, signal));
         hasResponded ||= names !== undefined;
         if (names !== undefined) return names;
       }
     },
     async *get(path, signal, offset = 0) {
-      for (let [position, sinceMs] = [offset, clock.monotonicMs()]; ; ) {
+      for (let [position, sinceMs] = [offset, clock.monotonicMs()]; ;) {
         try {
           for await (const chunk of bucket.get(path, signal, position)) {
             yield chunk;

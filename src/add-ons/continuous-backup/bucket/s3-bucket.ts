@@ -58,7 +58,7 @@ class S3Bucket implements ConditionalBucket {
   async put(path: string, chunks: AsyncIterable<Uint8Array>, abortSignal: AbortSignal): Promise<void> {
     const source = chunks[Symbol.asyncIterator]();
     const first: Uint8Array[] = [];
-    for (let bytes = 0; bytes < PART_BYTES; ) {
+    for (let bytes = 0; bytes < PART_BYTES;) {
       const next = await source.next();
       if (next.done === true) {
         await this.#client.send(new PutObjectCommand({ ...this.#object(path), Body: concatBytes(first) }), { abortSignal });

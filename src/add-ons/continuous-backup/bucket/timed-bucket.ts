@@ -41,7 +41,7 @@ export class TimedBucket implements Bucket {
 
   async *get(path: string, signal: AbortSignal, offset = 0): AsyncGenerator<Uint8Array, void, undefined> {
     let position = offset;
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       const request = new Request(this.#clock, signal);
       const chunks = this.#bucket.get(path, request.signal, position)[Symbol.asyncIterator]();
       try {

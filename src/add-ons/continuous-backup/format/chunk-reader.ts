@@ -12,7 +12,7 @@ export class ChunkReader {
   /** Returns fewer bytes only at the end of the stream. */
   async read(length: number): Promise<Uint8Array> {
     const pieces: Uint8Array[] = [];
-    for (let missing = length; missing > 0; ) {
+    for (let missing = length; missing > 0;) {
       const chunk = await this.#next();
       if (chunk === undefined) break;
       if (chunk.length > missing) this.#left = chunk.subarray(missing);

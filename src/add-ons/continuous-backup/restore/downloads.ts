@@ -53,7 +53,7 @@ function start(chunks: AsyncIterable<Uint8Array>): Download {
 
 async function readHead(source: AsyncIterator<Uint8Array>): Promise<Uint8Array[]> {
   const head: Uint8Array[] = [];
-  for (let bytes = 0; bytes < BUFFERED_BYTES; ) {
+  for (let bytes = 0; bytes < BUFFERED_BYTES;) {
     const next = await source.next();
     if (next.done === true) break;
     head.push(next.value);

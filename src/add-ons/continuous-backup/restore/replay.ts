@@ -68,7 +68,7 @@ export async function replay(
   readAll?: () => Promise<Timeline>,
 ): Promise<Replayed> {
   const damage: DamagedObjectError[] = [];
-  for (let timeline = listed; ; ) {
+  for (let timeline = listed; ;) {
     const plan = planRestore(timeline, target);
     if (plan === undefined) {
       if (readAll === undefined || timeline !== listed)

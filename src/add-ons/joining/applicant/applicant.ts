@@ -42,9 +42,7 @@ const FEW_FOUNDERS = 8;
 const QUIET_MS = 1000;
 
 type Outcome =
-  | Extract<Decision, { outcome: "join" }>
-  | { readonly outcome: "found"; readonly token: string }
-  | { readonly outcome: "recover" };
+  Extract<Decision, { outcome: "join" }> | { readonly outcome: "found"; readonly token: string } | { readonly outcome: "recover" };
 
 interface Site {
   readonly config: ServerConfig;

@@ -77,7 +77,7 @@ async function upload({ disk, dataDirectory }: RecoverOptions, chunks: NonNullab
 
 async function untilServing(options: RecoverOptions, cluster: string): Promise<Recovered> {
   const { clock, waitMs } = options;
-  for (const untilMs = clock.monotonicMs() + waitMs; clock.monotonicMs() < untilMs; ) {
+  for (const untilMs = clock.monotonicMs() + waitMs; clock.monotonicMs() < untilMs;) {
     const response = await exchange(options, { kind: "status" });
     if (response?.kind === "status" && response.serving !== undefined && isSameCluster(response.serving.cluster, cluster))
       return response.serving;
@@ -104,7 +104,7 @@ async function exchange(options: RecoverOptions, request: Request): Promise<Resp
   const [mailbox, id] = [new Mailbox(disk, dataDirectory), random.bits64().toString(16)];
   await mailbox.write("request", { ...request, id });
   let last: (Response & { readonly text: string }) | undefined;
-  for (let untilMs = clock.monotonicMs() + Math.min(PICKUP_MS, waitMs); clock.monotonicMs() < untilMs; ) {
+  for (let untilMs = clock.monotonicMs() + Math.min(PICKUP_MS, waitMs); clock.monotonicMs() < untilMs;) {
     await pause(clock, POLL_MS, undefined);
     const response = await mailbox.read("response");
     if (response?.id !== id) continue;

@@ -67,7 +67,7 @@ export class Backfill<T> {
   /** @throws DuplicateError with the first duplicates that the backfill has found, if they still exist */
   async requireNoDuplicates(index: Index<T>, options: WaitOptions): Promise<void> {
     const { client } = this.#stored;
-    for (let more = index.isUnique; more; ) {
+    for (let more = index.isUnique; more;) {
       const marks = await client.keys(index.duplicates, { ...options, prefix: true, limit: DUPLICATES_MAX });
       const groups: string[][] = [];
       for (const { key, modRevision } of marks.keys) {
@@ -91,7 +91,7 @@ export class Backfill<T> {
 
   async #complete(index: Index<T>): Promise<void> {
     const batches = new Batches(this.#stored.client, undefined);
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const step = await batches.next((transaction, size) => this.#step(index, transaction, size));
       if (step.hasDuplicates) this.#warn(index, "several records have the same key; indexed() lists them");
       isDone = step.isDone;
@@ -102,7 +102,7 @@ export class Backfill<T> {
       limit: 1,
       minModRevision: this.#stored.untriedFrom(index),
     });
-    for (let after: string | undefined = keys.length > 0 ? "" : undefined; after !== undefined; ) {
+    for (let after: string | undefined = keys.length > 0 ? "" : undefined; after !== undefined;) {
       const last: string = after;
       after = await batches.next((transaction, size) => this.#retrySkipped(index, transaction, last, size));
     }

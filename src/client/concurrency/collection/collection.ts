@@ -239,7 +239,7 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
         }
         return outcomes;
       };
-      for (let cursor: string | undefined = ""; cursor !== undefined; ) {
+      for (let cursor: string | undefined = ""; cursor !== undefined;) {
         const page = await selection.page({ cursor, signal, timeoutMs: options.timeoutMs });
         const outcomes: (boolean | UndecodableRecord)[] = [];
         const left = page.kvs.filter(({ id }) => !written.has(id));

@@ -89,7 +89,7 @@ export class Selection<T> {
       const found = kvs.map(({ key, value }) => ({ key: utf8Bytes(key), id: key.slice(layout.records.length), stored: value }));
       return { kvs: found, more, revision, unplaced: [] };
     }
-    for (let restarts = 0; ; ) {
+    for (let restarts = 0; ;) {
       try {
         const batch = await this.#readIndex(index, request, options);
         if (batch !== undefined) return batch;

@@ -30,7 +30,7 @@ export async function cancelLine(reader: JobReader, line: string, options: CallO
     if (range[0] !== "active") for await (const entry of entriesIn(reader, range, line, finder, options)) entries.push(entry);
   const sorted = lastFirst(layout, entries);
   let removed = 0;
-  for (let at = 0, size = BATCH_MAX; at < sorted.length; ) {
+  for (let at = 0, size = BATCH_MAX; at < sorted.length;) {
     const txn = client.txn().do(...sorted.slice(at, at + size).map((entry) => removalOf(layout, entry, entry.value)));
     try {
       const results = (await txn.commit(options)).results as readonly Removed[];

@@ -138,7 +138,7 @@ export class LineMap {
 
   async #scan([first, end]: KeyRange, options: ReadOptions): Promise<Section[]> {
     const sections = [{ from: first, hashes: [] as number[] }];
-    for (let from = first, more = true; more; ) {
+    for (let from = first, more = true; more;) {
       const page = await this.#page([from, end], options);
       for (const { key, hash } of page.jobs) {
         const { hashes } = sections.at(-1) as (typeof sections)[number];

@@ -88,7 +88,7 @@ export class Lines {
   async scan(revision: number, signal: AbortSignal): Promise<void> {
     const { unsorted } = this.#layout;
     const range = { end: endOf(unsorted), limit: WINDOW_SIZE, revision };
-    for (let from = unsorted, more = true; more; ) {
+    for (let from = unsorted, more = true; more;) {
       const page = await untilAnswered(this.#client.clock, signal, (options) => this.#client.range(from, { ...options, ...range }));
       for (const kv of page.kvs) this.#unsorted.add(kv);
       [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];

@@ -64,7 +64,7 @@ export async function* entriesIn(
   options: CallOptions,
 ): AsyncGenerator<Entry> {
   for (const [first, end] of line === undefined ? [range] : await narrow(range, line)) {
-    for (let from = first, more = true; more; ) {
+    for (let from = first, more = true; more;) {
       const page = await client.range(from, { ...options, revision, end, limit: PAGE_SIZE });
       yield* page.kvs.filter(({ key, value }) => line === undefined || layout.lineOf(key, value) === line);
       [from, more] = [`${page.kvs.at(-1)?.key}\0`, page.more];

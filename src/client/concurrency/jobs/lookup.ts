@@ -94,7 +94,7 @@ export class JobLookup {
   }
 
   async #search(folder: string, id: string, options: Parameters<RecordClient["range"]>[1]): Promise<Entry | undefined> {
-    for (let from = folder; ; ) {
+    for (let from = folder; ;) {
       const { kvs, more } = await this.#client.range(from, { ...options, end: `${folder}\x7f`, limit: PAGE_SIZE });
       const entry = kvs.find(({ key }) => this.#layout.idOf(key) === id);
       if (entry !== undefined || !more) return entry;

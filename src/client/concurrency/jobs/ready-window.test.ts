@@ -85,7 +85,7 @@ it("lets one worker take every job, also delayed ones, if the other workers are 
     const model = new Model();
     model.refill();
     for (const key of KEYS.slice(0, 60)) model.put(key);
-    for (let nowMs = 0; model.stored.size > 0; ) {
+    for (let nowMs = 0; model.stored.size > 0;) {
       const demand = { ...ALL, count, capacity: count, workers, rank: place % workers, wallMs: nowMs, monotonicMs: nowMs };
       const { jobs, waitMs } = model.window.choose(demand);
       for (const { key, dueAt } of jobs) {

@@ -88,7 +88,7 @@ export class ReadyWindow {
     const sorted = this.#sorted;
     if (sorted.length === 0 || (sorted[sorted.length - 1] as ReadyJob).key < key) return sorted.length;
     let low = 0;
-    for (let high = sorted.length; low < high; ) {
+    for (let high = sorted.length; low < high;) {
       const middle = (low + high) >> 1;
       if ((sorted[middle] as ReadyJob).key < key) low = middle + 1;
       else high = middle;

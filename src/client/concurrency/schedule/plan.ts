@@ -71,8 +71,7 @@ const COUNTED_MAX = 100;
 export const UNFINISHED_MAX = 16;
 
 export type Step =
-  | { readonly action: "wait" }
-  | { readonly action: "start" | "drop"; readonly scheduledAt: number; readonly state: ScheduleState };
+  { readonly action: "wait" } | { readonly action: "start" | "drop"; readonly scheduledAt: number; readonly state: ScheduleState };
 
 export function gapAt({ gaps }: ScheduleState, ms: number): Gap | undefined {
   return gaps?.find(({ from, to }) => from - SKEW_MS <= ms && ms < to);

@@ -52,7 +52,7 @@ type Versions = readonly [KeyString, old: KnownChange | undefined, current: Know
  * step, so that the caller can stop within a long run of unchanged keys.
  */
 async function* merged(before: StoreBrowser, after: StoreBrowser, from: KeyString, to: KeyString): AsyncGenerator<Versions> {
-  for (let begin = from; ; ) {
+  for (let begin = from; ;) {
     const [olds, currents] = [await before.keys(begin, to, KEYS), await after.keys(begin, to, KEYS)];
     let [i, j] = [0, 0];
     let versions: Versions | undefined;

@@ -83,7 +83,7 @@ async function readHead(body: AsyncGenerator<Uint8Array, void, undefined>): Prom
   const pieces: Uint8Array[] = [];
   let length = 0;
   let wanted = LENGTH_BYTES;
-  for (let known = false; ; ) {
+  for (let known = false; ;) {
     while (length < wanted) {
       const { done, value } = await body.next();
       if (done === true) throw new HttpRefusal(400, "failed to decode raft message (unexpected EOF)");

@@ -45,6 +45,6 @@ function addSerials(list: Uint8Array, serials: Set<string>): void {
 
 function readDer(bytes: Uint8Array): DerValue[] {
   const values: DerValue[] = [];
-  for (const reader = new DerReader(bytes); !reader.done; ) values.push(reader.next());
+  for (const reader = new DerReader(bytes); !reader.done;) values.push(reader.next());
   return values;
 }

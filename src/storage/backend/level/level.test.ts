@@ -65,7 +65,7 @@ function revision(number: number): Uint8Array {
 
 async function writeRevisions(backend: LevelBackend, from: number, to: number): Promise<void> {
   const value = Buffer.alloc(4050, 7);
-  for (let i = from; i < to; ) {
+  for (let i = from; i < to;) {
     const batch = createBatch();
     for (const end = Math.min(to, i + 250); i < end; i++) batch.put(revision(i), value.subarray(0, 4040 + (i % 11)));
     await backend.write(batch);
@@ -80,7 +80,7 @@ describe("level", () => {
     await writeRevisions(backend, 0, rows);
     const iterator = backend.iterate({ gte: revision(0) });
     await iterator.next(1);
-    for (let i = 0; i < rows; ) {
+    for (let i = 0; i < rows;) {
       const batch = createBatch();
       for (const end = i + 1000; i < end; i++) batch.delete(revision(i));
       await backend.write(batch);

@@ -12,7 +12,7 @@ const LAST = 4;
 /** The intact records of a file, and `undefined` wherever damaged or torn bytes are skipped. */
 export function* logRecords(bytes: Uint8Array): Generator<Uint8Array | undefined> {
   let parts: Uint8Array[] = [];
-  for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
+  for (let at = 0; at + HEADER_BYTES <= bytes.length;) {
     const left = BLOCK_BYTES - (at % BLOCK_BYTES);
     if (left < HEADER_BYTES) {
       at += left;

@@ -34,7 +34,7 @@ export function parseManifest(bytes: Uint8Array): Manifest | undefined {
     }
     if (isTorn) return undefined;
     // A record lists its deleted tables first, so a table that moves to another level stays.
-    for (const edit = new Cursor(record); edit.at < record.length; ) {
+    for (const edit = new Cursor(record); edit.at < record.length;) {
       const tag = edit.number();
       if (tag === Tag.comparator) {
         edit.take(edit.number());

@@ -36,7 +36,7 @@ export class TableChecker {
     const file = await open(table.path, "r").catch((error: unknown) => rethrow(table, error));
     try {
       const reads = readsOf(table, (await file.stat()).size);
-      for (let step = reads.next(); !step.done; ) {
+      for (let step = reads.next(); !step.done;) {
         const { offset, length } = step.value;
         const { buffer, bytesRead } = await file.read(this.#room(length), 0, length, offset);
         step = reads.next(buffer.subarray(0, bytesRead));

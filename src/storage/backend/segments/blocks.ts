@@ -49,7 +49,7 @@ export class BrotliEncoder implements BlockEncoder {
   async encode(values: readonly Uint8Array[]): Promise<Block[]> {
     const blocks: Block[] = [];
     const compressible: Block[] = [];
-    for (let row = 0; row < values.length; ) {
+    for (let row = 0; row < values.length;) {
       const run = blockFrom(values, row, values.length, BROTLI_BLOCK_BYTES);
       if (isWorthCompressing(run.pieces)) {
         blocks.push(run);
@@ -122,7 +122,7 @@ function blockFrom(values: readonly Uint8Array[], row: number, end: number, byte
 }
 
 function addPlain(blocks: Block[], values: readonly Uint8Array[], from: number, to: number): void {
-  for (let row = from; row < to; ) {
+  for (let row = from; row < to;) {
     const block = blockFrom(values, row, to, PLAIN_BLOCK_BYTES);
     blocks.push(block);
     row = block.rowEnd;

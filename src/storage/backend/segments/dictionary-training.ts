@@ -33,7 +33,7 @@ interface Chunk {
 export function* trainDictionary(samples: readonly Uint8Array[]): Steps<Uint8Array> {
   const { chunks, counts } = yield* countGrams(samples);
   let freeBytes = DICTIONARY_BYTES_MAX;
-  for (let least = Number.MAX_SAFE_INTEGER, best = least; best >= SCORE_MIN && freeBytes >= CHUNK_BYTES; ) {
+  for (let least = Number.MAX_SAFE_INTEGER, best = least; best >= SCORE_MIN && freeBytes >= CHUNK_BYTES;) {
     best = 0;
     for (const chunk of chunks) {
       if (chunk.isTaken || chunk.bytes.length > freeBytes) continue;

@@ -128,7 +128,7 @@ export function decodeFrame(bytes: Uint8Array, place: FramePlace): Frame | undef
   const start = tableEnd + readUint32(bytes, CHANGES_BYTES);
   if (start > bytes.length || checksumOf(bytes, start, place) !== readUint32(bytes, CHECKSUM)) return undefined;
   const changes: BackendOperation[] = [];
-  for (let at = tableEnd; at < start; ) {
+  for (let at = tableEnd; at < start;) {
     const valueBytes = readUint32(bytes, at + 4);
     const key = bytes.subarray(at + 8, at + 8 + readUint32(bytes, at));
     at += 8 + key.length;
@@ -147,7 +147,7 @@ export function decodeFrame(bytes: Uint8Array, place: FramePlace): Frame | undef
 
 /** The frames that `decodeFrame` accepts from that place on. It skips over damage. */
 export function* framesFrom(segment: Uint8Array, place: FramePlace): Generator<Frame, void, undefined> {
-  for (let { offset } = place; offset >= 0; ) {
+  for (let { offset } = place; offset >= 0;) {
     const frame = decodeFrame(segment.subarray(offset), { ...place, offset });
     if (frame !== undefined) yield frame;
     offset = nextFrameStart(segment, frame?.end ?? offset + 1);

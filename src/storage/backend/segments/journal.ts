@@ -76,7 +76,7 @@ class FrameReader {
 
   /** Skips over damage. */
   async *framesFrom(from: number): AsyncGenerator<Frame, void, undefined> {
-    for (let offset = from; offset < this.#sizeBytes; ) {
+    for (let offset = from; offset < this.#sizeBytes;) {
       const frame = await this.frameAt(offset);
       if (frame !== undefined) yield frame;
       offset = frame?.end ?? offset + 1;

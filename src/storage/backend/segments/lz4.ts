@@ -126,7 +126,7 @@ function createLz4(): Lz4 {
   function compressPiece(first: number, end: number): number {
     let literals = START;
     let out = 0;
-    for (let at = START; at < end - LAST_MATCH_START; ) {
+    for (let at = START; at < end - LAST_MATCH_START;) {
       const hash = hashAt(at);
       let match = positions[hash] as number;
       positions[hash] = at;
@@ -180,7 +180,7 @@ function createLz4(): Lz4 {
   /** Decompresses `packed[0, packedEnd)`, which must fill exactly `history[START, end)`. */
   function decompressPiece(packedEnd: number, first: number, end: number): boolean {
     let out = START;
-    for (let at = 0; at < packedEnd; ) {
+    for (let at = 0; at < packedEnd;) {
       const token = packed[at++] as number;
       let length = token >> 4;
       if (length === LENGTH_CONTINUES) {

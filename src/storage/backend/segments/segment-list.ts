@@ -60,7 +60,7 @@ export class SegmentList {
 
   /** See `Backend.visitRows`. */
   *visit(gte: Uint8Array, lt: Uint8Array, visitor: RowVisitor): Generator<void, void, undefined> {
-    for (let span = this.#span(gte, lt); span !== undefined; ) {
+    for (let span = this.#span(gte, lt); span !== undefined;) {
       const { segment, from } = span;
       const { table } = segment;
       const to = Math.min(span.to, from + VISIT_ROWS);

@@ -270,7 +270,7 @@ export class Segment {
       await this.stored([block]).finally(() => this.release());
       yield table.storedBytes(block);
     }
-    for (let row = 0, end = table.rows; row < end && isUsed(); ) {
+    for (let row = 0, end = table.rows; row < end && isUsed();) {
       const { blocks, next } = this.#liveBlocks(row, end, Number.POSITIVE_INFINITY, CHECK_BYTES);
       row = next;
       this.hold();

@@ -197,7 +197,7 @@ function pagesMax(bytes: number): number {
   // Children per branch, except for the last branch of each level.
   const perBranch = Math.floor((BRANCH_BYTES - PAGE_HEADER_BYTES) / (BRANCH_ELEMENT_BYTES + LARGE_KEY_BYTES_MAX));
   let branches = 0;
-  for (let below = leaves; below > 1; ) {
+  for (let below = leaves; below > 1;) {
     below = Math.floor(below / perBranch) + 1;
     branches += below;
   }

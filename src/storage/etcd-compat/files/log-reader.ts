@@ -167,7 +167,7 @@ function checkedRecord(bytes: Uint8Array, crc: number | undefined): LogRecord | 
  * to.
  */
 function isTorn(bytes: Uint8Array, position: number): boolean {
-  for (let from = 0; from < bytes.length; ) {
+  for (let from = 0; from < bytes.length;) {
     const to = Math.min(bytes.length, from + SECTOR_BYTES - ((position + from) % SECTOR_BYTES));
     if (bytes.subarray(from, to).every((byte) => byte === 0)) return true;
     from = to;

@@ -92,7 +92,7 @@ describe("a log of etcd", () => {
     expect(sector).toBeLessThan(whole.length);
     expect(await indexes(reserved(whole.subarray(0, sector), whole.length - sector + 512))).toBe(19);
     const lengths = new Set<number>();
-    for (let at = 0; at < whole.length; ) {
+    for (let at = 0; at < whole.length;) {
       for (let i = 0; i < 8; i += 1) lengths.add(at + i);
       const { length, padding } = decodeLength(whole.subarray(at, at + 8));
       at += 8 + length + padding;

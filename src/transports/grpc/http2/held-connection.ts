@@ -95,7 +95,7 @@ export class HeldConnection {
 
 /** Undefined while the client only waits. `Connection` validates these bytes later. */
 function clientOf(head: Buffer): "holdfast" | "requesting" | undefined {
-  for (let at = PREFACE.length; at + FRAME_HEADER_BYTES <= head.length; ) {
+  for (let at = PREFACE.length; at + FRAME_HEADER_BYTES <= head.length;) {
     const [type, body] = [head[at + 3], at + FRAME_HEADER_BYTES];
     if (type === FrameType.HEADERS) return "requesting";
     at = body + head.readUIntBE(at, 3);

@@ -40,7 +40,7 @@ export async function sweepFiles(sweep: FileSweep, onProgress?: (text: string) =
   const report: FileReport = { outcomes: {}, violations: [] };
   // As one file it starts in a tenth of the time.
   await using child = await bundle([], ["test/chaos/sweep/files/trials-child.ts"]);
-  for (let from = sweep.from; from < sweep.to; ) {
+  for (let from = sweep.from; from < sweep.to;) {
     const work = mkdtempSync(join(tmpdir(), "holdfast-files-"));
     try {
       from = await runChild(child.paths[0] as string, { ...sweep, from, work }, report, onProgress);

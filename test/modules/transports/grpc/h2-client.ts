@@ -61,7 +61,7 @@ export class Answer {
   /** The whole messages that came, with their flag. */
   get messages(): { readonly flag: number; readonly bytes: Buffer }[] {
     const found: { flag: number; bytes: Buffer }[] = [];
-    for (let at = 0; at + 5 <= this.bytes.byteLength; ) {
+    for (let at = 0; at + 5 <= this.bytes.byteLength;) {
       const length = this.bytes.readUInt32BE(at + 1);
       if (at + 5 + length > this.bytes.byteLength) break;
       found.push({ flag: this.bytes[at] as number, bytes: this.bytes.subarray(at + 5, at + 5 + length) });

@@ -390,7 +390,7 @@ export function transportContract(name: string, make: MakeTransport): void {
         }
         return window;
       };
-      for (let at = 0; at < message.byteLength; ) {
+      for (let at = 0; at < message.byteLength;) {
         await client.until(() => account() > 0);
         const piece = message.subarray(at, at + Math.min(16_384, window));
         client.data(id, piece);

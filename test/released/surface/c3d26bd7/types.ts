@@ -524,15 +524,7 @@ export interface JoinOptions extends Pick<StartOptions, "signal" | "lockTimeoutM
   readonly onStatus?: ((status: string) => void) | undefined;
 }
 export type FailureReason =
-  | "space"
-  | "descriptors"
-  | "storage"
-  | "invariant"
-  | "removed"
-  | "replaced"
-  | "state-lost"
-  | "other-history"
-  | "duplicate";
+  "space" | "descriptors" | "storage" | "invariant" | "removed" | "replaced" | "state-lost" | "other-history" | "duplicate";
 export interface ServerFailedErrorMembers extends EtcdErrorMembers {
   readonly failure: string;
 }

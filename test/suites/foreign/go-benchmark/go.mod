@@ -1,6 +1,6 @@
 module holdfast.test/go-benchmark
 
-go 1.26
+go 1.27.0
 
 tool go.etcd.io/etcd/v3/tools/benchmark
 

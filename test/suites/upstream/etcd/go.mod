@@ -1,7 +1,7 @@
 // Pins etcd's tests, and the etcdctl that they run.
 module holdfast/upstream-etcd
 
-go 1.26.0
+go 1.27.0
 
 tool go.etcd.io/etcd/etcdctl/v3
 

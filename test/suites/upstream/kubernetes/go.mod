@@ -1,7 +1,7 @@
 // Pins Kubernetes' storage tests. Version 0.N of the module belongs to Kubernetes 1.N.
 module holdfast/upstream-kubernetes
 
-go 1.26.0
+go 1.27.0
 
 require (
 	go.etcd.io/etcd/client/v3 v3.7.5

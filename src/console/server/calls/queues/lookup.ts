@@ -52,7 +52,7 @@ async function seek(view: QueueView, id: string): Promise<KnownChange | undefine
 /** Takes one seek per worker that has a job. */
 async function seekActive(view: QueueView, id: string): Promise<KnownChange | undefined> {
   const [active, to] = rangeOf(view.layout.active);
-  for (let from = active; ; ) {
+  for (let from = active; ;) {
     const key = await view.browser.keyAt(from, to, 0);
     if (key === undefined) return undefined;
     const worker = key.slice(0, key.indexOf("/", active.length) + 1) as KeyString;

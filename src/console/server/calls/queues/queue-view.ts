@@ -133,7 +133,7 @@ export class QueueView {
   /** Seeks each key, which skips the tombstones of finished jobs. A scan would visit them all. */
   async keys([from, to]: KeyRange, rank: number, limit: number): Promise<KnownChange[]> {
     const found: KnownChange[] = [];
-    for (let next = from; found.length < limit; ) {
+    for (let next = from; found.length < limit;) {
       const change = this.find(await this.browser.keyAt(next, to, found.length === 0 ? rank : 0));
       if (change === undefined) break;
       found.push(change);
@@ -167,7 +167,7 @@ export class QueueView {
   }
 
   async *deadBatches(): AsyncGenerator<readonly KnownChange[]> {
-    for (let [from, to] = this.dead; ; ) {
+    for (let [from, to] = this.dead; ;) {
       const jobs = await this.browser.keys(from, to, SCANNED_KEYS);
       yield jobs;
       if (jobs.length < SCANNED_KEYS) return;
