@@ -1,7 +1,6 @@
 /** Builds the single executable: Node with the programs, native addons and package files. */
 import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { foldersOf } from "../lib/parts.mjs";
@@ -13,8 +12,6 @@ import { ENTRIES } from "./entry.mjs";
 import { packageFolder } from "./packages.mjs";
 
 const KOFFI = "3.5.1";
-/** Node's own mark of the place that tells it that a program is inside. */
-const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 
 const STARTS_MAX = 9;
 
@@ -42,14 +39,12 @@ export async function makeExecutable({ arch, release, output }) {
     // What another machine's runtime compiles cannot be had here.
     for (const name of Object.keys(PROGRAMS))
       assets[`programs/${name}.compiled`] = arch === process.arch ? compiled(work, fresh, name, assets) : written(work, "none", "");
-    const blob = join(work, "blob");
+    const built = join(work, "built");
     // By a name without a folder, because it is in the result.
-    const config = { main: "main.js", output: blob, disableExperimentalSEAWarning: true, assets };
-    // The same for every machine, so this one's can make it.
-    run(runtime(), ["--experimental-sea-config", written(work, "config.json", JSON.stringify(config))], work);
-    const { inject } = createRequire(import.meta.url)(packageFolder("postject@1.0.0-alpha.6"));
-    await inject(fresh, "NODE_SEA_BLOB", readFileSync(blob), { sentinelFuse: FUSE });
-    renameSync(fresh, output);
+    const config = { main: "main.js", executable: fresh, output: built, disableExperimentalSEAWarning: true, assets };
+    // This machine's Node also builds the executables of other machines.
+    run(runtime(), ["--build-sea", written(work, "config.json", JSON.stringify(config))], work);
+    renameSync(built, output);
     const native = ["fs-native-extensions", "koffi"].map((name) => join(ROOT, "node_modules", name));
     return [...new Set([runtimeFolder, ...native, ...consolePackages(), ...foldersOf(inputs)])];
   } finally {

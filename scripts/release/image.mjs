@@ -13,6 +13,7 @@ import { tarOf } from "./tar.mjs";
 const USER = 65_532;
 export const CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt";
 const ARCHITECTURES = { x64: "amd64", arm64: "arm64" };
+const LOADERS = { x64: "/lib64/ld-linux-x86-64.so.2", arm64: "/lib/ld-linux-aarch64.so.1" };
 const CREATED = new Date(TIME * 1000).toISOString().replace(".000", "");
 
 /** Libraries come from the machine that runs this, so `executable` has to be one for it. */
@@ -39,9 +40,9 @@ export async function makeImage({ executable, version, licenses, output }) {
   writeFileSync(output, await tarOf(layoutOf({ layer, packed: gzipSync(layer, { level: 9 }), version })));
 }
 
-/** What the system's loader would take. */
+/** The image has no ld.so.cache, so its loader finds only libraries in the standard directories. */
 export function librariesOf(executable) {
-  const found = execFileSync("ldd", [executable], { encoding: "utf8" });
+  const found = execFileSync(LOADERS[process.arch], ["--inhibit-cache", "--list", executable], { encoding: "utf8", env: {} });
   return [...found.matchAll(/(?:=> |^\s+)(\/\S+) \(/gm)].map(([, path]) => path).sort();
 }
 

@@ -34,7 +34,9 @@ it("the Debian package installs, serves, opens older data, and prompts before de
   context.skip(process.getuid?.() !== 0, "only root can make a root");
   context.skip(made === undefined && spawnSync("mmdebstrap", ["--version"]).status !== 0, "there is no mmdebstrap here");
   if (made === undefined)
-    execFileSync("mmdebstrap", ["--variant=apt", "--include=adduser,init-system-helpers", "bookworm", root], { stdio: "ignore" });
+    execFileSync("mmdebstrap", ["--variant=apt", "--include=adduser,init-system-helpers,libatomic1", "bookworm", root], {
+      stdio: "ignore",
+    });
   else execFileSync("tar", ["-xf", made, "-C", root]);
   expect(spawnSync("unshare", words(["which", "node"])).status).not.toBe(0);
 
@@ -44,6 +46,7 @@ it("the Debian package installs, serves, opens older data, and prompts before de
     inside("DEBIAN_FRONTEND=noninteractive", "apt-get", "install", "-y", ...more, "/srv/holdfast.deb");
   install();
   expect(inside("holdfast", "--version")).toMatch(/^etcd Version: 3\.7/);
+  expect(inside("dpkg", "-s", "holdfast")).toMatch(/^Depends: .*libatomic1/m);
   expect(inside("dpkg", "-V", "holdfast")).toBe("");
   // The settings may hold secrets. Earlier packages let every user read them.
   const settingsMode = (): string => inside("stat", "-c%a", "/etc/default/holdfast").trim();
