@@ -128,10 +128,13 @@ export class PrefixMeters {
     meter.isMeasured = true;
     const removedAt = this.#store.compactRevision;
     if (meter.compacted < removedAt) await walk({ compacted: meter.compacted, removedAt }, -1);
+    // Without a pin in between, a later compaction could remove rows that are not subtracted yet.
+    this.#readers.enter(removedAt);
     this.#onSettled(meter);
     meter.compacted = removedAt;
     // It waits behind the others, so that frequent compactions cannot starve them.
     if (removedAt < this.#store.compactRevision) this.#unsettle(meter);
+    this.#readers.leave(removedAt);
   }
 
   // -- called by the store --

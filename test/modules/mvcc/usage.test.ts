@@ -1,6 +1,8 @@
 /** Reports and meters against a model, while writes and compactions interleave with their walks. */
 import { expect, test } from "vitest";
 import { TxnRequest } from "../../../src/api/index.ts";
+import { Slicer } from "../../../src/base/async/slicer.ts";
+import { withResolvers } from "../../../src/base/async/with-resolvers.ts";
 import type { KeyString } from "../../../src/base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../src/base/bytes/range-end.ts";
 import { seededRandom } from "../../../src/base/random.ts";
@@ -105,6 +107,33 @@ test.for(["meter-ignores-long-deletions", "meter-pins-nothing"])("the model find
     for (let seed = 1; seed <= 20; seed += 1) await compareWithModel(seed, faulty.MvccHarness);
   };
   await expect(search()).rejects.toThrow("to deeply equal");
+});
+
+test("a meter subtracts the history of compactions that were merged during its walk", async () => {
+  const harness = await MvccHarness.open();
+  const { store } = harness;
+  const rewrite = (): void => {
+    for (let n = 0; n < 6000; n += 1) harness.put(`a/${n % 3000}`, "x");
+  };
+  const [meter] = store.meters.choose(["a/" as KeyString]);
+  await settle(store);
+  rewrite();
+  harness.compact(store.revision);
+  const gate = withResolvers<void>();
+  let nowMs = 0;
+  const walk = store.meters.settleNext(new Slicer({ nowMs: () => (nowMs += 1000), yieldNow: () => gate.promise }));
+  rewrite();
+  for (let behind = 20; behind >= 0; behind -= 1) harness.compact(store.revision - behind);
+  await harness.flush();
+  const removal = harness.compactSlice(100_000);
+  gate.resolve();
+  await walk;
+  // The removal gets the time to run too early.
+  for (let turn = 0; turn < 200; turn += 1) await new Promise(setImmediate);
+  await settle(store);
+  await removal;
+  await harness.finishCompaction(100_000);
+  expect(meter?.bytes).toBe(bytesOf((await usageOf(store, "a/")).total));
 });
 
 test("ranks folders of both separators by size, and names the deepest folder with the same keys", async () => {
