@@ -4,7 +4,7 @@
 export { AUTH_ROWS, type AuthImage, authImageRows, CorruptAuthRowError, FIRST_AUTH_REVISION, readAuthRows } from "./auth-rows.ts";
 export { AuthStore, type Identity, type PasswordRecord, ROOT } from "./auth-store.ts";
 export { JWT_METHODS, JwtKeyError, type JwtMethod, JwtTokens, type JwtTokensOptions } from "./jwt-tokens.ts";
-export { type KeyInterval, KeyIntervals } from "./key-intervals.ts";
+export { type KeyInterval, KeyIntervals, pointInterval } from "./key-intervals.ts";
 export { noTokens } from "./no-tokens.ts";
 export { inThreadHasher } from "./password-in-thread.ts";
 export { passwordWorker } from "./password-worker.ts";

@@ -9,7 +9,7 @@
  */
 import * as api from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { checkTxn } from "../../auth/index.ts";
+import { checkTxn, type KeyInterval, pointInterval } from "../../auth/index.ts";
 import { inSlices } from "../../base/async/steps.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
@@ -17,6 +17,7 @@ import { overlapOf } from "../../base/bytes/range-end.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { LIMIT_FORM, LIMITS_FOLDER, parseLimit } from "../../base/prefix-limit.ts";
 import type { CallContext } from "../calls/services.contract.ts";
+import { GuessedWrites } from "../space/guessed-writes.ts";
 import type { Limit } from "../space/limit.ts";
 import { type Changes, demandsOf, intervalOf, isUnlimited, ROW_BYTES_MAX } from "../space/limit-demand.ts";
 import { LIMITS_RANGE } from "../space/prefix-limits.ts";
@@ -40,8 +41,8 @@ const CLEANUP_QUOTA_SHARE = 0.9;
 /** What an admitted write holds until it has ended. */
 type Hold =
   | { readonly limit: Limit; readonly bytes: number; readonly keys: number }
-  /** The keys on whose state its admission relies. */
-  | { readonly relied: readonly KeyString[] };
+  /** The keys that it changes, if it was admitted on a guess. */
+  | { readonly changed: readonly KeyInterval[] };
 
 type Verdict =
   | Hold[]
@@ -52,8 +53,7 @@ type Verdict =
 
 export class LimitedWrites {
   readonly #core: LimitedCore;
-  /** The `relied` keys of the writes in flight, whose changes the index does not show yet. */
-  readonly #relied = new Set<KeyString>();
+  readonly #guessed = new GuessedWrites();
   #waiting = 0;
 
   constructor(core: LimitedCore) {
@@ -112,13 +112,20 @@ export class LimitedWrites {
         if (Array.isArray(verdict)) holds = verdict.map((hold) => this.#take(hold));
         else if (verdict === "wait") {
           if (core.clock.monotonicMs() - startedMs >= core.requestTimeoutMs) throw rpcError("timeout");
+          decided.clear();
           await pause(core.clock, POLL_MS, context.signal, abortError);
         } else if (isCurrent && "undecided" in verdict) {
-          const options = { signal: context.signal };
-          const response = await core.reading(context.signal, ({ store }) =>
-            store.reads.readOnlyTxn(comparisonsOf(verdict.undecided), options),
-          );
-          decided.set(verdict.undecided, response.succeeded);
+          const { signal } = context;
+          // Held until the next verdict, so that concurrent writes do not all get the same result.
+          const hold = this.#take({ changed: changedKeys(changesOf(write)) });
+          try {
+            const response = await core.reading(signal, ({ store }) =>
+              store.reads.readOnlyTxn(comparisonsOf(verdict.undecided), { signal }),
+            );
+            decided.set(verdict.undecided, response.succeeded);
+          } finally {
+            this.#release([hold]);
+          }
         } else if (isCurrent && "error" in verdict) {
           verdict.limit.rejections += 1;
           throw verdict.error;
@@ -147,9 +154,9 @@ export class LimitedWrites {
       return holds;
     });
     const demands = [...demandsOf(changes, limits, state.store)];
-    if (undecided !== undefined && demands.length > 0) return { undecided };
+    if (undecided !== undefined && demands.length > 0) return this.#isAnyChanging(comparedKeys(write)) ? "wait" : { undecided };
     let waits = false;
-    const relied = this.#guessedKeys(write, changes);
+    const guessed = this.#guessedKeys(write, changes);
     for (const [limit, demand] of demands) {
       const allowsCleanup = view.usedBytes() + limit.pendingBytes + demand.bytes < CLEANUP_QUOTA_SHARE * view.quotaBytes;
       const exceeded = limit.exceededBy(demand, false, allowsCleanup);
@@ -158,21 +165,24 @@ export class LimitedWrites {
       if (exceeded !== undefined && !isUnsure) return { limit, error: limit.errorFor(exceeded, demand) };
       waits ||= isUnsure || limit.exceededBy(demand, true, allowsCleanup) !== undefined;
       // An update within the limit is no cleanup.
-      if (limit.exceededBy(demand, true, false) === "bytes") relied.push(...demand.updated);
+      if (limit.exceededBy(demand, true, false) === "bytes") guessed.push(...demand.updated.map(pointInterval));
     }
-    if (waits || relied.some((key) => this.#relied.has(key))) return "wait";
-    return [{ relied }, ...demands.map(([limit, { bytes, keys }]) => ({ limit, bytes, keys: Math.max(0, keys) }))];
+    if (waits || this.#isAnyChanging(guessed)) return "wait";
+    const changed = guessed.length > 0 ? changedKeys(changes) : [];
+    return [{ changed }, ...demands.map(([limit, { bytes, keys }]) => ({ limit, bytes, keys: Math.max(0, keys) }))];
   }
 
   /**
-   * Concurrent writes would all get credit for the same deletion, or be judged by a comparison that
-   * the first of them changes. A range counts by its start.
+   * The keys on whose state the admission relies. Concurrent writes would otherwise all get credit
+   * for the same deletion, or be judged by a comparison that the first of them changes.
    */
-  #guessedKeys(write: Write, selected: Changes): KeyString[] {
-    const compared: KeyString[] = [];
-    const all = changesOf(write, ({ compare }) => void compared.push(...compare.map(({ key }) => keyStringOf(key))));
+  #guessedKeys(write: Write, selected: Changes): KeyInterval[] {
     const deleted = selected.deletions.map(intervalOf).filter(({ start, end }) => this.#core.state.store.countNow(start, end) > 0);
-    return [...deleted.map(({ start }) => start), ...(all.puts.length > selected.puts.length ? compared : [])];
+    return changesOf(write).puts.length > selected.puts.length ? [...deleted, ...comparedKeys(write)] : deleted;
+  }
+
+  #isAnyChanging(keys: readonly KeyInterval[]): boolean {
+    return keys.some((interval) => this.#guessed.changes(interval));
   }
 
   #whileHeld<T>(holds: readonly Hold[], propose: () => Promise<T>): Promise<T> {
@@ -189,7 +199,7 @@ export class LimitedWrites {
   }
 
   #take(hold: Hold): Hold {
-    if ("relied" in hold) for (const key of hold.relied) this.#relied.add(key);
+    if ("changed" in hold) this.#guessed.add(hold.changed);
     else {
       hold.limit.pendingBytes += hold.bytes;
       hold.limit.pendingKeys += hold.keys;
@@ -199,7 +209,7 @@ export class LimitedWrites {
 
   #release(holds: readonly Hold[]): void {
     for (const hold of holds) {
-      if ("relied" in hold) for (const key of hold.relied) this.#relied.delete(key);
+      if ("changed" in hold) this.#guessed.remove(hold.changed);
       else {
         hold.limit.pendingBytes -= hold.bytes;
         hold.limit.pendingKeys -= hold.keys;
@@ -234,6 +244,16 @@ export class LimitedWrites {
 
 function comparisonsOf({ compare }: api.TxnRequest): api.TxnRequest {
   return { compare, success: [], failure: [] };
+}
+
+function comparedKeys(write: Write): KeyInterval[] {
+  const compared: KeyInterval[] = [];
+  changesOf(write, ({ compare }) => void compared.push(...compare.map(intervalOf)));
+  return compared;
+}
+
+function changedKeys({ puts, deletions }: Changes): KeyInterval[] {
+  return [...puts.map(({ key }) => pointInterval(keyStringOf(key))), ...deletions.map(intervalOf)];
 }
 
 /** Of the branches that `holds` selects, and of both where it is undefined. */

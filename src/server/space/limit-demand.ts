@@ -1,6 +1,6 @@
 /** Works out what a request's puts and deletions add to each limited prefix. */
 import type * as api from "../../api/index.ts";
-import { type KeyInterval, KeyIntervals } from "../../auth/index.ts";
+import { type KeyInterval, KeyIntervals, pointInterval } from "../../auth/index.ts";
 import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { endOf, endOfPrefix } from "../../base/bytes/range-end.ts";
 import { QUEUE_KEYS } from "../../base/job-folders.ts";
@@ -95,7 +95,7 @@ export function demandsOf({ puts, deletions }: Changes, limits: PrefixLimits, st
   return new Map([...tallies].map(([limit, { demand }]) => [limit, demand]));
 }
 
-export function intervalOf({ key, rangeEnd }: api.DeleteRangeRequest): KeyInterval {
+export function intervalOf({ key, rangeEnd }: api.DeleteRangeRequest | api.Compare): KeyInterval {
   const start = keyStringOf(key);
-  return { start, end: rangeEnd.length === 0 ? (`${start}\0` as KeyString) : endOf(rangeEnd) };
+  return rangeEnd.length === 0 ? pointInterval(start) : { start, end: endOf(rangeEnd) };
 }

@@ -5,7 +5,8 @@
  * jobs, and transactions that delete as much as they put.
  *
  * Invariant: with the writes that this member has in flight, the prefix stays within its limit, or
- * within a ceiling if they are such cleanup. Other members' writes in flight are not known.
+ * within a ceiling if they are such cleanup. Other members' writes in flight are not known, and a
+ * write stops counting when its caller gives up.
  */
 import { bytesOfKey, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";

@@ -277,12 +277,13 @@ it.for(seeds(10))("members agree with a model through expiries, snapshots and re
 });
 
 /** Sends rounds of 50 concurrent transactions to a prefix at its limit of ten keys. Returns its keys afterwards. */
-async function keysAfter(commit: (client: EtcdClient, round: number, n: number) => Promise<unknown>): Promise<number> {
+async function keysAfter(commit: (client: EtcdClient, round: number, n: number) => Promise<unknown>, otherKeys = 0): Promise<number> {
   const etcd = await startTestEtcd();
   onTestFinished(() => etcd.close());
   const { client } = etcd;
   await client.put(`${LIMITS_FOLDER}a/`, JSON.stringify({ keys: 10 }));
   for (let n = 0; n < 10; n += 1) await client.put(`a/0-${n}`, "");
+  await Promise.all(Array.from({ length: otherKeys }, (_, n) => client.put(`other/${n}`, "")));
   for (let round = 0; round < 3; round += 1) await Promise.allSettled(Array.from({ length: 50 }, (_, n) => commit(client, round, n)));
   return client.count("a/", { prefix: true });
 }
@@ -305,6 +306,46 @@ it("judges concurrent transactions with the same comparison one after the other"
       .else(op.put(`a/${round + 1}-${n}`, ""))
       .commit();
   expect(await keysAfter(lockOrPut)).toBe(10);
+});
+
+it("gives only one transaction credit for a key that several different ranges delete", async () => {
+  const replace = (client: EtcdClient, round: number, n: number): Promise<unknown> =>
+    client
+      .txn()
+      .do(op.delete(`a/0-${round}~${n}`, { end: `a/0-${round + 1}!` }), op.put(`a/${round + 1}-${n}`, ""))
+      .commit();
+  expect(await keysAfter(replace)).toBe(10);
+});
+
+it.for([10, 3000])("evaluates a comparison of %i keys after the transactions that change one of them", async (otherKeys) => {
+  const changeOrPut = (client: EtcdClient, round: number, n: number): Promise<unknown> =>
+    client
+      .txn()
+      .if(compare.version("other/", "<", round + 2, { prefix: true }))
+      .do(op.put("other/9", ""))
+      .else(op.put(`a/${round + 1}-${n}`, ""))
+      .commit();
+  expect(await keysAfter(changeOrPut, otherKeys)).toBe(10);
+});
+
+it("proposes transactions together at a limit if none of them changes the key that they compare", async () => {
+  await using cluster = await startCluster(["a", "b"], DEFAULT_TIMEOUTS);
+  const leader = await cluster.leader();
+  const { client } = leader;
+  await client.put(`${LIMITS_FOLDER}a/`, JSON.stringify({ keys: 10 }));
+  for (let n = 0; n < 10; n += 1) await client.put(`a/${n}`, "");
+  // Without a quorum nothing commits, so a transaction that waits for another is not proposed.
+  await cluster.stop(cluster.names.find((name) => name !== leader.name) as string);
+  const updates = Array.from({ length: 10 }, (_, n) =>
+    client
+      .txn()
+      .if(compare.absent("lock"))
+      .do(op.put(`a/${n}`, "x"))
+      .else(op.put(`lost/${n}`, ""))
+      .commit(),
+  );
+  void Promise.allSettled(updates);
+  await eventually("ten pending proposals", async () => /^etcd_server_proposals_pending 10$/m.test(await leader.metrics.text()));
 });
 
 it("accepts cleanup in a prefix whose history had exceeded the ceiling before the limit was set", async () => {
