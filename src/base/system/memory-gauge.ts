@@ -32,16 +32,19 @@ export class SystemMemoryGauge implements MemoryGauge {
   #collections = 0;
   /** What survived the last full collection besides the member. Undefined until the next reading. */
   #otherBytes: number | undefined = 0;
-  /** Only a full collection finalizes an object. The registry ends with this gauge. */
+  /**
+   * Only a full collection finalizes a symbol, because V8 allocates it in the old generation. On Node
+   * 26, a minor one would finalize an object. The registry ends with this gauge.
+   */
   readonly #registry = new FinalizationRegistry<undefined>(() => {
-    this.#registry.register({}, undefined);
+    this.#registry.register(Symbol(), undefined);
     this.#onCollected();
   });
 
   constructor({ isShared, memoryBytes }: { readonly isShared: boolean; readonly memoryBytes: number }) {
     this.isShared = isShared;
     this.#processLimit = Math.floor(usableBytes(memoryBytes) * DATA_SHARE);
-    this.#registry.register({}, undefined);
+    this.#registry.register(Symbol(), undefined);
   }
 
   read(own: OwnMemory): MemoryReading {

@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { constants, PerformanceObserver } from "node:perf_hooks";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { SystemMemoryGauge } from "../../../src/base/system/memory-gauge.ts";
@@ -122,6 +123,24 @@ test("the rest of a program's heap counts for a member with much data, once it h
   await gauge.collect();
   expect(usedWith(1000)).toBe(little);
   expect(usedWith(2 ** 30)).toBeGreaterThan(much);
+});
+
+test("a minor collection does not count as one that leaves no garbage", async () => {
+  const gauge = new SystemMemoryGauge({ isShared: false, memoryBytes: 2 ** 50 });
+  const kinds: number[] = [];
+  const observer = new PerformanceObserver((list) =>
+    kinds.push(...list.getEntries().map((entry) => (entry as unknown as { detail: { kind: number } }).detail.kind)),
+  );
+  observer.observe({ entryTypes: ["gc"] });
+  onTestFinished(() => observer.disconnect());
+  const countOf = (kind: number): number => kinds.filter((one) => one === kind).length;
+  while (countOf(constants.NODE_PERFORMANCE_GC_MINOR) < 20) {
+    Array.from({ length: 10_000 }, (_, n) => ({ n }));
+    await new Promise(setImmediate);
+  }
+  const { collections } = gauge.read({ stored: { heapBytes: 0, bufferBytes: 0 }, cacheBytes: 0, inFlightBytes: 0 });
+  // The observer may not have reported the last one yet.
+  expect(collections).toBeLessThanOrEqual(countOf(constants.NODE_PERFORMANCE_GC_MAJOR) + 1);
 });
 
 /** Runs a member with a heap of 64 MB. `write` puts 1,000 keys under a prefix. */
