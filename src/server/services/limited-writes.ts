@@ -55,6 +55,7 @@ export class LimitedWrites {
   readonly #core: LimitedCore;
   readonly #guessed = new GuessedWrites();
   #waiting = 0;
+  #tickets = 0;
 
   constructor(core: LimitedCore) {
     this.#core = core;
@@ -105,10 +106,11 @@ export class LimitedWrites {
     const startedMs = core.clock.monotonicMs();
     let holds: Hold[] | undefined;
     const decided = new Map<api.TxnRequest, boolean>();
+    const ticket = this.#tickets++;
     this.#waiting += 1;
     try {
       for (let isCurrent = false; holds === undefined;) {
-        const verdict = this.#judge(write, decided);
+        const verdict = this.#judge(write, ticket, decided);
         if (Array.isArray(verdict)) holds = verdict.map((hold) => this.#take(hold));
         else if (verdict === "wait") {
           if (core.clock.monotonicMs() - startedMs >= core.requestTimeoutMs) throw rpcError("timeout");
@@ -137,12 +139,13 @@ export class LimitedWrites {
       }
     } finally {
       this.#waiting -= 1;
+      this.#guessed.endWait(ticket);
     }
     return this.#whileHeld(holds, propose);
   }
 
   /** A write that only the pending ones keep out waits for them, because they may add nothing. */
-  #judge(write: Write, decided: ReadonlyMap<api.TxnRequest, boolean>): Verdict {
+  #judge(write: Write, ticket: number, decided: ReadonlyMap<api.TxnRequest, boolean>): Verdict {
     const { space, state } = this.#core;
     const { limits, view } = space;
     const mayWait = limits.busyMs < MEASURING_MS_MAX;
@@ -154,7 +157,8 @@ export class LimitedWrites {
       return holds;
     });
     const demands = [...demandsOf(changes, limits, state.store)];
-    if (undecided !== undefined && demands.length > 0) return this.#isAnyChanging(comparedKeys(write)) ? "wait" : { undecided };
+    if (undecided !== undefined && demands.length > 0)
+      return this.#guessed.mustWait(ticket, comparedKeys(write), changedKeys(changesOf(write))) ? "wait" : { undecided };
     let waits = false;
     const guessed = this.#guessedKeys(write, changes);
     for (const [limit, demand] of demands) {
@@ -164,11 +168,15 @@ export class LimitedWrites {
         mayWait && limit.bytesMax < Number.POSITIVE_INFINITY && !(exceeded === "bytes" ? limit.meter.isSettled : limit.meter.isMeasured);
       if (exceeded !== undefined && !isUnsure) return { limit, error: limit.errorFor(exceeded, demand) };
       waits ||= isUnsure || limit.exceededBy(demand, true, allowsCleanup) !== undefined;
-      // An update within the limit is no cleanup.
-      if (limit.exceededBy(demand, true, false) === "bytes") guessed.push(...demand.updated.map(pointInterval));
+      // An update is cleanup only once the applied writes have filled the prefix.
+      if (limit.exceededBy(demand, true, false) !== "bytes") continue;
+      waits ||= demand.updated.length > 0 && limit.exceededBy(demand, false, false) === undefined;
+      guessed.push(...demand.updated.map(pointInterval));
     }
-    if (waits || this.#isAnyChanging(guessed)) return "wait";
     const changed = guessed.length > 0 ? changedKeys(changes) : [];
+    // A put adds no key only while its key exists.
+    const written = changedKeys({ puts: changes.puts, deletions: [] });
+    if (waits || this.#guessed.mustWait(ticket, [...guessed, ...written], changed)) return "wait";
     return [{ changed }, ...demands.map(([limit, { bytes, keys }]) => ({ limit, bytes, keys: Math.max(0, keys) }))];
   }
 
@@ -179,10 +187,6 @@ export class LimitedWrites {
   #guessedKeys(write: Write, selected: Changes): KeyInterval[] {
     const deleted = selected.deletions.map(intervalOf).filter(({ start, end }) => this.#core.state.store.countNow(start, end) > 0);
     return changesOf(write).puts.length > selected.puts.length ? [...deleted, ...comparedKeys(write)] : deleted;
-  }
-
-  #isAnyChanging(keys: readonly KeyInterval[]): boolean {
-    return keys.some((interval) => this.#guessed.changes(interval));
   }
 
   #whileHeld<T>(holds: readonly Hold[], propose: () => Promise<T>): Promise<T> {

@@ -1,4 +1,5 @@
 /** Limits of prefixes and their usage, on real members. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { LIMITS_FOLDER, type PrefixLimit } from "../../../src/base/prefix-limit.ts";
@@ -326,6 +327,46 @@ it.for([10, 3000])("evaluates a comparison of %i keys after the transactions tha
       .else(op.put(`a/${round + 1}-${n}`, ""))
       .commit();
   expect(await keysAfter(changeOrPut, otherKeys)).toBe(10);
+});
+
+it("counts a put as a new key if a transaction in flight has moved that key", async () => {
+  const moveOrPut = (client: EtcdClient, round: number, n: number): Promise<unknown> => {
+    const key = `a/0-${n >> 1}`;
+    return n % 2 === 1
+      ? client.put(key, "")
+      : client
+          .txn()
+          .do(op.delete(key), op.put(`a/${round + 1}-${n}`, ""))
+          .commit();
+  };
+  expect(await keysAfter(moveOrPut)).toBe(10);
+});
+
+it("admits a transaction at a limit although others keep changing the range that it compares", async () => {
+  const { client } = await started();
+  await setLimit(client, "a/", { keys: 8 });
+  for (let n = 0; n < 8; n += 1) await client.put(`a/${n}-0`, "");
+  let moves = 0;
+  let isDone = false;
+  const movers = Array.from({ length: 8 }, async (_, n) => {
+    // Staggered, so that some move is always in flight.
+    await sleep(3 * n);
+    for (let at = 0; !isDone; at += 1, moves += 1)
+      await client
+        .txn()
+        .do(op.delete(`a/${n}-${at}`), op.put(`a/${n}-${at + 1}`, ""))
+        .commit();
+  });
+  await eventually("moves", () => moves > 200);
+  const comparing = client
+    .txn()
+    .if(compare.version("a/", "<", 9, { prefix: true }))
+    .do(op.put("other", ""))
+    .else(op.put("a/new", ""));
+  const outcome = await outcomeOf(comparing.commit());
+  isDone = true;
+  await Promise.all(movers);
+  expect(outcome).toBe("ok");
 });
 
 it("proposes transactions together at a limit if none of them changes the key that they compare", async () => {
