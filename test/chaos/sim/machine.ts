@@ -148,6 +148,8 @@ export class Machine {
   clientsCut: "no" | "all" | "answers" = "no";
   /** A start is scheduled. */
   starting: SimEvent | undefined;
+  /** The damage for which the process last stopped by itself. */
+  lastDamage: string | undefined;
   /** What the next death in a disk operation is. */
   nextDeath: { readonly how: "kill" | "power-loss"; readonly downMs: number } | undefined;
 

@@ -13,6 +13,7 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { MemoryNetwork, type Parcel } from "../../../src/net/peer/memory-transport.ts";
 import type { CallContext, Services } from "../../../src/server/calls/services.contract.ts";
+import { damageIn } from "../../../src/server/failures/damage.ts";
 import type { Server } from "../../../src/server/server.ts";
 import type { RemoteMembers } from "../../../src/server/start/running-members.ts";
 import { DataDirectoryLockedError } from "../../../src/storage/backend/index.ts";
@@ -479,8 +480,17 @@ export class World implements History {
       this.violate(failure === "invariant" ? "assertion" : "stopped", `${machine.name} ended by itself: ${message}`);
       return;
     }
-    this.kill(machine, "kill");
-    this.startIn(machine, this.#startRetryMs);
+    const restart = (): void => {
+      if (life.dead) return;
+      this.kill(machine, "kill");
+      this.startIn(machine, this.#startRetryMs);
+    };
+    // A real process closes the member, which marks a damaged store. A kill can prevent that once.
+    const damage = damageIn(error)?.message;
+    const isRepeated = damage !== undefined && damage === machine.lastDamage;
+    machine.lastDamage = damage;
+    if (isRepeated) void life.server?.close({ transfer: false }).then(restart, restart);
+    else restart();
   }
 
   #startFailed(machine: Machine, life: Life, error: unknown): void {

@@ -94,10 +94,12 @@ export async function founding(service: Service): Promise<void> {
 
 /** A cluster grows from one replica, which then loses its volume. */
 export async function wipedFounder(service: Service): Promise<void> {
-  const other = secondService(service, { founders: 1 });
+  const { discovery } = service.shape;
+  // A replica rejects a list of peers that has only one other replica.
+  const other = secondService(service, { discovery, founders: discovery === "dns" ? 1 : 2 });
   service.world.dns.ageMs = 0;
   const founder = other.create();
-  await other.launch([founder]);
+  await other.launch([founder, ...other.createMany(other.shape.founders - 1)]);
   await scaleTo(other, 3);
   await other.untilFaultTolerant();
   await other.disturb(async () => {
