@@ -20,8 +20,11 @@ const NOT_CHECKED = [
   // Chunks are imported by their literal names, some only by the commands.
   /^dist\/member\/.*-[A-Z\d]{8}\.js$/,
   /\.cjs$/,
+  // Only a bundler for browsers takes it.
+  /^dist\/base\/bytes\/platform-browser\.js$/,
 ];
-const ONLY_FOR_COMMANDS = ["yaml"];
+/** For the commands, and for browsers. */
+const NOT_FOR_PROGRAMS = ["yaml", "uint8array-extras"];
 
 const { exports, dependencies } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
   exports: Record<string, { default?: string; require?: string }>;
@@ -48,7 +51,7 @@ it("finds every file and dependency that a program can load", async () => {
   const files = readdirSync(join(ROOT, "dist"), { recursive: true, encoding: "utf8" })
     .map((file) => `dist/${file}`)
     .filter((file) => statSync(join(ROOT, file)).isFile() && !NOT_CHECKED.some((pattern) => pattern.test(file)));
-  const packages = Object.keys(dependencies).filter((name) => !ONLY_FOR_COMMANDS.includes(name));
+  const packages = Object.keys(dependencies).filter((name) => !NOT_FOR_PROGRAMS.includes(name));
   expect([...files, ...packages.map((name) => `node_modules/${name}/package.json`)].filter((file) => !found.has(file))).toEqual([]);
 });
 

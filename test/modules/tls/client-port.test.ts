@@ -47,7 +47,9 @@ describe("a client port with a certificate", () => {
     const watch = client.watch("a", { fromRevision: 2 });
     expect((await watch.next()).value?.events[0]?.type).toBe("put");
 
-    const etcd3 = new Etcd3({ hosts: url, credentials: { rootCertificate: Buffer.from(ca) } });
+    // Its gRPC library would send the IP address as the server name, which Node 26 rejects.
+    const grpcOptions = { "grpc.ssl_target_name_override": "localhost" };
+    const etcd3 = new Etcd3({ hosts: url, credentials: { rootCertificate: Buffer.from(ca) }, grpcOptions });
     expect(await etcd3.get("a").string()).toBe("b");
     etcd3.close();
 

@@ -13,6 +13,7 @@ import { verifyCertificates } from "../../../src/net/tls/verification.ts";
 import { VerificationError } from "../../../src/net/tls/x509/verification-error.ts";
 import { amount } from "../../support/amounts.ts";
 import { type Chain, chainOf } from "../../support/generated-chains/chains.ts";
+import { MAPPED } from "../../support/generated-chains/names.ts";
 import { goProgram } from "./go-program.ts";
 
 const RECORD = new URL("../../golden/go-verdicts.json", import.meta.url);
@@ -62,17 +63,22 @@ function isDocumented(chain: Chain, ours: Verdict): boolean {
   return ours.error !== "" && ![...chain.shown, ...chain.roots].every(openSslReads);
 }
 
+/** Go 1.27 cannot parse such a certificate. The record, which is from Go 1.26, covers these chains. */
+function hasMappedAddress({ shown, roots }: Chain): boolean {
+  return [...shown, ...roots].some((raw) => raw.includes(MAPPED, 0, "hex"));
+}
+
 /**
  * One line for each chain on which the verdicts differ. Its seed is `firstSeed` plus its position.
  */
-function differences(firstSeed: number, chains: readonly Chain[], verdicts: readonly Partial<Verdict>[]): string[] {
+function differences(firstSeed: number, chains: readonly Chain[], verdicts: readonly Partial<Verdict>[], isGo126 = false): string[] {
   expect(verdicts.length).toBe(chains.length);
   const accepted = verdicts.filter(({ error }) => error === "").length;
   expect(Math.min(accepted, chains.length - accepted)).toBeGreaterThanOrEqual(Math.floor(chains.length / 4));
   return chains.flatMap((chain, i) => {
     const [go = {}, ours] = [verdicts[i], ourVerdict(chain)];
     const same = (go.error === "") === (ours.error === "") && (go.commonName ?? ours.commonName) === ours.commonName;
-    if (same || isDocumented(chain, ours)) return [];
+    if (same || isDocumented(chain, ours) || (!isGo126 && go.error !== "" && hasMappedAddress(chain))) return [];
     return [`SEED=${firstSeed + i} CHAINS=1 (${chain.topic}): Go ${JSON.stringify(go)}, we ${JSON.stringify(ours)}`];
   });
 }
@@ -87,10 +93,10 @@ it("chains get the verdicts that were recorded from Go", { timeout: 900_000 }, (
     const go = execFileSync("go", ["env", "GOVERSION"], { encoding: "utf8" }).trim();
     writeFileSync(RECORD, `${JSON.stringify({ go, acceptedBySeed: digits.join("").match(/.{1,100}/g) }, null, 2)}\n`);
   }
-  const { acceptedBySeed } = JSON.parse(readFileSync(RECORD, "utf8")) as { acceptedBySeed: string[] };
+  const { go, acceptedBySeed } = JSON.parse(readFileSync(RECORD, "utf8")) as { go: string; acceptedBySeed: string[] };
   const count = amount(RECORDED_CHAINS);
   const verdicts = [...acceptedBySeed.join("").slice(0, count)].map((digit) => ({ error: digit === "1" ? "" : "rejected" }));
-  expect(differences(0, chainsFrom(0, count), verdicts)).toEqual([]);
+  expect(differences(0, chainsFrom(0, count), verdicts, go.startsWith("go1.26"))).toEqual([]);
 });
 
 it("fresh chains get the verdicts that Go gives", { timeout: 900_000 }, ({ skip }) => {
