@@ -33,6 +33,8 @@ type Write = api.PutRequest | api.DeleteRangeRequest | api.TxnRequest;
 
 /** Writes wait this long for a prefix to be measured, and then go by the part that is known. */
 const MEASURING_MS_MAX = 1000;
+/** Pending writes may never fill the prefix, so an update waits only this long before it is cleanup. */
+const FILLING_MS_MAX = 1000;
 const POLL_MS = 5;
 const WAITING_MAX = 10_000;
 /** Cleanup beyond a limit leaves the rest of the quota to the other prefixes. */
@@ -110,10 +112,11 @@ export class LimitedWrites {
     this.#waiting += 1;
     try {
       for (let isCurrent = false; holds === undefined;) {
-        const verdict = this.#judge(write, ticket, decided);
+        const waitedMs = core.clock.monotonicMs() - startedMs;
+        const verdict = this.#judge(write, ticket, waitedMs, decided);
         if (Array.isArray(verdict)) holds = verdict.map((hold) => this.#take(hold));
         else if (verdict === "wait") {
-          if (core.clock.monotonicMs() - startedMs >= core.requestTimeoutMs) throw rpcError("timeout");
+          if (waitedMs >= core.requestTimeoutMs) throw rpcError("timeout");
           decided.clear();
           await pause(core.clock, POLL_MS, context.signal, abortError);
         } else if (isCurrent && "undecided" in verdict) {
@@ -145,7 +148,7 @@ export class LimitedWrites {
   }
 
   /** A write that only the pending ones keep out waits for them, because they may add nothing. */
-  #judge(write: Write, ticket: number, decided: ReadonlyMap<api.TxnRequest, boolean>): Verdict {
+  #judge(write: Write, ticket: number, waitedMs: number, decided: ReadonlyMap<api.TxnRequest, boolean>): Verdict {
     const { space, state } = this.#core;
     const { limits, view } = space;
     const mayWait = limits.busyMs < MEASURING_MS_MAX;
@@ -170,7 +173,7 @@ export class LimitedWrites {
       waits ||= isUnsure || limit.exceededBy(demand, true, allowsCleanup) !== undefined;
       // An update is cleanup only once the applied writes have filled the prefix.
       if (limit.exceededBy(demand, true, false) !== "bytes") continue;
-      waits ||= demand.updated.length > 0 && limit.exceededBy(demand, false, false) === undefined;
+      waits ||= waitedMs < FILLING_MS_MAX && demand.updated.length > 0 && limit.exceededBy(demand, false, false) === undefined;
       guessed.push(...demand.updated.map(pointInterval));
     }
     const changed = guessed.length > 0 ? changedKeys(changes) : [];

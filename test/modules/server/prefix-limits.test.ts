@@ -389,6 +389,21 @@ it("proposes transactions together at a limit if none of them changes the key th
   await eventually("ten pending proposals", async () => /^etcd_server_proposals_pending 10$/m.test(await leader.metrics.text()));
 });
 
+it("proposes an update as cleanup if pending writes keep it out for long", async () => {
+  await using cluster = await startCluster(["a", "b"], DEFAULT_TIMEOUTS);
+  const leader = await cluster.leader();
+  const { client } = leader;
+  const isPending = async (count: number): Promise<boolean> =>
+    (await leader.metrics.text()).includes(`\netcd_server_proposals_pending ${count}\n`);
+  await setLimit(client, "a/", { bytes: 20_000 });
+  await client.put("a/object", KB.repeat(9));
+  await cluster.stop(cluster.names.find((name) => name !== leader.name) as string);
+  void outcomeOf(client.put("a/new", KB.repeat(3)));
+  await eventually("the new key's proposal", () => isPending(1));
+  void outcomeOf(client.put("a/object", KB.repeat(9)));
+  await eventually("the update's proposal", () => isPending(2));
+});
+
 it("accepts cleanup in a prefix whose history had exceeded the ceiling before the limit was set", async () => {
   const etcd = await startTestEtcd();
   onTestFinished(() => etcd.close());
