@@ -42,8 +42,13 @@ const shapes = (...names: string[]): string => names.map((name) => `--shape ${na
 const CI: Steps = {
   typecheck: { run: "typecheck", seconds: 21 },
   lint: { run: "lint", seconds: 17 },
-  test: { run: "test", seconds: 850 },
-  "node-20": { run: "test", seconds: 97, node: 20, ...FAST_TESTS },
+  test: { run: "test", seconds: 925 },
+  "node-20": {
+    run: "test test/modules/transports/http/streams test/modules/transports/http/gateway test/modules/transports/grpc/server test/modules/client/kv",
+    seconds: 22,
+    node: 20,
+    ...FAST_TESTS,
+  },
   conformance: { run: "conformance", seconds: 88 },
   "client-threads": { run: "conformance --filter watch", seconds: 23, ...WITH_THREAD },
   explore: { run: "suite explore --only crash,two,healing,restored,keep,lease,deposed,in-sync", seconds: 72, oneCore: true },
