@@ -42,10 +42,6 @@ const COMMON = {
   // Only a test that hangs should time out, even on a busy machine.
   testTimeout: 90_000,
   hookTimeout: 90_000,
-  // Caches the transformed sources, except in CI.
-  experimental: { fsModuleCache: IS_FAST, fsModuleCachePath: ".build/modules" },
-  // The build and test/support/faulty-code.ts make these for plain Node.
-  server: { deps: { external: [/\/\.build\/mutants\//, /^(?!.*node_modules).*\/dist\//] } },
 };
 
 export const withoutFiles = (leftOut: readonly string[]): ViteUserConfig => ({
@@ -62,6 +58,8 @@ export const withoutFiles = (leftOut: readonly string[]): ViteUserConfig => ({
           ...COMMON,
           name: "shared",
           isolate: false,
+          // Node loads the sources itself, which takes less CPU time. Only `ALONE` can mock modules.
+          experimental: { viteModuleRunner: false, nodeLoader: false },
           // With the default size, young-generation collections take a tenth of the CPU time.
           execArgv: ["--max-semi-space-size=32", ...EXPECTED_WARNINGS, ...(TIER === "full" ? [] : LESS_INLINING)],
           include: ["src/**/*.test.ts", "test/**/*.test.ts"],

@@ -20,8 +20,7 @@ for (const { name, tests } of files) {
 }
 for (const { name, status, tests } of files.filter(isBroken)) {
   console.log(`${status}: ${relative(ROOT, name)}`);
-  for (const test of tests.filter((one) => one.status === "failed"))
-    console.log(`  ${test.fullName}: ${test.failureMessages[0]?.split("\n")[0]}`);
+  for (const test of tests.filter((one) => one.status === "failed")) console.log(`  ${test.fullName}: ${test.failure?.split("\n")[0]}`);
 }
 const passed = files.reduce((sum, file) => sum + countOf(file, "passed"), 0);
 // A file that fails to load, or whose setup fails, has no failed test. It counts as one.
@@ -39,17 +38,17 @@ async function run(args) {
   const vitest = join(ROOT, "node_modules/vitest/vitest.mjs");
   const isQuiet = process.argv.length === 2 && !process.env.HOLDFAST_TESTS;
   const reporters = [isQuiet ? reporterAt("quiet") : "default", reporterAt("results")].map((name) => `--reporter=${name}`);
-  const { code } = await runNode([vitest, "run", ...reporters, `--outputFile.json=${results}`, ...args]);
+  const { code } = await runNode([vitest, "run", ...reporters, `--outputFile=${results}`, ...args]);
   let found = [];
   try {
-    const { testResults } = JSON.parse(readFileSync(results, "utf8"));
-    found = testResults.map(({ name, status, assertionResults }) => ({ name, status, tests: assertionResults }));
+    found = JSON.parse(readFileSync(results, "utf8"));
   } catch (error) {
     console.error(`no results: ${error.message}`);
   }
   rmSync(results, { force: true });
-  // A test is still pending if its process died.
-  for (const file of found) if (file.tests.some(({ status }) => status === "pending")) file.status = "died";
+  // A file or a test is still unfinished if its process died.
+  const isUnfinished = ({ status }) => status === "pending" || status === "queued";
+  for (const file of found) if ([file, ...file.tests].some(isUnfinished)) file.status = "died";
   if (code !== 0 && !found.some(isBroken)) found.push({ name: join(ROOT, "vitest"), status: "failed", tests: [] });
   return found;
 }

@@ -586,25 +586,11 @@ describe("the package", () => {
       .replace(/\.d\.ts$|\.c?js$/, ".ts");
 
   it("has the expected manifest fields and top-level files", () => {
-    expect(manifest).toMatchObject({ type: "module", license: "Apache-2.0", sideEffects: false, engines: { node: ">=20.19.0" } });
+    expect(manifest).toMatchObject({ type: "module", license: "Apache-2.0", sideEffects: false, engines: { node: ">=26.15.0" } });
     expect(
       ["README.md", "LICENSE", "CONTRIBUTING.md", "cluster.config.json", ".ci/run"].filter((path) => !existsSync(join(ROOT, path))),
     ).toEqual([]);
     expect(manifest.files).toContain("dist");
-  });
-
-  // `light-my-request` is fastify's, and named among our own dependencies for its version: the next
-  // ones bring a `cookie` that wants Node 22.
-  it("has no dependency that requires a newer Node, which would cause an npm warning", () => {
-    const { packages } = JSON.parse(textOf("package-lock.json")) as {
-      packages: Record<string, { dev?: boolean; engines?: { node?: string } }>;
-    };
-    const installed = Object.entries(packages).filter(([path, { dev }]) => path !== "" && dev !== true);
-    expect(installed.length).toBeGreaterThan(8);
-    /** `^16 || >=18.1` gives 16, `>=20.19` 20.019. */
-    const oldest = (range: string): number =>
-      Math.min(...range.split("||").map((part) => Number(/(\d+)/.exec(part)?.[1]) + Number(/\d+\.(\d+)/.exec(part)?.[1] ?? 0) / 1000));
-    expect(installed.filter(([, { engines }]) => oldest(engines?.node ?? ">=0") > oldest(manifest.engines.node))).toEqual([]);
   });
 
   it("declares the peer dependencies of its dependencies, which Yarn does not install", () => {

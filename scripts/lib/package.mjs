@@ -25,7 +25,7 @@ export function buildPackage(root, built) {
   const { buildSync } = createRequire(import.meta.url)("esbuild");
   const { version, exports, dependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   const entries = Object.values(exports).flatMap((one) => one.default?.slice("./dist/".length, -".js".length) ?? []);
-  const settings = { absWorkingDir: root, bundle: true, platform: "node", target: "node20", logLevel: "warning", sourcesContent: false };
+  const settings = { absWorkingDir: root, bundle: true, platform: "node", target: "node26", logLevel: "warning", sourcesContent: false };
   const inputs = [];
   const bundle = (options) => inputs.push(...Object.keys(buildSync({ ...settings, ...options, metafile: true }).metafile.inputs));
 

@@ -5,7 +5,7 @@ import { prepare, ROOT } from "./setup.mjs";
 
 /** Node's arguments for a TypeScript file, given by its path from the repository's root. */
 export function typescript(file, ...args) {
-  return ["--import", "tsx", join(ROOT, file), ...args];
+  return [join(ROOT, file), ...args];
 }
 
 /** Builds if necessary, runs Node with `args`, and exits with its status. */

@@ -81,7 +81,7 @@ function buildSimulator(folder) {
     bundle: true,
     format: "esm",
     platform: "node",
-    target: "node20",
+    target: "node26",
     packages: "external",
     sourcemap: true,
     sourcesContent: false,

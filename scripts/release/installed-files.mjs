@@ -13,7 +13,7 @@ export const VERSION = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8
  */
 export function installedFiles({ program, bin, lib, share, zsh }) {
   // Made from the tables of settings and commands, which are TypeScript.
-  const made = execFileSync(process.execPath, ["--import", "tsx", join(ROOT, "scripts/release/manual.ts"), VERSION], {
+  const made = execFileSync(process.execPath, [join(ROOT, "scripts/release/manual.ts"), VERSION], {
     cwd: ROOT,
     encoding: "utf8",
     maxBuffer: 1 << 26,

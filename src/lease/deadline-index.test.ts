@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { atOnce } from "../base/async/steps.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";

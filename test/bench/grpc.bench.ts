@@ -77,7 +77,7 @@ interface Served {
 
 async function startChild(role: string): Promise<Served> {
   const child: ChildProcess = fork(import.meta.filename, [role], {
-    execArgv: ["--import", "tsx", ...(process.env.SERVER_ARGS?.split(" ") ?? [])],
+    execArgv: process.env.SERVER_ARGS?.split(" ") ?? [],
   });
   await once(child, "message");
   return {

@@ -38,7 +38,7 @@ beforeAll(() => {
   mkdirSync(BUILD, { recursive: true });
   const tsconfig = {
     extends: "../../tsconfig.json",
-    compilerOptions: { noUnusedLocals: false, lib: ["ES2023", "ESNext.Disposable"] },
+    compilerOptions: { noUnusedLocals: false },
     include: ["*.ts", "../../types"],
   };
   writeFileSync(join(BUILD, "tsconfig.json"), JSON.stringify(tsconfig));
@@ -53,7 +53,7 @@ afterAll(() => {
 /** Writes the code as JavaScript, and gives the file. */
 function compiled({ name, kind }: Snippet, code: string): string {
   const file = join(BUILD, `${name}${kind === "vitest" ? ".test" : ""}.mjs`);
-  writeFileSync(file, transformSync(code, { loader: "ts", format: "esm", target: "node20" }).code);
+  writeFileSync(file, transformSync(code, { loader: "ts", format: "esm", target: "node26" }).code);
   return file;
 }
 
@@ -167,12 +167,6 @@ describe("the guide", () => {
       expect(code).toBe(0);
     });
   }, 120_000);
-
-  it("uses no syntax that Node 20 lacks", () => {
-    const forTarget = (code: string, target: string): string => transformSync(code, { loader: "ts", target }).code;
-    const rewritten = all.filter(({ code }) => forTarget(code, "node20.19") !== forTarget(code, "esnext"));
-    expect(rewritten.map(({ place }) => place)).toEqual([]);
-  });
 
   it.each(documents)(
     "runs: $name",

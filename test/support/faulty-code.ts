@@ -41,7 +41,7 @@ export async function bundle(mutants: readonly string[], entries: readonly strin
       bundle: true,
       format: "esm",
       platform: "node",
-      target: "node20",
+      target: "node26",
       packages: "external",
       sourcemap: "inline",
       sourcesContent: false,

@@ -16,7 +16,7 @@ export class GrpcStub {
   private constructor(server: Http2Server, handler: StubHandler) {
     this.#server = server;
     this.port = (server.address() as AddressInfo).port;
-    server.on("stream", (stream, headers) => {
+    server.on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       stream.on("error", () => undefined);
       handler(stream, headers);
     });

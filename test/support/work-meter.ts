@@ -69,7 +69,7 @@ export class WorkMeter {
         this.#take();
         fn();
       });
-    realTimers.setImmediate = Object.assign(counting, { __promisify__: setImmediate.__promisify__ });
+    realTimers.setImmediate = counting as typeof setImmediate;
     try {
       await work();
       this.#take();

@@ -37,7 +37,7 @@ test.for([
   const program = `import { systemReadSlots, trustPoolSize } from ${JSON.stringify(new URL("read-slots.ts", import.meta.url).href)};
     ${script} let free = 0; while (systemReadSlots().take(false) === undefined) free += 1; console.log(String(free));`;
   const env = { ...process.env, UV_THREADPOOL_SIZE: inherited };
-  expect(execFileSync(process.execPath, ["--import=tsx", "--input-type=module", "-e", program], { env, encoding: "utf8" })).toBe(
+  expect(execFileSync(process.execPath, ["--import=node:os", "--input-type=module", "-e", program], { env, encoding: "utf8" })).toBe(
     `${reads}\n`,
   );
 });

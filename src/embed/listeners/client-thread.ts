@@ -69,7 +69,7 @@ export class ClientThread {
       return client;
     });
     let broke: Error | undefined;
-    worker.on("error", (error) => {
+    worker.on("error", (error: Error) => {
       broke = error;
     });
     // Not `once` of node:events, which rejects at "error".

@@ -86,7 +86,7 @@ export class ThreadTransport implements MemberTransport {
     this.#worker = worker;
     worker.on("message", (message: FromThread) => this.#onMessage(message));
     // An uncaught error terminates the thread.
-    worker.on("error", (error) =>
+    worker.on("error", (error: Error) =>
       this.#onEnd(new ServerFailedError("invariant", `the member's thread failed: ${error.message}`, { cause: error })),
     );
     // Not `once` of node:events, which rejects at "error".

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { atOnce } from "../../base/async/steps.ts";
 import { seededRandom } from "../../base/random.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { amount } from "../../../test/support/amounts.ts";
 import { PeerFrameError } from "./errors.ts";

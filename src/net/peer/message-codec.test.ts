@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Unpackr } from "msgpackr";
 import { describe, expect, test } from "vitest";
 import { amount } from "../../../test/support/amounts.ts";
@@ -190,8 +190,8 @@ describe("raft messages", () => {
     );
   });
 
-  test("an encoded message is not changed by later encodings", () => {
-    const messages = fc.sample(message, 600);
+  test("an encoded message is not changed by later encodings", async () => {
+    const messages = await fc.sample(message, { numRuns: 600 });
     const encoded = messages.map((one) => encodeMessages([one], 9));
     const copies = encoded.map((bytes) => Buffer.from(bytes).toString("hex"));
     for (const one of messages) encodeMessages([one], 9).fill(0xff);

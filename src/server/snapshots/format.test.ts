@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { amount, STRIDE } from "../../../test/support/amounts.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";

@@ -46,7 +46,7 @@ export async function fillForNoise(url: string): Promise<void> {
 
 export function makeNoise(job: NoiseJob): Promise<NoiseResult> {
   const program = fileURLToPath(new URL("noise-process.ts", import.meta.url));
-  const child = fork(program, [], { execArgv: ["--import", "tsx"], timeout: 1000 * job.seconds + 60_000 });
+  const child = fork(program, [], { timeout: 1000 * job.seconds + 60_000 });
   child.send({ ...job, credentials: credentialsFor(job.url) } satisfies NoiseOrder);
   return new Promise((resolve, reject) => {
     child.once("message", resolve).once("close", () => reject(new Error(`the process of the ${job.load} ended without a result`)));

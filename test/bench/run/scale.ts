@@ -16,7 +16,7 @@ const EVERYTHING = { key: "AA==", range_end: "AA==" };
 const QUOTA = ["--quota-backend-bytes", "8000000000"];
 
 class ScaleClient {
-  readonly #child: ChildProcess = fork(SCALE_PROCESS, [], { execArgv: ["--import", "tsx"] });
+  readonly #child: ChildProcess = fork(SCALE_PROCESS);
 
   ask<Kind extends ScaleAnswer["kind"]>(job: ScaleJob, kind: Kind, deadlineMs = 300_000): Promise<ScaleAnswer & { kind: Kind }> {
     return new Promise((resolve, reject) => {

@@ -18,7 +18,7 @@ const LOAD_PROCESS = fileURLToPath(new URL("load-process.ts", import.meta.url));
 
 /** The load generator. */
 export class Loader {
-  readonly #child: ChildProcess = fork(LOAD_PROCESS, [], { execArgv: ["--import", "tsx"], serialization: "advanced" });
+  readonly #child: ChildProcess = fork(LOAD_PROCESS, [], { serialization: "advanced" });
 
   /** Writes the keys `from` to `upTo - 1`. */
   async load(urls: readonly string[], from: number, upTo: number, valueBytes: number, credentials?: Credentials): Promise<void> {

@@ -20,19 +20,7 @@ it("a series of benchmark runs keeps the figures of a failed run, and fails", ()
   const benchmark = `const { recordFigure } = await import("./test/bench/series/figures.ts");
     recordFigure({ table: "Load", row: "seconds", column: "holdfast", value: Infinity });
     process.exit(3);`;
-  const words = [
-    "--import",
-    "tsx",
-    "test/bench/series/main.ts",
-    "--busy",
-    "--runs",
-    "2",
-    "--import",
-    "tsx",
-    "--input-type=module",
-    "-e",
-    benchmark,
-  ];
+  const words = ["test/bench/series/main.ts", "--busy", "--runs", "2", "--input-type=module", "-e", benchmark];
   const { status, stdout } = spawnSync(process.execPath, words, { cwd: ROOT, encoding: "utf8" });
   expect(stdout).toMatch(/Run 2 began .* FAILED \(3\)/);
   expect(stdout).toContain("| seconds | ∞ (∞; ∞) |");

@@ -16,7 +16,7 @@ export interface Latencies {
 const RESPONSE_MS_MAX = 30_000;
 
 export class Probe implements Disposable {
-  readonly #child = fork(fileURLToPath(new URL("probe-process.ts", import.meta.url)), [], { execArgv: ["--import", "tsx"] });
+  readonly #child = fork(fileURLToPath(new URL("probe-process.ts", import.meta.url)));
 
   /** Measures the member at `url` while `work` runs. */
   async during(url: string, work: () => Promise<unknown>): Promise<Latencies> {

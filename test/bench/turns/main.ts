@@ -113,7 +113,7 @@ class Subject {
   }
 
   #ask(request: SmallCallsRequest): Promise<SmallCalls> {
-    this.#calls ??= fork(SMALL_CALLS, [], { execArgv: ["--import", "tsx"] });
+    this.#calls ??= fork(SMALL_CALLS);
     const child = this.#calls;
     return new Promise((resolve) => {
       child.once("message", (calls: SmallCalls) => resolve(calls));

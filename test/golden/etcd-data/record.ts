@@ -1,6 +1,6 @@
 /**
  * Records the data directory of a real etcd that was killed while entries stood in its log only, and what its clients see when it starts again:
- * `node --import tsx test/golden/etcd-data/record.ts <binary> 3.6` writes `etcd-3-6.json` beside this file.
+ * `node test/golden/etcd-data/record.ts <binary> 3.6` writes `etcd-3-6.json` beside this file.
  */
 import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

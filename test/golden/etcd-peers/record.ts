@@ -1,5 +1,5 @@
 /**
- * Records what members of a real etcd say to each other: `node --import tsx test/golden/etcd-peers/record.ts <binary> 3.6` writes `etcd-3-6.json` beside this file. In front of
+ * Records what members of a real etcd say to each other: `node test/golden/etcd-peers/record.ts <binary> 3.6` writes `etcd-3-6.json` beside this file. In front of
  * each peer port stands a proxy that keeps the beginnings of streams, and one message of each kind and shape.
  * The proxies of `ProcessCluster` record nothing, so this starts its members itself.
  */

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { op } from "../../../src/index.ts";
 import { startTestEtcd } from "../../../src/testing/index.ts";
@@ -11,7 +11,10 @@ test("`compare` lists exactly the keys that differ between two range reads, acro
   const name = (n: number): string => `k/${1000 + n}`;
   const revisions = [1];
   // Runs of keys, so that the two lists have long gaps and long equal parts.
-  for (const [first, value] of fc.sample(fc.tuple(fc.nat(700), fc.constantFrom("a", "a", "b", undefined)), { seed: 1, numRuns: 40 })) {
+  for (const [first, value] of await fc.sample(fc.tuple(fc.nat(700), fc.constantFrom("a", "a", "b", undefined)), {
+    seed: 1,
+    numRuns: 40,
+  })) {
     const keys = Array.from({ length: 100 }, (_, n) => name(first + n));
     await client
       .txn()
@@ -22,7 +25,7 @@ test("`compare` lists exactly the keys that differ between two range reads, acro
   const read = async (revision: number) =>
     new Map((await client.range("k/", { prefix: true, revision })).kvs.map(({ key, value }) => [key, value]));
   const revision = fc.constantFrom(...revisions);
-  for (const [base, target] of fc.sample(fc.tuple(revision, revision), { seed: 1, numRuns: 20 })) {
+  for (const [base, target] of await fc.sample(fc.tuple(revision, revision), { seed: 1, numRuns: 20 })) {
     const [before, after] = [await read(base), await read(target)];
     const expected = [...new Set([...before.keys(), ...after.keys()])]
       .sort()

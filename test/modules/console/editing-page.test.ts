@@ -1,6 +1,6 @@
 /** The editor, undo and restore in a real browser: a write changes only what the user changed. */
 import { readdirSync, readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Locator } from "playwright-core";
 import { describe, expect, it } from "vitest";
 import { bytes } from "../../../src/client/index.ts";
@@ -59,7 +59,7 @@ describe("editing in the console", { timeout: 300_000 }, () => {
     );
     const values = fc.oneof(text, text, json).map((one) => Buffer.from(one));
     const binary = fc.uint8Array({ maxLength: 12 }).map((some) => Buffer.from([...some, 0]));
-    const samples = fc.sample(fc.tuple(fc.oneof(values, values, values, binary), fc.nat()), { seed: 1, numRuns: amount(160) });
+    const samples = await fc.sample(fc.tuple(fc.oneof(values, values, values, binary), fc.nat()), { seed: 1, numRuns: amount(160) });
     await use("#/keys/", async (page) => {
       for (const [n, [value, place]] of samples.entries()) {
         const key = `any/${n}`;

@@ -1,5 +1,5 @@
 /** What the page makes of bytes: nothing is lost on the way to people's eyes and back. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { keyPath } from "../../../src/client/index.ts";
 import {

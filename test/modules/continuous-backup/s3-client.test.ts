@@ -96,7 +96,7 @@ it("uploads for a user without HOME and a passwd entry, and leaves HOME alone fo
     await bucket.put(process.argv[1], new Blob([process.env.HOME ?? "unset"]).stream(), new AbortController().signal);
     bucket.close();`;
   for (const user of ["unknown", "known"]) {
-    await promisify(execFile)(process.execPath, ["--import=tsx", "--input-type=module", "-e", script, user], { env: S3_ENVIRONMENT });
+    await promisify(execFile)(process.execPath, ["--input-type=module", "-e", script, user], { env: S3_ENVIRONMENT });
   }
   expect([...s3.objects.values()].map(String)).toEqual(["/", "unset"]);
 });

@@ -5,7 +5,7 @@ import { NO_LEASE } from "../../../src/base/ids.ts";
 import { MvccStore } from "../../../src/mvcc/store.ts";
 import { type BackendRange, createBatch, MemoryBackend } from "../../../src/storage/backend/index.ts";
 
-const yieldNow = (): Promise<void> => new Promise(setImmediate);
+const yieldNow = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 it("a read that fails while the open pauses rejects the open, and is no unhandled rejection", async () => {
   let timeMs = 0;

@@ -421,7 +421,7 @@ describe("hostile snapshot senders", () => {
       return true;
     });
     socket.on("error", () => undefined);
-    socket.on("data", (bytes) => decoder.push(bytes));
+    socket.on("data", (bytes: Buffer) => decoder.push(bytes));
     const closed = new Promise<void>((resolve) => socket.once("close", () => resolve()));
     socket.on("end", () => socket.destroy());
     return { socket, frames, closed };

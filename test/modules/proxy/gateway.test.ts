@@ -46,7 +46,7 @@ const named = (name: string) => (socket: Socket) => void socket.resume().end(nam
 /** With everything that was said, when it has been said. */
 function answering(socket: Socket): void {
   const said: Buffer[] = [];
-  socket.on("data", (chunk) => said.push(chunk)).on("end", () => socket.end(Buffer.concat(said)));
+  socket.on("data", (chunk: Buffer) => said.push(chunk)).on("end", () => socket.end(Buffer.concat(said)));
 }
 
 /** Until the other side ends. */

@@ -68,7 +68,7 @@ test("requests that create no revision leave neither links nor garbage without b
 
 test("a compaction of a large store reads no row", async () => {
   const backend = new MemoryBackend();
-  const yieldNow = (): Promise<void> => new Promise(setImmediate);
+  const yieldNow = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
   const options = {
     backend,
     valueCacheBytes: 0,

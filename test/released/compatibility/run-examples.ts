@@ -5,5 +5,5 @@ import { promisify } from "node:util";
 import { it } from "vitest";
 
 it.for(readdirSync("examples").filter((file) => file.endsWith(".ts")))("examples/%s", { timeout: 300_000 }, async (file, { signal }) => {
-  await promisify(execFile)(process.execPath, ["--import", "tsx", `examples/${file}`], { signal });
+  await promisify(execFile)(process.execPath, [`examples/${file}`], { signal });
 });

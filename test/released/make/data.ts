@@ -98,7 +98,7 @@ export async function makeData(released: Released, scratch: string): Promise<voi
 
   const { signal, stderr } = spawnSync(
     process.execPath,
-    ["--import", "tsx", fileURLToPath(new URL("./torn-run.ts", import.meta.url)), released.checkout, place("torn")],
+    [fileURLToPath(new URL("./torn-run.ts", import.meta.url)), released.checkout, place("torn")],
     { encoding: "utf8" },
   );
   if (signal !== "SIGKILL") throw new Error(`the log was not torn: ${stderr}`);

@@ -2,8 +2,8 @@
  * Records a release. Add its commit to `releases.ts`, delete the previous one's `surface`, then:
  *
  *     git worktree add ../released COMMIT && (cd ../released && npm ci && npm run build)
- *     node --import tsx test/released/make/main.ts surface ../released
- *     HOLDFAST_ORACLE_ETCD=/path/to/etcd node --import tsx test/released/make/main.ts data ../released
+ *     node test/released/make/main.ts surface ../released
+ *     HOLDFAST_ORACLE_ETCD=/path/to/etcd node test/released/make/main.ts data ../released
  *
  * These programs use internal modules, so record a release before those change. For an older one,
  * use the programs of the commit that added its records. Add a sample for each stored

@@ -34,7 +34,7 @@ const podOf = (objects: readonly Rendered[]): Pod | undefined => ofKind(objects,
 const jobOf = (objects: readonly Rendered[]): Pod | undefined => ofKind(objects, "CronJob")[0]?.spec.jobTemplate.spec.template;
 
 it("generates the committed plain manifests", () => {
-  execFileSync(process.execPath, ["--import=tsx", "scripts/gen-manifests.ts", "--check"], { cwd: ROOT, stdio: "pipe" });
+  execFileSync(process.execPath, ["scripts/gen-manifests.ts", "--check"], { cwd: ROOT, stdio: "pipe" });
 });
 
 it("renders the same objects each time with existing secrets", () => {

@@ -11,7 +11,7 @@ const script = `
 echo +memory >/sys/fs/cgroup/cgroup.subtree_control
 mkdir ${limited}
 ${process.argv.includes("--slice") ? `mkdir ${limited}/member` : ""}
-node --import tsx test/suites/memory/memory-run.ts --server /mnt/dist/cli/holdfast.cjs --cgroup ${limited} ${quoted}`;
+node test/suites/memory/memory-run.ts --server /mnt/dist/cli/holdfast.cjs --cgroup ${limited} ${quoted}`;
 
 // Only an exit ends the guest too.
 process.on("SIGTERM", () => process.exit(1));

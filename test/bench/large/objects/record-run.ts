@@ -3,7 +3,7 @@
  * bytes that it stored in etcd. Run it in a network namespace of its own:
  *
  *     unshare --net sh -c 'ip link set lo up &&
- *       node --import tsx test/bench/large/objects/record-run.ts KUBE_APISERVER ETCD'
+ *       node test/bench/large/objects/record-run.ts KUBE_APISERVER ETCD'
  */
 import assert from "node:assert/strict";
 import { generateKeyPairSync, randomUUID } from "node:crypto";
