@@ -475,7 +475,7 @@ describe("sources", () => {
     expect(uses(others, /disk\.(?:rename|remove|removeTree|makeDirectory|syncDirectory)\(/g)).toEqual([]);
   });
 
-  it("listen to abort signals without causing Node's leak warning", () => {
+  it("listen to abort signals through one listener, because Node's take quadratic time", () => {
     const others = code.filter((path) => path !== "src/base/async/abort-listeners.ts" && rootOf(path) !== "console/ui");
     expect(uses(others, /\b(?:add|remove)EventListener\(/g)).toEqual([]);
   });

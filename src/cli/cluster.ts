@@ -8,6 +8,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { resolve, sep } from "node:path";
 import { createInterface } from "node:readline";
+import { styleText } from "node:util";
 import { installedFile } from "../base/system/installed.ts";
 import { systemText } from "../base/text/system-errors.ts";
 import { type Cluster, type ClusterMember, parseClusterFile } from "./cluster-file.ts";
@@ -19,7 +20,7 @@ const PORTS = [2379, 22_379, 32_379, 42_379, 52_379, 62_379, 12_379];
 const SIZES = [1, 3, 5, 7];
 /** One Ctrl-C arrives from the terminal and again from each parent process. */
 const SAME_REQUEST_MS = 500;
-const COLOURS = [36, 33, 35, 32, 34, 31, 37];
+const COLOURS = ["cyan", "yellow", "magenta", "green", "blue", "red", "white"] as const;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const USAGE = `Usage: holdfast cluster [--size 1|3|5|7] [--fresh] [flags]
 
@@ -87,7 +88,7 @@ class RunningCluster {
     const child = spawn(process.execPath, [server, ...flags, ...more], { stdio: ["ignore", "pipe", "pipe"] });
     this.#running.set(member.name, child);
     const label = `${member.name.padEnd(this.#width)} |`;
-    const prefix = process.stdout.isTTY ? `\x1b[${COLOURS[at % COLOURS.length]}m${label}\x1b[0m ` : `${label} `;
+    const prefix = `${styleText(COLOURS[at % COLOURS.length] ?? "white", label)} `;
     for (const stream of [child.stdout, child.stderr]) {
       createInterface({ input: stream, crlfDelay: Number.POSITIVE_INFINITY }).on("line", (line) => {
         process.stdout.write(`${prefix}${line}\n`);

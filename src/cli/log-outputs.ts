@@ -20,10 +20,10 @@ export class LogOutputs {
   open(output: string, rotation?: LogRotation): { write(text: string): void } {
     const isFile = !["stderr", "stdout", "systemd/journal"].includes(output);
     if (isFile && rotation !== undefined) return new RotatingFile(output, rotation, () => systemClock().wallMs());
-    const buffer =
-      this.#buffers.get(output) ?? new LogBuffer({ send: this.#senderFor(output), onResumed: (lines) => this.onResumed(lines) });
-    this.#buffers.set(output, buffer);
-    return buffer;
+    return this.#buffers.getOrInsertComputed(
+      output,
+      () => new LogBuffer({ send: this.#senderFor(output), onResumed: (lines) => this.onResumed(lines) }),
+    );
   }
 
   /** Blocks briefly, because the last lines before an exit often say why. */

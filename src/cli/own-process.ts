@@ -4,7 +4,7 @@
  */
 import { memoryBytes } from "../base/system/memory.ts";
 import { processors } from "../base/system/processors.ts";
-import { canReusePort, type EtcdConfig, settingSpec } from "../config/index.ts";
+import { type EtcdConfig, settingSpec } from "../config/index.ts";
 
 /**
  * For each thread that serves clients: the member's own thread, the store and the garbage collector
@@ -37,5 +37,5 @@ function threadsFor(machine: Machine): number {
 }
 
 function thisMachine(): Machine {
-  return { processors: processors(), memoryBytes: memoryBytes(), sharesPorts: process.platform === "linux" && canReusePort() };
+  return { processors: processors(), memoryBytes: memoryBytes(), sharesPorts: process.platform === "linux" };
 }

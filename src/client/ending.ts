@@ -1,7 +1,4 @@
-/**
- * A one-shot notification like an AbortSignal, for any number of listeners. Node warns about
- * signals with more than ten.
- */
+/** A one-shot notification like an AbortSignal. Adding or removing a listener takes constant time. */
 import type { EtcdError } from "../base/errors.ts";
 
 export class Ending {

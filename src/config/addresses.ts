@@ -132,8 +132,7 @@ export function parseInitialCluster(
     const equals = part.indexOf("=");
     const name = equals < 0 ? part : part.slice(0, equals);
     const raw = equals < 0 ? "" : part.slice(equals + 1);
-    const urls = members.get(name) ?? [];
-    members.set(name, urls);
+    const urls = members.getOrInsert(name, []);
     try {
       const url = parseUrl(raw);
       seen(part, url);

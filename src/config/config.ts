@@ -283,9 +283,8 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   const tracing = resolveTracing(values, problem);
   const backup = resolveBackup(values, { inMemory: input.inMemory === true, isGiven }, problem);
   const record = resolveRecord(values, backup, problem);
-  if (values["socket-reuse-port"] && !canReusePort()) warn("SO_REUSEPORT needs Node 22.12 or newer; listening without it");
 
-  const threads = resolveThreads(values.threads, canReusePort(), problem, notices);
+  const threads = resolveThreads(values.threads, problem);
   if (threads > 0 && input.clock !== undefined) problem("threads", "threads have the system's clock, so that no other can be given");
 
   const maxRequestBytes = values["max-request-bytes"];
@@ -457,11 +456,6 @@ export function withBoundPorts(
     ),
   };
   return { ...config, server: freeze(server) };
-}
-
-export function canReusePort(): boolean {
-  const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
-  return major > 22 || (major === 22 && minor >= 12);
 }
 
 function autoRetentionText(mode: string, retention: number): string {

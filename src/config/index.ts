@@ -5,7 +5,6 @@ export {
   CONFIG_KEYS,
   ConfigError,
   type ConfigProblem,
-  canReusePort,
   type EtcdConfig,
   type ResolvedConfig,
   resolveConfig,

@@ -351,12 +351,9 @@ export function resolveTracing(values: SettingValues, problem: Report): TracingC
 
 const THREADS_MAX = 64;
 
-/** Several client threads share one port, which requires SO_REUSEPORT. */
-export function resolveThreads(threads: number, share: boolean, problem: Report, notices: ConfigNotice[]): number {
+export function resolveThreads(threads: number, problem: Report): number {
   if (threads > THREADS_MAX) problem("threads", `must be at most ${THREADS_MAX}`);
-  if (threads < 2 || share) return threads;
-  notices.push({ level: "warn", message: "only one thread serves clients; more need Node 22.12 or newer", fields: { threads } });
-  return 1;
+  return threads;
 }
 
 export function noteSettings(values: SettingValues, given: ReadonlySet<SettingName>, notices: ConfigNotice[]): void {

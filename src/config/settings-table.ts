@@ -222,7 +222,7 @@ export const SETTINGS = {
     kind: "switch",
     default: false,
     section: "Member",
-    help: "Set SO_REUSEPORT on listeners. Requires Node 22.12 or newer.",
+    help: "Set SO_REUSEPORT on listeners.",
     file: ["socket-options", "reuse-port"],
   },
   "socket-reuse-address": {
@@ -796,7 +796,7 @@ export const SETTINGS = {
     default: 0,
     shown: "one for every 4 cores, up to 3",
     section: "Holdfast's own",
-    help: "Number of worker threads that serve gRPC clients, including TLS (0: the member's own thread serves them). More than one requires Node 22.12 or newer.",
+    help: "Number of worker threads that serve gRPC clients, including TLS (0: the member's own thread serves them).",
   },
 
   "client-cert-allowed-cn": {

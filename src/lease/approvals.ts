@@ -31,8 +31,7 @@ export class Approvals {
    * meanwhile. Several callers may check concurrently.
    */
   begin(guard: KeyGuard): Inspection {
-    const inspection = this.#known.get(guard) ?? { isOver: false };
-    this.#known.set(guard, inspection);
+    const inspection = this.#known.getOrInsertComputed(guard, () => ({ isOver: false }));
     const [first] = this.#known.keys();
     if (this.#known.size > KNOWN_MAX && first !== undefined) this.#known.delete(first);
     return inspection;

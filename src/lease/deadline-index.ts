@@ -34,8 +34,7 @@ export class DeadlineIndex {
   add(lease: Lease): void {
     const second = secondOf(lease);
     if (second === undefined) return;
-    const group = this.#groups.get(second) ?? { leases: new Set(), keys: undefined, attachments: 0 };
-    this.#groups.set(second, group);
+    const group = this.#groups.getOrInsertComputed(second, () => ({ leases: new Set(), keys: undefined, attachments: 0 }));
     group.leases.add(lease);
     this.#size += 1;
     if (lease.storedDeadlineMs !== undefined) this.#storedCount += 1;

@@ -78,9 +78,7 @@ class KeepAliveStream {
   renew(lease: bigint): Promise<api.LeaseKeepAliveResponse> {
     return new Promise((resolve, reject) => {
       if (this.#pending.has(lease)) {
-        const queued = this.#queued.get(lease) ?? [];
-        queued.push({ resolve, reject });
-        this.#queued.set(lease, queued);
+        this.#queued.getOrInsert(lease, []).push({ resolve, reject });
         return;
       }
       this.#pending.set(lease, [{ resolve, reject }]);

@@ -117,7 +117,7 @@ export class TestCluster {
   /** Returns the name of the first running, unpaused member that is not the leader. */
   async follower(): Promise<string> {
     const leader = await this.leader();
-    const found = [...this.#slots.values()].find(({ name, server, gate }) => name !== leader && server !== undefined && !gate.shut);
+    const found = this.#slots.values().find(({ name, server, gate }) => name !== leader && server !== undefined && !gate.shut);
     if (found === undefined) throw new Error("there is no running follower");
     return found.name;
   }
@@ -272,7 +272,7 @@ export class TestCluster {
       if (memberId === undefined) continue;
       const at = this.#groups?.findIndex((group) => group.includes(name)) ?? 0;
       const group = gate.shut || name === dead || at < 0 ? name : at;
-      groups.set(group, [...(groups.get(group) ?? []), memberId]);
+      groups.getOrInsert(group, []).push(memberId);
     }
     return [...groups.values()];
   }

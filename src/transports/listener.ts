@@ -14,7 +14,7 @@ import { removeStaleSocket } from "../base/system/socket-file.ts";
 
 export type ListenAddress =
   /**
-   * `reusePort` sets SO_REUSEPORT. It has no effect before Node 22.12. The host 0.0.0.0 includes
+   * `reusePort` sets SO_REUSEPORT. The host 0.0.0.0 includes
    * IPv6, unless `isIpv4Only` is set.
    */
   | {

@@ -289,7 +289,7 @@ export class WatchStream implements WatchStreamInterface {
   get needsStore(): boolean {
     const next = this.#queue[this.#head];
     if (next instanceof LargeAnswer || (next !== undefined && hasPending(next))) return true;
-    return this.unsynced > 0 && [...this.#watchers.values()].some(({ state }) => state !== "synced" && state !== "compacted");
+    return this.unsynced > 0 && this.#watchers.values().some(({ state }) => state !== "synced" && state !== "compacted");
   }
 
   /** Bytes waiting unread. */

@@ -11,7 +11,5 @@ const censuses = new WeakMap<Server, JobCensus>();
 
 /** The metrics and the console share it, because it scans all keys. */
 export function censusOf(server: Server): JobCensus {
-  const census = censuses.get(server) ?? new JobCensus(server.serviceCore);
-  censuses.set(server, census);
-  return census;
+  return censuses.getOrInsertComputed(server, () => new JobCensus(server.serviceCore));
 }

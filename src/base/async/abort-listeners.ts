@@ -1,7 +1,7 @@
 /**
  * Allows any number of listeners on an AbortSignal. A program may pass one signal to all its calls,
- * and Node logs a leak warning above ten listeners. So each signal gets one real listener, which
- * calls the others.
+ * and Node takes quadratic time to add and remove listeners. So each signal gets one real listener,
+ * which calls the others.
  */
 
 /** An AbortSignal, or a lightweight equivalent that is nearly free to create. */

@@ -65,10 +65,7 @@ export function plainBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/**
- * Up to this length, our loop is faster than the native call (140 ns for 56 bytes, and hardly more
- * for 200). It must not be 0, because Node's zlib can lose the seed for an empty array.
- */
+/** Up to this length, our loop is faster than the native call, which takes about 140 ns. */
 const OWN_CRC_BYTES_MAX = 192;
 
 /** CRC-32 (IEEE). `seed` continues an earlier sum, which is how records are chained. */

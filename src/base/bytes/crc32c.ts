@@ -1,6 +1,6 @@
 /**
- * CRC-32C (Castagnoli), the checksum of etcd's HashKV. Our own, because the platform only offers
- * the IEEE polynomial.
+ * CRC-32C (Castagnoli), the checksum of etcd's HashKV. Node's `zlib.crc32c` is faster, but Bun
+ * and Deno lack it, and a member runs there too.
  */
 import { crc, crcTable } from "./crc.ts";
 

@@ -5,11 +5,8 @@
 import { Buffer, isUtf8 } from "node:buffer";
 import { crc32 as zlibCrc32 } from "node:zlib";
 
-/** These work on any Uint8Array. An intermediate Buffer would cost as much as the conversion. */
-const { latin1Slice, base64Slice } = Buffer.prototype as unknown as Record<
-  "latin1Slice" | "base64Slice",
-  (this: Uint8Array, from: number, to: number) => string
->;
+/** It works on any Uint8Array. Through a Buffer's `toString`, a key takes three times as long. */
+const { latin1Slice } = Buffer.prototype as unknown as { latin1Slice(this: Uint8Array, from: number, to: number): string };
 
 const view = (bytes: Uint8Array): Buffer => (bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
 
@@ -28,7 +25,7 @@ export const utf8TextStrict = (bytes: Uint8Array): string | undefined => (isUtf8
 export const hexText = (bytes: Uint8Array): string => view(bytes).toString("hex");
 
 /** Standard alphabet, padded. */
-export const base64Text = (bytes: Uint8Array): string => base64Slice.call(bytes, 0, bytes.length);
+export const base64Text = (bytes: Uint8Array): string => bytes.toBase64();
 
 /**
  * Decodes base64 of either alphabet and skips other characters, so the caller checks the length of

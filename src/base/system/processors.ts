@@ -6,7 +6,7 @@ const QUOTA_FILES = [["cpu.max"], ["cpu/cpu.cfs_quota_us", "cpu/cpu.cfs_period_u
 
 /**
  * The number of CPUs that this process can use: the machine's, or the container's quota if that is
- * less. Node 20 reports only the former.
+ * less. `availableParallelism` ignores a quota below one CPU.
  */
 export function processors(cgroups = "/sys/fs/cgroup"): number {
   return Math.min(availableParallelism(), ...QUOTA_FILES.map((names) => shareIn(names.map((name) => `${cgroups}/${name}`))));

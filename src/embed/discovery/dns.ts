@@ -56,7 +56,7 @@ export async function clusterFromDns(
     throw new BootstrapError(`cannot find local etcd member ${JSON.stringify(config.name)} in SRV records`);
   }
   const members = new Map<string, string[]>();
-  for (const { name, url } of found) members.set(name, [...(members.get(name) ?? []), url]);
+  for (const { name, url } of found) members.getOrInsert(name, []).push(url);
   return [...members].map(([name, urls]) => ({ name, urls: urls.sort() }));
 }
 

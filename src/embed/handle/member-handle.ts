@@ -9,7 +9,6 @@
 
 import { rpcError } from "../../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
-import { withResolvers } from "../../base/async/with-resolvers.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { createClient, type EtcdClient } from "../../client/index.ts";
 import type { Intent, ServerFailedError, Services } from "../../server/index.ts";
@@ -36,7 +35,7 @@ export class MemberHandle<Transport extends MemberTransport = MemberTransport> i
   readonly #options: HandleOptions;
   readonly #leaderChanges = new LeaderChanges(() => this.leader);
   /** Unlike `#ready`, it has no deadline. */
-  readonly #firstReady = withResolvers<void>();
+  readonly #firstReady = Promise.withResolvers<void>();
   #ready = this.#firstReady.promise;
   /** Overrides the transport's status. */
   #end: "failed" | "closing" | "closed" | undefined;
@@ -45,7 +44,7 @@ export class MemberHandle<Transport extends MemberTransport = MemberTransport> i
   /** Call {@link start} next. */
   constructor(createTransport: (events: MemberEvents) => Transport, options: HandleOptions) {
     const { onWarning = emitWarning, reword = (error) => error } = options;
-    const failed = withResolvers<ServerFailedError>();
+    const failed = Promise.withResolvers<ServerFailedError>();
     this.failed = failed.promise;
     this.#options = options;
     // A program need not await `ready`.

@@ -4,12 +4,11 @@
  */
 import { isLongRead, KvService, type MethodDescriptor } from "../../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
-import { type Resolvers, withResolvers } from "../../base/async/with-resolvers.ts";
 import type { CallContext, Services } from "../../server/index.ts";
 
 export class RunningReads {
   #count = 0;
-  #idle: Resolvers<void> | undefined;
+  #idle: PromiseWithResolvers<void> | undefined;
 
   /** Returns services that count their long reads. */
   track(services: Services): Services {
@@ -29,7 +28,7 @@ export class RunningReads {
   /** Resolves when no read is running. */
   async idle(): Promise<void> {
     if (this.#count === 0) return;
-    this.#idle ??= withResolvers<void>();
+    this.#idle ??= Promise.withResolvers<void>();
     await this.#idle.promise;
   }
 
@@ -47,7 +46,7 @@ export class RunningReads {
 
   /** A program that has canceled a stream need not read it again, so the signal ends it too. */
   async *#stream<Response>(responses: AsyncIterable<Response>, { signal }: CallContext): AsyncGenerator<Response> {
-    const ended = withResolvers<void>();
+    const ended = Promise.withResolvers<void>();
     const end = (): void => ended.resolve();
     this.#count += 1;
     void ended.promise.then(this.#onEnd);

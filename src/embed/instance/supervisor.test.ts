@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
 import { ManualClock, settle } from "../../../test/support/manual-clock.ts";
-import { withResolvers } from "../../base/async/with-resolvers.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { type Instance, Supervisor } from "./supervisor.ts";
@@ -34,7 +33,7 @@ function stage(startInstance?: () => Promise<StubInstance>) {
   const clock = new ManualClock();
   const instances: StubInstance[] = [];
   const outages: EtcdError[] = [];
-  const [ready, failed] = [withResolvers<void>(), withResolvers<Error>()];
+  const [ready, failed] = [Promise.withResolvers<void>(), Promise.withResolvers<Error>()];
   const supervisor = new Supervisor<StubInstance, Error>({
     clock,
     logger: silentLogger,

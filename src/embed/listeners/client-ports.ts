@@ -72,9 +72,7 @@ export function byAddress(urls: readonly ListenUrl[]): [ListenUrl, ...ListenUrl[
   const groups = new Map<string, [ListenUrl, ...ListenUrl[]]>();
   for (const url of urls) {
     const address = url.url.replace(/^\w+:/, "");
-    const others = groups.get(address);
-    if (others === undefined) groups.set(address, [url]);
-    else others.push(url);
+    groups.getOrInsert(address, []).push(url);
   }
   return [...groups.values()];
 }

@@ -9,7 +9,6 @@ import { join } from "node:path";
 import { SERVER_VERSION } from "../../api/versions.ts";
 import { BytePool } from "../../base/async/byte-pool.ts";
 import { pause, settlesWithin, unlessAborted } from "../../base/async/waiting.ts";
-import { withResolvers } from "../../base/async/with-resolvers.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId } from "../../base/ids.ts";
@@ -85,7 +84,7 @@ export class InProcessTransport implements MemberTransport {
   readonly #supervisor: Supervisor<Server, ServerFailedError>;
   readonly #reads = new RunningReads();
   readonly #closing = new AbortController();
-  readonly #firstReady = withResolvers<void>();
+  readonly #firstReady = Promise.withResolvers<void>();
   #starting: Promise<void> | undefined;
   #clientUrls: readonly string[] = [];
   #fatalError: ServerFailedError | undefined;

@@ -4,7 +4,6 @@
  */
 
 import type { Worker } from "node:worker_threads";
-import { type Resolvers, withResolvers } from "../../base/async/with-resolvers.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { type Logger, silentLogger } from "../../base/logger.ts";
 import { systemClock } from "../../base/system/clock.ts";
@@ -43,9 +42,9 @@ export class ThreadTransport implements MemberTransport {
   readonly #heapMiB: number | undefined;
   readonly #link: Link;
   readonly #channel: ThreadChannel;
-  readonly #started = withResolvers<void>();
-  readonly #handedOver = withResolvers<boolean>();
-  readonly #metricsRequests = new Map<number, Resolvers<string>>();
+  readonly #started = Promise.withResolvers<void>();
+  readonly #handedOver = Promise.withResolvers<boolean>();
+  readonly #metricsRequests = new Map<number, PromiseWithResolvers<string>>();
   #lastMetrics = 0;
   /** Set while the thread runs. */
   #worker: Worker | undefined;
@@ -177,7 +176,7 @@ export class ThreadTransport implements MemberTransport {
   #metricsText(): Promise<string> {
     if (this.#worker === undefined) return Promise.reject(new Error("the member has stopped"));
     this.#lastMetrics += 1;
-    const pending = withResolvers<string>();
+    const pending = Promise.withResolvers<string>();
     this.#metricsRequests.set(this.#lastMetrics, pending);
     this.#post({ to: "metrics", call: this.#lastMetrics });
     return pending.promise;

@@ -357,7 +357,7 @@ export class MemoryTransport implements PeerTransport {
   }
 
   takesLateProposals(): boolean {
-    return [...this.#links.values()].some((link) => link.isPeer && this.kindOf(link.peer) === "etcd");
+    return this.#links.values().some((link) => link.isPeer && this.kindOf(link.peer) === "etcd");
   }
 
   async fetchVersion(peer: MemberId): Promise<string> {

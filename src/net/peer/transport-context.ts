@@ -14,7 +14,7 @@ import type { PeerKind } from "./transport.ts";
 export interface HttpPeerTransportOptions {
   /** Where to accept, e.g. `http://127.0.0.1:2380`; port 0 picks a free one (see `boundUrls`). */
   readonly listenUrls: readonly string[];
-  /** Shares the port with other listeners that also set this. No effect before Node 22.12. */
+  /** Shares the port with other listeners that also set this. */
   readonly reusePort?: boolean | undefined;
   /**
    * This member's own advertised URLs, for a peer that does not know this member yet and must

@@ -1,5 +1,5 @@
 /** Loads the trusted CAs from files or, if none are given, from the system, as Go does. */
-import { builtin } from "../../base/system/builtin.ts";
+import { builtin, lateBuiltin } from "../../base/system/builtin.ts";
 import { type Certificate, readCertificate } from "./x509/certificate.ts";
 import { CertificatePool } from "./x509/chain.ts";
 import { DerError } from "./x509/der.ts";
@@ -69,7 +69,7 @@ export function systemAuthorities(): CertificatePool {
   if (system?.settings !== settings) {
     const hasStore = process?.platform === "darwin" || process?.platform === "win32";
     const found = hasStore
-      ? storeTexts()
+      ? lateBuiltin<typeof import("node:tls")>("node:tls").getCACertificates("system")
       : [
           ...firstOf(SSL_CERT_FILE === "" ? BUNDLES : [SSL_CERT_FILE]),
           ...(SSL_CERT_DIR === "" ? DIRECTORIES : SSL_CERT_DIR.split(":")).flatMap(filesIn),
@@ -87,12 +87,6 @@ export function runtimeAuthorities(): CertificatePool {
   const tls = builtin<typeof import("node:tls")>("node:tls");
   bundled ??= new CertificatePool((tls?.rootCertificates ?? []).flatMap(certificatesIn));
   return bundled;
-}
-
-/** For systems that keep CAs in a certificate store. Not every Node version can read it. */
-function storeTexts(): readonly string[] {
-  const tls = builtin<{ getCACertificates?: (type: "system") => readonly string[]; rootCertificates: readonly string[] }>("node:tls");
-  return tls?.getCACertificates?.("system") ?? tls?.rootCertificates ?? [];
 }
 
 function firstOf(paths: readonly string[]): Uint8Array[] {

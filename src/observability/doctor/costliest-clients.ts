@@ -9,8 +9,7 @@ export function costliestClients(rates: readonly ClientRate[]): ClientRate[] {
   let allTime = Number.MIN_VALUE;
   let allBytes = NEGLIGIBLE_BYTES_PER_SECOND;
   for (const { client, requestsPerSecond, timeShare = 0, bytesPerSecond = 0 } of rates) {
-    const sum = sums.get(client) ?? { client, requestsPerSecond: 0, timeShare: 0, bytesPerSecond: 0 };
-    sums.set(client, sum);
+    const sum = sums.getOrInsertComputed(client, () => ({ client, requestsPerSecond: 0, timeShare: 0, bytesPerSecond: 0 }));
     sum.requestsPerSecond += requestsPerSecond;
     sum.timeShare += timeShare;
     sum.bytesPerSecond += bytesPerSecond;

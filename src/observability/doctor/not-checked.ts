@@ -9,7 +9,7 @@ export function notChecked({ members, isRestricted }: Subject): string[] {
   const groups = new Map<string, DiagnosedMember[]>();
   for (const member of members) {
     const gap = member.isUp ? gapOf(member) : undefined;
-    if (gap !== undefined) groups.set(gap, [...(groups.get(gap) ?? []), member]);
+    if (gap !== undefined) groups.getOrInsert(gap, []).push(member);
   }
   const sentences = [...groups].map(([gap, some]) => `On ${namesOf(some)}: ${gap}`);
   return isRestricted === true

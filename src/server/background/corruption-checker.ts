@@ -186,7 +186,7 @@ export class CorruptionChecker {
       const { hashes: peers } = await this.#hashesOfPeers(hash.hashRevision);
       const comparable = [...peers].filter(([, other]) => other.compactRevision === hash.compactRevision);
       const hashes = new Map<number, MemberId[]>([[hash.hash, [memberId]]]);
-      for (const [peer, other] of comparable) hashes.set(other.hash, [...(hashes.get(other.hash) ?? []), peer]);
+      for (const [peer, other] of comparable) hashes.getOrInsert(other.hash, []).push(peer);
       const areAll = comparable.length === this.#options.peers().length;
       if (hashes.size > 1) {
         this.#judge(hash, hashes, areAll);
@@ -206,7 +206,7 @@ export class CorruptionChecker {
    */
   #judge(own: RevisionHash, hashes: ReadonlyMap<number, readonly MemberId[]>, areAll: boolean): void {
     const members = this.#options.peers().length + 1;
-    const majority = [...hashes.values()].find((some) => some.length > members / 2);
+    const majority = hashes.values().find((some) => some.length > members / 2);
     this.#undecidedRounds += 1;
     if (majority === undefined && !areAll && this.#undecidedRounds < UNDECIDED_ROUNDS_MAX) return;
     this.#undecidedRounds = 0;

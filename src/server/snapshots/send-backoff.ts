@@ -39,8 +39,7 @@ export class SendBackoff {
    * the delay.
    */
   refused(member: MemberId, report: () => void): number {
-    const refusals = this.#members.get(member) ?? { count: 0, timer: undefined };
-    this.#members.set(member, refusals);
+    const refusals = this.#members.getOrInsertComputed(member, () => ({ count: 0, timer: undefined }));
     const pauseMs = refusals.count === 0 ? 0 : backoffMs(refusals.count - 1, PAUSE_MIN_MS, PAUSE_MAX_MS);
     refusals.count += 1;
     if (pauseMs === 0) report();

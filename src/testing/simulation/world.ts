@@ -340,7 +340,7 @@ export class World {
     for (const seat of this.#seats) {
       if (seat.memberId === undefined) continue;
       const group = [...this.#partitions].map((alone) => (alone.has(seat) ? "1" : "0")).join("");
-      groups.set(group, [...(groups.get(group) ?? []), seat.memberId]);
+      groups.getOrInsert(group, []).push(seat.memberId);
     }
     this.#network.partition([...groups.values()]);
   }

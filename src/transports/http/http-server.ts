@@ -120,9 +120,8 @@ export class HttpServer implements HttpApp {
       // header and body timeouts.
       requestTimeout: 0,
       keepAliveTimeout: 0,
-      // Node 26 consumes the body of an upgrade request, so `#withoutUpgrade` could not put it
-      // back. Node 20 lacks this option, and passes every offer to `#upgrade`.
-      ...{ shouldUpgradeCallback: (req: IncomingMessage) => isWebSocket(req) && !hasBody(req) },
+      // Node consumes the body of an upgrade request, so `#withoutUpgrade` could not put it back.
+      shouldUpgradeCallback: (req) => isWebSocket(req) && !hasBody(req),
     });
     // A client that half-closes the connection still gets its response.
     (server as Server & { httpAllowHalfOpen: boolean }).httpAllowHalfOpen = true;
@@ -162,13 +161,12 @@ export class HttpServer implements HttpApp {
       return;
     }
     const { path, escapedPath } = target;
-    if (this.#plugin !== undefined && isWebSocket(req) && this.#access?.rejection(req, "console", target.host) === undefined) {
+    if (this.#plugin !== undefined && this.#access?.rejection(req, "console", target.host) === undefined) {
       const request = { path: escapedPath, query: target.query, req, socket, head };
       if (this.#plugin.upgrade(request, (call) => connection.detach(call))) return;
     }
     const forGateway = path.startsWith(GATEWAY_PREFIX) && isClean(target);
-    if (!isWebSocket(req)) this.#withoutUpgrade(req, socket, head);
-    else if (forGateway && this.#gateway !== undefined && this.#access?.rejection(req, "gateway", target.host) === undefined)
+    if (forGateway && this.#gateway !== undefined && this.#access?.rejection(req, "gateway", target.host) === undefined)
       this.#gateway.upgrade(path, req, socket, head, (call) => connection.detach(call));
     else if (this.#relay === undefined) this.#withoutUpgrade(req, socket, head);
     else {

@@ -97,7 +97,7 @@ class HttpSink implements StreamSink {
 
   /**
    * etcd sends one message per chunk, and clients may rely on that. Unless the socket is corked,
-   * Node 24 corks the response instead, which merges the lines of one tick into one chunk.
+   * Node corks the response instead, which merges the lines of one tick into one chunk.
    */
   #corkSocket(): void {
     const { socket } = this.#res;

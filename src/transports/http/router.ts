@@ -2,7 +2,7 @@
  * Creates the fastify instance that routes HTTP requests. Its hooks apply the rules of etcd's Go
  * router in the same order: target syntax, host and certificate checks, CORS, path cleaning.
  */
-import { type IncomingMessage, METHODS, type RequestListener } from "node:http";
+import type { IncomingMessage, RequestListener } from "node:http";
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 import type { Logger } from "../../base/logger.ts";
 import type { AccessControl } from "./access.ts";
@@ -36,11 +36,9 @@ export async function createRouter({ logger, access }: RouterOptions, addRoutes:
     // Without these, fastify loads Ajv and its serializer compiler, which are slow to load.
     schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
   });
-  // `addHttpMethod` rejects a method that Node does not know, such as QUERY on Node 20.19.0.
-  const methods = app.supportedMethods.filter((method) => METHODS.includes(method));
   // fastify parses no bodies. The routes that take one read it themselves, whatever its content
   // type, within the connection table's memory limit and timeouts.
-  for (const method of methods) app.addHttpMethod(method, { hasBody: false, overrideExisting: true });
+  for (const method of app.supportedMethods) app.addHttpMethod(method, { hasBody: false, overrideExisting: true });
   app.addHook("onRequest", (request, reply, done) => {
     if (replyBeforeRoute(request, reply, access) === undefined) done();
   });

@@ -4,7 +4,6 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { withResolvers } from "../../../src/base/async/with-resolvers.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../../src/index.ts";
 import { MemoryNetwork, type PeerTransport } from "../../../src/net/peer/index.ts";
@@ -56,7 +55,7 @@ it.each([
 describe.each([0, 1])("/livez with %i client threads", { timeout: 120_000 }, (threads) => {
   it("passes on both ports while the start waits for the disk", async () => {
     const { disk, clientUrl, metricsUrl, start } = await trial({ threads });
-    const held = withResolvers<void>();
+    const held = Promise.withResolvers<void>();
     disk.held = held.promise;
     const starting = start();
     try {

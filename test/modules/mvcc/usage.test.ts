@@ -2,7 +2,6 @@
 import { expect, test } from "vitest";
 import { TxnRequest } from "../../../src/api/index.ts";
 import { Slicer } from "../../../src/base/async/slicer.ts";
-import { withResolvers } from "../../../src/base/async/with-resolvers.ts";
 import type { KeyString } from "../../../src/base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../src/base/bytes/range-end.ts";
 import { seededRandom } from "../../../src/base/random.ts";
@@ -119,7 +118,7 @@ test("a meter subtracts the history of compactions that were merged during its w
   await settle(store);
   rewrite();
   harness.compact(store.revision);
-  const gate = withResolvers<void>();
+  const gate = Promise.withResolvers<void>();
   let nowMs = 0;
   const walk = store.meters.settleNext(new Slicer({ nowMs: () => (nowMs += 1000), yieldNow: () => gate.promise }));
   rewrite();

@@ -1,6 +1,5 @@
 /** Watchers with `prev_kv`, while the previous values wait for the disk. */
 import { expect, test } from "vitest";
-import { withResolvers } from "../../../src/base/async/with-resolvers.ts";
 import type { WatchHubOptions } from "../../../src/watch/hub.contract.ts";
 import { eventually } from "../../support/waiting.ts";
 import { HubHarness, type RecordedStream } from "../../support/watch-harness.ts";
@@ -10,7 +9,7 @@ const WAIT = { timeout: 60_000 };
 /** A watcher of `k` with `prev_kv`, whose store reads nothing until `resume`. */
 function hung(options: Partial<WatchHubOptions> = {}): { t: HubHarness; stream: RecordedStream; resume: () => void } {
   const t = new HubHarness(options);
-  const { promise, resolve } = withResolvers<void>();
+  const { promise, resolve } = Promise.withResolvers<void>();
   t.put("k", "old");
   t.member.isCold = () => true;
   t.member.gate = () => promise;

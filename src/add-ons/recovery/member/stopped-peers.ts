@@ -34,7 +34,7 @@ export class StoppedPeers {
    * write only after applying it, so this member has every acknowledged write.
    */
   get leftNoLaterWrites(): boolean {
-    return this.areAll && [...this.#stopped.values()].every((index) => index <= this.#member.state.appliedIndex);
+    return this.areAll && this.#stopped.values().every((index) => index <= this.#member.state.appliedIndex);
   }
 
   onProbe(from: MemberId, body: Uint8Array): void {

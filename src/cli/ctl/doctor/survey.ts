@@ -123,7 +123,7 @@ class Survey {
       return true;
     }
     // Without a leader, the members could not say that authentication is disabled.
-    return [...this.#views.values()].every((error) => error instanceof GrpcError && error.details === NO_LEADER);
+    return this.#views.values().every((error) => error instanceof GrpcError && error.details === NO_LEADER);
   }
 
   async #visit(): Promise<void> {

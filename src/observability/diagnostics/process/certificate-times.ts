@@ -12,9 +12,7 @@ export function certificateTimes(client: TlsIdentity | undefined, peer: TlsIdent
 function timesOf(identity: TlsIdentity | undefined, flags: string): readonly CertificateTimes[] {
   if (identity === undefined) return [];
   const material = identity.current();
-  const times = known.get(material) ?? read(material, flags, identity.selfSigned);
-  known.set(material, times);
-  return times;
+  return known.getOrInsertComputed(material, () => read(material, flags, identity.selfSigned));
 }
 
 function read({ accept, dial }: TlsMaterial, flags: string, selfSigned: boolean): CertificateTimes[] {

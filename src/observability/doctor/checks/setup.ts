@@ -33,7 +33,7 @@ const versionSkew: Check = ({ members }) => {
   const groups = new Map<string, MemberReport[]>();
   for (const member of members) {
     const { product } = member;
-    if (product !== undefined) groups.set(product, [...(groups.get(product) ?? []), member]);
+    if (product !== undefined) groups.getOrInsert(product, []).push(member);
   }
   if (groups.size < 2) return [];
   const summary = `The members run different versions: ${[...groups].map(([product, some]) => `${product} on ${namesOf(some)}`).join("; ")}.`;
