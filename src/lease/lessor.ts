@@ -356,7 +356,8 @@ export class Lessor implements LessorInterface {
   }
 
   #attachToMissing(key: KeyString, id: LeaseId): void {
-    const placeholder = this.#missing.getOrInsertComputed(id, () => new Lease(id, 0, 0));
+    const placeholder = this.#missing.get(id) ?? new Lease(id, 0, 0);
+    this.#missing.set(id, placeholder);
     addKey(placeholder, key);
     this.#leaseOf.set(key, placeholder);
   }
@@ -373,7 +374,9 @@ export class Lessor implements LessorInterface {
     const byEnd = new Map<number, Lease[]>();
     for (const lease of this.#leases.values()) {
       const endMs = resumes ? lease.resume(now) : now + lease.storedMs;
-      byEnd.getOrInsert(endMs, []).push(lease);
+      const same = byEnd.get(endMs);
+      if (same === undefined) byEnd.set(endMs, [lease]);
+      else same.push(lease);
     }
     const clocks = new LeaseClocks(this.#leases.size, now, electionMs);
     const spread = this.#leases.size >= SPREAD_FROM_LEASES;

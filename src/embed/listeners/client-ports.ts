@@ -72,7 +72,9 @@ export function byAddress(urls: readonly ListenUrl[]): [ListenUrl, ...ListenUrl[
   const groups = new Map<string, [ListenUrl, ...ListenUrl[]]>();
   for (const url of urls) {
     const address = url.url.replace(/^\w+:/, "");
-    groups.getOrInsert(address, []).push(url);
+    const others = groups.get(address);
+    if (others === undefined) groups.set(address, [url]);
+    else others.push(url);
   }
   return [...groups.values()];
 }

@@ -94,7 +94,9 @@ export class ColumnStore {
   give({ columns, base, keys }: Leaf): void {
     this.keyCapacity -= keys.length;
     columns.fill(0, base, base + LEAF_COLUMNS);
-    this.#free.getOrInsert(columns, []).push(base);
+    const bases = this.#free.get(columns) ?? [];
+    bases.push(base);
+    this.#free.set(columns, bases);
     if (bases.length * LEAF_COLUMNS < columns.length || this.#free.size === 1) return;
     this.#free.delete(columns);
     this.#leaves -= bases.length;

@@ -36,9 +36,10 @@ export async function createRouter({ logger, access }: RouterOptions, addRoutes:
     // Without these, fastify loads Ajv and its serializer compiler, which are slow to load.
     schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
   });
+  const methods = app.supportedMethods;
   // fastify parses no bodies. The routes that take one read it themselves, whatever its content
   // type, within the connection table's memory limit and timeouts.
-  for (const method of app.supportedMethods) app.addHttpMethod(method, { hasBody: false, overrideExisting: true });
+  for (const method of methods) app.addHttpMethod(method, { hasBody: false, overrideExisting: true });
   app.addHook("onRequest", (request, reply, done) => {
     if (replyBeforeRoute(request, reply, access) === undefined) done();
   });
