@@ -4,7 +4,6 @@
  */
 import { join } from "node:path";
 import { chooseProgram, runBuilt, typescript } from "./lib/programs.mjs";
-import { shipped } from "./lib/runtimes.mjs";
 import { ROOT, SERVER } from "./lib/setup.mjs";
 
 const server = ["--server", SERVER];
@@ -72,5 +71,4 @@ const { args, options } = chooseProgram("bench", {
     args: typescript("test/bench/grpc.bench.ts"),
   },
 });
-// The server chooses its client threads by this machine's cores, as it does for users.
-await runBuilt(typescript("test/bench/series/main.ts", ...args, ...options), shipped({ threads: false }));
+await runBuilt(typescript("test/bench/series/main.ts", ...args, ...options));

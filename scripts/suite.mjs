@@ -5,12 +5,12 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { chooseProgram, runBuilt, typescript } from "./lib/programs.mjs";
-import { shipped } from "./lib/runtimes.mjs";
+import { WITH_CLIENT_THREAD } from "./lib/runtimes.mjs";
 import { prepareModules, ROOT, SERVER } from "./lib/setup.mjs";
 
 const server = ["--server", SERVER];
 
-const { args, options, isolated, asShipped } = chooseProgram("suite", {
+const { args, options, isolated, nodeOptions } = chooseProgram("suite", {
   explore: {
     about: "visits every state of small Raft clusters, of founding and of vote handover, within bounds",
     args: typescript("test/suites/explore/main.ts"),
@@ -38,13 +38,10 @@ const { args, options, isolated, asShipped } = chooseProgram("suite", {
   memory: {
     about: "fills, restarts, backs up and empties a member within a memory limit",
     args: typescript("test/suites/memory/memory-run.ts", ...server),
-    // The suite chooses the threads, because they depend on the memory.
-    asShipped: { threads: false },
   },
   "kernel-memory": {
     about: "runs the memory suite in a QEMU guest, whose kernel enforces the limit; needs root",
     args: typescript("test/suites/memory/kernel-run.ts"),
-    asShipped: { threads: false },
   },
   recipes: {
     about: "runs locks, elections, schedules and queues under simulated faults",
@@ -74,7 +71,7 @@ const { args, options, isolated, asShipped } = chooseProgram("suite", {
   soak: {
     about: "checks that memory, disk, descriptors and restart time stay level over 10 million requests",
     args: typescript("test/suites/soak/main.ts"),
-    asShipped: { threads: true },
+    nodeOptions: WITH_CLIENT_THREAD,
   },
   "compare-ctl": {
     about: "compares holdfastctl with etcdctl, on both servers",
@@ -130,5 +127,5 @@ if (isolated) {
   if (error !== undefined) throw error;
   process.exitCode = status ?? 1;
 } else {
-  await runBuilt([...args, ...options], asShipped && shipped(asShipped));
+  await runBuilt([...args, ...options], nodeOptions);
 }

@@ -1,7 +1,7 @@
 /**
  * Reduces declaration files to the declarations that the entry points reach. Following whole files
  * is not enough, because a public type often shares its file or an `index.ts` with a member's
- * internals. The libraries for this need Node 22 or TypeScript 5.
+ * internals. The libraries for this need an older TypeScript's compiler API.
  */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";

@@ -3,6 +3,7 @@
  * the other scripts work in a fresh clone. This file runs before the installation, so it can import
  * no dependency statically. It prints to stderr.
  */
+import "./require-node.cjs";
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";

@@ -4,7 +4,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSyn
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { foldersOf } from "../lib/parts.mjs";
-import { NODE_VERSIONS, nodeProgram, SHIPPED_NODE } from "../lib/runtimes.mjs";
+import { SHIPPED_NODE, shippedNode } from "../lib/runtimes.mjs";
 import { ROOT } from "../lib/setup.mjs";
 import { bundle, bundlePackage, bundleProgram } from "./bundle.mjs";
 import { prependEntry, withoutSymbols } from "./elf.mjs";
@@ -27,7 +27,7 @@ export async function makeExecutable({ arch, release, output }) {
   mkdirSync(join(ROOT, ".build"), { recursive: true });
   const work = mkdtempSync(join(ROOT, ".build/executable-"));
   try {
-    const runtimeFolder = packageFolder(`node-linux-${arch}@${NODE_VERSIONS[SHIPPED_NODE]}`);
+    const runtimeFolder = packageFolder(`node-linux-${arch}@${SHIPPED_NODE}`);
     const { assets, inputs } = await programs(work);
     Object.assign(assets, addons(arch), installedFiles(work, release));
     assets["text/bcryptjs"] = written(work, "bcryptjs.js", await bundlePackage("bcryptjs"));
@@ -54,7 +54,7 @@ export async function makeExecutable({ arch, release, output }) {
 
 /** Node as it is in the executable, for the machine that makes it. */
 function runtime() {
-  return nodeProgram(SHIPPED_NODE);
+  return shippedNode();
 }
 
 async function programs(work) {

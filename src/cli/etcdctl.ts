@@ -1,6 +1,8 @@
 #!/usr/bin/env node
 /** The client tool as a process: `holdfastctl <command>`. */
-import { runProcess } from "./cobra/process.ts";
-import { ctlTool } from "./ctl/tool.ts";
+import { exitOnOldNode } from "../base/system/node-version.ts";
 
-void runProcess(ctlTool);
+exitOnOldNode();
+
+// Not static imports, which an old Node would reject before it reaches the check.
+void Promise.all([import("./cobra/process.ts"), import("./ctl/tool.ts")]).then(([{ runProcess }, { ctlTool }]) => runProcess(ctlTool));

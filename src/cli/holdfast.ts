@@ -5,7 +5,10 @@
  * threads, whose size is read when it is first used. The disk's calls (log, store) share that pool.
  */
 import { createRequire } from "node:module";
+import { exitOnOldNode } from "../base/system/node-version.ts";
 import { enableCompileCache, flushCompileCache } from "./compile-cache.ts";
+
+exitOnOldNode();
 
 process.env.UV_THREADPOOL_SIZE ??= "16";
 

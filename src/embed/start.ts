@@ -1,6 +1,7 @@
 /** The public ways to start or reach a member. Their code is loaded on the first call. */
 // Fixes the module's exports before a test can fake them: see `base/system/timers.ts`.
 import "node:timers";
+import { rejectOldNode } from "../base/system/runtime.ts";
 import type { EtcdClient } from "../client/index.ts";
 import type { EtcdConfig } from "../config/config.ts";
 import type { AttachOptions } from "./attach.contract.ts";
@@ -21,6 +22,7 @@ export type { JoinConfig, JoinOptions, Replica } from "./replica/replica.contrac
  * @throws the system's error if a port is in use
  */
 export async function startEtcd(config: EtcdConfig = {}, options: StartOptions = {}): Promise<EtcdServer> {
+  rejectOldNode();
   return (await import("./start-for-program.ts")).startForProgram(config, options);
 }
 
@@ -49,10 +51,12 @@ export async function joinCluster(config: JoinConfig = {}, options: JoinOptions 
  * "data-directory-unreadable", "member-elsewhere" or "member-not-shared"
  */
 export async function attach(options: AttachOptions = {}): Promise<EtcdClient> {
+  rejectOldNode();
   return (await import("./attach.ts")).attach(options);
 }
 
 /** Like {@link joinCluster}, but resolves before the member is ready. Calls wait for it. */
 export async function startReplica(config: JoinConfig, options: JoinOptions): Promise<Replica> {
+  rejectOldNode();
   return (await import("./start-replica.ts")).startReplica(config, options);
 }

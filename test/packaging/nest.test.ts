@@ -1,6 +1,6 @@
 /**
  * Installs the tarball into the project in `nest`, which has NestJS's default Jest setup and
- * TypeScript 5. This needs the npm registry.
+ * TypeScript 6. This needs the npm registry.
  */
 import { execFile } from "node:child_process";
 import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -35,15 +35,41 @@ describe("a NestJS project", { timeout: TIMEOUT_MS }, () => {
 
   afterAll(() => rmSync(project, { recursive: true, force: true }));
 
+  const jest = (nodeFlags: string[], ...files: string[]): Promise<string> =>
+    run(
+      process.execPath,
+      ...nodeFlags,
+      "node_modules/jest/bin/jest.js",
+      "--runInBand",
+      "--cacheDirectory",
+      join(project, "cache"),
+      ...files,
+    );
+
+  // NestJS itself consists of ES modules, so its projects start Jest with this flag.
   it("passes its Jest tests, and Jest exits by itself", async () => {
-    const output = await run(process.execPath, "node_modules/jest/bin/jest.js", "--runInBand", "--cacheDirectory", join(project, "cache"));
-    expect(output).toContain("Test Suites: 2 passed, 2 total");
+    expect(await jest(["--experimental-vm-modules"])).toContain("Test Suites: 2 passed, 2 total");
+  });
+
+  it("runs a member in Jest without any flag", async () => {
+    expect(await jest([], "member.spec")).toContain("Test Suites: 1 passed, 1 total");
   });
 
   it.each(["commonjs", "node16", "nodenext"])("compiles the declarations of all entry points with module %s", async (module) => {
     const paths = ["", "/client", "/concurrency", "/console", "/fastify", "/grpc", "/msgpack", "/testing"];
     writeFileSync(join(project, "all.ts"), paths.map((path, i) => `export * as entry${i} from "holdfast${path}";\n`).join(""));
-    const flags = ["--noEmit", "--strict", "--esModuleInterop", "--target", "es2021", "--types", "node", "--module", module];
+    const flags = [
+      "--ignoreConfig",
+      "--noEmit",
+      "--strict",
+      "--esModuleInterop",
+      "--target",
+      "es2021",
+      "--types",
+      "node",
+      "--module",
+      module,
+    ];
     expect(await run(process.execPath, "node_modules/typescript/bin/tsc", ...flags, "all.ts")).toBe("");
   });
 });

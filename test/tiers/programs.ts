@@ -35,9 +35,6 @@ const SERVER = "dist/cli/holdfast.cjs";
 const ETCDS = ["3.5", "3.6", "3.7"].flatMap((version) => [`${version}/etcd`, `${version}/etcdctl`]);
 
 const FOR_RELEASE = {
-  "Node 20": named("HOLDFAST_NODE_20"),
-  "Node 24": named("HOLDFAST_NODE_24"),
-  "Node 26": named("HOLDFAST_NODE_26"),
   Go: onPath("go"),
   etcd: named("HOLDFAST_ORACLE_ETCD"),
   etcdctl: named("HOLDFAST_ORACLE_ETCDCTL"),

@@ -20,7 +20,7 @@ async function run(fakes: Record<string, FakeStep>, options: Partial<TierRun> = 
     nowMs += 1000 * (steps[name]?.seconds ?? 0);
     return { status: 0, output: fakes[name]?.prints ?? "1 passed, 0 failed" };
   };
-  const env = { HOLDFAST_NODE_26: process.execPath, HOLDFAST_NGINX: "/no/nginx", PATH: "" };
+  const env = { HOLDFAST_NGINX: "/no/nginx", PATH: "" };
   const defaults = { steps, names: Object.keys(steps), isStrict: true, required: [], minutes: Infinity, failures: [], env };
   const { lines, total } = await runTier({ ...defaults, ...options }, execute, () => nowMs);
   return { text: lines.join("\n"), events: events.join(" "), ...total };

@@ -1,5 +1,4 @@
 /** Runs steps in order, and decides whether their tier has passed. */
-import { delimiter, dirname } from "node:path";
 import { missingPrograms, type Program } from "./programs.ts";
 import { type Counts, countsOf, describeCounts, runCommand } from "./step.ts";
 import type { Step } from "./steps.ts";
@@ -98,8 +97,8 @@ function summarize(results: readonly Result[]): Summary {
   };
 }
 
-function needsOf({ needs = [], node = 26 }: Step): Program[] {
-  return [...needs, `Node ${node}`];
+function needsOf({ needs = [] }: Step): readonly Program[] {
+  return needs;
 }
 
 function expand(text: string, env: NodeJS.ProcessEnv): string {
@@ -107,7 +106,6 @@ function expand(text: string, env: NodeJS.ProcessEnv): string {
 }
 
 function environmentOf(step: Step, env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  const node = env[`HOLDFAST_NODE_${step.node ?? 26}`] as string;
   const own = Object.entries(step.env ?? {}).map(([name, value]) => [name, expand(value, env)]);
-  return { ...env, ...Object.fromEntries(own), HOLDFAST_NODE: node, PATH: `${dirname(node)}${delimiter}${env.PATH}` };
+  return { ...env, ...Object.fromEntries(own) };
 }

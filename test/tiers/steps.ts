@@ -8,8 +8,6 @@ export interface Step {
   readonly seconds: number;
   /** CI skips the step without them. The other tiers also require all `RELEASE_PROGRAMS`. */
   readonly needs?: readonly Program[];
-  /** Default: 26, as in the executables. */
-  readonly node?: 20 | 24 | 26;
   readonly env?: Readonly<Record<string, string>>;
   /** It uses one core, no port and no real time, so it can run beside another such step. */
   readonly oneCore?: boolean;
@@ -29,7 +27,6 @@ const AGED = { excusedPercentMax: 15, needs: ["etcd 3.5 to 3.7"] } as const;
 const RELEASED = { excusedPercentMax: 15, countsAsOne: true };
 /** suites/upstream/main.ts gives the reason for each skip. */
 const UPSTREAM = { excusedPercentMax: 10 };
-const FAST_TESTS = { env: { HOLDFAST_TESTS: "fast" }, countsAsOne: true };
 const WITH_THREAD = { env: { ETCD_THREADS: "1" }, countsAsOne: true };
 const IN_GUEST = { needs: ["QEMU"], countsAsOne: true } as const;
 
@@ -43,12 +40,6 @@ const CI: Steps = {
   typecheck: { run: "typecheck", seconds: 21 },
   lint: { run: "lint", seconds: 17 },
   test: { run: "test", seconds: 925 },
-  "node-20": {
-    run: "test test/modules/transports/http/streams test/modules/transports/http/gateway test/modules/transports/grpc/server test/modules/client/kv",
-    seconds: 22,
-    node: 20,
-    ...FAST_TESTS,
-  },
   conformance: { run: "conformance", seconds: 88 },
   "client-threads": { run: "conformance --filter watch", seconds: 23, ...WITH_THREAD },
   explore: { run: "suite explore --only crash,two,healing,restored,keep,lease,deposed,in-sync", seconds: 72, oneCore: true },
@@ -74,8 +65,6 @@ const FULL: Steps = {
   lint: { run: "lint", seconds: 15 },
   release: { run: "release", seconds: 202 },
   test: { run: "test", seconds: 2082 },
-  "node-20": { run: "test", seconds: 135, node: 20, ...FAST_TESTS },
-  "node-24": { run: "test", seconds: 200, node: 24, ...FAST_TESTS },
   conformance: { run: "conformance", seconds: 63 },
   "conformance-three": { run: "conformance --three", seconds: 229, ...WITH_THREAD },
   "client-threads": { run: "conformance", seconds: 95, ...WITH_THREAD },
@@ -151,8 +140,6 @@ const EXTENDED: Steps = {
   "long-deploys": { run: "suite deploy --fresh --seeds 2 --deploys 1000", seconds: 1200 },
   "long-failovers": { run: "suite deploy --only failover --fresh --seeds 4 --deploys 10", seconds: 450 },
   ...stepForEach("chaos", ["1", "2", "3", "4"], (part) => ({ run: `chaos --long --part ${part}/4 ${EXECUTABLE}`, seconds: 1500 })),
-  "chaos-node-20": { run: "chaos --all", seconds: 900, node: 20, env: { ETCD_THREADS: "0" } },
-  "memory-node-20": { run: "suite memory", seconds: 780, node: 20 },
   "memory-embedded": { run: "suite memory --mode embedded", seconds: 400 },
   "memory-without-restarts": { run: `suite memory --skip-restarts ${EXECUTABLE}`, seconds: 720 },
   ...stepForEach("kernel", ["tiny-keys", "leased-keys", "text-values", "hot-key", "leases", "watchers", "users"], underKernel(1200)),

@@ -1,5 +1,6 @@
-/** Rejects the features that Bun and Deno cannot run, before they fail obscurely or crash. */
+/** Rejects what an old Node, Bun or Deno cannot run, before it fails obscurely or crashes. */
 import { EtcdError, GrpcCode } from "../errors.ts";
+import { oldNodeMessage } from "./node-version.ts";
 
 const RUNTIMES = {
   bun: { name: "Bun", alternatives: "startEtcd or holdfast/client" },
@@ -13,4 +14,10 @@ export function rejectOn(runtimes: readonly (keyof typeof RUNTIMES)[], feature: 
   const { name, alternatives } = RUNTIMES[runtime];
   const message = `${feature} is not supported on ${name}; run the program on Node.js, or use ${alternatives}`;
   throw new EtcdError("unsupported-runtime", GrpcCode.Unimplemented, message);
+}
+
+/** @throws `unsupported-runtime` */
+export function rejectOldNode(): void {
+  const message = oldNodeMessage();
+  if (message !== undefined) throw new EtcdError("unsupported-runtime", GrpcCode.Unimplemented, message);
 }

@@ -1,6 +1,6 @@
 /**
- * The package leaves its own folder alone and gives V8 no cached code. Release 0.2.0 did both,
- * and crashed at every start after a patch update of Node 20.
+ * The package leaves its own folder alone and gives V8 no cached code. V8 can accept the code of
+ * another patch release, and then crash at every start.
  */
 import { execFile } from "node:child_process";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";

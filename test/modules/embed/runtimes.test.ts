@@ -1,9 +1,11 @@
-/** Node poses as Bun or Deno here, which name themselves in `process.versions`. */
+/** Node poses as an older Node, Bun or Deno here, which name themselves in `process.versions`. */
+import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { type EtcdServer, joinCluster, startEtcd } from "../../../src/index.ts";
+import { prepareBuild, ROOT } from "../../support/built.ts";
 
 const NO_PORTS = { listenClientUrls: [], listenPeerUrls: [] };
 const STARTS = {
@@ -42,4 +44,24 @@ it.each([
 ] as const)("on %s, %s is accepted", async (runtime, feature) => {
   await using server = await startOn(runtime, feature);
   expect(await server.client.put("a", "1")).toMatchObject({ revision: 2 });
+});
+
+function runOnNode(version: string, ...args: string[]) {
+  prepareBuild();
+  const pose = `data:text/javascript,Object.defineProperty(process.versions, "node", { value: "${version}" })`;
+  return spawnSync(process.execPath, ["--import", pose, ...args], { cwd: ROOT, encoding: "utf8", timeout: 60_000 });
+}
+
+it.each(["scripts/start.cjs", "scripts/test.mjs", "dist/cli/holdfast.cjs", "dist/cli/etcdctl.js", "dist/cli/etcdutl.js"])(
+  "on an older Node, %s names the required version",
+  (program) => {
+    const stderr = "holdfast needs Node 26.15.0 or newer, but this is Node 26.9.0.\n";
+    expect(runOnNode("26.9.0", program, "--help")).toMatchObject({ status: 1, stdout: "", stderr });
+    expect(runOnNode("100.0.0", program, "--help").stderr).not.toContain("holdfast needs Node");
+  },
+);
+
+it.each(["startEtcd", "joinCluster", "attach"])("on an older Node, %s is rejected with a typed error", (start) => {
+  const program = `import("./dist/index.js").then((holdfast) => holdfast.${start}({ inMemory: true })).catch((error) => console.log(error.reason))`;
+  expect(runOnNode("24.24.0", "-e", program).stdout).toBe("unsupported-runtime\n");
 });

@@ -7,7 +7,7 @@ import { LAZY_FEATURES } from "../../support/lazy-features.ts";
 import { Program } from "../../support/program.ts";
 import { eventually } from "../../support/waiting.ts";
 
-const PACKAGES = ["next@16.5.3", "react@19.3.1", "react-dom@19.3.1", "typescript@5.9.3", "@types/node@20", "@types/react@19"];
+const PACKAGES = ["next@16.5.3", "react@19.3.1", "react-dom@19.3.1", "typescript@7.1.2", "@types/node@26", "@types/react@19"];
 const COMMAND_MS = 600_000;
 const REQUEST_MS = 120_000;
 

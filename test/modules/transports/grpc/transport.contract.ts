@@ -309,7 +309,7 @@ export function transportContract(name: string, make: MakeTransport): void {
       await client.until(() => client.answer(first).messages.length === 1);
     });
 
-    // The reference transport does not guarantee this, and fails it on Node 24.
+    // The reference transport does not guarantee this.
     if (name !== "node:http2")
       it("let a small response overtake a large one", async () => {
         await using server = await testTransport(make, {
