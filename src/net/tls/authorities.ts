@@ -69,7 +69,7 @@ export function systemAuthorities(): CertificatePool {
   if (system?.settings !== settings) {
     const hasStore = process?.platform === "darwin" || process?.platform === "win32";
     const found = hasStore
-      ? lateBuiltin<typeof import("node:tls")>("node:tls").getCACertificates("system")
+      ? lateBuiltin<{ getCACertificates(type: "system"): string[] }>("node:tls").getCACertificates("system")
       : [
           ...firstOf(SSL_CERT_FILE === "" ? BUNDLES : [SSL_CERT_FILE]),
           ...(SSL_CERT_DIR === "" ? DIRECTORIES : SSL_CERT_DIR.split(":")).flatMap(filesIn),
