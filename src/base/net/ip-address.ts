@@ -26,3 +26,8 @@ export function ipText(address: Uint8Array): string {
 function shortest(ipv6: string): string {
   return new URL(`http://[${ipv6}]`).hostname.slice(1, -1);
 }
+
+/** A link-local address without its zone, the `%eth0` that names the interface. */
+export function withoutZone(host: string): string {
+  return host.replace(/%.*/, "");
+}

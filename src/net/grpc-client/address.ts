@@ -1,5 +1,7 @@
 /** Parses server addresses. */
 import { isIP } from "node:net";
+import { parseHostUrl } from "../../base/net/host-url.ts";
+import { withoutZone } from "../../base/net/ip-address.ts";
 
 export interface Address {
   readonly secure: boolean;
@@ -21,15 +23,16 @@ export function addressOf(url: string, defaultPort: number): Address | undefined
   if (scheme === undefined) return undefined;
   const secure = scheme.endsWith("s");
   if (scheme.startsWith("unix")) return { secure, host: "localhost", port: 0, path: rest };
-  if (!URL.canParse(url)) return undefined;
-  const { hostname, port } = new URL(url);
+  const parsed = parseHostUrl(url);
+  if (parsed === undefined) return undefined;
+  const { port } = parsed.url;
   // `URL` omits a port that is the scheme's default.
   const shown = port !== "" ? Number(port) : /:\d+\/?$/.test(rest) ? (secure ? 443 : 80) : defaultPort;
-  return { secure, host: hostname.replace(/^\[(.*)\]$/, "$1"), port: shown, path: undefined };
+  return { secure, host: parsed.host, port: shown, path: undefined };
 }
 
 /** The value of the `:authority` header. */
 export function authorityOf({ path, host, port }: Address): string {
   if (path !== undefined) return "localhost";
-  return `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
+  return `${isIP(host) === 6 ? `[${withoutZone(host)}]` : host}:${port}`;
 }

@@ -6,6 +6,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 import { type ClusterId, hexId, type MemberId } from "../../base/ids.ts";
+import { parseHostUrl } from "../../base/net/host-url.ts";
 import { HOLDFAST_VERSION } from "../../base/system/build-info.ts";
 import { SECRET_REQUIRED } from "../tls/index.ts";
 import type { PeerHandlers } from "./transport.ts";
@@ -186,12 +187,12 @@ export type PeerEndpoint = {
 export function parsePeerUrl(url: string): PeerEndpoint | undefined {
   const socket = /^(unixs?):\/\/(.+)$/i.exec(url);
   if (socket !== null) return { secure: socket[1]?.toLowerCase() === "unixs", path: socket[2] ?? "" };
-  if (!URL.canParse(url)) return undefined;
-  const { protocol, hostname, port } = new URL(url);
-  if ((protocol !== "http:" && protocol !== "https:") || hostname === "") return undefined;
+  const parsed = parseHostUrl(url);
+  if (parsed === undefined) return undefined;
+  const { protocol, port } = parsed.url;
+  if ((protocol !== "http:" && protocol !== "https:") || parsed.host === "") return undefined;
   const secure = protocol === "https:";
-  const host = hostname.startsWith("[") ? hostname.slice(1, -1) : hostname;
-  return { secure, host, port: port === "" ? (secure ? 443 : 80) : Number(port) };
+  return { secure, host: parsed.host, port: port === "" ? (secure ? 443 : 80) : Number(port) };
 }
 
 const BAD_CERTIFICATE = "tls: bad certificate";

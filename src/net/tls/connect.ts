@@ -7,7 +7,7 @@
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import { MEMBER_NAME } from "../../base/net/cluster-secret.ts";
-import { ipBytes } from "../../base/net/ip-address.ts";
+import { ipBytes, withoutZone } from "../../base/net/ip-address.ts";
 import { builtin } from "../../base/system/builtin.ts";
 import { authoritiesIn, type PemFiles, runtimeAuthorities, systemAuthorities } from "./authorities.ts";
 import { shownCertificates, type VerifiedPeer, verifyCertificates } from "./verification.ts";
@@ -29,7 +29,9 @@ export interface SecureConnectOptions extends Omit<ConnectionOptions, "ca" | "re
 
 /** A certificate that is not accepted ends the connection with a {@link VerificationError}. */
 export function connectSecurely(options: SecureConnectOptions): TLSSocket {
-  const { ca, orRuntimes = false, clock, verifiedHost, verifies = true, check, ...rest } = options;
+  const { ca, orRuntimes = false, clock, verifiedHost: zoned, verifies = true, check, ...rest } = options;
+  // A certificate names an address without its zone.
+  const verifiedHost = withoutZone(zoned);
   const tls = builtin<typeof import("node:tls")>("node:tls");
   if (tls === undefined) throw new Error("there is no TLS on this platform");
   // No authorities for OpenSSL: it would only read them.

@@ -1,7 +1,7 @@
 /** Checks that a peer connects from an address that its certificate covers. */
 
 import { equalBytes } from "../../base/bytes/bytes.ts";
-import { ipBytes, ipText } from "../../base/net/ip-address.ts";
+import { ipBytes, ipText, withoutZone } from "../../base/net/ip-address.ts";
 import { unmapped } from "../../base/net/remote-address.ts";
 import { SharedLookups } from "../../base/net/shared-lookups.ts";
 import { systemClock } from "../../base/system/clock.ts";
@@ -12,8 +12,8 @@ import { isForHost } from "./x509/hosts.ts";
 /** Returns why the peer at address `from` is rejected, or undefined if it is accepted. */
 export async function addressRefusal(certificate: Certificate, from: string): Promise<string | undefined> {
   const { hosts, addresses } = certificate.names ?? { hosts: [], addresses: [] };
-  if ((hosts.length === 0 && addresses.length === 0) || isForHost(certificate, from)) return undefined;
-  const address = unmapped(from);
+  const address = unmapped(withoutZone(from));
+  if ((hosts.length === 0 && addresses.length === 0) || isForHost(certificate, address)) return undefined;
   if (hosts.length === 0) return `x509: certificate is valid for ${addresses.map(ipText).join(", ")}, not ${address}`;
   if (await coversAddress(hosts, address, await systemResolver())) return undefined;
   return `tls: ${JSON.stringify(address)} does not match any of DNSNames [${hosts.map((host) => JSON.stringify(host)).join(" ")}]`;
