@@ -12,11 +12,7 @@ const JSON_ONLY =
   'const jsonOnly = () => { throw new Error("the client for browsers has no binary messages: use holdfast/client for Node"); };\n';
 const NO_SECRET =
   'import { InvalidUseError } from "./errors.js";\nexport function withSecret() { throw new InvalidUseError("secret needs Node"); }\n';
-const NO_HTTPS = `import { InvalidUseError } from "./errors.js";
-export const hasHttps = () => false;
-export function fetchOver() { throw new InvalidUseError("the tls option is not supported in this runtime, which handles TLS itself"); }
-export const plaintextFetch = fetchOver;
-`;
+const NO_NODE_FETCH = "export const nodeFetch = () => undefined;\n";
 
 /** `built` is the compiler's output directory. */
 export function buildBrowserClient(bundle, built) {
@@ -36,7 +32,7 @@ export function buildBrowserClient(bundle, built) {
       writeFileSync(file, types === 0 ? text : JSON_ONLY + lean);
     }
     writeFileSync(join(parts, "client/with-secret.js"), NO_SECRET);
-    writeFileSync(join(parts, "client/https-fetch.js"), NO_HTTPS);
+    writeFileSync(join(parts, "client/node-fetch.js"), NO_NODE_FETCH);
     writeFileSync(
       join(parts, "package.json"),
       JSON.stringify({

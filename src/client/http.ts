@@ -1,18 +1,18 @@
 /**
- * The HTTP/JSON transport. It needs only the standard `fetch`, so it works in browsers, edge
- * runtimes, Deno, Bun and Node. It is half duplex: each watch is one request with a streaming
- * response, and each lease keep-alive is a separate request.
+ * The HTTP/JSON transport. It uses `node-fetch.ts`, or the standard `fetch` in browsers and edge
+ * runtimes. It is half duplex: each watch is one request with a streaming response, and each lease
+ * keep-alive is a separate request.
  */
 
 import * as api from "../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
-import { utf8Bytes } from "../base/bytes/bytes.ts";
+import { copyBytes, utf8Bytes } from "../base/bytes/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
 import { BadAnswerError, canceledError, errorOfAnswer, InvalidUseError, UnavailableError } from "./errors.ts";
-import { type ClosableFetch, fetchOver, hasHttps, plaintextFetch } from "./https-fetch.ts";
 import { lines } from "./lines.ts";
+import { type ClosableFetch, nodeFetch } from "./node-fetch.ts";
 import { OptionNames } from "./option-names.ts";
-import { type ClientTls, certificateErrorOf, isCertificateRefused } from "./tls.ts";
+import { type ClientTls, certificateErrorOf } from "./tls.ts";
 import type { CallContext, Channel, Transport, WatchSession } from "./transport.ts";
 
 /** The subset of `fetch` that the transport uses. */
@@ -35,7 +35,7 @@ export interface ByteReader {
 declare const fetch: Fetch;
 
 export interface HttpJsonOptions {
-  /** Replaces the global `fetch`, for example to use a proxy or client certificates. */
+  /** Sends the requests, for example through a proxy. It is responsible for its own TLS settings. */
   readonly fetch?: Fetch | undefined;
   /** Headers sent with every request. */
   readonly headers?: Readonly<Record<string, string>> | undefined;
@@ -73,9 +73,7 @@ class HttpChannel implements Channel {
   readonly #base: string;
   readonly #options: HttpJsonOptions;
   readonly #messageBytesMax: number;
-  #secure: ClosableFetch | undefined;
-  /** For the watches of a server without heartbeats. See {@link #avoidBodyTimeout}. */
-  #untimed: ClosableFetch | undefined;
+  readonly #node: ClosableFetch | undefined;
   readonly #crossOrigin: boolean;
 
   constructor(endpoint: string, options: HttpJsonOptions, tls: ClientTls | undefined) {
@@ -86,8 +84,10 @@ class HttpChannel implements Channel {
     this.#crossOrigin = isCrossOrigin(endpoint);
     this.#options = options;
     this.#messageBytesMax = options.messageBytesMax ?? MESSAGE_BYTES_MAX;
-    // A custom `fetch` is responsible for its own TLS settings.
-    if (tls !== undefined && options.fetch === undefined && endpoint.startsWith("https:")) this.#secure = fetchOver(tls);
+    if (options.fetch !== undefined) return;
+    this.#node = nodeFetch(endpoint, tls);
+    if (this.#node === undefined && tls !== undefined && endpoint.startsWith("https:"))
+      throw new InvalidUseError("the tls option is not supported in this runtime, which handles TLS itself");
   }
 
   async unary<Request extends object, Response extends object>(
@@ -124,30 +124,24 @@ class HttpChannel implements Channel {
 
   watch(context: CallContext): WatchSession {
     const open: OpenWatch = (request, signal) => this.stream(api.WatchService.watch, request, { ...context, signal, timeoutMs: undefined });
-    // Another watch may set `#untimed` before this one has its first response.
-    const isUntimed = this.#untimed !== undefined;
-    return new HttpWatch(open, context.signal, () => !isUntimed && this.#avoidBodyTimeout());
-  }
-
-  /**
-   * Node's `fetch` ends a response after five quiet minutes, and etcd reports progress only every
-   * ten. Returns true if watches now use a `fetch` without that limit, and must be opened again.
-   */
-  #avoidBodyTimeout(): boolean {
-    if (this.#secure !== undefined || this.#options.fetch !== undefined || !hasHttps()) return false;
-    this.#untimed ??= this.#base.startsWith("https:") ? fetchOver({}) : plaintextFetch();
-    return true;
+    return new HttpWatch(open, context.signal);
   }
 
   async keepAlive(request: api.LeaseKeepAliveRequest, context: CallContext): Promise<api.LeaseKeepAliveResponse> {
-    for await (const response of this.stream(api.LeaseService.leaseKeepAlive, request, context)) return response;
-    throw new BadAnswerError("the keep-alive stream ended without a response");
+    let first: api.LeaseKeepAliveResponse | undefined;
+    try {
+      // The connection is reused only if the stream is read to its end.
+      for await (const response of this.stream(api.LeaseService.leaseKeepAlive, request, context)) first ??= response;
+    } catch (error) {
+      if (first === undefined) throw error;
+    }
+    if (first === undefined) throw new BadAnswerError("the keep-alive stream ended without a response");
+    return first;
   }
 
   /** Requests in flight were already aborted through their callers' signals. */
   close(): void {
-    this.#secure?.close();
-    this.#untimed?.close();
+    this.#node?.close();
   }
 
   async #post(
@@ -166,20 +160,9 @@ class HttpChannel implements Channel {
       if (context.timeoutMs !== undefined) headers["grpc-timeout"] = `${Math.max(1, Math.ceil(context.timeoutMs))}m`;
     }
     const call = { method: "POST", headers, body, signal, cache: "no-store" } as const;
-    // A concurrent call may set `#secure` while this one still uses the global `fetch`.
-    const own = this.#secure?.fetch ?? this.#options.fetch ?? (context.heartbeatMs === undefined ? undefined : this.#untimed?.fetch);
     try {
       // Look up the global `fetch` on each call, since the program may replace it.
-      return await (own ?? fetch)(this.#base + path, call);
-    } catch (error) {
-      const failure = this.#broken(error, signal);
-      if (!isCertificateRefused(failure) || own !== undefined || !hasHttps()) throw failure;
-    }
-    // Node's `fetch` trusts only its bundled CAs and verifies by different rules. Nothing was sent,
-    // so retry with our own TLS verification.
-    this.#secure ??= fetchOver({});
-    try {
-      return await this.#secure.fetch(this.#base + path, call);
+      return await (this.#options.fetch ?? this.#node?.fetch ?? fetch)(this.#base + path, call);
     } catch (error) {
       throw this.#broken(error, signal);
     }
@@ -231,19 +214,15 @@ type OpenWatch = (request: api.WatchRequest, signal: AbortSignal) => AsyncGenera
 class HttpWatch implements WatchSession {
   hasHeartbeat = false;
   readonly #open: OpenWatch;
-  /** Called if the server has no heartbeat. Returns true if the request must be sent again. */
-  readonly #onNoHeartbeat: () => boolean;
-  /** Set until the first response. */
-  #request: api.WatchRequest | undefined;
+  #hasResponded = false;
   readonly #controller = new AbortController();
   readonly #release: () => void;
   #responses: AsyncGenerator<api.WatchResponse, void, undefined> | undefined;
   #waiting: (() => void) | undefined;
   #closed = false;
 
-  constructor(open: OpenWatch, signal: AbortSignal | undefined, onNoHeartbeat: () => boolean) {
+  constructor(open: OpenWatch, signal: AbortSignal | undefined) {
     this.#open = open;
-    this.#onNoHeartbeat = onNoHeartbeat;
     const onAbort = (): void => this.#controller.abort(signal?.reason);
     addAbortListener(signal, onAbort);
     this.#release = () => removeAbortListener(signal, onAbort);
@@ -252,7 +231,6 @@ class HttpWatch implements WatchSession {
 
   send(request: api.WatchRequest): void {
     if (request.createRequest === undefined || this.#responses !== undefined || this.#closed) return;
-    this.#request = request;
     this.#responses = this.#open(request, this.#controller.signal);
     this.#waiting?.();
   }
@@ -268,15 +246,14 @@ class HttpWatch implements WatchSession {
     try {
       const { done, value } = await responses.next();
       if (done === true || this.#closed) return undefined;
-      const request = this.#request;
-      this.#request = undefined;
-      if (request === undefined) return [value];
       // An empty response before the creation confirms the heartbeat.
-      this.hasHeartbeat = !value.created;
-      if (this.hasHeartbeat || !this.#onNoHeartbeat()) return [value];
-      await responses.return();
-      this.#responses = this.#open(request, this.#controller.signal);
-      return await this.next();
+      if (!this.#hasResponded) this.hasHeartbeat = !value.created;
+      this.#hasResponded = true;
+      // A waiting watch still refers to its last response, whose pooled Buffers would keep a slab.
+      for (const kv of value.events.flatMap(({ kv, prevKv }) => [kv, prevKv])) {
+        if (kv !== undefined) [kv.key, kv.value] = [copyBytes(kv.key), copyBytes(kv.value)];
+      }
+      return [value];
     } catch (error) {
       if (this.#closed) return undefined;
       throw error;
@@ -370,18 +347,21 @@ const NO_CONNECTION: ReadonlySet<unknown> = new Set([
   "EHOSTUNREACH",
   "ENETUNREACH",
   "EADDRNOTAVAIL",
+  "CONNECT_TIMEOUT",
   "UND_ERR_CONNECT_TIMEOUT",
   "ConnectionRefused",
 ]);
 
 function wasNeverSent(error: unknown): boolean {
   const causes = [error, field(error, "cause"), ...((field(field(error, "cause"), "errors") as unknown[] | undefined) ?? [])];
-  return causes.some((cause) => NO_CONNECTION.has(field(cause, "code")));
+  // An established connection can also fail with EHOSTUNREACH.
+  return causes.some((cause) => NO_CONNECTION.has(field(cause, "code")) && !/^(read|write)$/.test(String(field(cause, "syscall"))));
 }
 
 function describe(error: unknown): string {
   const cause = field(error, "cause");
   const detail = field(cause, "message") ?? field(cause, "code");
-  const text = error instanceof Error ? error.message : String(error);
+  // A failed connection to several addresses has only a code.
+  const text = String(field(error, "message") || field(error, "code") || error);
   return typeof detail === "string" && detail !== "" ? `${text} (${detail})` : text;
 }

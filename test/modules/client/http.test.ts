@@ -159,7 +159,7 @@ describe("HTTP/JSON", () => {
     small.close();
   });
 
-  it("uses the given fetch, or else the current global one", async () => {
+  it("uses the given fetch", async () => {
     const seen: string[] = [];
     const client = createClient({
       endpoints: etcd().endpoints,
@@ -175,6 +175,14 @@ describe("HTTP/JSON", () => {
     client.close();
     expect(() => createClient({ endpoints: ["127.0.0.1:2379"] })).toThrowError("URL");
     expect(() => createClient({ endpoints: [] })).toThrowError("at least one endpoint");
+  });
+
+  it("reuses one connection for calls and keep-alives", async () => {
+    await using proxy = await TcpProxy.to(endpoint());
+    await using client = createClient({ endpoints: [proxy.url] });
+    const { id } = await client.leases.grant({ ttlSeconds: 60 });
+    for (let n = 0; n < 20; n += 1) await client.leases.keepAliveOnce(id);
+    expect(proxy.connections).toBeLessThan(5);
   });
 
   it("ends what is under way when it is closed", async () => {

@@ -96,6 +96,6 @@ describe.each<[string, () => Transport]>([
 });
 
 it("certificate errors are also reported through the platform's `fetch`", async () => {
-  await using client = createClient({ endpoints: [open.url] });
+  await using client = createClient({ endpoints: [open.url], transport: httpJson({ fetch }) });
   expect(await refusal(client.get("a"))).toMatchObject({ refusedBy: "client" });
 });

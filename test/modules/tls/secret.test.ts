@@ -7,8 +7,8 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { MEMBER_NAME, readSecretFile, readSecrets } from "../../../src/base/net/cluster-secret.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
-import { fetchOver } from "../../../src/client/https-fetch.ts";
 import { type ConnectOptions, createClient } from "../../../src/client/index.ts";
+import { type ClosableFetch, nodeFetch } from "../../../src/client/node-fetch.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../../src/index.ts";
 import { authoritiesIn, certificatesIn } from "../../../src/net/tls/authorities.ts";
 import { issueClientCertificate } from "../../../src/net/tls/secret/client.ts";
@@ -117,7 +117,7 @@ describe("a member with a secret", LONG, () => {
     const [url = ""] = (await start({ clusterSecret: OLD })).peerUrls;
     const peer = new Issuer([OLD], "peer").issue({ hosts: [], uses: ["client"] });
     const statuses = [peer, issueClientCertificate([OLD], "root")].map(async (own) => {
-      const { fetch: secure, close } = fetchOver({ ...own, ca: peer.ca, serverName: MEMBER_NAME });
+      const { fetch: secure, close } = nodeFetch("https:", { ...own, ca: peer.ca, serverName: MEMBER_NAME }) as ClosableFetch;
       const request = { method: "POST", headers: {}, body: "", signal: AbortSignal.timeout(60_000), cache: "no-store" } as const;
       return (await secure(`${url.replace("http", "https")}/members`, request).finally(close)).status;
     });

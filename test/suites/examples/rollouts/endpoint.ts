@@ -1,6 +1,6 @@
 /** Requests to one replica: to its application, and to its member's JSON gateway. None is retried. */
 
-import { fetchOver } from "../../../../src/client/https-fetch.ts";
+import { type ClosableFetch, nodeFetch } from "../../../../src/client/node-fetch.ts";
 
 const TIMEOUT_MS = 30_000;
 export const ROOT_USER = { name: "root", password: "secret" } as const;
@@ -52,7 +52,7 @@ export class Endpoint {
     const headers = { "content-type": "application/json", ...(this.#token === undefined ? {} : { authorization: this.#token }) };
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     if (this.#secrets !== undefined && method === "POST" && target.startsWith("2379")) {
-      const secure = fetchOver({ secrets: this.#secrets });
+      const secure = nodeFetch("https:", { secrets: this.#secrets }) as ClosableFetch;
       try {
         const response = await secure.fetch(`https://${this.#host}:${target}`, {
           method,
