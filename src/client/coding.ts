@@ -180,7 +180,8 @@ export class Coding<V, K> {
   /** Returns the same codecs with `prefix` appended to the namespace. */
   below(prefix: string | Uint8Array): Coding<V, K> {
     const more = typeof prefix === "string" ? utf8Bytes(prefix) : prefix;
-    return new Coding(this.values, this.keys, concatBytes([this.prefix, more]));
+    // A pooled Buffer would keep its whole slab alive.
+    return new Coding(this.values, this.keys, copyBytes(concatBytes([this.prefix, more])));
   }
 
   #valueIn(key: Uint8Array, value: Uint8Array): V {

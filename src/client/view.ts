@@ -12,6 +12,7 @@ import type { Coding, KeyInput, KeyRange, KeySelection, KeyValue } from "./codin
 import { type CallOptions, Deadline, pause } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import { BadAnswerError, ClosedError, canceledError, InvalidUseError, UndecodableError } from "./errors.ts";
+import { keptRange } from "./kept-range.ts";
 import { WAIT_OPTIONS } from "./option-names.ts";
 import { PAGE_SIZE, rawPages } from "./pages.ts";
 import { headerOf } from "./results.ts";
@@ -105,7 +106,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     this.#coding = coding;
     // Views default to a prefix, which is the usual case. `prefix: false` selects a single key.
     const prefix = options.prefix ?? (options.end === undefined && options.fromKey !== true);
-    this.#range = coding.range(key, { ...options, prefix });
+    this.#range = keptRange(coding.range(key, { ...options, prefix }));
     this.#requireLeader = options.requireLeader ?? true;
     this.#signal = options.signal;
     this.#onUndecodable =

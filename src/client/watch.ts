@@ -4,6 +4,7 @@ import * as api from "../api/index.ts";
 import { EtcdError } from "../base/errors.ts";
 import type { Coding, KeyInput, KeySelection, KeyValue } from "./coding.ts";
 import { BadAnswerError } from "./errors.ts";
+import { keptRange } from "./kept-range.ts";
 import { type RawBatch, RawWatch } from "./raw-watch.ts";
 import { counter } from "./requests.ts";
 import type { WatchHub } from "./watch-hub.ts";
@@ -94,7 +95,7 @@ export class Watcher<V = string, K = string> implements AsyncIterableIterator<Wa
   /** @internal */
   constructor(hub: WatchHub, coding: Coding<V, K>, key: KeyInput<K>, options: WatchOptions<K> = {}) {
     this.#coding = coding;
-    const range = coding.range(key, options);
+    const range = keptRange(coding.range(key, options));
     this.#raw = new RawWatch(hub, {
       ...range,
       startRevision: counter(options.fromRevision, "fromRevision"),
