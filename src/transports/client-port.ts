@@ -16,6 +16,7 @@ import type { ConnectionLimit } from "./connection-limit.ts";
 import { isLivenessProbe, respondAlive } from "./early-liveness.ts";
 import { HandshakeQueue } from "./handshake-queue.ts";
 import { type ListenAddress, Listener } from "./listener.ts";
+import { readBuffered } from "./read-buffered.ts";
 
 /** Information about a client connection. */
 export interface PortPeer {
@@ -223,7 +224,7 @@ export class ClientPort {
     socket.once("close", onClose);
     let head = Buffer.alloc(0);
     const onReadable = (): void => {
-      const more = socket.read() as Buffer | null;
+      const more = readBuffered(socket);
       if (more === null) return;
       head = Buffer.concat([head, more]);
       const act = decide(head);

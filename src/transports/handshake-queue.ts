@@ -2,12 +2,14 @@
  * Starts the TLS handshakes of a client port in the scheduler's slices, a few at a time. A thousand
  * together would block the event loop for longer than the election timeout.
  */
+
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../base/clock.ts";
 import { remoteAddressOf } from "../base/net/remote-address.ts";
 import { Flow, flowFrom } from "../base/scheduler/flow.ts";
 import { Gate, type GateTicket } from "../base/scheduler/gate.ts";
 import type { Scheduler } from "../base/scheduler/scheduler.ts";
+import { readBuffered } from "./read-buffered.ts";
 
 export const CONCURRENT_HANDSHAKES = 16;
 /** A client that takes longer continues its handshake, but no longer delays others. */
@@ -55,7 +57,7 @@ export class HandshakeQueue {
       });
     // Only a socket that is read reports that its client has given up.
     const onReadable = (): void => {
-      const more = socket.read() as Buffer | null;
+      const more = readBuffered(socket);
       if (more === null) return;
       const isFirst = hello.length === 0;
       hello = Buffer.concat([hello, more]);

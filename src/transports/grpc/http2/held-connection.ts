@@ -14,6 +14,7 @@
 import type { Duplex } from "node:stream";
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { OUT_OF_SERVICE_SETTING } from "../../../base/net/service-setting.ts";
+import { readBuffered } from "../../read-buffered.ts";
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, FrameType, PREFACE } from "./frame.ts";
 
 /**
@@ -78,7 +79,7 @@ export class HeldConnection {
   }
 
   readonly #onReadable = (): void => {
-    const more = this.#socket.read() as Buffer | null;
+    const more = readBuffered(this.#socket);
     if (more === null) return;
     this.#head = Buffer.concat([this.#head, more]);
     const client = clientOf(this.#head);
