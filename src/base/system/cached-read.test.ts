@@ -1,8 +1,18 @@
+import { spawnSync } from "node:child_process";
 import { closeSync, existsSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { CACHESTAT, CachedReads, CHECKS_PER_SURVEY, FilePages, KNOWN_MS, MISSES_MAX, systemCachedReads } from "./cached-read.ts";
+import {
+  CACHESTAT,
+  CachedReads,
+  CHECKS_PER_SURVEY,
+  FilePages,
+  KNOWN_MS,
+  MISSES_MAX,
+  PAST_THE_END,
+  systemCachedReads,
+} from "./cached-read.ts";
 import type { Koffi } from "./koffi.ts";
 
 const ERRNO = { EINTR: 4, EAGAIN: 11, EOPNOTSUPP: 95 };
@@ -11,8 +21,9 @@ const PREADV2 = 0;
 /** `cachedPages` is undefined for a kernel without `cachestat`. */
 function fakeKernel(kernel: { count: number; errno?: number; cachedPages?: number | undefined }, mayUseCachestat = true) {
   const calls = { preadv2: 0, cachestat: 0 };
-  const syscall = (number?: unknown, _fd?: unknown, _range?: unknown, counts?: unknown): number => {
+  const syscall = (number?: unknown, _fd?: unknown, _range?: unknown, counts?: unknown, position?: unknown): number => {
     if (number === undefined) return 4096;
+    if (position === PAST_THE_END) return kernel.errno === ERRNO.EOPNOTSUPP ? -1 : 0;
     calls[number === CACHESTAT ? "cachestat" : "preadv2"] += 1;
     if (number === PREADV2) return kernel.count;
     (counts as Uint32Array)[0] = kernel.cachedPages ?? 0;
@@ -42,6 +53,11 @@ test.for([
   const { reads, calls } = fakeKernel({ count: 8, cachedPages });
   expect(reads.read(3, new FilePages(), position, new Uint8Array(8))).toBe(preadv2 === 0 ? "miss" : "read");
   expect(calls.preadv2).toBe(preadv2);
+});
+
+test("a file system that rejects the flag is recognized although cachestat finds no page, as on overlayfs", () => {
+  const { reads } = fakeKernel({ count: -1, errno: ERRNO.EOPNOTSUPP, cachedPages: 0 });
+  expect(reads.read(3, new FilePages(), 0, new Uint8Array(8))).toBe("unsupported");
 });
 
 test.for([true, false])("without cachestat (allowed: %s), misses stay few reads ahead of the thread pool", (mayUseCachestat) => {
@@ -101,3 +117,24 @@ test.for([tmpdir(), "/dev/shm"].filter(existsSync))(
     expect(outcomes).toEqual(outcomes[0] === "read" ? ["read", "..3456..", "miss"] : ["unsupported", "........", "unsupported"]);
   },
 );
+
+test("a process survives a seccomp filter that kills for cachestat", ({ skip }) => {
+  skip(read === undefined, "this system has no such read");
+  // A BPF program: load the call's number, and kill the process if it is cachestat.
+  const filter = [0x20, 0, 0x01000015, CACHESTAT, 0x06, 0x80000000, 0x06, 0x7fff0000];
+  const script = `
+    const koffi = (await import("./koffi.ts")).linuxKoffi();
+    const prctl = koffi.load(null).func("int prctl(int, long, const void *, long, long)");
+    const [NO_NEW_PRIVS, SET_SECCOMP, MODE_FILTER] = [38, 22, 2];
+    const filter = new Uint32Array(new ArrayBuffer(32));
+    filter.set([${filter}]);
+    prctl(NO_NEW_PRIVS, 1, null, 0, 0);
+    if (prctl(SET_SECCOMP, MODE_FILTER, BigUint64Array.of(4n, koffi.address(filter)), 0, 0) !== 0) process.exit(2);
+    const { FilePages, systemCachedReads } = await import("./cached-read.ts");
+    systemCachedReads().read(fs.openSync(process.execPath), new FilePages(), 0, new Uint8Array(8));`;
+  const { status, signal, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", script], {
+    cwd: import.meta.dirname,
+    env: {},
+  });
+  expect({ status, signal }, String(stderr)).toEqual({ status: 0, signal: null });
+});

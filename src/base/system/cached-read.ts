@@ -26,9 +26,12 @@ export const CHECKS_PER_SURVEY = 128;
 /** A larger file is surveyed less often, because that takes time for each page. */
 const SURVEYED_BYTES_PER_CHECK = 64 << 10;
 export const KNOWN_MS = 250;
+/** A read here starts no I/O, and shows whether the file system accepts `RWF_NOWAIT`. */
+export const PAST_THE_END = 2 ** 52;
 
 /** What is known of an open file's pages. */
 export class FilePages {
+  acceptsFlag: boolean | undefined;
   hasCachestat = true;
   /** The file has at least this size. `fstat` could wait for a network file system. */
   sizeBytes = 0;
@@ -65,7 +68,12 @@ export class CachedReads {
   /** `unsupported` is final for that file. tmpfs and overlayfs, for example, reject the flag. */
   read(fd: number, pages: FilePages, position: number, into: Uint8Array): "read" | "miss" | "unsupported" {
     if (into.length === 0) return "read";
-    const outcome = this.#mayRead(fd, pages, position, into.length) ? this.#read(fd, position, into) : "miss";
+    // On overlayfs, `cachestat` never finds a page, so no other read would notice.
+    pages.acceptsFlag ??= this.#read(fd, PAST_THE_END, into) !== "unsupported";
+    if (!pages.acceptsFlag) return "unsupported";
+    const isTried = this.#mayRead(fd, pages, position, into.length);
+    const outcome = isTried ? this.#read(fd, position, into) : "miss";
+    if (isTried && outcome === "miss") this.#misses = Math.min(MISSES_MAX, this.#misses + 1);
     if (outcome !== "read") [pages.checks, pages.knownBytes] = [0, 0];
     return outcome;
   }
@@ -92,9 +100,7 @@ export class CachedReads {
     // A short count does not prove the end of the file: only a part may be cached, and Linux 5.9
     // and 5.10 return 0 for a miss.
     const { EAGAIN, EINTR } = this.#koffi.os.errno;
-    if (count < 0 && ![EAGAIN, EINTR].includes(this.#koffi.errno())) return "unsupported";
-    this.#misses = Math.min(MISSES_MAX, this.#misses + 1);
-    return "miss";
+    return count < 0 && ![EAGAIN, EINTR].includes(this.#koffi.errno()) ? "unsupported" : "miss";
   }
 
   /** The thread pool has finished a read. */
@@ -132,7 +138,7 @@ let loaded: { readonly reads: CachedReads | undefined } | undefined;
 export function systemCachedReads(): CachedReads | undefined {
   if (loaded === undefined) {
     const [koffi, preadv2] = [linuxKoffi(), PREADV2[process.arch]];
-    loaded = { reads: koffi === undefined || preadv2 === undefined ? undefined : new CachedReads(koffi, preadv2, !hasSystemdFilter()) };
+    loaded = { reads: koffi === undefined || preadv2 === undefined ? undefined : new CachedReads(koffi, preadv2, !hasSystemCallFilter()) };
   }
   return loaded.reads;
 }
@@ -142,9 +148,8 @@ export function onPoolRead(): void {
   loaded?.reads?.onPoolRead();
 }
 
-/** By default, a unit's `SystemCallFilter` kills the process for a call that it does not list. */
-function hasSystemdFilter(): boolean {
-  if (process.env.INVOCATION_ID === undefined) return false;
+/** A seccomp filter may kill the process for a call that it does not know, and cannot be queried. */
+function hasSystemCallFilter(): boolean {
   try {
     return !/^Seccomp:\s*0$/m.test(readFileSync("/proc/self/status", "latin1"));
   } catch {
