@@ -310,8 +310,6 @@ const PACKAGES: Readonly<Record<string, RegExp>> = {
   "@peculiar/asn1-x509": /^tls\/files\/certificate\.ts$/,
   "@aws-sdk/client-s3": /^continuous-backup\/bucket\/aws-sdk\.ts$/,
   "@aws-sdk/credential-provider-node": /^continuous-backup\/bucket\/aws-sdk\.ts$/,
-  "https-proxy-agent": /^continuous-backup\/bucket\/s3-client\.ts$/,
-  "proxy-from-env": /^continuous-backup\/bucket\/s3-client\.ts$/,
   "@aws-sdk/lib-storage": /^continuous-backup\/bucket\/aws-sdk\.ts$/,
   "age-encryption": /^continuous-backup\/format\/encryption\.ts$/,
   bcryptjs: /^auth\//,

@@ -71,14 +71,21 @@ it("connects through HTTPS_PROXY, except to the hosts in NO_PROXY", async () => 
   const address = `127.0.0.1:${await listening(proxy)}`;
   for (const name of Object.keys(process.env)) if (/proxy$/i.test(name)) vi.stubEnv(name, undefined);
   for (const [url, except] of [
-    [`http://${address}`, ""],
+    [`http://user:password@${address}`, "127.0.0.0/8"],
     [address, ""],
     [address, "127.0.0.1"],
   ]) {
     vi.stubEnv("HTTPS_PROXY", url).stubEnv("NO_PROXY", except);
-    await backup("list", `s3://bucket?endpoint=https://${address}`);
-    expect([...new Set(targets.splice(0))]).toEqual(except === "" ? [address] : []);
+    const { stderr } = await backup("list", `s3://bucket?endpoint=https://${address}`);
+    expect([...new Set(targets.splice(0))]).toEqual(except === "127.0.0.1" ? [] : [address]);
+    expect(stderr.includes(`the proxy http://${address}; to connect directly, add 127.0.0.1 to NO_PROXY`), stderr).toBe(
+      except !== "127.0.0.1",
+    );
+    expect(stderr).not.toContain("password");
   }
+  // Node would connect directly.
+  vi.stubEnv("HTTPS_PROXY", `socks5://${address}`);
+  expect((await backup("list", `s3://bucket?endpoint=https://${address}`)).stderr).toContain("HTTPS_PROXY is not an http");
 });
 
 it("uploads for a user without HOME and a passwd entry, and leaves HOME alone for others", async () => {

@@ -1,14 +1,12 @@
 /** Configures the AWS SDK for an address: region, checksums, proxy and credentials. */
 import { createHash, getFips } from "node:crypto";
 import { Agent as HttpAgent } from "node:http";
-import { Agent as HttpsAgent } from "node:https";
 import { homedir } from "node:os";
-import { HttpsProxyAgent } from "https-proxy-agent";
-import { getProxyForUrl } from "proxy-from-env";
 import type { BucketAddress } from "../../../config/backup-settings.ts";
-import { ArchiveError, httpStatusOf } from "../errors.ts";
+import { httpStatusOf } from "../errors.ts";
 import { defaultProvider, S3Client } from "./aws-sdk.ts";
 import { customEndpointOf } from "./endpoint.ts";
+import { httpsAgentOf } from "./https-agent.ts";
 
 export type S3Address = Extract<BucketAddress, { kind: "s3" }>;
 
@@ -29,7 +27,7 @@ export async function s3Clients(address: S3Address): Promise<S3Clients> {
   const custom = customEndpointOf(address);
   // A custom server has no use for the region of an EC2 instance.
   const region = address.region ?? (custom === undefined ? await configuredRegion() : AWS_REGION || DEFAULT_REGION);
-  const [httpAgent, httpsAgent] = [new HttpAgent(POOL), agentFor(custom ?? `https://${address.bucket}.s3.${region}.amazonaws.com`)];
+  const [httpAgent, httpsAgent] = [new HttpAgent(POOL), custom?.startsWith("http:") === true ? undefined : httpsAgentOf(POOL)];
   // Many compatible servers reject the SDK's checksum headers. Object Lock also accepts an MD5.
   const usesMd5 = custom !== undefined && AWS_REQUEST_CHECKSUM_CALCULATION?.toUpperCase() !== "WHEN_SUPPORTED";
   return {
@@ -43,7 +41,7 @@ export async function s3Clients(address: S3Address): Promise<S3Clients> {
         requestChecksumCalculation: usesMd5 ? "WHEN_REQUIRED" : "WHEN_SUPPORTED",
         responseChecksumValidation: "WHEN_REQUIRED",
         // The timeout closes the sockets of parts, which an aborted multipart upload leaves running.
-        requestHandler: { httpAgent, httpsAgent, connectionTimeout: 5000, socketTimeout: 60_000 },
+        requestHandler: { httpAgent, ...(httpsAgent && { httpsAgent }), connectionTimeout: 5000, socketTimeout: 60_000 },
       });
       if (usesMd5 && getFips() === 0) addContentMd5(client);
       if (custom !== undefined) requestGlobalConsistency(client);
@@ -52,7 +50,7 @@ export async function s3Clients(address: S3Address): Promise<S3Clients> {
     },
     close() {
       httpAgent.destroy();
-      httpsAgent.destroy();
+      httpsAgent?.destroy();
     },
   };
 }
@@ -71,16 +69,6 @@ function ensureHomeDirectory(): void {
 
 function configuredRegion(): Promise<string> {
   return new S3Client({}).config.region().catch(() => DEFAULT_REGION);
-}
-
-function agentFor(endpoint: string): HttpsAgent {
-  const proxy = endpoint.startsWith("https:") ? getProxyForUrl(endpoint) : "";
-  if (proxy === "") return new HttpsAgent(POOL);
-  // The value may have a password.
-  if (!URL.canParse(proxy)) throw new ArchiveError("HTTPS_PROXY is not a URL");
-  // The library reads `host:port` as an https URL. For curl and Go it is an http one.
-  const isBare = (process.env.https_proxy || process.env.HTTPS_PROXY)?.includes("://") === false;
-  return new HttpsProxyAgent(isBare ? proxy.replace("https:", "http:") : proxy, POOL);
 }
 
 /**

@@ -1,5 +1,8 @@
 /** The parts of a member that depend on the module loader or on Jest's `node:vm` context. */
+import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { fastify } from "fastify";
 import { EtcdError, startEtcd } from "holdfast";
 import { createClient } from "holdfast/client";
@@ -72,4 +75,21 @@ it("keeps running under fake timers", async () => {
 it("simulates faults", async () => {
   const { value } = await faultRun({ seed: 1, durationMs: 500, body: (run) => run.client().count("a") });
   expect(value).toBe(0);
+});
+
+it("loads the S3 backup", async () => {
+  const requests: string[] = [];
+  const bucket = createServer(({ url = "" }, response) => {
+    requests.push(url);
+    response.writeHead(403).end();
+  });
+  await once(bucket.listen(0, "127.0.0.1"), "listening");
+  Object.assign(process.env, { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" });
+  const backupUrl = `s3://bucket?endpoint=http://127.0.0.1:${(bucket.address() as AddressInfo).port}`;
+  const requested = once(bucket, "request");
+  const server = await startEtcd({ ...IN_MEMORY, inMemory: false, dataDir: mkdtempSync("data-"), backupUrl, backupRestore: "off" });
+  await requested;
+  await server.close();
+  bucket.close();
+  expect(requests[0]).toContain("/bucket");
 });
