@@ -1,19 +1,11 @@
 /**
- * Node's compile cache (Node 22.8 and later) for the server's own process. Node ties each entry to
- * its version and to the source. We never pass cached code to V8 ourselves: V8 in Node 20 accepts
- * the code of another patch release and then crashes.
+ * Node's compile cache for the server's own process. Node ties each entry to its version and to the
+ * source. It writes the cache on exit, so a server that ends by a signal must flush it.
  *
  * The library does not use this file, because the cache is a setting of the whole process.
  */
 import Module from "node:module";
 import { isAbsolute, join } from "node:path";
-
-interface CompileCache {
-  enableCompileCache?(directory: string): unknown;
-  flushCompileCache?(): void;
-}
-
-const node = Module as CompileCache;
 
 /**
  * A directory of the user or service; undefined if there is none. Node's default is below the
@@ -34,10 +26,5 @@ export function cacheDirectory(environment: NodeJS.ProcessEnv): string | undefin
  */
 export function enableCompileCache(): void {
   const directory = cacheDirectory(process.env);
-  if (directory !== undefined) node.enableCompileCache?.(directory);
-}
-
-/** Node writes the cache when the process exits, but the server ends by a signal. */
-export function flushCompileCache(): void {
-  node.flushCompileCache?.();
+  if (directory !== undefined) Module.enableCompileCache(directory);
 }

@@ -1,10 +1,10 @@
 /** The server as a process: `holdfast [flags]`. */
 
 import { readFileSync } from "node:fs";
+import { flushCompileCache } from "node:module";
 import { systemClock } from "../base/system/clock.ts";
 import { installedFile } from "../base/system/installed.ts";
 import { trustPoolSize } from "../base/system/read-slots.ts";
-import { flushCompileCache } from "./compile-cache.ts";
 import { tuneCollections } from "./gc-tuning.ts";
 import { fitHeap } from "./heap-size.ts";
 import { createLogger } from "./log.ts";

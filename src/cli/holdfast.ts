@@ -4,11 +4,13 @@
  * build makes one CommonJS file of it, because loading an ES module already uses libuv's pool of
  * threads, whose size is read when it is first used. The disk's calls (log, store) share that pool.
  */
-import { createRequire } from "node:module";
+import { createRequire, flushCompileCache } from "node:module";
 import { exitOnOldNode } from "../base/system/node-version.ts";
-import { enableCompileCache, flushCompileCache } from "./compile-cache.ts";
+import { enableCompileCache } from "./compile-cache.ts";
+import { ignoreDebuggerSignal } from "./debugger-signal.ts";
 
 exitOnOldNode();
+ignoreDebuggerSignal();
 
 process.env.UV_THREADPOOL_SIZE ??= "16";
 
@@ -21,9 +23,8 @@ void loadServer().then(async ({ serving }) => {
 
 /**
  * The CommonJS file starts faster, but it requires dependencies that are ES modules. That fails
- * under Yarn Plug'n'Play, and on Node 22 before 22.12.
+ * under Yarn Plug'n'Play.
  */
 async function loadServer(): Promise<typeof import("./etcd.ts")> {
-  const canRequireModules = Reflect.get(process.features, "require_module") === true && process.versions.pnp === undefined;
-  return canRequireModules ? createRequire(__filename)("./server.cjs") : import("./etcd.ts");
+  return process.versions.pnp === undefined ? createRequire(__filename)("./server.cjs") : import("./etcd.ts");
 }

@@ -63,7 +63,7 @@ describe("the command", { timeout: 120_000 }, () => {
   });
 
   it("keeps the operator's semi-space size under a memory limit", async ({ skip }) => {
-    skip(process.platform !== "linux", "the command replaces its process on every Node version only on Linux");
+    skip(process.platform === "win32", "the command cannot replace its process");
     const preload = join(directory, "heap-limit.cjs");
     writeFileSync(preload, 'require("node:fs").writeSync(1, require("node:v8").getHeapStatistics().heap_size_limit / 2 ** 20 + " ");');
     const environment = { NODE_OPTIONS: `--max-semi-space-size=2 --require ${preload}` };
@@ -87,6 +87,16 @@ describe("the command", { timeout: 120_000 }, () => {
     expect(await member.ended).toEqual({ code: null, signal: "SIGTERM" });
     expect(member.lines().map((line) => line.msg)).not.toContain("closing took too long; leaving");
     await reader?.cancel().catch(() => "the connection is gone");
+  });
+
+  it("ignores SIGUSR1, which would open Node's debugger", async () => {
+    const member = run(flags("signal", 24_340), { NODE_OPTIONS: "--inspect-port=0" });
+    await ready(member);
+    member.signal("SIGUSR1");
+    await call(24_340, "/v3/kv/put", { key: "YQ==" });
+    member.signal("SIGTERM");
+    expect(await member.ended).toEqual({ code: null, signal: "SIGTERM" });
+    expect(member.stderr).not.toMatch(/debugger|inspector/i);
   });
 
   it("enlarges Node's thread pool for disk I/O", async () => {

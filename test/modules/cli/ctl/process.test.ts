@@ -227,6 +227,17 @@ describe("the packed tool", () => {
   );
 
   it(
+    "ignores SIGUSR1, which would open Node's debugger",
+    async () => {
+      const words = ["--endpoints", endpoint, "lock", "signal", "--", "sh", "-c", "kill -USR1 $PPID"];
+      const locking = packed.start("holdfastctl", words, { NODE_OPTIONS: "--inspect-port=0" });
+      expect(await locking.ended).toEqual({ code: 0, signal: null });
+      expect(locking.stderr).toBe("");
+    },
+    TEST_MS,
+  );
+
+  it(
     "fails if the lock was lost just before its command succeeded",
     async () => {
       const locking = ctl("lock", "lost", "--", "sh", "-c", 'trap "exit 0" USR1; echo $$; while kill -0 $PPID; do sleep 0.05; done');
