@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
+import { EXECUTABLE_OPTIONS } from "../../src/base/system/node-options.ts";
 import { foldersOf } from "../lib/parts.mjs";
 import { SHIPPED_NODE, shippedNode } from "../lib/runtimes.mjs";
 import { ROOT } from "../lib/setup.mjs";
@@ -34,6 +35,7 @@ export async function makeExecutable({ arch, release, output }) {
     written(work, "main.js", (await bundle("src/cli/executable/main.ts")).text);
     const program = withoutSymbols(readFileSync(join(runtimeFolder, "bin/node")));
     prependEntry(program, ENTRIES[arch]);
+    renameOptionsVariable(program);
     const fresh = written(work, "holdfast", program);
     chmodSync(fresh, 0o755);
     // What another machine's runtime compiles cannot be had here.
@@ -41,7 +43,14 @@ export async function makeExecutable({ arch, release, output }) {
       assets[`programs/${name}.compiled`] = arch === process.arch ? compiled(work, fresh, name, assets) : written(work, "none", "");
     const built = join(work, "built");
     // By a name without a folder, because it is in the result.
-    const config = { main: "main.js", executable: fresh, output: built, disableExperimentalSEAWarning: true, assets };
+    const config = {
+      main: "main.js",
+      executable: fresh,
+      output: built,
+      disableExperimentalSEAWarning: true,
+      execArgv: ["--disable-sigusr1"],
+      assets,
+    };
     // This machine's Node also builds the executables of other machines.
     run(runtime(), ["--build-sea", written(work, "config.json", JSON.stringify(config))], work);
     renameSync(built, output);
@@ -50,6 +59,20 @@ export async function makeExecutable({ arch, release, output }) {
   } finally {
     rmSync(work, { recursive: true, force: true });
   }
+}
+
+/**
+ * Makes Node read our variable instead of `NODE_OPTIONS`, so that another application's `--require`
+ * neither runs nor ends the process. The linker stores the name as the end of an error message.
+ *
+ * Node's own `execArgvExtension` would not do. With "none", the server could not size its heap. With
+ * "cli", any argument that starts with `--node-options=` could run code, even the value of a put.
+ */
+function renameOptionsVariable(program) {
+  const message = " is not allowed in ";
+  const at = program.indexOf(`${message}NODE_OPTIONS\0`);
+  if (at < 0) throw new Error("this Node does not store the name NODE_OPTIONS where the build expects it");
+  program.write(EXECUTABLE_OPTIONS, at + message.length, "NODE_OPTIONS".length, "latin1");
 }
 
 /** Node as it is in the executable, for the machine that makes it. */

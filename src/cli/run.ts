@@ -5,6 +5,7 @@
 import { pause, settlesWithin } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError } from "../base/errors.ts";
+import { optionsVariable } from "../base/system/node-options.ts";
 import { shownWords } from "../base/text/redaction.ts";
 import { SYSTEM_TEXTS, systemText } from "../base/text/system-errors.ts";
 import {
@@ -145,7 +146,7 @@ export async function runCli(words: readonly string[], io: ProcessIo, parts: Run
     const option = io.fitHeap?.(resolved, configFileOf(parseCommandLine(words), io), config);
     log = isLogShort ? terminalLog(io) : openLog(resolved, io);
     const risk = option?.includes("semi-space") === true ? "exceed the memory limit" : "fill before the quota";
-    if (option !== undefined) log.warn({ option }, `the JavaScript heap may ${risk}; add the option to NODE_OPTIONS`);
+    if (option !== undefined) log.warn({ option }, `the JavaScript heap may ${risk}; add the option to ${optionsVariable()}`);
   } catch (error) {
     if (error instanceof UsageError) {
       io.stderr(`${error.message}\n`);

@@ -3,15 +3,16 @@
  * installation.
  */
 import { execFile } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { S3_ENVIRONMENT, startS3Stub } from "../modules/continuous-backup/s3-stub.ts";
 import { ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ProcessCluster } from "../support/process-cluster.ts";
+import { Program } from "../support/program.ts";
 import { etcdKind } from "../support/server-process.ts";
 import { eventually } from "../support/waiting.ts";
 import { missing, released } from "./release-files.ts";
@@ -69,6 +70,20 @@ describe("the executable", { timeout: 300_000 }, () => {
     expect(await (await fetch(`${cluster.first.spec.clientUrl}/console/`, { headers: { accept: "text/html" } })).text()).toContain(
       "<title>",
     );
+  });
+
+  it("takes only the heap size from NODE_OPTIONS, and ignores SIGUSR1", async () => {
+    const variables = ["NODE_OPTIONS=--require ./missing.cjs --max-old-space-size=300", "HOLDFAST_OPT=--inspect-port=0"];
+    const [client, peer] = [`unix://${directory}/client`, `unix://${directory}/peer`];
+    const urls = ["--listen-client-urls", client, "--listen-peer-urls", peer, "--advertise-client-urls", client];
+    const member = new Program(["env", ...variables, join(programs, "etcd"), ...urls, "--threads=1"], { cwd: programs });
+    onTestFinished(async () => void (await member.kill()));
+    await member.prints("ready to serve client requests", 60_000);
+    expect(readFileSync(`/proc/${member.pid}/environ`, "utf8")).toContain("HOLDFAST_OPT=--inspect-port=0 --max-old-space-size=300\0");
+    member.signal("SIGUSR1");
+    expect(await tool("etcdctl", "--endpoints", client, "put", "a", "b")).toBe("OK\n");
+    expect(member.stderr).not.toMatch(/debugger|inspector/i);
+    await expect(run(released(NAME), ["--version"], { env: { HOLDFAST_OPT: "--require ./missing.cjs" } })).rejects.toThrow("missing.cjs");
   });
 
   it("backs up to S3 with encryption, and restores", async () => {

@@ -1,14 +1,14 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { chosenHeapBytes, clientThreadYoungMiB, largerHeapMiB, smallerHeapOptions } from "./heap-size.ts";
+import { clientThreadYoungMiB, heapOptions, largerHeapMiB, smallerHeapOptions } from "./heap-size.ts";
 
 const GIB = 1024 ** 3;
 
-it("reads the last --max-old-space-size", () => {
-  expect(chosenHeapBytes("", ["--inspect"])).toBeUndefined();
-  expect(chosenHeapBytes("--max-old-space-size=1024", [])).toBe(GIB);
-  expect(chosenHeapBytes("--max-old-space-size=1024", ["--max_old_space_size=2048"])).toBe(2 * GIB);
+it("reads the last value of each heap option", () => {
+  expect(heapOptions("--inspect")).toEqual({});
+  expect(heapOptions("--max-old-space-size=1024 --max_old_space_size=2048")).toEqual({ "max-old-space-size": 2048 });
   // Otherwise the command would replace its process again and again.
-  expect(chosenHeapBytes("--max-old-space-size=1024", ["--max-old-space-size=0"])).toBe(GIB);
+  expect(heapOptions("--max-old-space-size=1024 --max-old-space-size=0")).toEqual({ "max-old-space-size": 1024 });
+  expect(heapOptions("--max-old-space-size-percentage 2.5")).toEqual({ "max-old-space-size-percentage": 2.5 });
 });
 
 it("requests a larger heap only for a large quota on a large machine, unless a size was chosen", () => {
@@ -19,8 +19,10 @@ it("requests a larger heap only for a large quota on a large machine, unless a s
     ...[undefined, undefined, undefined],
     ...[8192, 12_288, 32_768],
   ]);
-  vi.stubEnv("NODE_OPTIONS", "--max-old-space-size=100");
-  expect(wanted(8, 64)).toBeUndefined();
+  for (const option of ["--max-old-space-size=100", "--max-old-space-size-percentage=10", "--max-heap-size=100"]) {
+    vi.stubEnv("NODE_OPTIONS", option);
+    expect(wanted(8, 64), option).toBeUndefined();
+  }
 });
 
 it("requests a smaller heap only for a limit that Node has not seen", () => {

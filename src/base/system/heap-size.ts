@@ -1,6 +1,7 @@
 /** Chooses the sizes of V8's generations. The old one is the part of the heap that can run out. */
 import { lateBuiltin } from "./builtin.ts";
 import { memoryBytes, memoryKnownToNode } from "./memory.ts";
+import { nodeOptions } from "./node-options.ts";
 
 const MIB = 1024 ** 2;
 /** Node's own choice is close enough up to here, which includes the default quota. */
@@ -8,16 +9,38 @@ const SMALL_HEAP_BYTES = 3 * 1024 * MIB;
 const GAIN_MIN = 1.25;
 const CLIENT_SEMI_SPACE_MIB_MAX = 8;
 
-/** The size that `--max-old-space-size` sets, unless it is 0. The command line has precedence. */
-export function chosenHeapBytes(nodeOptions = process.env.NODE_OPTIONS ?? "", execArgv = process.execArgv): number | undefined {
-  const flags = [...[nodeOptions, ...execArgv].join(" ").matchAll(/--max[-_]old[-_]space[-_]size=([1-9]\d*)/g)];
-  return Number(flags.at(-1)?.[1] ?? 0) * MIB || undefined;
+const HEAP_OPTION = /--(max[-_](?:old[-_]space[-_]size(?:[-_]percentage)?|heap[-_]size|semi[-_]space[-_]size))[= ]+"?([\d.]+)/g;
+
+type HeapOption = "max-old-space-size" | "max-old-space-size-percentage" | "max-heap-size" | "max-semi-space-size";
+
+/** The last value of each option that sizes the heap. V8 reads 0 as no choice. */
+export function heapOptions(options = nodeOptions()): Partial<Record<HeapOption, number>> {
+  const found = Array.from(options.matchAll(HEAP_OPTION), ([, name = "", value]) => [name.replaceAll("_", "-"), Number(value)]);
+  return Object.fromEntries(found.filter(([, value]) => value !== 0));
 }
 
+function isHeapChosen(): boolean {
+  return Object.keys(heapOptions()).some((name) => name !== "max-semi-space-size");
+}
+
+/**
+ * The limit of this thread's old generation, which holds all data. V8 reports only the sum of both
+ * generations, so this repeats its rules for the young one. The tests compare them with V8's.
+ */
 export function heapBytes(): number {
-  // This includes the young generation, which is negligible unless the old one was made small.
   const { heap_size_limit: whole } = lateBuiltin<typeof import("node:v8")>("node:v8").getHeapStatistics();
-  return Math.min(whole, chosenHeapBytes() ?? whole);
+  const options = heapOptions();
+  const knownMiB = memoryKnownToNode() / MIB;
+  const percentage = options["max-old-space-size-percentage"];
+  const oldMiB = percentage === undefined ? options["max-old-space-size"] : Math.floor((knownMiB * percentage) / 100);
+  if (oldMiB !== undefined) return Math.min(whole, oldMiB * MIB);
+  const wholeMiB = options["max-heap-size"];
+  const { maxYoungGenerationSizeMb: threadMiB } =
+    lateBuiltin<typeof import("node:worker_threads")>("node:worker_threads").resourceLimits ?? {};
+  const byNode = threadMiB === undefined ? knownMiB / 128 : threadMiB / 3;
+  const semiSpaceMiB = options["max-semi-space-size"] ?? Math.min(32, Math.max(2, wholeMiB === undefined ? byNode : wholeMiB / 32));
+  // The young generation is three semi-spaces, whose size V8 rounds up to a power of two.
+  return whole - 3 * 2 ** Math.ceil(Math.log2(semiSpaceMiB)) * MIB;
 }
 
 /**
@@ -29,7 +52,7 @@ export function heapBytes(): number {
  */
 export function largerHeapMiB(quotaBackendBytes: number, memory = memoryBytes(), current = heapBytes): number | undefined {
   const wanted = Math.min(memory / 2, quotaBackendBytes < 0 ? Number.POSITIVE_INFINITY : quotaBackendBytes * 1.5);
-  if (wanted <= SMALL_HEAP_BYTES || chosenHeapBytes() !== undefined || wanted <= current() * GAIN_MIN) return undefined;
+  if (wanted <= SMALL_HEAP_BYTES || isHeapChosen() || wanted <= current() * GAIN_MIN) return undefined;
   return Math.floor(wanted / MIB);
 }
 
@@ -38,7 +61,7 @@ export function largerHeapMiB(quotaBackendBytes: number, memory = memoryBytes(),
  * ancestor cgroup. These are the sizes that V8 chooses in a container with that limit.
  */
 export function smallerHeapOptions(memory = memoryBytes(), known = memoryKnownToNode()): string | undefined {
-  if (memory * GAIN_MIN >= known || memory / 2 > SMALL_HEAP_BYTES || chosenHeapBytes() !== undefined) return undefined;
+  if (memory * GAIN_MIN >= known || memory / 2 > SMALL_HEAP_BYTES || isHeapChosen()) return undefined;
   const { old, semiSpace } = containerHeapMiB(memory);
   return `--max-old-space-size=${old} --max-semi-space-size=${semiSpace}`;
 }

@@ -6,6 +6,7 @@
  * background task, which bounds their number.
  */
 import { readFileSync } from "node:fs";
+import { nodeOptions } from "./node-options.ts";
 
 /** libuv's default. */
 const POOL_THREADS = 4;
@@ -53,7 +54,7 @@ export function systemReadSlots(): ReadSlots {
 
 /** For a command that sets the variable before it does anything else. A preloaded module runs earlier. */
 export function trustPoolSize(): void {
-  const options = [...process.execArgv, ...(process.env.NODE_OPTIONS?.split(/\s+/) ?? [])];
+  const options = nodeOptions().split(/\s+/);
   const hasPreload = options.some((option) => /^"?(-r|--require|--import|--(experimental-)?loader)\b/.test(option));
   if (!hasPreload) shared = new ReadSlots(process.env.UV_THREADPOOL_SIZE);
 }
