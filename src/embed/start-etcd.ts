@@ -3,6 +3,7 @@
  * replicas of `joinCluster` start their members here too.
  */
 
+import { requireFsync } from "../base/system/runtime.ts";
 import { type EtcdConfig, resolveConfig } from "../config/config.ts";
 import type { EtcdServer } from "./handle/etcd-server.ts";
 import { type HandleOptions, MemberHandle } from "./handle/member-handle.ts";
@@ -19,6 +20,7 @@ export async function startEtcd(
 ): Promise<EtcdServer> {
   const { signal, readyTimeoutMs, onWarning } = options;
   signal?.throwIfAborted();
+  if (config.inMemory !== true) requireFsync();
   if (config.thread === true) {
     const { ThreadTransport } = await import("./transports/thread.ts");
     // The thread applies `readyTimeoutMs`, so that a blocked program cannot miss the deadline.

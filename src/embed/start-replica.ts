@@ -5,7 +5,7 @@
 
 import { silentLogger } from "../base/logger.ts";
 import { systemClock } from "../base/system/clock.ts";
-import { rejectOn } from "../base/system/runtime.ts";
+import { rejectOn, requireCodeGeneration, requireFsync } from "../base/system/runtime.ts";
 import { nameOptionsIn } from "./handle/program-errors.ts";
 import { startOrReuse } from "./hot-reload.ts";
 import { type JoinSettings, readJoinSettings } from "./replica/join-settings.ts";
@@ -22,6 +22,9 @@ const LOCK_TIMEOUT_MS = 10_000;
 export async function startReplica(config: JoinConfig, options: JoinOptions): Promise<Replica> {
   // Bun lacks the pre-shared-key cipher that the processes of one host use.
   rejectOn(["bun", "deno"], "joinCluster");
+  // A process that shares the member may become its host at any time.
+  requireFsync();
+  requireCodeGeneration();
   try {
     const settings = readJoinSettings(config, options);
     // The marker keeps a member of `startEtcd` with equal settings from being reused.

@@ -17,6 +17,7 @@ import { Scheduler } from "../../base/scheduler/scheduler.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { collectNearLimit } from "../../base/system/garbage-collector.ts";
 import { systemRandom } from "../../base/system/random.ts";
+import { requireCodeGeneration } from "../../base/system/runtime.ts";
 import { inProcess } from "../../client/index.ts";
 import { ConfigError, type ConfigProblem, type ResolvedConfig, withBoundPorts } from "../../config/config.ts";
 import { listFeatures } from "../../config/feature-gates.ts";
@@ -221,6 +222,8 @@ export class InProcessTransport implements MemberTransport {
   async #start(): Promise<void> {
     const [context, options] = [this.#context, this.#options];
     const { clock, logger } = context;
+    const { client, clientHttp, metrics } = context.config.listen;
+    if (client.length + clientHttp.length + metrics.length > 0 || options.servesWorkers === true) requireCodeGeneration();
     collectNearLimit(() => (context.ownsHeap ? undefined : (this.#supervisor.instance?.heapBytes ?? 0)), context.signal);
     for (const notice of context.config.notices) logger[notice.level](notice.fields, notice.message);
     rejectBuildOutput(context.config);

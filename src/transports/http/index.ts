@@ -2,6 +2,7 @@
  * The HTTP server. It is loaded lazily, because a member without a client port does not need it.
  */
 import { withGlobalRequire } from "../../base/system/global-require.ts";
+import { requireCodeGeneration } from "../../base/system/runtime.ts";
 import type { HealthOptions } from "./health.ts";
 import type { GatewayAppOptions, HttpAppOptions, PlainAppOptions } from "./http-app.ts";
 import type { HttpApp } from "./http-server.ts";
@@ -23,6 +24,7 @@ export async function buildMetricsApp(options: HealthOptions): Promise<HttpApp> 
 
 /** See `http-app.ts`. */
 export async function buildPlainApp(options: PlainAppOptions): Promise<HttpApp> {
+  requireCodeGeneration();
   return (await withGlobalRequire(() => import("./http-app.ts"))).buildPlainApp(options);
 }
 
