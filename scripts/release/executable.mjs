@@ -65,8 +65,8 @@ export async function makeExecutable({ arch, release, output }) {
  * Makes Node read our variable instead of `NODE_OPTIONS`, so that another application's `--require`
  * neither runs nor ends the process. The linker stores the name as the end of an error message.
  *
- * Node's own `execArgvExtension` would not do. With "none", the server could not size its heap. With
- * "cli", any argument that starts with `--node-options=` could run code, even the value of a put.
+ * Node's own `execArgvExtension` would not do. With "none", the server could not size its heap.
+ * With "cli", any argument that starts with `--node-options=` could run code, even a put's value.
  */
 function renameOptionsVariable(program) {
   const message = " is not allowed in ";

@@ -35,7 +35,7 @@ export interface ByteReader {
 declare const fetch: Fetch;
 
 export interface HttpJsonOptions {
-  /** Sends the requests, for example through a proxy. It is responsible for its own TLS settings. */
+  /** Sends the requests, for example through a proxy. The `tls` option does not apply to it. */
   readonly fetch?: Fetch | undefined;
   /** Headers sent with every request. */
   readonly headers?: Readonly<Record<string, string>> | undefined;

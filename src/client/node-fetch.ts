@@ -4,7 +4,7 @@
  *
  * - It may choose HTTP/2, where an aborted call leaves its connection open. Every retry then uses
  *   the same dead connection. Here, an aborted call closes its connection.
- * - It ends a response after five quiet minutes, and etcd reports a watch's progress only every ten.
+ * - It ends a response after five quiet minutes, and etcd reports progress only every ten.
  * - It trusts other CAs than the gRPC transport, and accepts no certificates.
  */
 import { addAbortListener } from "../base/async/abort-listeners.ts";

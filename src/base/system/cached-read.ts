@@ -148,7 +148,7 @@ export function onPoolRead(): void {
   loaded?.reads?.onPoolRead();
 }
 
-/** A seccomp filter may kill the process for a call that it does not know, and cannot be queried. */
+/** A seccomp filter may kill the process for an unknown call, and cannot be queried. */
 function hasSystemCallFilter(): boolean {
   try {
     return !/^Seccomp:\s*0$/m.test(readFileSync("/proc/self/status", "latin1"));

@@ -2,8 +2,8 @@
 import { builtin } from "./builtin.ts";
 
 /**
- * The executable's Node reads this variable instead of `NODE_OPTIONS`, which may be meant for another
- * application. The build renames it, so both names must have the same length.
+ * The executable's Node reads this variable instead of `NODE_OPTIONS`, which may be meant for
+ * another application. The build renames it, so both names must have the same length.
  */
 export const EXECUTABLE_OPTIONS = "HOLDFAST_OPT";
 

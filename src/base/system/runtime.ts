@@ -15,7 +15,7 @@ export function rejectOn(runtimes: readonly (keyof typeof RUNTIMES)[], feature: 
   throw unsupported(`${feature} is not supported on ${name}; run the program on Node.js, or use ${alternatives}`);
 }
 
-/** For a member with a data directory. @throws `unsupported-runtime` under Node's permission model */
+/** For a data directory. @throws `unsupported-runtime` under Node's permission model */
 export function requireFsync(): void {
   if (process.permission === undefined) return;
   throw unsupported("a data directory needs fsync, which Node's permission model disables; run Node without --permission");

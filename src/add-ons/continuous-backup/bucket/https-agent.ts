@@ -3,7 +3,7 @@ import { Agent, type AgentOptions } from "node:https";
 import type { Socket } from "node:net";
 import { ArchiveError, messageOf } from "../errors.ts";
 
-/** Shorter than the SDK's connection timeout, which neither names the proxy nor closes its socket. */
+/** Shorter than the SDK's timeout, which neither names the proxy nor closes its socket. */
 const TUNNEL_MS = 4500;
 
 /** @throws ArchiveError if `HTTPS_PROXY` is invalid. Node would connect directly. */
