@@ -1,7 +1,9 @@
 /** Codecs convert keys and values between bytes and application types. */
 import { copyBytes, utf8Bytes, utf8TextStrict } from "../base/bytes/bytes.ts";
 import { InvalidUseError, UndecodableError } from "./errors.ts";
-import { isStandardSchema, type StandardSchema, withSchema } from "./schema.ts";
+import { isPlain, typeName } from "./fingerprint.ts";
+import { isStandardSchema, type StandardSchema } from "./schema.ts";
+import { withCheck, withSchema } from "./validation.ts";
 
 /**
  * Converts between bytes and `T`. `decode(encode(x))` must equal `x`, and `decode` should throw for
@@ -63,7 +65,8 @@ export const bytes: Codec<Uint8Array> = {
  */
 export function json<Output>(schema: StandardSchema<unknown, Output>): Codec<Output>;
 /**
- * JSON. It rejects bigints, cycles, maps, sets, NaN and infinities.
+ * JSON. It rejects what it would lose, such as NaN, functions, maps, promises and errors. A value
+ * with `toJSON` is stored as that method's result.
  * @param check validates the parsed value and returns it typed, or throws. Without it, the type is
  * not checked.
  */
@@ -71,42 +74,50 @@ export function json<T = unknown>(check?: (parsed: unknown) => T): Codec<T>;
 export function json<T>(check?: ((parsed: unknown) => T) | StandardSchema<unknown, T>): Codec<T> {
   // Test for a schema first, because some schemas are also functions.
   if (isStandardSchema(check)) return withSchema(json(), check as StandardSchema<unknown, T>);
-  const codec: Codec<T> = {
+  const plain: Codec<unknown> = {
     encode(value) {
       const text = stringify(value);
       if (text === undefined) throw new InvalidUseError(`${describe(value)} cannot be encoded as JSON`);
       return utf8Bytes(text);
     },
-    decode(encoded) {
-      const parsed: unknown = JSON.parse(utf8.decode(encoded));
-      return check === undefined ? (parsed as T) : check(parsed);
-    },
+    decode: (encoded) => JSON.parse(utf8.decode(encoded)),
   };
+  const codec = check === undefined ? (plain as Codec<T>) : withCheck(plain, check);
   readsInPlace.add(codec);
   return codec;
 }
 
 function stringify(value: unknown): string | undefined {
   try {
+    // This rejects cycles first. A replacer would be several times slower than a second pass.
     const text: string | undefined = JSON.stringify(value);
-    // A replacer is slow, and each value that it rejects leaves one of these in the text.
-    return text !== undefined && /null|\{\}/.test(text) ? JSON.stringify(value, rejectLoss) : text;
+    if (text !== undefined) rejectLoss(value);
+    return text;
   } catch (error) {
     const problem = error instanceof Error ? error.message : String(error);
     throw new InvalidUseError(`a value cannot be encoded as JSON: ${problem}; convert it, or use the msgpack codec`);
   }
 }
 
-function rejectLoss(_: string, value: unknown): unknown {
+function rejectLoss(given: unknown): void {
+  if (typeof given === "string") return;
+  const toJSON = (given as { toJSON?: unknown } | null | undefined)?.toJSON;
+  const value: unknown = typeof toJSON === "function" ? toJSON.call(given) : given;
+  if (value === null && given !== null && typeName(given) === "Date") throw new Error("an invalid Date would become null");
   if (typeof value === "number" && !Number.isFinite(value)) throw new Error(`${value} would become null`);
-  const type = typeName(value);
-  if (type === "Map" || type === "Set") throw new Error(`a ${type} would lose its entries`);
-  return value;
-}
-
-/** The name of a built-in type. Unlike `instanceof`, it also works for values of another realm. */
-export function typeName(value: unknown): string {
-  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+  if (typeof value === "function" || typeof value === "symbol") throw new Error(`a ${typeof value} would be lost`);
+  if (typeof value !== "object" || value === null) return;
+  if (Array.isArray(value)) {
+    for (const item of value) {
+      if (item === undefined) throw new Error("undefined in an array would become null");
+      rejectLoss(item);
+    }
+    return;
+  }
+  const fields = Object.values(value);
+  if (value.constructor !== Object && (typeName(value) !== "Object" || (fields.length === 0 && !isPlain(value))))
+    throw new Error(`an instance of ${value.constructor?.name ?? typeName(value)} would lose its content`);
+  for (const field of fields) rejectLoss(field);
 }
 
 /** Codecs that neither keep nor modify their input, so it need not be copied. */

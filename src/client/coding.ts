@@ -111,7 +111,8 @@ export class Coding<V, K> {
   /** @param key the value's key, if known. It selects the schema in a typed namespace. */
   value(input: ValueInput<V>, key?: KeyInput<K>): Uint8Array {
     if (isBytes(input) && (this.values.takesBytes !== true || encoded.has(input))) return input;
-    if (this.values instanceof CodecByKey && typeof key === "string") return this.values.encodeFor(key, input);
+    if (this.values instanceof CodecByKey && key !== undefined)
+      return this.values.encodeFor(isBytes(key) ? utf8Text(key) : String(key), input);
     return this.values.encode(input as V);
   }
 
@@ -155,6 +156,11 @@ export class Coding<V, K> {
     return this.values instanceof CodecByKey ? this.#valueFor(this.values, this.keyOf(stored), value) : this.#valueIn(stored, value);
   }
 
+  /** The codec of a stored key's value. */
+  codecAt(stored: Uint8Array): Codec<unknown> {
+    return this.values instanceof CodecByKey ? this.values.codecFor(String(this.keyOf(stored))) : this.values;
+  }
+
   /** Applies an operation's `codec` option. The operation's own type tracks the value type. */
   forOperation(options: object | undefined): Coding<V, K> {
     const codec = codecIn(options);
@@ -194,7 +200,7 @@ export class Coding<V, K> {
 
   #valueFor(codec: CodecByKey, key: K, value: Uint8Array): V {
     try {
-      return codec.decodeFor(String(key), copyBytes(value)) as V;
+      return codec.codecFor(String(key)).decode(copyBytes(value)) as V;
     } catch (error) {
       throw new UndecodableError("value", { cause: error, key: JSON.stringify(key) });
     }

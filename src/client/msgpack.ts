@@ -5,9 +5,11 @@
 // This entry of msgpackr needs no native addon, so it runs wherever the client does.
 import { Packr } from "msgpackr/pack";
 import { utf8Bytes } from "../base/bytes/bytes.ts";
-import { type Codec, typeName } from "./codec.ts";
+import type { Codec } from "./codec.ts";
 import { InvalidUseError } from "./errors.ts";
-import { isStandardSchema, type StandardSchema, withSchema } from "./schema.ts";
+import { isPlain, typeName } from "./fingerprint.ts";
+import { isStandardSchema, type StandardSchema } from "./schema.ts";
+import { withSchema } from "./validation.ts";
 
 /**
  * A MessagePack codec that keeps dates, maps, sets, typed arrays, bigints and cyclic objects. It
@@ -59,12 +61,13 @@ function rejectChanges(value: unknown, copy: unknown, seen: Set<object>): void {
   if (typeof value !== "object" || value === null || seen.has(value)) return;
   seen.add(value);
   const type = typeName(value);
-  const isConverted = typeof (value as { toJSON?: unknown }).toJSON === "function" && type !== "Date";
-  if (isConverted) return;
   if (type !== typeName(copy)) throw new Error(`a ${type} would be read as ${typeName(copy)}; convert it to plain data`);
+  // msgpackr would store the result of toJSON, and sees no private fields.
+  if (type === "Object" && !isPlain(value) && ("toJSON" in value || Object.keys(value).length === 0))
+    throw new Error(`an instance of ${value.constructor?.name} would be read as something else; convert it to plain data`);
   if (type === "Map" || type === "Set") rejectChanges([...(value as Set<unknown>)], [...(copy as Set<unknown>)], seen);
   else if (Array.isArray(value)) for (const [index, item] of value.entries()) rejectChanges(item, (copy as unknown[])[index], seen);
-  else if (type === "Object") {
+  else if (type === "Object" || type === "Error") {
     for (const [name, field] of Object.entries(value)) {
       rejectChangedText(name);
       if (!Object.hasOwn(copy as object, name)) throw new Error(`the field ${name} would be lost; rename it, or use a Map`);

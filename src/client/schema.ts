@@ -2,7 +2,6 @@
  * Schema validation for values. Any Standard Schema validator works (zod, valibot, arktype and
  * others). They all expose the `~standard` property, so this package depends on none of them.
  */
-import type { Codec } from "./codec.ts";
 import { InvalidUseError } from "./errors.ts";
 
 /** What this package uses of a Standard Schema, version 1. */
@@ -48,24 +47,4 @@ export function validated<Output>(schema: StandardSchema<unknown, Output>, value
 function describeIssue({ path = [], message }: SchemaIssue): string {
   const place = path.map((step) => String(typeof step === "object" ? step.key : step)).join(".");
   return place === "" ? message : `${place}: ${message}`;
-}
-
-/**
- * Adds validation to `codec`. A value that would fail to decode is rejected before it is written.
- */
-export function withSchema<Output>(codec: Codec<unknown>, schema: StandardSchema<unknown, Output>): Codec<Output> {
-  const decode = (bytes: Uint8Array): Output => validated(schema, codec.decode(bytes));
-  return {
-    decode,
-    takesBytes: codec.takesBytes,
-    encode(value) {
-      const encoded = codec.encode(value);
-      try {
-        decode(encoded);
-      } catch (error) {
-        throw new InvalidUseError(`the value does not match its schema: ${error instanceof Error ? error.message : String(error)}`);
-      }
-      return encoded;
-    },
-  };
 }

@@ -5,7 +5,8 @@ import type { KeyValue } from "./coding.ts";
 import { InvalidUseError } from "./errors.ts";
 import type { GetOptions, PutOptions } from "./requests.ts";
 import type { PutResult } from "./results.ts";
-import { type InputOf, type OutputOf, type StandardSchema, withSchema } from "./schema.ts";
+import type { InputOf, OutputOf, StandardSchema } from "./schema.ts";
+import { withSchema } from "./validation.ts";
 import type { View, ViewOptions } from "./view.ts";
 
 /** Schemas by key, relative to the namespace. */
@@ -66,7 +67,7 @@ export class CodecByKey implements Codec<unknown> {
     return codec.encode(value);
   }
 
-  decodeFor(key: string, bytes: Uint8Array): unknown {
-    return (this.#codecs.get(key) ?? this.#others).decode(bytes);
+  codecFor(key: string): Codec<unknown> {
+    return this.#codecs.get(key) ?? this.#others;
   }
 }

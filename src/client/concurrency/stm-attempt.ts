@@ -16,6 +16,7 @@ import { OptionNames } from "../option-names.ts";
 import type { RangeOptions } from "../requests.ts";
 import type { RangeResult } from "../results.ts";
 import { type Compare, compare, type Op, op } from "../txn.ts";
+import { rejectWriteBack } from "../validation.ts";
 import type { Isolation, RangeEntry, Transaction, WriteOptions } from "./stm.ts";
 import type { Footprint } from "./stm-locks.ts";
 
@@ -44,6 +45,8 @@ interface Entry<V, K> {
   readonly stored: Uint8Array | undefined;
   /** Repeated reads return the same object. */
   decoded?: { readonly codec: Codec<V>; readonly value: V };
+  /** The function has read the value, so its next write of the key may be derived from it. */
+  wasReturned?: true;
 }
 interface Read<V, K> extends Entry<V, K> {
   readonly modRevision: number;
@@ -69,6 +72,7 @@ function decodedValue<V, K>(coding: Coding<V, K>, name: KeyString, entry: Entry<
   if (entry.stored === undefined) return undefined;
   if (entry.decoded?.codec !== coding.values)
     entry.decoded = { codec: coding.values, value: coding.valueAt(bytesOfKey(name), entry.stored) };
+  entry.wasReturned = true;
   return entry.decoded.value;
 }
 
@@ -261,6 +265,8 @@ export class Attempt<V, K> {
     const coding = this.#coding.forOperation(options);
     const name = keyStringOf(coding.key(key));
     const stored = coding.value(value, key);
+    const read = [this.#writes.get(name), this.#reads.get(name)].find((entry) => entry?.wasReturned);
+    if (read?.stored !== undefined && stored !== value) rejectWriteBack(coding.codecAt(bytesOfKey(name)), [read.stored, stored]);
     const decoded = { codec: coding.values, value: coding.valueAt(bytesOfKey(name), stored) };
     const write = { key, stored, decoded, options, operation: op.put(key, stored, { ...options, codec: bytes }) };
     // The server sees only the last write of a key, so it would keep the lease of the stored key.

@@ -66,6 +66,18 @@ describe("a value that a codec would change", () => {
   const cyclic: unknown[] = [];
   cyclic.push(cyclic);
   const csv = `\uFEFF${"name,price\n".repeat(20)}`;
+  class Money {
+    cents = 1;
+    toJSON(): object {
+      return { cents: this.cents };
+    }
+  }
+  class Secret {
+    readonly #text = "a";
+    get text(): string {
+      return this.#text;
+    }
+  }
   const proto: unknown = JSON.parse('{"__proto__":1}');
 
   it.each<[string, unknown]>([
@@ -77,6 +89,10 @@ describe("a value that a codec would change", () => {
     ["Promise", Promise.resolve(1)],
     ["Map", new (class extends Map<number, number> {})([[1, 2]])],
     ["Number", Object(1)],
+    ["URL", new URL("http://localhost/")],
+    ["Money", new Money()],
+    ["Secret", new Secret()],
+    ["code", Object.assign(new Error("e"), { code: 1 })],
   ])("is rejected by msgpack: %s", (problem, value) => {
     const error = expect.objectContaining({ reason: "invalid-use", message: expect.stringContaining(problem) });
     expect(() => msgpack().encode({ list: [value] })).toThrow(error);
@@ -89,6 +105,14 @@ describe("a value that a codec would change", () => {
     ["Infinity", 1 / 0],
     ["Map", new Map([[1, 2]])],
     ["Set", new Set([1])],
+    ["Promise", Promise.resolve(1)],
+    ["Error", Object.assign(new Error("e"), { code: 1 })],
+    ["RegExp", /a/],
+    ["Uint8Array", Uint8Array.of(1)],
+    ["Secret", new Secret()],
+    ["function", { run: () => 1 }],
+    ["undefined", undefined],
+    ["invalid Date", new Date(Number.NaN)],
   ])("is rejected by json: %s", (problem, value) => {
     const error = expect.objectContaining({ reason: "invalid-use", message: expect.stringContaining(problem) });
     expect(() => json().encode({ list: [value] })).toThrow(error);
@@ -97,16 +121,16 @@ describe("a value that a codec would change", () => {
   it("is not confused with one that it keeps, or that has toJSON", () => {
     const forJson = [csv, proto, "\uD83D", null, {}];
     expect(json().decode(json().encode(forJson))).toEqual(forJson);
+    expect(json().decode(json().encode([new Money(), new URL("http://localhost/")]))).toEqual([{ cents: 1 }, "http://localhost/"]);
     const kept = ["\uFEFFshort", `a${csv}`, { constructor: 1 }, /a/g, new Error("e"), new Date(-1), 2n ** 70n, new ArrayBuffer(2)];
     const converted = [
-      new URL("http://localhost/"),
       new (class {
         x = 1;
       })(),
       Buffer.from("a"),
     ];
     expect(msgpack().decode(msgpack().encode(kept))).toEqual(kept);
-    expect(msgpack().decode(msgpack().encode(converted))).toEqual(["http://localhost/", { x: 1 }, Uint8Array.of(97)]);
+    expect(msgpack().decode(msgpack().encode(converted))).toEqual([{ x: 1 }, Uint8Array.of(97)]);
   });
 });
 

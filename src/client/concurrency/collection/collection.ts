@@ -130,9 +130,7 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
       } catch (error) {
         return this.#stored.undecodable(id, error);
       }
-      const changed = change(record);
-      if (changed !== undefined) await writes.put(changed, { keepLease: true }, id);
-      return changed !== undefined;
+      return (await writes.update(id, value, record, change, { keepLease: true })) !== undefined;
     });
   }
 

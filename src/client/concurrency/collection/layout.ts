@@ -110,6 +110,8 @@ export class Layout<T> {
   readonly registrations: string;
   readonly indexFolders: string;
   readonly indexes: readonly Index<T>[];
+  /** The functions of the ID and of each index, by their names in errors. */
+  readonly keyFunctions: ReadonlyMap<string, (record: T) => unknown>;
   readonly #idOf: (record: T) => KeyParts;
 
   /** @throws InvalidUseError */
@@ -129,6 +131,10 @@ export class Layout<T> {
     this.registrations = `${name}/indexes/`;
     this.indexFolders = `${name}/index/`;
     this.indexes = Object.entries(indexes).map(([indexName, definition]) => new Index(this, indexName, definition));
+    const keys = Object.entries(indexes).map(
+      ([indexName, one]) => [`the key of the index ${indexName}`, (record: T) => one.key(record)] as const,
+    );
+    this.keyFunctions = new Map<string, (record: T) => unknown>([["the ID", options.id], ...keys]);
   }
 
   idOf(record: T): string {

@@ -3,16 +3,21 @@ import { rpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import { InvalidUseError } from "../../errors.ts";
 import { leaseId } from "../../ids.ts";
+import { rejectWriteBack, rewrite } from "../../validation.ts";
 import { DuplicateError } from "../errors.ts";
 import { decodeRecord, encodeRecord } from "../records.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { StoredEntry } from "../stm-attempt.ts";
 import { type AnyTransaction, StmScope } from "../stm-scope.ts";
+import { rejectChangedKeys } from "./changed-keys.ts";
 import { type Index, partsIn } from "./layout.ts";
 import { PENDING_MAX, type Stored } from "./stored.ts";
 
 /** So many records with one key are reported. */
 export const DUPLICATES_MAX = 100;
+
+/** The stored records that a transaction has returned. Each attempt has its own byte arrays. */
+export const returned = new WeakSet<Uint8Array>();
 
 interface Current extends StoredEntry {
   readonly owned: readonly string[];
@@ -51,18 +56,36 @@ export class RecordWrites<T> {
     return { ...record, owned: Array.isArray(keys) ? keys.map((key) => layout.indexFolders + key) : [] };
   }
 
-  /** Returns the record as a read would. With `expectedId`, it must have that ID. */
-  async put(value: T, options: WriteOptions | undefined, expectedId?: string): Promise<T> {
+  /** Returns the record as a read would. */
+  async put(value: T, options: WriteOptions | undefined): Promise<T> {
+    return this.#write(value, this.#stored.layout.codec.encode(value), options);
+  }
+
+  /** Stores the result of `change`. `record` is the decoded `stored`. Returns undefined if `change` does. */
+  async update(
+    id: string,
+    stored: Uint8Array,
+    record: T,
+    change: (record: T) => T | undefined,
+    options: WriteOptions,
+  ): Promise<T | undefined> {
+    const next = rewrite(this.#stored.layout.codec, stored, record, change);
+    return next && this.#write(next.value, next.stored, options, id);
+  }
+
+  /** With `expectedId`, the record must have that ID. */
+  async #write(value: T, stored: Uint8Array, options: WriteOptions | undefined, expectedId?: string): Promise<T> {
     const { layout } = this.#stored;
-    const stored = layout.codec.encode(value);
     // The indexes must see what the backfill would: JSON turns a date into a string.
     const record = this.#stored.decode(expectedId ?? "", stored);
+    rejectChangedKeys(layout, value, record);
     const id = layout.idOf(record);
     if (id !== (expectedId ?? id)) throw new InvalidUseError("an update must not change a record's ID; delete it and put another");
     const entries = layout.indexes.map((index) => index.entryOf(record, id));
     this.#registered ??= this.scope.keys(layout.registrations);
     const [current, registered] = await Promise.all([this.current(id), this.#registered]);
     if (options?.keepLease === true && current.stored === undefined) throw rpcError("key-not-found");
+    if (expectedId === undefined && current.stored && returned.has(current.stored)) rejectWriteBack(layout.codec, [current.stored, stored]);
     const kept = current.stored === undefined ? [] : current.owned;
     const isNew = (entry: string | undefined): entry is string => entry !== undefined && !kept.includes(entry);
     await Promise.all(layout.indexes.map((index, at) => index.isUnique && isNew(entries[at]) && this.#requireUnique(index, entries[at])));

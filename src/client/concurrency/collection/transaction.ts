@@ -1,4 +1,5 @@
 /** A collection inside one `stm` attempt. */
+import { InvalidUseError } from "../../errors.ts";
 import { keyPath } from "../../key-path.ts";
 import { OptionNames } from "../../option-names.ts";
 import { checkOneLease } from "../../time-to-live.ts";
@@ -6,7 +7,7 @@ import type { WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
 import type { Backfill } from "./backfill.ts";
 import { listOf } from "./layout.ts";
-import { duplicateIn, RecordWrites } from "./record-writes.ts";
+import { duplicateIn, RecordWrites, returned } from "./record-writes.ts";
 import type { Stored } from "./stored.ts";
 import type { KeyParts } from "./types.ts";
 
@@ -62,8 +63,11 @@ export class RecordTransaction<T> {
     return this.#writes.scope.inOrder(async () => {
       const path = keyPath(...listOf(id));
       const { lease, ttlSeconds, keepLease = (lease ?? ttlSeconds) === undefined } = checked("update", options) ?? {};
-      const record = await this.#get(path);
-      return record === undefined ? undefined : this.#writes.put(change(record), { lease, ttlSeconds, keepLease }, path);
+      const { stored } = await this.#writes.scope.read(this.#stored.layout.records + path);
+      if (stored === undefined) return undefined;
+      const record = await this.#writes.update(path, stored, this.#stored.decode(path, stored), change, { lease, ttlSeconds, keepLease });
+      if (record === undefined) throw new InvalidUseError("the function of update must return the new record");
+      return record;
     });
   }
 
@@ -73,6 +77,7 @@ export class RecordTransaction<T> {
 
   async #get(id: string): Promise<T | undefined> {
     const { stored } = await this.#writes.scope.read(this.#stored.layout.records + id);
+    if (stored !== undefined) returned.add(stored);
     return stored && this.#stored.decode(id, stored);
   }
 }

@@ -1,0 +1,46 @@
+/** Compares values by their content. */
+
+/** The name of a built-in type. Unlike `instanceof`, it also works for values of another realm. */
+export function typeName(value: unknown): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}
+
+/** Whether the object is no instance of a class, in any realm. */
+export function isPlain(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+/**
+ * A text that is equal for values with equal content. The order of fields does not count, nor do
+ * undefined fields. Private state counts as far as `toJSON` or `toString` shows it.
+ */
+export function fingerprint(root: unknown): string {
+  // Parents, and objects that lead to a cycle. Visiting those once keeps a dense graph cheap.
+  const numbers = new Map<object, number>();
+  let references = 0;
+  const print = (value: unknown): string => {
+    if (typeof value === "string") return JSON.stringify(value);
+    if (typeof value !== "object" || value === null) return `${typeof value} ${String(value)}`;
+    if (numbers.has(value)) {
+      references += 1;
+      return `object ${numbers.get(value)}`;
+    }
+    numbers.set(value, numbers.size);
+    const before = references;
+    const text = `${typeName(value)}(${contentOf(value, print)})`;
+    if (references === before) numbers.delete(value);
+    return text;
+  };
+  return print(root);
+}
+
+function contentOf(value: object, print: (value: unknown) => string): string {
+  const type = typeName(value);
+  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).join();
+  if (type === "ArrayBuffer") return new Uint8Array(value as ArrayBuffer).join();
+  if (type === "Array" || type === "Map" || type === "Set") return Array.from(value as Iterable<unknown>, print).join();
+  const shown = isPlain(value) ? "" : print((value as { toJSON?(): unknown }).toJSON?.() ?? value.toString?.());
+  const fields = Object.entries(value).filter(([, field]) => field !== undefined);
+  return shown + fields.sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, field]) => `${print(name)}:${print(field)}`);
+}
