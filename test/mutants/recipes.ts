@@ -18,4 +18,9 @@ export const RECIPE_MUTANTS: readonly Mutant[] = [
     breaks: "a client on a follower gets its share of a contended key",
     edits: [{ file: "src/client/concurrency/fair-swap.ts", from: "this.#losses >= LOSSES_BEFORE_TOUCH", to: "false" }],
   },
+  {
+    name: "starving-stm-never-touches",
+    breaks: "an stm call on a follower gets its share of a contended key",
+    edits: [{ file: "src/client/concurrency/stm-fairness.ts", from: "this.#losses += 1;", to: "" }],
+  },
 ];

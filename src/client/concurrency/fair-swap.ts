@@ -10,6 +10,7 @@
  * touch changes neither the value nor the lease. Clients that do not pause are therefore safe too.
  */
 import { equalBytes, keyStringOf } from "../../base/bytes/bytes.ts";
+import type { Clock } from "../../base/clock.ts";
 import { unfakedTimer } from "../clock.ts";
 import { type CallOptions, unlessAborted } from "../deadline.ts";
 import { compare, type Op, op } from "../txn.ts";
@@ -25,7 +26,7 @@ const PAUSE_MAX_MS = 256;
  */
 const PAUSE_WRITES_MIN = 2;
 const PAUSE_WRITES_MAX = 64;
-const KEYS_MAX = 1024;
+export const KEYS_MAX = 1024;
 /** An older guess could have the right value by chance, and cause a needless pause. */
 const RECENT_MS = 50;
 
@@ -41,6 +42,10 @@ const turnsByConnection = new WeakMap<object, Map<string, Turn>>();
 export interface Stored {
   readonly value: Uint8Array;
   readonly modRevision: number;
+}
+
+interface Versioned extends Stored {
+  readonly version: number;
 }
 
 /** The attempts to make one change. Each write must depend only on the value of `known`. */
@@ -78,12 +83,11 @@ export class FairSwap {
   async commit(write: Op<never, never>): Promise<number | undefined> {
     const [key, expected] = [this.#key, this.known];
     const isStarving = expected !== undefined && this.#losses >= LOSSES_BEFORE_TOUCH;
-    const touch = op.txn({ if: [compare.version(key, ">", 0)], do: [{ ...op.put(key, ""), isTouch: true }] });
     const result = await this.#client
       .txn()
       .if(isStarving ? compare.value(key, "=", expected.value) : compare.modRevision(key, "=", expected?.modRevision ?? 0))
       .do(write)
-      .else(op.get(key), ...(isStarving ? [touch as Op<never, never>] : []))
+      .else(op.get(key), ...(isStarving ? [touchOf(key)] : []))
       .commit(this.#options);
     if (result.succeeded) {
       const turn = this.#turns.get(this.#name);
@@ -97,22 +101,46 @@ export class FairSwap {
     return undefined;
   }
 
-  /** Waits until the other clients have written and then stopped, or have had their share. */
-  async #giveWay(touched: { readonly value: Uint8Array; readonly version: number }): Promise<void> {
+  async #giveWay(touched: Versioned): Promise<void> {
     this.#losses = LOSSES_BEFORE_TOUCH;
-    const writes = Math.min(PAUSE_WRITES_MAX, PAUSE_WRITES_MIN + 2 * (this.#turns.get(this.#name)?.commits ?? PAUSE_WRITES_MAX));
+    const limits = {
+      commits: this.#turns.get(this.#name)?.commits ?? PAUSE_WRITES_MAX,
+      longestMs: PAUSE_MAX_MS,
+      signal: this.#options.signal,
+    };
     this.#turns.delete(this.#name);
     this.#turns.set(this.#name, { commits: 0 });
     const [oldest] = this.#turns.keys();
     if (this.#turns.size > KEYS_MAX) this.#turns.delete(oldest as string);
-    let before = touched;
-    for (let ms = PAUSE_FIRST_MS; ms <= PAUSE_MAX_MS; ms *= 2) {
-      await unlessAborted(new Promise<void>((resolve) => unfakedTimer(this.#client.clock, ms, resolve)), this.#options.signal);
-      const now = await this.#client.get(this.#key, this.#options);
-      this.known = now;
-      if (now === undefined || now.version >= touched.version + writes) return;
-      if (now.version === before.version && !equalBytes(now.value, touched.value)) return;
-      before = now;
-    }
+    this.known = await giveWay(this.#client.clock, () => this.#client.get(this.#key, this.#options), touched, limits);
   }
+}
+
+/** Does nothing if the key does not exist. */
+export function touchOf(key: string | Uint8Array): Op<never, never> {
+  return op.txn({ if: [compare.version(key, ">", 0)], do: [{ ...op.put(key, ""), isTouch: true }] }) as Op<never, never>;
+}
+
+/**
+ * Waits until the other clients have written and then stopped, or have had their share. Returns the
+ * key's state at that time.
+ * @param limits.commits this client's commits since its last pause
+ * @param limits.longestMs the longest of the doubling pauses
+ */
+export async function giveWay(
+  clock: Clock,
+  read: () => Promise<Versioned | undefined>,
+  touched: Versioned,
+  limits: { readonly commits: number; readonly longestMs: number; readonly signal: AbortSignal | undefined },
+): Promise<Versioned | undefined> {
+  const writes = Math.min(PAUSE_WRITES_MAX, PAUSE_WRITES_MIN + 2 * limits.commits);
+  let before = touched;
+  for (let ms = PAUSE_FIRST_MS; ms <= Math.min(PAUSE_MAX_MS, limits.longestMs); ms *= 2) {
+    await unlessAborted(new Promise<void>((resolve) => unfakedTimer(clock, ms, resolve)), limits.signal);
+    const now = await read();
+    if (now === undefined || now.version >= touched.version + writes) return now;
+    if (now.version === before.version && !equalBytes(now.value, touched.value)) return now;
+    before = now;
+  }
+  return before;
 }

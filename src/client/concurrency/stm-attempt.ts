@@ -18,6 +18,7 @@ import type { RangeResult } from "../results.ts";
 import { type Compare, compare, type Op, op } from "../txn.ts";
 import { rejectWriteBack } from "../validation.ts";
 import type { Isolation, RangeEntry, Transaction, WriteOptions } from "./stm.ts";
+import type { Contested } from "./stm-fairness.ts";
 import type { Footprint } from "./stm-locks.ts";
 
 const GET_OPTIONS = new OptionNames<{ codec: unknown }>({ codec: true });
@@ -51,6 +52,8 @@ interface Entry<V, K> {
 interface Read<V, K> extends Entry<V, K> {
   readonly modRevision: number;
   readonly lease: bigint | undefined;
+  /** It is a key of a counter or a collection. */
+  isOfRecipe?: true;
 }
 interface ReadRange<K> {
   readonly key: KeyInput<K>;
@@ -152,6 +155,20 @@ export class Attempt<V, K> {
     return footprint;
   }
 
+  get written(): Iterable<KeyString> {
+    return this.#writes.keys();
+  }
+
+  /** A plain key that the function only reads is left out, so that its watchers see no touch. */
+  get contested(): Contested[] {
+    const contested: Contested[] = [];
+    for (const [name, { stored, modRevision, isOfRecipe }] of this.#reads) {
+      if (stored === undefined || !(this.#writes.has(name) || (isOfRecipe && this.#writes.size > 0))) continue;
+      contested.push({ name, key: bytesOfKey(name).subarray(this.#coding.prefix.length), value: stored, modRevision });
+    }
+    return contested;
+  }
+
   async get(key: KeyInput<K>, options?: object): Promise<V | undefined> {
     this.#throwIfOver();
     GET_OPTIONS.check("tx.get", options);
@@ -173,8 +190,9 @@ export class Attempt<V, K> {
     const name = keyStringOf(this.#client.encodeKey(key));
     const write = this.#writes.get(name);
     if (write !== undefined) return { stored: write.stored, lifetime: write.options ?? {} };
-    const { stored, lease } = await this.#read(name, key);
-    return { stored, lifetime: { lease } };
+    const read = await this.#read(name, key);
+    read.isOfRecipe = true;
+    return { stored: read.stored, lifetime: { lease: read.lease } };
   }
 
   hasWritten(key: KeyInput<K>): boolean {

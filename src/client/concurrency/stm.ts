@@ -16,6 +16,7 @@ import type { Op } from "../txn.ts";
 import type { Schemas, TypedKeysClient } from "../typed-keys.ts";
 import { StmConflictError } from "./errors.ts";
 import { Attempt, type Committer } from "./stm-attempt.ts";
+import { Fairness } from "./stm-fairness.ts";
 import { type Footprint, retryLocksOf } from "./stm-locks.ts";
 
 /**
@@ -133,6 +134,7 @@ export async function runUntilCommitted<V, K, T>(
   const { isolation = "serializable-snapshot", attemptsMax = Number.POSITIVE_INFINITY } = options;
   const deadline = new Deadline(client.clock, options.timeoutMs ?? 0, options.signal);
   try {
+    const fairness = new Fairness(client, deadline.signal);
     let footprint: Footprint | undefined;
     for (let attempts = 1; ; attempts += 1) {
       deadline.throwIfOver();
@@ -145,6 +147,8 @@ export async function runUntilCommitted<V, K, T>(
         value = await fn(attempt.transaction());
         // The commit would not include later writes.
         attempt.end();
+        const pause = fairness.pauseOf(attempt.written);
+        if (pause !== undefined) await pause;
         committed = await attempt.commit(committer);
       } catch (error) {
         if (!attempt.restartsAfter(error)) throw deadline.error ?? error;
@@ -152,10 +156,14 @@ export async function runUntilCommitted<V, K, T>(
         attempt.end();
         release?.();
       }
-      if (committed !== undefined) return { value: value as T, revision: committed.revision, attempts };
+      if (committed !== undefined) {
+        fairness.onCommit(attempt.written, committed.revision);
+        return { value: value as T, revision: committed.revision, attempts };
+      }
       if (attempts >= attemptsMax) throw new StmConflictError(attempts);
       footprint = attempt.footprint;
-      if (attempts > CONFLICTS_BEFORE_BACKOFF) {
+      const isSettled = await fairness.onConflict(attempt.contested);
+      if (!isSettled && attempts > CONFLICTS_BEFORE_BACKOFF) {
         const waitMs = backoffMs(attempts, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
         await deadline.pause(waitMs * Math.random());
       }
