@@ -131,7 +131,13 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
   watch: { base: "all", api: "all", mvcc: "types" },
   doctor: { base: "all", api: ["src/api/index.ts", "src/api/diagnostics.contract.ts", "src/api/recovery-text.ts"] },
   "console/ui": {
-    base: ["src/base/text/amounts.ts", "src/base/undo-rule.ts", "src/base/job-folders.ts", "src/base/lock-claims.ts"],
+    base: [
+      "src/base/text/amounts.ts",
+      "src/base/undo-rule.ts",
+      "src/base/collection-upkeep.ts",
+      "src/base/job-folders.ts",
+      "src/base/lock-claims.ts",
+    ],
     api: "types",
   },
   "etcd-compat": { base: "all", api: "all", raft: "all", wal: ["src/storage/wal/segment.ts"] },

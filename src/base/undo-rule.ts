@@ -10,6 +10,7 @@ export const LEFT_OUT = {
   ownership: "a lock, an election or a worker",
   schedule: "the state of a schedule",
   finished: "a job that may have finished",
+  index: "a collection's index, which follows its records; rebuild() repairs it",
   queued: "a job that is in its queue",
 } as const;
 

@@ -61,6 +61,7 @@ const FROM_CI = [
   "test/modules/client/strangers.test.ts",
   "test/modules/client/time-to-live.test.ts",
   "test/modules/client/watch-connections.test.ts",
+  "test/modules/console/collection-page.test.ts",
   "test/modules/console/deployed-page.test.ts",
   "test/modules/console/editing-page.test.ts",
   "test/modules/console/lists-page.test.ts",

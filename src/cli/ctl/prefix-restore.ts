@@ -8,8 +8,9 @@
 import type { ArchivedPrefix } from "../../add-ons/continuous-backup/tools/read-prefix.ts";
 import * as api from "../../api/index.ts";
 import { bytesOfKey, concatBytes, copyBytes, equalBytes, type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
+import { isIndexKey, type Keys, type KeyWrite, type ReadKeys, upkeepOf } from "../../base/collection-upkeep.ts";
 import { EtcdError } from "../../base/errors.ts";
-import { blockOf, jobKeyOf, type LeftOut, ownedAs, restoredKey, scopeOf } from "../../base/undo-rule.ts";
+import { blockOf, type JobFates, jobKeyOf, type LeftOut, ownedAs, restoredKey, scopeOf } from "../../base/undo-rule.ts";
 import { ExitError } from "../cobra/command.ts";
 import type { Client } from "./client.ts";
 import { Status } from "./context.ts";
@@ -31,6 +32,8 @@ export interface Difference {
 
 const PAGE_KEYS = 200;
 const CONCURRENT_WRITES = 32;
+/** A backfill can change the keys that a record owns between their read and the write. */
+const WRITE_ATTEMPTS = 3;
 const PROGRESS_MS = 100;
 
 export class PrefixRestore {
@@ -69,14 +72,11 @@ export class PrefixRestore {
       left.delete(name);
       const kind = archived === undefined ? "created" : alive.get(archived.lease) === true ? "changed" : "changed-expired";
       if (archived?.lease === lease && equalBytes(archived.value, value)) equal += 1;
-      else differences.push({ kind, key: copyBytes(key), archived, modRevision, leftOut: ownedAs(name, lease) ?? jobs.leftOut(name) });
+      else differences.push({ kind, key: copyBytes(key), archived, modRevision, leftOut: whyLeftOut(name, { value, lease }, jobs) });
     }
     if ([...left.keys()].some((name) => jobs.leftOut(name) === "finished")) jobs.isComplete = await this.#readDeletions(point);
     for (const [name, archived] of left) {
-      const [key, leftOut] = [
-        bytesOfKey(restoredKey(name, archived.modRevision) as KeyString),
-        ownedAs(name, archived.lease) ?? jobs.leftOut(name),
-      ];
+      const [key, leftOut] = [bytesOfKey(restoredKey(name, archived.modRevision) as KeyString), whyLeftOut(name, archived, jobs)];
       differences.push({ kind: alive.get(archived.lease) === true ? "deleted" : "expired", key, archived, modRevision: 0, leftOut });
     }
     return { differences: differences.sort((a, b) => Buffer.compare(a.key, b.key)), equal };
@@ -167,31 +167,78 @@ export class PrefixRestore {
   }
 
   async #write({ key, archived, modRevision }: Difference, grantedLease: bigint | undefined): Promise<boolean> {
-    const compare = api.Compare.create({ key, target: api.CompareTarget.MOD, result: api.CompareResult.EQUAL, modRevision });
-    const operation = api.RequestOp.create(
-      archived === undefined
-        ? { requestDeleteRange: api.DeleteRangeRequest.create({ key }) }
-        : { requestPut: api.PutRequest.create({ key, value: archived.value, lease: grantedLease ?? archived.lease }) },
-    );
+    const isUnchanged = api.Compare.create({ key, target: api.CompareTarget.MOD, result: api.CompareResult.EQUAL, modRevision });
+    const write = {
+      key: keyStringOf(key),
+      ...(archived && { value: keyStringOf(archived.value), lease: String(grantedLease ?? archived.lease) }),
+    };
     try {
-      const request = api.TxnRequest.create({
-        compare: [compare],
-        success: [operation, ...(archived === undefined ? [] : blocking(key, archived.value))],
-      });
-      return (await this.#client.call(api.KvService.txn, request, this.#options)).succeeded;
+      for (let attempt = 1; ; attempt += 1) {
+        const upkeep = await upkeepOf(write, this.#read);
+        if (upkeep === "index-key") return false;
+        const guards = upkeep.guards.map((guard) =>
+          api.Compare.create({
+            ...rangeOf(guard),
+            target: api.CompareTarget.MOD,
+            result: api.CompareResult.LESS,
+            modRevision: Number(guard.below),
+          }),
+        );
+        const request = api.TxnRequest.create({
+          compare: [isUnchanged, ...guards],
+          success: [...[write, ...upkeep.writes].map(operationOf), ...(archived === undefined ? [] : blocking(key, archived.value))],
+        });
+        const { succeeded } = await this.#client.call(api.KvService.txn, request, this.#options);
+        if (succeeded || guards.length === 0 || attempt === WRITE_ATTEMPTS) return succeeded;
+      }
     } catch (error) {
       if (isError(error, "lease-not-found")) return false;
       throw error;
     }
   }
+
+  readonly #read: ReadKeys = async (keys) => {
+    try {
+      const { header, kvs } = await this.#client.call(
+        api.KvService.range,
+        api.RangeRequest.create({ ...rangeOf(keys), limit: keys.limit }),
+        this.#options,
+      );
+      return {
+        revision: BigInt(header?.revision ?? 0),
+        kvs: kvs.map((kv) => ({ key: keyStringOf(kv.key), value: keyStringOf(kv.value), lease: String(kv.lease) })),
+      };
+    } catch (error) {
+      if (isError(error, "permission-denied")) return undefined;
+      throw error;
+    }
+  };
+}
+
+function whyLeftOut(name: string, { value, lease }: Pick<api.KeyValue, "value" | "lease">, jobs: JobFates): LeftOut | undefined {
+  return ownedAs(name, lease) ?? (isIndexKey(name, keyStringOf(value)) ? "index" : jobs.leftOut(name));
+}
+
+function bytes(text: string): Uint8Array {
+  return bytesOfKey(text as KeyString);
+}
+
+function rangeOf({ key, isPrefix }: Keys): Partial<KeyRange> {
+  return isPrefix ? prefixRange(bytes(key)) : { key: bytes(key) };
+}
+
+function operationOf(write: KeyWrite): api.RequestOp {
+  const { key, value, lease = "0" } = write;
+  return api.RequestOp.create(
+    value === undefined
+      ? { requestDeleteRange: api.DeleteRangeRequest.create(rangeOf(write)) }
+      : { requestPut: api.PutRequest.create({ key: bytes(key), value: bytes(value), lease: BigInt(lease) }) },
+  );
 }
 
 function blocking(key: Uint8Array, value: Uint8Array): api.RequestOp[] {
   const block = blockOf(keyStringOf(key), keyStringOf(value));
   if (block === undefined) return [];
-  const bytes = (text: string): Uint8Array => bytesOfKey(text as KeyString);
-  const put = (name: string, text: string): api.RequestOp =>
-    api.RequestOp.create({ requestPut: api.PutRequest.create({ key: bytes(name), value: bytes(text) }) });
   const isFree = api.Compare.create({
     key: bytes(block.taken),
     target: api.CompareTarget.MOD,
@@ -200,8 +247,8 @@ function blocking(key: Uint8Array, value: Uint8Array): api.RequestOp[] {
   });
   const requestTxn = api.TxnRequest.create({
     compare: [isFree],
-    success: [put(block.taken, block.id)],
-    failure: block.otherwise.map((name) => put(name, "")),
+    success: [operationOf({ key: block.taken, value: block.id })],
+    failure: block.otherwise.map((name) => operationOf({ key: name, value: "" })),
   });
   return [api.RequestOp.create({ requestTxn })];
 }

@@ -55,6 +55,7 @@ export const texts = {
   undo: "Undo",
   undone: { all: "Undone", part: "Partly undone", none: "Not undone" },
   ownedKey: "This key belonged to a lock, an election, a worker or a schedule. Only its client can create it again.",
+  indexKey: "This belongs to a collection's indexes, which follow its records. Change the records instead.",
   undoing: "Undoing …",
   notUndone: "Cannot undo: the key has been modified since.",
   did: {
@@ -221,8 +222,9 @@ export const texts = {
   restoreCount: (keys: number) => `Restore ${plural(keys, "key")}`,
   restoring: (through: number) => `Restoring: ${count(through)} done …`,
   restored: (keys: number) => `${plural(keys, "key")} restored.`,
-  restoreAllLeavesOut: "Locks, elections, schedules and finished jobs are left out.",
+  restoreAllLeavesOut: "Locks, elections, schedules, finished jobs and the indexes of collections are left out.",
   leftOut: (keys: number) => `Left out ${plural(keys, "key")} of locks, elections, schedules and finished jobs.`,
+  leftOutIndexes: (keys: number) => `Left out ${plural(keys, "key")} of indexes, which their programs fill again.`,
   skippedRewritten: (keys: number) => `Skipped ${plural(keys, "key")} that had already been restored or rewritten.`,
   restoreInterrupted: (keys: number) => `Interrupted after restoring at least ${plural(keys, "key")}. Try again to restore the rest.`,
   skippedExpired: (keys: number) => `Skipped ${plural(keys, "key")} whose lease has ended.`,

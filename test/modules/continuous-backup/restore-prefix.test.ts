@@ -3,7 +3,8 @@ import { describe, expect, it } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { runTool } from "../../../src/cli/cobra/command.ts";
 import { ctlTool } from "../../../src/cli/ctl/tool.ts";
-import { NonRetryableError, openSession, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { Collection, NonRetryableError, openSession, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { json } from "../../../src/client/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { get, put, text } from "../../support/cluster.ts";
 import { eventually } from "../../support/waiting.ts";
@@ -199,4 +200,38 @@ describe("restore-prefix of jobs whose end the backup lacks", () => {
     const revision = await saveJobs(site);
     expect(await restoredJobs(site, await site.start("other", UNSAVED), revision)).toEqual(["finished", "waiting"]);
   });
+});
+
+it.each(["app/", "app/users/records/"])("restore-prefix %s keeps a collection's indexes right", async (prefix) => {
+  await using site = new Site();
+  const member = await site.start("data", { listenClientUrls: ["http://127.0.0.1:0"] });
+  const users = new Collection(member.client.namespace("app/"), "users", {
+    codec: json<{ id: string; email: string }>(),
+    id: ({ id }) => id,
+    indexes: { email: { unique: true, key: ({ email }) => email } },
+  });
+  for (const id of ["changed", "deleted/records/é"]) await users.put({ id, email: `old ${id}` }, { ttlSeconds: 600 });
+  await users.put({ id: "same", email: "same" });
+  await users.indexed();
+  const { revision } = member.server.store;
+  await users.update("changed", (user) => ({ ...user, email: "new" }));
+  await users.delete("deleted/records/é");
+  await users.put({ id: "created", email: "created" });
+  await archived(member);
+  const restore = async (...flags: string[]): Promise<void> => {
+    const { io } = recordingIo();
+    const words = ["--endpoints", member.clientUrls[0] as string, "--command-timeout", "60s", "restore-prefix", prefix, "--from", site.url];
+    expect(await runTool(ctlTool, [...words, "--to-revision", String(revision), "--yes", ...flags], io, io)).toBe(0);
+  };
+  const emails = async (): Promise<string[]> => (await users.page({ index: "email" })).records.map(({ email }) => email);
+
+  await restore();
+  expect(await emails()).toEqual(["created", "new", "old deleted/records/é", "same"]);
+  await restore("--overwrite", "--delete-new");
+  expect(await emails()).toEqual(["old changed", "old deleted/records/é", "same"]);
+  for (const email of ["new", "created"]) await users.put({ id: email, email });
+  await expect(users.put({ id: "other", email: "old changed" })).rejects.toMatchObject({ index: "email" });
+  await member.client.delete("app/", { prefix: true });
+  await restore();
+  expect(await emails()).toEqual(["old changed", "old deleted/records/é", "same"]);
 });

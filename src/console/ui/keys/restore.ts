@@ -13,17 +13,20 @@ export interface Restored {
   readonly rewritten: number;
   /** The number of keys that the undo rule has left out. */
   readonly leftOut: number;
+  /** The number of keys of collections' indexes. They follow the records, so none is missing. */
+  readonly ofIndexes: number;
   /** The number of keys whose lease has ended, and that the user did not want without one. */
   readonly expired: number;
   /** Set if a failure has interrupted the restore. The failed request may have restored more keys. */
   readonly error?: unknown;
 }
 
-export function describeRestored({ restored, rewritten, leftOut, expired, error }: Restored): string {
+export function describeRestored({ restored, rewritten, leftOut, ofIndexes, expired, error }: Restored): string {
   if (error !== undefined) return texts.restoreInterrupted(restored);
   const skipped = [
     rewritten > 0 && texts.skippedRewritten(rewritten),
     leftOut > 0 && texts.leftOut(leftOut),
+    ofIndexes > 0 && texts.leftOutIndexes(ofIndexes),
     expired > 0 && texts.skippedExpired(expired),
   ];
   return [texts.restored(restored), ...skipped].filter(Boolean).join(" ");
@@ -83,8 +86,8 @@ export async function restoreData(
   onProgress: (restored: number) => void,
   all?: readonly DeletedKey[],
 ): Promise<Restored> {
-  const { planUndo, targetOf, blockingOf } = await undoRule();
-  let [restored, rewritten] = [0, 0];
+  const { planUndo, targetOf, blockingOf, isIndexKey } = await undoRule();
+  let [restored, rewritten, ofIndexes] = [0, 0, 0];
   /** Returns the keys whose lease has ended. */
   const write = async (keys: readonly DeletedKey[], keepsLeases: boolean): Promise<DeletedKey[]> => {
     const expired: DeletedKey[] = [];
@@ -94,7 +97,9 @@ export async function restoreData(
     rewritten += keys.length - unchanged.length;
     for (const batch of batches(unchanged)) {
       const versions = await readVersions(batch.map(({ revision, last }) => ({ key: last.key, revision: String(BigInt(revision) - 1n) })));
-      const puts = versions.map((version) => {
+      const data = versions.filter(({ key, value }) => !isIndexKey(key, value));
+      ofIndexes += versions.length - data.length;
+      const puts = data.map((version) => {
         const [key, { value }] = [targetOf(toBase64(version.key), version.modRevision), version];
         return { version, key, value, lease: keepsLeases ? version.lease : "0", blocks: blockingOf(key, value) };
       });
@@ -114,7 +119,7 @@ export async function restoreData(
   };
   const planned = planUndo(chosen, all);
   const alive = planned.filter(({ leaseGone }) => !leaseGone);
-  const result = (expired: number): Restored => ({ restored, rewritten, leftOut: chosen.length - planned.length, expired });
+  const result = (expired: number): Restored => ({ restored, rewritten, leftOut: chosen.length - planned.length, ofIndexes, expired });
   try {
     const expired = [...planned.filter(({ leaseGone }) => leaseGone), ...(await write(alive, true))];
     const isWanted = expired.length > 0 && (await confirmWithoutLease(expired.length));
@@ -134,7 +139,8 @@ export function undoOfDeletion(prefix: ByteText, revision: string, count: number
     await call("keys", { prefix: toBase64(prefix), revision: String(BigInt(revision) - 1n), limit: 1 });
     const result = await restoreData(await allDeleted(prefix, revision), () => undefined);
     restored += result.restored;
-    const details = describeRestored({ ...result, restored, rewritten: count - restored - result.leftOut - result.expired });
-    return { extent: restored === 0 ? "none" : restored < count ? "part" : "all", details, error: result.error };
+    const missing = count - restored - result.ofIndexes;
+    const details = describeRestored({ ...result, restored, rewritten: missing - result.leftOut - result.expired });
+    return { extent: restored === 0 ? "none" : missing > 0 ? "part" : "all", details, error: result.error };
   };
 }

@@ -3,6 +3,8 @@ import { blockOf, JobFates, jobKeyOf, ownedAs, restoredKey } from "../../../base
 import type { ByteText } from "../bytes/byte-text.ts";
 import type { DeletedKey } from "../contract.ts";
 
+export { isIndexKey, upkeepOf } from "../../../base/collection-upkeep.ts";
+
 /** The key that is written for a deleted key, which is in base64. */
 export function targetOf(key: string, modRevision: string | undefined): ByteText {
   return restoredKey(atob(key), Number(modRevision ?? 0)) as ByteText;

@@ -4,6 +4,7 @@
  */
 
 import { signal } from "@preact/signals";
+import type { Keys, KeyWrite, ReadKeys } from "../../../base/collection-upkeep.ts";
 import { type ByteText, fromBase64, rangeEndOf, toBase64 } from "../bytes/byte-text.ts";
 import { texts } from "../texts.ts";
 import { CallError, callV3, NOT_WRITTEN, writeV3 } from "./calls.ts";
@@ -69,10 +70,62 @@ export type Outcome =
 
 const txn = (request: object, range?: KeyRange): Promise<TxnResponse> => writeV3("kv/txn", request, range);
 
-async function guarded(key: ByteText, guard: object, ...operations: object[]): Promise<Outcome> {
-  const name = toBase64(key);
-  const request = { compare: [{ key: name, result: "EQUAL", ...guard }], success: operations, failure: [{ request_range: { key: name } }] };
-  const response = await txn(request, oneKey(key));
+const PERMISSION_DENIED = 7;
+/** A backfill can change the keys that a record owns between their read and the write. */
+const UPKEEP_ATTEMPTS = 3;
+
+/** The empty key is invalid, so the range of all keys starts at the smallest valid key. */
+function rangeOf({ key, isPrefix }: Keys): object {
+  return isPrefix ? { key: toBase64(key === "" ? "\0" : key), range_end: toBase64(rangeEndOf(key)) } : { key: toBase64(key) };
+}
+
+const operationOf = (write: KeyWrite): object =>
+  write.value === undefined
+    ? { request_delete_range: rangeOf(write) }
+    : {
+        request_put: {
+          key: toBase64(write.key),
+          value: toBase64(write.value),
+          ...(write.keepsLease ? { ignore_lease: true } : { lease: write.lease ?? "0" }),
+        },
+      };
+
+const olderThan = (keys: Keys, revision: bigint): object => ({
+  ...rangeOf(keys),
+  target: "MOD",
+  result: "LESS",
+  mod_revision: String(revision),
+});
+
+const readKeys: ReadKeys = async (keys) => {
+  try {
+    const { header, kvs = [] } = await callV3<RangeResponse>("kv/range", { ...rangeOf(keys), limit: keys.limit });
+    return { revision: BigInt(header.revision), kvs: kvs.map(stored) };
+  } catch (error) {
+    if (error instanceof CallError && error.code === PERMISSION_DENIED) return undefined;
+    throw error;
+  }
+};
+
+/** Only such keys need the code for collections, which is loaded on demand. */
+const mayBeInCollection = ({ key, isPrefix }: Keys): boolean => isPrefix === true || /\/(records|owned|index|indexes)\//.test(key);
+
+/** Commits `write`, and keeps the indexes right if it reaches a collection. */
+async function commit(write: KeyWrite, compare: readonly object[], more: readonly object[] = []): Promise<TxnResponse> {
+  const range = write.isPrefix ? allBelow(write.key) : oneKey(write.key);
+  const failure = write.isPrefix ? [] : [{ request_range: rangeOf(write) }];
+  for (let attempt = 1; ; attempt += 1) {
+    const upkeep = mayBeInCollection(write) ? await (await undoRule()).upkeepOf(write, readKeys) : { guards: [], writes: [] };
+    if (upkeep === "index-key") throw new CallError({ code: NOT_WRITTEN, message: texts.indexKey });
+    const guards = upkeep.guards.map((guard) => olderThan(guard, guard.below));
+    const success = [...[write, ...upkeep.writes].map(operationOf), ...more];
+    const response = await txn({ compare: [...compare, ...guards], success, failure }, range);
+    if (response.succeeded === true || guards.length === 0 || attempt === UPKEEP_ATTEMPTS) return response;
+  }
+}
+
+async function guarded(write: KeyWrite, guard: object, ...operations: object[]): Promise<Outcome> {
+  const response = await commit(write, [{ key: toBase64(write.key), result: "EQUAL", ...guard }], operations);
   if (response.succeeded === true) return { written: true, revision: response.header.revision };
   const raw = response.responses?.[0]?.response_range?.kvs?.[0];
   return { written: false, current: raw === undefined ? undefined : stored(raw) };
@@ -83,12 +136,9 @@ const absent = { target: "CREATE", create_revision: "0" };
 
 type NewKey = Pick<StoredKey, "key" | "value" | "lease">;
 
-/** `ignore_lease` keeps the key's lease. A plain put would detach it. */
-const put = (key: ByteText, value: ByteText): object => ({
-  request_put: { key: toBase64(key), value: toBase64(value), ignore_lease: true },
-});
-const putNew = ({ key, value, lease }: NewKey): object => ({ request_put: { key: toBase64(key), value: toBase64(value), lease } });
-const remove = (key: ByteText): object => ({ request_delete_range: { key: toBase64(key) } });
+/** Keeps the key's lease, which a plain put would detach. */
+const change = (key: ByteText, value: ByteText, revision: string): Promise<Outcome> =>
+  guarded({ key, value, keepsLease: true }, unchanged(revision));
 
 /** Reads each key at its own revision, in one request. */
 export async function readVersions(versions: readonly { readonly key: string; readonly revision: string }[]): Promise<StoredKey[]> {
@@ -108,13 +158,14 @@ async function unlessLeaseEnded<Result>(write: Promise<Result>): Promise<Result 
 
 /** Writes the key unless it exists. Resolves to undefined if its lease has ended. */
 export function putIfAbsent(one: NewKey, ...operations: object[]): Promise<Outcome | undefined> {
-  return unlessLeaseEnded(guarded(one.key, absent, putNew(one), ...operations));
+  return unlessLeaseEnded(guarded(one, absent, ...operations));
 }
 
-/** Returns the revision. Writes nothing if a key exists or a lease has ended. */
+/** Returns the revision. Writes nothing if a key exists, a lease has ended or a key may be a record. */
 export async function putAllIfAbsent(keys: readonly NewKey[]): Promise<string | undefined> {
+  if (keys.length === 0 || keys.some(mayBeInCollection)) return undefined;
   const compare = keys.map(({ key }) => ({ key: toBase64(key), result: "EQUAL", ...absent }));
-  const response = await unlessLeaseEnded(txn({ compare, success: keys.map(putNew) }));
+  const response = await unlessLeaseEnded(txn({ compare, success: keys.map(operationOf) }));
   return response?.succeeded === true ? response.header.revision : undefined;
 }
 
@@ -131,7 +182,7 @@ async function create(one: NewKey, ...operations: object[]): Promise<Outcome> {
   const outcome = await putIfAbsent(one, ...operations);
   if (outcome !== undefined) return outcome;
   if (!(await confirmWithoutLease(1))) throw new CallError({ code: NOT_WRITTEN, message: texts.leaseEnded });
-  return guarded(one.key, absent, putNew({ ...one, lease: "0" }), ...operations);
+  return guarded({ ...one, lease: "0" }, absent, ...operations);
 }
 
 export const undoRule = () => import("../keys/undo-plan.ts");
@@ -191,13 +242,13 @@ function undoable(
 export async function createKey(key: ByteText, value: ByteText, lease = "0"): Promise<Outcome> {
   // History and the editor pass the lease of a deleted key, which may have been a lock.
   if (lease !== "0" && (await undoRule()).isOwned(key, lease)) throw new CallError({ code: NOT_WRITTEN, message: texts.ownedKey });
-  return undoable("created", key, await create({ key, value, lease }), (revision) => guarded(key, unchanged(revision), remove(key)));
+  return undoable("created", key, await create({ key, value, lease }), (revision) => guarded({ key }, unchanged(revision)));
 }
 
 export async function changeKey(before: StoredKey, value: ByteText): Promise<Outcome> {
   const { key } = before;
-  const outcome = await guarded(key, unchanged(before.modRevision), put(key, value));
-  return undoable("changed", key, outcome, (revision) => guarded(key, unchanged(revision), put(key, before.value)), before);
+  const outcome = await change(key, value, before.modRevision);
+  return undoable("changed", key, outcome, (revision) => change(key, before.value, revision), before);
 }
 
 export async function deleteKey(before: StoredKey): Promise<Outcome> {
@@ -208,7 +259,7 @@ export async function deleteKey(before: StoredKey): Promise<Outcome> {
     const target = targetOf(toBase64(key), before.modRevision);
     return create({ ...before, key: target }, ...blockingOf(target, before.value));
   };
-  return undoable("deleted", key, await guarded(key, unchanged(before.modRevision), remove(key)), restore, before);
+  return undoable("deleted", key, await guarded({ key }, unchanged(before.modRevision)), restore, before);
 }
 
 /**
@@ -219,10 +270,8 @@ export async function deleteFolder(
   prefix: ByteText,
   revision: string | undefined,
 ): Promise<{ readonly count: number; readonly revision: string } | undefined> {
-  // The empty key is invalid, so the range of all keys starts at the smallest valid key.
-  const range = { key: toBase64(prefix === "" ? "\0" : prefix), range_end: toBase64(rangeEndOf(prefix)) };
-  const compare = revision === undefined ? [] : [{ ...range, target: "MOD", result: "LESS", mod_revision: String(BigInt(revision) + 1n) }];
-  const response = await txn({ compare, success: [{ request_delete_range: range }] }, allBelow(prefix));
+  const folder = { key: prefix, isPrefix: true };
+  const response = await commit(folder, revision === undefined ? [] : [olderThan(folder, BigInt(revision) + 1n)]);
   if (response.succeeded !== true) return undefined;
   const count = Number(response.responses?.[0]?.response_delete_range?.deleted ?? 0);
   return { count, revision: response.header.revision };

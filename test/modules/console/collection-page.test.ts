@@ -1,0 +1,121 @@
+/** The console's writes to a collection, in a real browser: its indexes follow the records. */
+import { describe, expect, it } from "vitest";
+import { Collection } from "../../../src/client/concurrency/index.ts";
+import { json } from "../../../src/client/index.ts";
+import { eventually } from "../../support/waiting.ts";
+import type { ConsolePage } from "./browser.ts";
+import { button, sharedConsole, unlock } from "./shared-console.ts";
+
+describe("a collection in the console", { timeout: 120_000 }, () => {
+  const shared = sharedConsole();
+
+  /** Has the records u1, u2 and u3, with the addresses 1, 2 and 3. */
+  async function filled(name: string) {
+    const users = new Collection(shared.client, name, {
+      codec: json<{ id: string; email: string }>(),
+      id: ({ id }) => id,
+      indexes: { email: { unique: true, key: ({ email }) => email } },
+    });
+    for (const email of ["1", "2", "3"]) await users.put({ id: `u${email}`, email });
+    await users.indexed();
+    /** Also checks that the index has no other entry, which could block a new record. */
+    const emails = async (): Promise<string[]> => {
+      const { records } = await users.page({ index: "email" });
+      await users.indexed();
+      expect(await shared.client.count(`${name}/index/email.1.unique/entries/`, { prefix: true })).toBe(records.length);
+      return records.map(({ email }) => email);
+    };
+    return { users, emails };
+  }
+
+  const use = (place: string, work: (page: ConsolePage) => Promise<void>): Promise<void> =>
+    shared.use(place, async (page) => {
+      await unlock(page);
+      await work(page);
+    });
+  const becomes = (key: string, text: string | undefined): Promise<unknown> =>
+    eventually(`${key} is ${text}`, async () => (await shared.client.get(key))?.value === text);
+
+  async function deleteFolder(page: ConsolePage, prefix: string): Promise<void> {
+    await button(page, "Delete folder").click();
+    await page.page.getByRole("textbox", { name: `Type ${prefix}` }).fill(prefix);
+    await page.page.getByRole("button", { name: /^Delete [\d,]+ keys?$/ }).click();
+  }
+
+  it("edits a record on its lease, and undoes the edit", async () => {
+    const { users, emails } = await filled("edit");
+    await users.update("u1", (user) => user, { ttlSeconds: 600 });
+    const key = "edit/records/u1";
+    const { value, lease } = (await shared.client.get(key)) ?? {};
+    await use(`#/keys/?key=${key}`, async (page) => {
+      await button(page, "Edit").click();
+      await page.page.getByRole("textbox", { name: "New value" }).fill('{"id":"u1","email":"9"}');
+      await page.press("Control+s");
+      await button(page, "Save").click();
+      await becomes(key, '{"id":"u1","email":"9"}');
+      for (const one of [key, "edit/owned/u1", "edit/index/email.1.unique/pending/u1"])
+        expect((await shared.client.get(one))?.lease).toBe(lease);
+      expect(await emails()).toEqual(["2", "3", "9"]);
+      await button(page, "Undo u").click();
+      await becomes(key, value);
+      expect(await emails()).toEqual(["1", "2", "3"]);
+    });
+  });
+
+  it("deletes a record, and undoes the deletion", async () => {
+    const { emails } = await filled("delete");
+    await use("#/keys/?key=delete/records/u2", async (page) => {
+      await button(page, "Delete").click();
+      await page.page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+      await becomes("delete/records/u2", undefined);
+      expect(await emails()).toEqual(["1", "3"]);
+      await button(page, "Undo u").click();
+      await page.sees("Undone");
+      expect(await emails()).toEqual(["1", "2", "3"]);
+    });
+  });
+
+  it("restores a record that the program has deleted", async () => {
+    const { users, emails } = await filled("one");
+    await users.delete("u3");
+    await use("#/keys/one/?view=bin", async (page) => {
+      await page.page.getByRole("checkbox", { name: "Select one/records/u3" }).check();
+      await button(page, "Restore 1 key").click();
+      await page.sees("1 key restored.");
+      expect(await emails()).toEqual(["1", "2", "3"]);
+    });
+  });
+
+  it("restores a whole collection without its outdated entries", async () => {
+    const { users, emails } = await filled("all");
+    await users.put({ id: "u1", email: "9" });
+    await shared.client.delete("all/", { prefix: true });
+    await use("#/keys/all/?view=bin", async (page) => {
+      await button(page, "Restore all …").click();
+      await page.page.getByRole("button", { name: /^Restore \d+ keys$/ }).click();
+      await page.sees(/^✓ 3 keys restored\. Left out \d+ keys of indexes/);
+      expect(await emails()).toEqual(["2", "3", "9"]);
+    });
+  });
+
+  it("deletes the folder of the records, and undoes that", async () => {
+    const { emails } = await filled("folder");
+    await use("#/keys/folder/records/", async (page) => {
+      await deleteFolder(page, "folder/records/");
+      await page.sees("3 keys deleted");
+      expect(await emails()).toEqual([]);
+      await button(page, "Undo u").click();
+      await page.sees(/^3 keys restored\.$/);
+      expect(await emails()).toEqual(["1", "2", "3"]);
+    });
+  });
+
+  it("rejects the deletion of an index's keys", async () => {
+    const { emails } = await filled("index");
+    await use("#/keys/index/index/", async (page) => {
+      await deleteFolder(page, "index/index/");
+      await page.sees("Change the records instead.");
+      expect(await emails()).toEqual(["1", "2", "3"]);
+    });
+  });
+});
