@@ -11,6 +11,19 @@ export function isPlain(value: object): boolean {
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
+/** A quick test for the usual case: equal primitives in a few plain objects and arrays. False if unsure. */
+export function isSameData(first: unknown, second: unknown): boolean {
+  let objectsLeft = 1000;
+  const isSame = (a: unknown, b: unknown): boolean => {
+    if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return a === b;
+    objectsLeft -= 1;
+    if (objectsLeft < 0 || a.constructor !== b.constructor || (a.constructor !== Object && !Array.isArray(a))) return false;
+    const names = Object.keys(a) as (keyof object)[];
+    return names.length === Object.keys(b).length && names.every((name) => Object.hasOwn(b, name) && isSame(a[name], b[name]));
+  };
+  return isSame(first, second);
+}
+
 /**
  * A text that is equal for values with equal content. The order of fields does not count, nor do
  * undefined fields. Private state counts as far as `toJSON` or `toString` shows it.

@@ -13,7 +13,7 @@
 import { copyBytes, equalBytes } from "../base/bytes/bytes.ts";
 import type { Codec } from "./codec.ts";
 import { InvalidUseError } from "./errors.ts";
-import { fingerprint } from "./fingerprint.ts";
+import { fingerprint, isSameData } from "./fingerprint.ts";
 import { type StandardSchema, validated } from "./schema.ts";
 import { editsToKeep, editsToward, type FieldEdit, markStripped } from "./stripped-fields.ts";
 
@@ -47,11 +47,15 @@ export function validationOf<T>(codec: Codec<T>): Validation<T> | undefined {
  * @throws InvalidUseError
  */
 export function rewrite<T>(codec: Codec<T>, stored: Uint8Array, record: T, change: Change<T>): Rewritten<T> | undefined {
-  const encode = validationOf(codec)?.encoderAfter(stored, record) ?? ((value: T) => codec.encode(value));
-  const before = fingerprint(record);
+  const { encode, isAsStored } = validationOf(codec)?.prepare(stored, record) ?? {
+    encode: (value: T) => codec.encode(value),
+    isAsStored: true,
+  };
+  // A fingerprint is slow, so it is put off if a second read would give the same record.
+  const before = isAsStored ? undefined : fingerprint(record);
   const value = change(record);
   if (value !== undefined) return { value, stored: encode(value) };
-  if (fingerprint(record) === before) return undefined;
+  if (fingerprint(record) === (before ?? fingerprint(codec.decode(copyBytes(stored))))) return undefined;
   throw new InvalidUseError("the function has modified the record but returned nothing; return the new record");
 }
 
@@ -80,11 +84,32 @@ function orUndefined<T>(compute: () => T): T | undefined {
   }
 }
 
+/** Its subclass adds private fields to an existing object. */
+class Adopter {
+  constructor(object: object) {
+    // biome-ignore lint/correctness/noConstructorReturn: the object becomes `this`
+    return object;
+  }
+}
+
+/** Marks the objects that reads have returned. A `WeakMap` made reads 10 % slower. */
+class OutputMark extends Adopter {
+  #reader: object | undefined;
+
+  static set(value: unknown, reader: object): void {
+    if (Object.isExtensible(value) && !(#reader in (value as object))) new OutputMark(value as object).#reader = reader;
+  }
+
+  static get(value: unknown): object | undefined {
+    return typeof value === "object" && value !== null && #reader in value ? value.#reader : undefined;
+  }
+}
+
 class Validation<Output> {
   readonly #codec: Codec<unknown>;
   readonly #convert: (input: unknown) => Output;
-  /** The objects that reads have returned. */
-  readonly #outputs = new WeakSet<object>();
+  /** The last result of `encode` that was stable. A transaction checks it right afterwards. */
+  #lastStable: Uint8Array | undefined;
 
   constructor(codec: Codec<unknown>, convert: (input: unknown) => Output) {
     this.#codec = codec;
@@ -94,7 +119,7 @@ class Validation<Output> {
   decoder(): (stored: Uint8Array) => Output {
     const decode = (stored: Uint8Array): Output => {
       const output = this.#convert(this.#codec.decode(stored));
-      if (typeof output === "object" && output !== null) this.#outputs.add(output);
+      OutputMark.set(output, this);
       return output;
     };
     return Object.assign(decode, { [VALIDATION]: this });
@@ -103,9 +128,9 @@ class Validation<Output> {
   encode(value: unknown): Uint8Array {
     const given = this.#codec.encode(value);
     const output = this.#validate(given);
-    const stable = this.#stableForm(output, given);
-    if (stable !== undefined) return stable;
-    if (this.#outputs.has(value as object) && this.isAmbiguous(given)) throw writeBackError();
+    this.#lastStable = isSameData(value, output) ? given : this.#stableForm(output, given);
+    if (this.#lastStable !== undefined) return this.#lastStable;
+    if (OutputMark.get(value) === this && this.isAmbiguous(given)) throw writeBackError();
     const input = this.#codec.decode(given);
     const edits = editsToward(input, output);
     const [defaults, stripped] = [edits.filter((edit) => edit.value !== undefined), edits.filter((edit) => edit.value === undefined)];
@@ -117,14 +142,14 @@ class Validation<Output> {
   }
 
   /** Returns the encoder for a changed `record`. Call it before the change, which may mutate `record`. */
-  encoderAfter(stored: Uint8Array, record: Output): (changed: Output) => Uint8Array {
+  prepare(stored: Uint8Array, record: Output): { encode: (changed: Output) => Uint8Array; isAsStored: boolean } {
     const form = this.#stableForm(record, stored);
     const stripped = form === stored ? undefined : markStripped(this.#codec.decode(copyBytes(stored)), record);
-    return (changed) => {
+    const encode = (changed: Output): Uint8Array => {
       if (form === undefined) throw writeBackError();
       const given = this.#codec.encode(changed);
       const output = this.#validate(given);
-      const stable = this.#stableForm(output, given);
+      const stable = isSameData(changed, output) ? given : this.#stableForm(output, given);
       if (stable === undefined) throw writeBackError();
       if (stripped === undefined) return stable;
       const next = this.#codec.decode(stable);
@@ -132,6 +157,7 @@ class Validation<Output> {
       applyWhile(this.#readsAs(next, output), editsToKeep(next, changed, stripped));
       return this.#codec.encode(next);
     };
+    return { encode, isAsStored: form === stored };
   }
 
   /** Whether the output of `stored` is also a valid input, but of another output. */
@@ -141,7 +167,7 @@ class Validation<Output> {
       const again = this.#codec.encode(output);
       return !equalBytes(again, stored) && fingerprint(this.#read(again)) !== fingerprint(output);
     };
-    return orUndefined(differs) === true;
+    return stored !== this.#lastStable && orUndefined(differs) === true;
   }
 
   #read(stored: Uint8Array): Output {

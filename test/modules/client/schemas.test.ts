@@ -143,11 +143,16 @@ describe("an update", () => {
   });
 
   it("is rejected if its function only mutates the record", async () => {
-    const records = recordsOf(fresh(), json<{ id: string; tags: string[] }>());
+    const client = fresh();
+    const records = recordsOf(client, json<{ id: string; tags: string[] }>());
     await records.put({ id: "a", tags: [] });
     const mutate = (record: { tags: string[] }): never => void record.tags.push("x") as never;
     await expect(records.update("a", mutate)).rejects.toMatchObject(rejection("return the new record"));
     await expect(records.updateAll({}, mutate)).rejects.toMatchObject(rejection("return the new record"));
+    // Each read of this record generates another token.
+    const newer = recordsOf(client, json(z.object({ id, tags: z.array(id), token: generated })));
+    await expect(newer.updateAll({}, mutate)).rejects.toMatchObject(rejection("return the new record"));
+    expect(await newer.updateAll({}, () => undefined)).toMatchObject({ count: 0 });
   });
 });
 
