@@ -62,11 +62,12 @@ export function rewrite<T>(codec: Codec<T>, stored: Uint8Array, record: T, chang
 /**
  * For a transaction that puts a key after reading it.
  * @param forms the bytes that it has read, and those that it would store
+ * @param returned the value of the first form, which saves its validation if it is as stored
  * @throws InvalidUseError if the schema takes its own output for an input with another meaning
  */
-export function rejectWriteBack(codec: Codec<unknown>, forms: readonly Uint8Array[]): void {
+export function rejectWriteBack(codec: Codec<unknown>, forms: readonly Uint8Array[], returned?: unknown): void {
   const validation = validationOf(codec);
-  if (forms.some((stored) => validation?.isAmbiguous(stored))) throw writeBackError();
+  if (forms.some((stored, at) => validation?.isAmbiguous(stored, at === 0 ? returned : undefined))) throw writeBackError();
 }
 
 function writeBackError(): InvalidUseError {
@@ -161,8 +162,9 @@ class Validation<Output> {
   }
 
   /** Whether the output of `stored` is also a valid input, but of another output. */
-  isAmbiguous(stored: Uint8Array): boolean {
+  isAmbiguous(stored: Uint8Array, known?: unknown): boolean {
     const differs = (): boolean => {
+      if (known !== undefined && isSameData(this.#codec.decode(stored), known)) return false;
       const output = this.#read(copyBytes(stored));
       const again = this.#codec.encode(output);
       return !equalBytes(again, stored) && fingerprint(this.#read(again)) !== fingerprint(output);

@@ -284,7 +284,8 @@ export class Attempt<V, K> {
     const name = keyStringOf(coding.key(key));
     const stored = coding.value(value, key);
     const read = [this.#writes.get(name), this.#reads.get(name)].find((entry) => entry?.wasReturned);
-    if (read?.stored !== undefined && stored !== value) rejectWriteBack(coding.codecAt(bytesOfKey(name)), [read.stored, stored]);
+    if (read?.stored !== undefined && stored !== value)
+      rejectWriteBack(coding.codecAt(bytesOfKey(name)), [read.stored, stored], read.decoded?.value);
     const decoded = { codec: coding.values, value: coding.valueAt(bytesOfKey(name), stored) };
     const write = { key, stored, decoded, options, operation: op.put(key, stored, { ...options, codec: bytes }) };
     // The server sees only the last write of a key, so it would keep the lease of the stored key.
