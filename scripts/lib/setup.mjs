@@ -222,7 +222,8 @@ function build() {
   const fresh = join(ROOT, `.dist-${process.pid}`);
   const old = join(ROOT, `.dist-old-${process.pid}`);
   try {
-    run(process.execPath, [TSC, "-p", "tsconfig.build.json", "--outDir", fresh], "the build failed", fresh);
+    // `npm run typecheck` checks the types. That would double the time, for the same output.
+    run(process.execPath, [TSC, "-p", "tsconfig.build.json", "--noCheck", "--outDir", fresh], "the build failed", fresh);
     buildPackage(ROOT, fresh);
     writeFileSync(join(fresh, "cli/log-callers.json"), JSON.stringify(logCallers(ROOT, sources())));
     if (existsSync(join(ROOT, "dist"))) renameSync(join(ROOT, "dist"), old);

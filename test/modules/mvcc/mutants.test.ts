@@ -15,7 +15,7 @@ const ELSEWHERE = new Set([
 ]);
 
 /** Seeds that were quick to find a fault, where the first is not. Any others would do, after a longer search. */
-const QUICK: Readonly<Record<string, number>> = { "compaction-removes-tombstone-at-c": 7, "nested-compare-sees-writes": 30 };
+const QUICK: Readonly<Record<string, number>> = { "compaction-removes-tombstone-at-c": 7, "nested-compare-sees-writes": 15 };
 
 describe("planted faults are found by the comparison with the model", () => {
   const names = MVCC_MUTANTS.map(({ name }) => name).filter((name) => !ELSEWHERE.has(name));
