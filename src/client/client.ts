@@ -273,8 +273,8 @@ export class EtcdClient<V = string, K = string> {
   }
 
   #putWithTtl(request: api.PutRequest, ttlSeconds: number, options: CallOptions): Promise<api.PutResponse> {
-    return this.#shared.ttlWriter.write([{ key: request.key, ttlSeconds }], options, (leaseFor, call) =>
-      this.#caller.unary(api.KvService.put, { ...request, lease: leaseFor(ttlSeconds) }, call, "write"),
+    return this.#shared.ttlWriter.write([{ key: request.key, ttl: { ttlSeconds } }], options, (leaseFor, call) =>
+      this.#caller.unary(api.KvService.put, { ...request, lease: leaseFor({ ttlSeconds }) }, call, "write"),
     );
   }
 

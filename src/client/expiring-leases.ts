@@ -26,6 +26,7 @@ interface SharedLease {
   readonly endMs: number;
   /** The same in wall-clock time, which also passes while the machine is suspended. */
   readonly wallEndMs: number;
+  readonly scope: string | undefined;
   isGranted: boolean;
   uses: number;
 }
@@ -39,6 +40,8 @@ export interface Lifetime {
   readonly slackSeconds: number;
   /** No other write gets this lease. */
   readonly isPrivate?: boolean;
+  /** Only writes with the same scope share a lease. */
+  readonly scope?: string | undefined;
 }
 
 export class ExpiringLeases {
@@ -90,6 +93,7 @@ export class ExpiringLeases {
         lease.endMs <= endMs + slackSeconds * 1000 &&
         lease.wallEndMs >= wallEndMs &&
         lease.uses < USES_MAX &&
+        lease.scope === lifetime.scope &&
         (lease.isGranted || mayWait),
     );
     if (shared !== undefined) {
@@ -103,6 +107,7 @@ export class ExpiringLeases {
       id,
       endMs: endMs + slackSeconds * 1000,
       wallEndMs: wallEndMs + slackSeconds * 1000,
+      scope: lifetime.scope,
       isGranted: false,
       uses: 1,
     };

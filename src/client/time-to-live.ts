@@ -15,9 +15,21 @@ import type { Op, PutOp } from "./txn.ts";
 /** A key with a long TTL may outlive it by a hundredth, so that puts can share leases. */
 const SLACK_PARTS = 100;
 
+/** An internal option of a put. Only puts with the same value share a lease. */
+export const LEASE_SCOPE: unique symbol = Symbol.for("holdfast.leaseScope");
+
+interface Ttl {
+  readonly ttlSeconds: number;
+  readonly [LEASE_SCOPE]?: string | undefined;
+}
+
 export interface TtlPut<K = Uint8Array> {
   readonly key: K;
-  readonly ttlSeconds: number;
+  readonly ttl: Ttl;
+}
+
+function isSameTtl(a: Ttl, b: Ttl): boolean {
+  return Object.is(a.ttlSeconds, b.ttlSeconds) && a[LEASE_SCOPE] === b[LEASE_SCOPE];
 }
 
 /** @throws InvalidUseError if more than one option decides the key's lease */
@@ -38,17 +50,17 @@ export function hasTtl(options: PutOptions | undefined): options is PutOptions &
 export function ttlsIn(ops: readonly Op[], found: TtlPut<PutOp["key"]>[]): TtlPut<PutOp["key"]>[] {
   for (const one of ops) {
     if (one.op === "txn") ttlsIn(one.else as Op[], ttlsIn(one.do as Op[], found));
-    else if (one.op === "put" && hasTtl(one.options)) found.push({ key: one.key, ttlSeconds: one.options.ttlSeconds });
+    else if (one.op === "put" && hasTtl(one.options)) found.push({ key: one.key, ttl: one.options });
   }
   return found;
 }
 
 /** Returns `ops` with a lease in place of each TTL. */
-export function withLeases<V, K>(ops: readonly Op<V, K>[], leaseFor: (ttlSeconds: number) => bigint): Op<V, K>[] {
+export function withLeases<V, K>(ops: readonly Op<V, K>[], leaseFor: (ttl: Ttl) => bigint): Op<V, K>[] {
   return ops.map((one) => {
     if (one.op === "txn") return { ...one, do: withLeases(one.do as Op[], leaseFor), else: withLeases(one.else as Op[], leaseFor) };
     if (one.op !== "put" || !hasTtl(one.options)) return one;
-    return { ...one, options: { ...one.options, lease: leaseFor(one.options.ttlSeconds) } };
+    return { ...one, options: { ...one.options, lease: leaseFor(one.options) } };
   });
 }
 
@@ -67,19 +79,19 @@ export class TtlWriter {
   async write<T>(
     puts: readonly TtlPut[],
     options: CallOptions | undefined,
-    write: (leaseFor: (ttlSeconds: number) => bigint, options: CallOptions) => Promise<T>,
+    write: (leaseFor: (ttl: Ttl) => bigint, options: CallOptions) => Promise<T>,
   ): Promise<T> {
-    const ttls = [...new Set(puts.map(({ ttlSeconds }) => ttlSeconds))];
-    const lifetimes = ttls.map(lifetimeOf);
+    const firsts = puts.filter((put) => put === puts.find(({ ttl }) => isSameTtl(ttl, put.ttl)));
+    const lifetimes = firsts.map(({ ttl }) => ({ ...lifetimeOf(ttl.ttlSeconds), scope: ttl[LEASE_SCOPE] }));
     const { signal, timeoutMs, retry, requireLeader } = options ?? {};
     const deadline = new Deadline(this.#clock, timeoutMs ?? 0, signal);
     const call = { signal: deadline.signal, timeoutMs, retry, requireLeader };
     try {
       return await this.#leases.use(lifetimes, call, async (ids) => {
-        const leaseFor = (ttlSeconds: number): bigint => ids[ttls.indexOf(ttlSeconds)] as bigint;
+        const leaseFor = (ttl: Ttl): bigint => ids[firsts.findIndex((put) => isSameTtl(put.ttl, ttl))] as bigint;
         const result = await write(leaseFor, call);
-        for (const ttl of ttls.filter((_, at) => lifetimes[at]?.isPrivate))
-          this.#replaced.onWritten((puts.find(({ ttlSeconds }) => ttlSeconds === ttl) as TtlPut).key, leaseFor(ttl), ttl);
+        for (const { key, ttl } of firsts.filter((_, at) => lifetimes[at]?.isPrivate))
+          this.#replaced.onWritten(key, leaseFor(ttl), ttl.ttlSeconds);
         return result;
       });
     } catch (error) {

@@ -351,7 +351,7 @@ export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter:
     const ttls = ttlsIn(failure, ttlsIn(success, []));
     if (ttls.length === 0) return run(conditions, success, failure, options);
     return ttlWriter.write(
-      ttls.map(({ key, ttlSeconds }) => ({ key: coding.key(key as KeyInput<K>), ttlSeconds })),
+      ttls.map(({ key, ttl }) => ({ key: coding.key(key as KeyInput<K>), ttl })),
       options,
       (leaseFor, call) => run(conditions, withLeases(success, leaseFor), withLeases(failure, leaseFor), call),
     );
