@@ -13,6 +13,7 @@
 const INDEX = String.raw`[\w-]+\.[1-9]\d*(?:\.unique)?`;
 const INDEX_ID = new RegExp(`^${INDEX}$`);
 const IN_INDEX = new RegExp(`^${INDEX}/(?:entries|pending|skipped|duplicates)/`);
+const GUARD = /^unique\/[\w-]+\/guard$/;
 const INDEX_FOLDERS = ["index/", "indexes/", "owned/"];
 const RECORDS = "records/";
 /** A transaction has room for fewer, and a folder named `indexes/` may hold other data. */
@@ -70,6 +71,7 @@ export function isIndexKey(key: string, value: string): boolean {
     const name = rest.slice(folder?.length);
     if (folder === "index/" && IN_INDEX.test(name) && (value === "" || name.endsWith("/pending/"))) return true;
     if (folder === "indexes/" && INDEX_ID.test(name) && value === "") return true;
+    if (GUARD.test(rest) && /^\d*$/.test(value)) return true;
     if (folder === "owned/" && ownedIn(value).length > 0) return true;
   }
   return false;

@@ -202,7 +202,7 @@ export class EtcdClient<V = string, K = string> {
   /** Like {@link get} for any number of keys, all at one revision. The results are in their order. */
   async getMany(keys: readonly KeyInput<K>[], options?: GetOptions): Promise<(KeyValue<V, K> | undefined)[]> {
     KV_OPTIONS.get.check("getMany", options);
-    return await readMany(this.#coding, this.#caller, keys, options);
+    return await readMany(this.#coding, this.#caller, keys, options, (kv) => this.#coding.pairOrNone(kv));
   }
 
   /** Reads a range at a single revision. For more than a few thousand keys, use {@link pages}. */

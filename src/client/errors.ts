@@ -28,6 +28,7 @@ export type ClientErrorReason =
   | "stm-conflict"
   | "duplicate"
   | "index-not-ready"
+  | "index-mismatch"
   | "unknown-rpc-error";
 
 /** The base class of errors raised by the client. */

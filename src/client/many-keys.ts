@@ -1,6 +1,6 @@
 /** Reads any number of keys at one revision, in as many read-only transactions as the server needs. */
 import * as api from "../api/index.ts";
-import type { Coding, KeyInput, KeyValue } from "./coding.ts";
+import type { Coding, KeyInput } from "./coding.ts";
 import { BadAnswerError, InvalidUseError } from "./errors.ts";
 import { describe } from "./ids.ts";
 import { counter, type GetOptions, getRequest } from "./requests.ts";
@@ -12,16 +12,18 @@ const OPS_MAX = 128;
 /** A compaction can overtake the revision of the first transaction. */
 const RESTARTS_MAX = 3;
 
-export async function readMany<V, K>(
+/** `convert` receives bytes that the response may share. */
+export async function readMany<V, K, Result>(
   coding: Coding<V, K>,
   caller: Caller,
   keys: readonly KeyInput<K>[],
   options: GetOptions | undefined,
-): Promise<(KeyValue<V, K> | undefined)[]> {
+  convert: (kv: api.KeyValue | undefined) => Result,
+): Promise<Result[]> {
   if (!Array.isArray(keys)) throw new InvalidUseError(`getMany needs an array of keys, not ${describe(keys)}`);
   const requests = keys.map((key) => getRequest(coding, key, options));
   const chosen = counter(options?.revision, "revision");
-  let kvs: (KeyValue<V, K> | undefined)[] = [];
+  let kvs: Result[] = [];
   let [revision, opsMax, restarts] = [chosen, OPS_MAX, 0];
   let serializable = options?.serializable === true;
   while (kvs.length < requests.length) {
@@ -35,7 +37,7 @@ export async function readMany<V, K>(
       const response = await caller.unary(api.KvService.txn, { compare: [], success, failure: [] }, options, "read");
       if (response.responses.length !== success.length) throw new BadAnswerError("the response does not have a result for each key");
       revision ||= headerOf(response).revision;
-      for (const { responseRange } of response.responses) kvs.push(coding.pairOrNone(responseRange?.kvs[0]));
+      for (const { responseRange } of response.responses) kvs.push(convert(responseRange?.kvs[0]));
     } catch (error) {
       const isPinned = revision !== chosen;
       if (api.isRpcError(error, "too-many-ops") && success.length > 1) opsMax = success.length >> 1;

@@ -11,7 +11,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: "read-ignores-pending-records",
     breaks: "a page is complete while a program without its index writes",
-    edits: [{ file: `${FOLDER}/selection.ts`, from: "added.length === 0 ? keys", to: "true ? keys" }],
+    edits: [{ file: `${FOLDER}/selection.ts`, from: "if (added.length > 0) {", to: "if (false) {" }],
   },
   {
     name: "read-passes-the-backfill",
@@ -22,5 +22,53 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     name: "concurrent-puts-of-a-transaction-overlap",
     breaks: "two puts of one transaction cannot take the same unique key",
     edits: [{ file: "src/client/concurrency/stm-scope.ts", from: "lastCalls.set(this.attempt, result);", to: "" }],
+  },
+  {
+    name: "read-trusts-a-stale-entry",
+    breaks: "a read by index returns only records that match it",
+    edits: [{ file: `${FOLDER}/selection.ts`, from: "if (differing.length === 0)", to: "if (true)" }],
+  },
+  {
+    name: "bound-has-any-type",
+    breaks: "a bound of another type than the index's deletes nothing",
+    edits: [
+      { file: `${FOLDER}/key-range.ts`, from: "utf8Bytes(lower ?? first)", to: "utf8Bytes(lower ?? stem)" },
+      { file: `${FOLDER}/key-range.ts`, from: "return this.isWhole || (", to: "return true || (" },
+    ],
+  },
+  {
+    name: "whole-id-selects-nothing",
+    breaks: "the parts of an ID select its record",
+    edits: [{ file: `${FOLDER}/selection.ts`, from: "exactKey === undefined ||", to: "true ||" }],
+  },
+  {
+    name: "every-backfill-suspends-uniqueness",
+    breaks: "a unique index rejects duplicates during a rebuild, and in a new version",
+    edits: [{ file: `${FOLDER}/unique-keys.ts`, from: "(await this.#wasComplete(index, registered))", to: "false" }],
+  },
+  {
+    name: "claim-ignores-pending-records",
+    breaks: "a unique index rejects a key that a program without it has written",
+    edits: [{ file: `${FOLDER}/unique-keys.ts`, from: "if (ids !== undefined && ids.length > 0) {", to: "if (false) {" }],
+  },
+  {
+    name: "versions-claim-a-key-together",
+    breaks: "two versions of a unique index cannot take the same key concurrently",
+    edits: [{ file: `${FOLDER}/unique-keys.ts`, from: "await this.#excludeRivals(index, state);", to: "" }],
+  },
+  {
+    name: "collections-share-a-lease",
+    breaks: "a role for one collection suffices to update its expiring records",
+    edits: [{ file: `${FOLDER}/record-writes.ts`, from: ", [LEASE_SCOPE]: this.#stored.fullName", to: "" }],
+  },
+  {
+    name: "read-registers-an-index",
+    breaks: "reads of an empty collection leave no keys",
+    edits: [{ file: `${FOLDER}/selection.ts`, from: "if (keys.length > 0) {", to: "{" }],
+  },
+  {
+    name: "console-marks-nothing",
+    breaks: "an index has the records that the console edits or restores",
+    edits: [{ file: "src/base/collection-upkeep.ts", from: "write.value === undefined ? [] : indexes", to: "[]" }],
   },
 ];

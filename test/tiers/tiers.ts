@@ -59,6 +59,7 @@ const FROM_CI = [
   "test/modules/client/retry.test.ts",
   "test/modules/client/schedule.test.ts",
   "test/modules/client/strangers.test.ts",
+  "test/modules/client/collection-rules.test.ts",
   "test/modules/client/time-to-live.test.ts",
   "test/modules/client/watch-connections.test.ts",
   "test/modules/console/collection-page.test.ts",

@@ -107,12 +107,15 @@ export class DuplicateError extends ClientError {
   }
 }
 
-/** A read has waited in vain for the backfill of an index. */
+/**
+ * A read, or the write of a new unique key, has waited in vain for the backfill of an index.
+ * Nothing was written.
+ */
 export class IndexNotReadyError extends ClientError {
   readonly index: string;
 
   constructor({ collection, index }: { collection: string; index: string }, options?: { cause?: unknown }) {
-    const advice = "try again later, or await indexed() with a user who may write the collection";
+    const advice = "try again later, or await indexed() first";
     super(
       "index-not-ready",
       GrpcCode.FailedPrecondition,
@@ -121,5 +124,24 @@ export class IndexNotReadyError extends ClientError {
     );
     this.name = "IndexNotReadyError";
     this.index = index;
+  }
+}
+
+/** Records do not match their entries in an index, so reads by that index would miss records. */
+export class IndexMismatchError extends ClientError {
+  readonly index: string;
+  /** Up to 100 such records. */
+  readonly ids: readonly KeyParts[];
+
+  constructor({ collection, index, ids }: { collection: string; index: string; ids: readonly KeyParts[] }) {
+    const advice = "increase its version if its function or the schema has changed, or call rebuild() after plain puts";
+    super(
+      "index-mismatch",
+      GrpcCode.FailedPrecondition,
+      `the index ${index} of the collection ${collection} does not match its records; ${advice}`,
+    );
+    this.name = "IndexMismatchError";
+    this.index = index;
+    this.ids = ids;
   }
 }

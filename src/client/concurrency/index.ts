@@ -6,6 +6,7 @@ export { Barrier } from "./barrier.ts";
 export { Collection } from "./collection/collection.ts";
 export type {
   BulkResult,
+  CheckedSelection,
   CollectionOptions,
   CollectionTransaction,
   IndexDefinition,
@@ -31,6 +32,7 @@ export {
   BarrierHeldError,
   type Duplicate,
   DuplicateError,
+  IndexMismatchError,
   IndexNotReadyError,
   JobLostError,
   LockLostError,

@@ -83,12 +83,15 @@ export class Attempt<V, K> {
   readonly client: EtcdClient<V, K>;
   readonly isolation: Isolation;
   readonly signal: AbortSignal;
+  readonly isRetry: boolean;
   /** It returns bytes: each call can have its own codec, and a decoded key need not encode the same. */
   readonly #client: EtcdClient<Uint8Array, K | Uint8Array>;
   readonly #coding: Coding<V, K>;
   readonly #reads = new Map<KeyString, Read<V, K>>();
   readonly #writes = new Map<KeyString, Write<V, K>>();
   readonly #ranges: ReadRange<K>[] = [];
+  /** The starts of the ranges that are compared without being read. */
+  readonly #unread = new Set<KeyString>();
   readonly #extraOps: Op<never, never>[] = [];
   /** The revision of the first read, for the isolation levels that read at one revision. */
   #revision = 0;
@@ -97,13 +100,14 @@ export class Attempt<V, K> {
   /** The errors after which the function runs again. */
   readonly #restarts = new Set<unknown>();
 
-  constructor(client: EtcdClient<V, K>, isolation: Isolation, signal: AbortSignal) {
+  constructor(client: EtcdClient<V, K>, isolation: Isolation, signal: AbortSignal, isRetry: boolean) {
     this.client = client;
     const { keys } = client.coding;
     this.#client = client.withValues(bytes).withKeys<K | Uint8Array>({ encode: (key) => keys.encode(key as K), decode: bytes.decode });
     this.#coding = client.coding;
     this.isolation = isolation;
     this.signal = signal;
+    this.isRetry = isRetry;
   }
 
   /** Whether the error only says that the pinned revision is of no use. */
@@ -195,10 +199,6 @@ export class Attempt<V, K> {
     return { stored: read.stored, lifetime: { lease: read.lease } };
   }
 
-  hasWritten(key: KeyInput<K>): boolean {
-    return this.#writes.has(keyStringOf(this.#client.encodeKey(key)));
-  }
-
   /** Reads at the revision of the earlier reads, but adds no conflict check. */
   async peek<Result>(read: (options: { signal: AbortSignal; revision: number }) => Promise<Result>): Promise<Result> {
     try {
@@ -245,6 +245,14 @@ export class Attempt<V, K> {
       else if (isInside(name)) names.add(name);
     }
     return [...names].sort();
+  }
+
+  /** Makes a put into the range after `revision` a conflict, without reading the range. */
+  requireNoPuts(key: KeyInput<K>, end: KeyInput<K>, revision: number): void {
+    this.#throwIfOver();
+    const name = keyStringOf(this.#client.encodeKey(key));
+    if (!this.#unread.has(name)) this.#ranges.push({ key, selection: { end }, revision, length: 0 });
+    this.#unread.add(name);
   }
 
   async revision(key: KeyInput<K>): Promise<number> {

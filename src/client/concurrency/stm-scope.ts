@@ -1,5 +1,5 @@
 /** Lets a recipe read and write its own keys inside an `stm` function. */
-import { bytesOfKey, concatBytes, equalBytes, type KeyString, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { bytesOfKey, concatBytes, equalBytes, type KeyString, keyStringOf, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { bytes } from "../codec.ts";
 import { InvalidUseError } from "../errors.ts";
 import type { RecordClient } from "./records.ts";
@@ -54,8 +54,15 @@ export class StmScope {
     return (await this.attempt.firstKeys(this.#key(prefix), count)).slice(0, count).map((name) => this.#relative(name));
   }
 
-  hasWritten(key: string): boolean {
-    return this.attempt.hasWritten(this.#key(key));
+  /** The keys with the prefix that the transaction itself has put or deleted. */
+  writtenKeys(prefix: string): string[] {
+    const start = keyStringOf(this.attempt.client.encodeKey(this.#key(prefix)));
+    return [...this.attempt.written].filter((name) => name.startsWith(start)).map((name) => this.#relative(name));
+  }
+
+  /** The transaction runs again if a key from `key` up to `end` is put after `revision`. */
+  requireNoPuts(key: string, end: string, revision: number): void {
+    this.attempt.requireNoPuts(this.#key(key), this.#key(end), revision);
   }
 
   put(key: string, value: Uint8Array, lifetime?: WriteOptions): void {

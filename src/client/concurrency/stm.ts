@@ -138,7 +138,7 @@ export async function runUntilCommitted<V, K, T>(
     let footprint: Footprint | undefined;
     for (let attempts = 1; ; attempts += 1) {
       deadline.throwIfOver();
-      const attempt = new Attempt(client, isolation, deadline.signal);
+      const attempt = new Attempt(client, isolation, deadline.signal, attempts > 1);
       let committed: { revision: number } | undefined;
       let value: T | undefined;
       let release: (() => void) | undefined;

@@ -39,14 +39,16 @@ describe("a collection", { timeout: 60_000 }, () => {
     const stored = async (): Promise<string[]> =>
       (await client.range("users/", { prefix: true })).kvs.map(({ key, value }) => `${key} ${value}`);
     const registrations = ["users/indexes/email.1.unique ", "users/indexes/team.1 "];
+    const completed = "users/unique/email/completed ";
     expect(await stored()).toEqual([
       "users/index/email.1.unique/entries/7@x$/!#a7 ",
       "users/index/team.1/entries/web$/#a1_5/!#a7 ",
       ...registrations,
       'users/owned/#a7 {"keys":["email.1.unique/entries/7@x$/!#a7","team.1/entries/web$/#a1_5/!#a7"]}',
       'users/records/#a7 {"id":7,"email":"7@x","team":"web","score":1.5}',
+      completed,
     ]);
-    expect([await oldUsers(client).delete(7), await users.delete(7), await stored()]).toEqual([true, false, registrations]);
+    expect([await oldUsers(client).delete(7), await users.delete(7), await stored()]).toEqual([true, false, [...registrations, completed]]);
     expectTypeOf(users.getBy).parameter(0).toEqualTypeOf<"email">();
     expectTypeOf(users.get).parameter(0).toEqualTypeOf<number>();
   });
@@ -188,7 +190,7 @@ describe("a collection", { timeout: 60_000 }, () => {
     expect([(await users.get(50))?.score, (await users.deleteAll(selection)).count, (await users.deleteAll(selection)).count]).toEqual([
       150, 250, 0,
     ]);
-    expect(await client.count("users/", { prefix: true })).toBe(2 + 4 * 50);
+    expect(await client.count("users/", { prefix: true })).toBe(3 + 4 * 50);
   });
 
   it("ends a record's index keys with its lease, also after an update and a backfill", async () => {
@@ -200,7 +202,7 @@ describe("a collection", { timeout: 60_000 }, () => {
     await users.indexed();
     await users.update(1, (one) => ({ ...one, score: 9 }));
     await client.leases.revoke((await client.get(`${users.prefix}#a1`))?.lease ?? 0n);
-    expect([await client.count("users/", { prefix: true }), idsOf(await users.page({ index: "team" }))]).toEqual([2 + 4, [2]]);
+    expect([await client.count("users/", { prefix: true }), idsOf(await users.page({ index: "team" }))]).toEqual([3 + 4, [2]]);
   });
 
   it("is rebuilt after plain writes, and drops the indexes of other programs", async () => {

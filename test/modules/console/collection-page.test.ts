@@ -93,7 +93,8 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
     await use("#/keys/all/?view=bin", async (page) => {
       await button(page, "Restore all …").click();
       await page.page.getByRole("button", { name: /^Restore \d+ keys$/ }).click();
-      await page.sees(/^✓ 3 keys restored\. Left out \d+ keys of indexes/);
+      // The fourth says that the unique index has been complete, so it stays enforced.
+      await page.sees(/^✓ 4 keys restored\. Left out \d+ keys of indexes/);
       expect(await emails()).toEqual(["2", "3", "9"]);
     });
   });

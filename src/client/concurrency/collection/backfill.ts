@@ -7,34 +7,52 @@ import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
 import { Deadline } from "../../deadline.ts";
 import { isDeadlineExceeded } from "../../errors.ts";
 import { compare, op } from "../../txn.ts";
-import { warnOnce } from "../../warning.ts";
 import { IndexNotReadyError } from "../errors.ts";
 import type { WaitOptions } from "../session.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
 import { Batches } from "./batches.ts";
-import type { Index } from "./layout.ts";
-import { DUPLICATES_MAX, duplicateIn, RecordWrites } from "./record-writes.ts";
-import type { Stored } from "./stored.ts";
+import { endOf, type Index } from "./layout.ts";
+import { RecordWrites } from "./record-writes.ts";
+import { cannotWrite, DUPLICATES_MAX, type Stored } from "./stored.ts";
+import { duplicateIn } from "./unique-keys.ts";
+import type { Verifier } from "./verifier.ts";
 
 const WAIT_MS = 15_000;
+/**
+ * Beside a busy old replica, a run need not end. A waiting call therefore also checks its progress.
+ */
+const POLL_MS = 250;
 
 export class Backfill<T> {
   readonly #stored: Stored<T>;
+  readonly #verifier: Verifier<T>;
   readonly #running = new Map<Index<T>, Promise<void>>();
+  readonly #knownCompleted = new Set<Index<T>>();
   #mayWrite = true;
+  #hasResumed = false;
 
-  constructor(stored: Stored<T>) {
+  constructor(stored: Stored<T>, verifier: Verifier<T>) {
     this.#stored = stored;
+    this.#verifier = verifier;
+  }
+
+  /**
+   * Starts all backfills, or continues those of a crashed process. Call it only if the collection
+   * has records.
+   */
+  resume(): void {
+    if (!this.#hasResumed) for (const index of this.#stored.layout.indexes) this.start(index);
+    this.#hasResumed = true;
   }
 
   /** Completes the index in the background. The next use tries again if that fails. */
-  readonly start = (index: Index<T>): void => {
+  start(index: Index<T>): void {
     if (!this.#mayWrite || this.#running.has(index)) return;
     this.run(index).catch((error: unknown) => {
       if (isRpcError(error, "permission-denied")) this.#mayWrite = false;
-      else if (!this.#stored.client.closed) this.#warn(index, `its backfill has stopped until its next use: ${error}`);
+      else if (!this.#stored.client.closed) this.#stored.warn(index, `its backfill has stopped until its next use: ${error}`);
     });
-  };
+  }
 
   run(index: Index<T>): Promise<void> {
     const running = this.#running.get(index) ?? this.#complete(index).finally(() => this.#running.delete(index));
@@ -42,14 +60,24 @@ export class Backfill<T> {
     return running;
   }
 
-  /** For a read. The backfill continues after its timeout. @throws IndexNotReadyError */
-  async wait(index: Index<T>, { timeoutMs = WAIT_MS, signal }: WaitOptions): Promise<void> {
-    const deadline = new Deadline(this.#stored.client.clock, timeoutMs, signal);
+  /**
+   * Runs the backfill until at most `pendingMax` records lack an entry. False if it cannot write.
+   * The backfill continues after the timeout.
+   * @throws IndexNotReadyError
+   */
+  async wait(index: Index<T>, pendingMax: number, { timeoutMs = WAIT_MS, signal }: WaitOptions): Promise<boolean> {
+    const stored = this.#stored;
+    const deadline = new Deadline(stored.client.clock, timeoutMs, signal);
     try {
-      await deadline.race(this.run(index));
+      const isDone = this.run(index).then(() => true);
+      while (!(await Promise.race([isDone, deadline.pause(POLL_MS)])))
+        if ((await stored.waiting(index, pendingMax, { signal: deadline.signal, revision: 0 })) !== undefined) break;
+      return true;
     } catch (cause) {
-      const isNotReady = isDeadlineExceeded(deadline.error) || isRpcError(cause, "permission-denied");
-      throw isNotReady ? new IndexNotReadyError({ collection: this.#stored.layout.name, index: index.name }, { cause }) : cause;
+      if (cannotWrite(cause)) return false;
+      throw isDeadlineExceeded(deadline.error)
+        ? new IndexNotReadyError({ collection: stored.layout.name, index: index.name }, { cause })
+        : cause;
     } finally {
       deadline.done();
     }
@@ -93,31 +121,46 @@ export class Backfill<T> {
     const batches = new Batches(this.#stored.client, undefined);
     for (let isDone = false; !isDone;) {
       const step = await batches.next((transaction, size) => this.#step(index, transaction, size));
-      if (step.hasDuplicates) this.#warn(index, "several records have the same key; indexed() lists them");
+      if (step.hasDuplicates) this.#stored.warn(index, "several records have the same key; indexed() lists them");
       isDone = step.isDone;
     }
+    await this.#markCompleted(index);
     const { client, triedUpTo } = this.#stored;
     const { keys, revision } = await client.keys(index.skipped, {
       prefix: true,
       limit: 1,
       minModRevision: this.#stored.untriedFrom(index),
     });
-    for (let after: string | undefined = keys.length > 0 ? "" : undefined; after !== undefined;) {
+    if (keys.length === 0) return;
+    for (let after: string | undefined = ""; after !== undefined;) {
       const last: string = after;
       after = await batches.next((transaction, size) => this.#retrySkipped(index, transaction, last, size));
     }
     triedUpTo.set(index, revision);
   }
 
+  /** An index that 0.9.0 has completed lacks the key, so every program checks it once. */
+  async #markCompleted(index: Index<T>): Promise<void> {
+    if (!index.isUnique || this.#knownCompleted.has(index)) return;
+    const { client } = this.#stored;
+    if ((await client.get(index.completed)) === undefined)
+      await client.put(index.completed, EMPTY_BYTES, { retry: "always" }).catch((error) => cannotWrite(error) || Promise.reject(error));
+    this.#knownCompleted.add(index);
+  }
+
+  #writesIn(transaction: AnyTransaction): RecordWrites<T> {
+    return new RecordWrites({ stored: this.#stored, backfill: this, verifier: this.#verifier }, transaction);
+  }
+
   /** Returns the ID after which to continue. */
   async #retrySkipped(index: Index<T>, transaction: AnyTransaction, after: string, size: number): Promise<string | undefined> {
-    const writes = new RecordWrites(this.#stored, transaction, () => undefined);
+    const writes = this.#writesIn(transaction);
     if ((await writes.scope.read(index.registration)).stored === undefined) return undefined;
     const { ids, more } = await this.#idsAfter(writes, index.skipped, after, size);
     for (const id of ids) {
       const { stored } = await writes.current(id);
       if (stored !== undefined && typeof this.#stored.placeOf(index, id, stored) === "object") {
-        this.#warn(index, "it lacks records that the schema rejects; a page of the whole index lists them");
+        this.#stored.warn(index, "it lacks records that the schema rejects; a page of the whole index lists them");
         continue;
       }
       await writes.reindex(index, id);
@@ -127,14 +170,14 @@ export class Backfill<T> {
   }
 
   async #idsAfter({ scope }: RecordWrites<T>, folder: string, after: string, limit: number): Promise<{ ids: string[]; more: boolean }> {
-    const [from, end] = [`${folder}${after}\0`, `${folder.slice(0, -1)}0`];
+    const [from, end] = [`${folder}${after}\0`, endOf(folder)];
     const { keys, more } = await scope.attempt.peek((options) => this.#stored.client.keys(from, { ...options, end, limit }));
     return { ids: keys.map(({ key }) => key.slice(folder.length)), more };
   }
 
   /** It ends once a batch has taken all pending records, because new ones may never stop. */
   async #step(index: Index<T>, transaction: AnyTransaction, size: number): Promise<{ isDone: boolean; hasDuplicates: boolean }> {
-    const writes = new RecordWrites(this.#stored, transaction, () => undefined);
+    const writes = this.#writesIn(transaction);
     const { scope } = writes;
     const [registration, progress] = await Promise.all([scope.read(index.registration), scope.read(index.pending)]);
     if (registration.stored === undefined) {
@@ -154,10 +197,7 @@ export class Backfill<T> {
     if (progress.stored === undefined) return { isDone: !more, hasDuplicates };
     if (more) scope.put(index.pending, utf8Bytes(ids.at(-1) as string));
     else scope.delete(index.pending);
+    if (!more && index.isUnique) scope.put(index.completed, EMPTY_BYTES);
     return { isDone: false, hasDuplicates };
-  }
-
-  #warn(index: Index<T>, problem: string): void {
-    warnOnce("HOLDFAST_INDEX", `index ${index.name} of the collection ${this.#stored.layout.name}: ${problem}`);
   }
 }

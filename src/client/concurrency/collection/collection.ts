@@ -1,23 +1,27 @@
 /** Records with declared indexes. `layout.ts` has their keys and invariants. */
+import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../../client.ts";
 import { bytes } from "../../codec.ts";
 import { Deadline } from "../../deadline.ts";
-import { InvalidUseError } from "../../errors.ts";
+import { isDeadlineExceeded } from "../../errors.ts";
 import { keyPath } from "../../key-path.ts";
 import { CALL_NAMES, FLAG, OptionNames, WAIT_OPTIONS } from "../../option-names.ts";
 import { op } from "../../txn.ts";
+import { IndexNotReadyError } from "../errors.ts";
 import type { WaitOptions } from "../session.ts";
 import { stm, type WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
 import { Backfill } from "./backfill.ts";
-import { Batches } from "./batches.ts";
+import { type BulkWrite, writeSelection } from "./bulk.ts";
+import { requireExplicit } from "./key-range.ts";
 import { Layout, listOf } from "./layout.ts";
-import { duplicateIn, RecordWrites } from "./record-writes.ts";
-import { type Found, Selection } from "./selection.ts";
-import { Stored } from "./stored.ts";
+import { Selection } from "./selection.ts";
+import type { Services } from "./services.ts";
+import { DUPLICATES_MAX, Stored } from "./stored.ts";
 import { RecordTransaction, WRITE_NAMES } from "./transaction.ts";
 import type {
   BulkResult,
+  CheckedSelection,
   CollectionOptions,
   CollectionTransaction,
   IndexDefinitions,
@@ -29,12 +33,13 @@ import type {
   UndecodableRecord,
   UniqueIndex,
 } from "./types.ts";
+import { duplicateIn } from "./unique-keys.ts";
+import { Verifier } from "./verifier.ts";
 
 const SELECTION_NAMES = { index: true, parts: true, from: true, before: true, ...CALL_NAMES } as const;
 const SELECTION_OPTIONS = new OptionNames<RecordSelection>(SELECTION_NAMES);
 const PAGE_OPTIONS = new OptionNames<RecordPageOptions>({ ...SELECTION_NAMES, limit: true, descending: FLAG, cursor: true });
 const WRITE_OPTIONS = new OptionNames<WriteOptions & WaitOptions>({ ...WRITE_NAMES, ...CALL_NAMES });
-const REPORTED_MAX = 100;
 
 /**
  * Records of one type, found by their ID or by indexes. Every write keeps the indexes right, also in
@@ -44,61 +49,68 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   /** The prefix of the records' keys, for watches and views. Each key ends with the `keyPath` of its ID. */
   readonly prefix: string;
   readonly #stored: Stored<T>;
-  readonly #backfill: Backfill<T>;
-  #isUsed = false;
+  readonly #services: Services<T>;
 
   /** Sends no request. @throws InvalidUseError */
   constructor(client: Pick<EtcdClient, "text">, name: string, options: CollectionOptions<T, Id, Indexes>) {
     this.#stored = new Stored(client.text().withValues(bytes), new Layout(name, options));
-    this.#backfill = new Backfill(this.#stored);
+    const verifier = new Verifier(this.#stored);
+    this.#services = { stored: this.#stored, backfill: new Backfill(this.#stored, verifier), verifier };
     this.prefix = this.#stored.layout.records;
   }
 
   /** The collection inside an `stm` function, whose writes commit together. */
   in(transaction: AnyTransaction): CollectionTransaction<T, Id, Indexes> {
-    return new RecordTransaction(this.#used(), this.#backfill, transaction) as CollectionTransaction<T, Id, Indexes>;
+    return new RecordTransaction(this.#services, transaction) as CollectionTransaction<T, Id, Indexes>;
   }
 
   /** @throws UndecodableError */
   async get(id: Id, options?: WaitOptions): Promise<T | undefined> {
     WAIT_OPTIONS.check("get", options);
     const path = keyPath(...listOf(id));
-    const kv = await this.#used().client.get(this.prefix + path, options);
+    const kv = await this.#stored.client.get(this.prefix + path, options);
+    if (kv !== undefined) this.#services.backfill.resume();
     return kv && this.#stored.decode(path, kv.value);
   }
 
   /**
    * Finds a record by a unique index.
-   * @throws IndexNotReadyError, UndecodableError, or DuplicateError if a program without the index
-   * has given the key to several records
+   * @throws IndexNotReadyError, IndexMismatchError, UndecodableError, or DuplicateError if a
+   * program without the index has given the key to several records
    */
   async getBy<Name extends UniqueIndex<Indexes>>(name: Name, key: IndexKey<Indexes[Name]>, options?: WaitOptions): Promise<T | undefined> {
     WAIT_OPTIONS.check("getBy", options);
-    const stored = this.#used();
-    const index = stored.layout.index(name, true);
+    const index = this.#stored.layout.index(name, true);
     const same = index.entriesWith(key as KeyParts);
-    const { kvs } = await new Selection(stored, this.#backfill, index, same).page({ ...options, limit: REPORTED_MAX });
-    if (kvs.length > 1) throw duplicateIn(stored, index, [kvs.map(({ id }) => same + id)]);
-    return kvs[0]?.stored && stored.decode(kvs[0].id, kvs[0].stored);
+    const { kvs } = await Selection.ofKey(this.#services, index, same).page({ ...options, limit: DUPLICATES_MAX });
+    const holders = kvs.filter(({ record, undecodable }) => record !== undefined || undecodable !== undefined);
+    if (holders.length > 1) throw duplicateIn(this.#stored, index, [holders.map(({ id }) => same + id)]);
+    if (holders[0]?.undecodable !== undefined) throw holders[0].undecodable.error;
+    return holders[0]?.record;
   }
 
-  /** Reads one page of an index or of the IDs. Its cursors never leave the selection. @throws IndexNotReadyError, InvalidCursorError */
-  async page(options: RecordPageOptions<keyof Indexes & string> = {}): Promise<RecordPage<T>> {
+  /**
+   * Reads one page of an index or of the IDs. Its cursors never leave the selection.
+   * @throws IndexNotReadyError, IndexMismatchError, InvalidCursorError
+   */
+  async page<const Given extends RecordPageOptions<keyof Indexes & string>>(
+    selection?: CheckedSelection<Given, Id, Indexes, undefined>,
+  ): Promise<RecordPage<T>> {
+    const options: RecordPageOptions = selection === undefined ? {} : selection;
     PAGE_OPTIONS.check("page", options);
-    const stored = this.#used();
-    const { kvs, unplaced, ...place } = await Selection.of(stored, this.#backfill, options).page(options);
-    const [records, undecodable]: [T[], UndecodableRecord[]] = [[], [...unplaced]];
-    for (const { id, stored: value } of kvs) {
-      try {
-        if (value !== undefined) records.push(stored.decode(id, value));
-      } catch (error) {
-        undecodable.push(stored.undecodable(id, error));
-      }
+    const { kvs, unplaced, ...place } = await Selection.of(this.#services, options).page(options);
+    const [records, undecodable]: [T[], UndecodableRecord[]] = [[], [...unplaced.first]];
+    for (const one of kvs) {
+      if (one.record !== undefined) records.push(one.record);
+      if (one.undecodable !== undefined) undecodable.push(one.undecodable);
     }
     return { records, undecodable, ...place };
   }
 
-  /** Creates or replaces a record. Without options it has no TTL. @throws DuplicateError */
+  /**
+   * Creates or replaces a record. Without options it has no TTL.
+   * @throws DuplicateError, IndexNotReadyError
+   */
   put(record: T, options?: WriteOptions & WaitOptions): Promise<void> {
     return this.#write("put", options, (records, lifetime) => records.put(record, lifetime));
   }
@@ -122,7 +134,10 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
    * may miss records that enter the selection meanwhile. Repeat it after a failure, so `change` should
    * be idempotent. If `change` returns undefined, the record stays as it is.
    */
-  updateAll(selection: RecordSelection<keyof Indexes & string>, change: (record: T) => T | undefined): Promise<BulkResult> {
+  updateAll<const Given extends RecordSelection<keyof Indexes & string>>(
+    selection: CheckedSelection<Given, Id, Indexes, never>,
+    change: (record: T) => T | undefined,
+  ): Promise<BulkResult> {
     return this.#inBatches("updateAll", selection, async (writes, id, value) => {
       let record: T;
       try {
@@ -135,28 +150,38 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   }
 
   /** Deletes each record of the selection. It is not atomic, as {@link updateAll}. */
-  deleteAll(selection: RecordSelection<keyof Indexes & string>): Promise<BulkResult> {
+  deleteAll<const Given extends RecordSelection<keyof Indexes & string>>(
+    selection: CheckedSelection<Given, Id, Indexes, never>,
+  ): Promise<BulkResult> {
     return this.#inBatches("deleteAll", selection, (writes, id) => writes.delete(id));
   }
 
   /**
-   * Resolves when all declared indexes are complete. It has no timeout by default.
+   * Resolves when all declared indexes are complete, and every record matches its entries. That
+   * reads all records. It has no timeout by default.
    * @throws DuplicateError if existing records share the key of a unique index
+   * @throws IndexMismatchError after plain puts, or if an index has changed without a new `version`
    */
   indexed(options: WaitOptions = {}): Promise<void> {
+    const { backfill, verifier } = this.#services;
     return this.#within("indexed", options, async (deadline) => {
-      for (const index of this.#used().layout.indexes) {
+      const call = { signal: deadline.signal };
+      for (const index of this.#stored.layout.indexes) {
         // A run that is about to end has not seen the latest writes.
-        await deadline.race(this.#backfill.run(index).then(() => this.#backfill.run(index)));
-        await this.#backfill.requireNoDuplicates(index, { signal: deadline.signal });
+        do await deadline.race(backfill.run(index).then(() => backfill.run(index)));
+        while (!(await verifier.verify(index, call)));
+        await backfill.requireNoDuplicates(index, call);
       }
     });
   }
 
-  /** Fills the declared indexes again, as after plain puts to the records' keys. Their reads wait meanwhile. */
+  /**
+   * Fills the declared indexes again, as after plain puts to the records' keys. Their reads and new
+   * unique keys wait meanwhile.
+   */
   rebuild(options: WaitOptions = {}): Promise<void> {
     return this.#within("rebuild", options, async ({ signal }) => {
-      for (const index of this.#stored.layout.indexes) await this.#backfill.reset(index, { signal });
+      for (const index of this.#stored.layout.indexes) await this.#services.backfill.reset(index, { signal });
       await this.indexed({ signal });
     });
   }
@@ -172,19 +197,15 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
     const others = keys
       .map(({ key }) => key.slice(layout.registrations.length))
       .filter((id) => !layout.indexes.some((index) => index.id === id));
-    for (const id of others)
+    for (const id of others) {
+      const completed = layout.completedOf(layout.registrations + id);
       await client
         .txn()
         .do(op.delete(layout.registrations + id), op.delete(`${layout.indexFolders}${id}/`, { prefix: true }))
+        .do(...(completed === undefined ? [] : [op.put(completed, EMPTY_BYTES)]))
         .commit(options);
+    }
     return others;
-  }
-
-  /** The first use starts the backfills, or continues those of a process that has crashed. */
-  #used(): Stored<T> {
-    if (!this.#isUsed) for (const index of this.#stored.layout.indexes) this.#backfill.start(index);
-    this.#isUsed = true;
-    return this.#stored;
   }
 
   async #write<Result>(
@@ -194,8 +215,22 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   ): Promise<Result> {
     WRITE_OPTIONS.check(call, options);
     const { signal, timeoutMs, lease, ttlSeconds, keepLease } = options ?? {};
-    const run = (transaction: AnyTransaction): Promise<Result> => write(this.in(transaction), { lease, ttlSeconds, keepLease });
-    return (await stm(this.#stored.client, run, { isolation: "serializable", signal, timeoutMs })).value;
+    let notReady: IndexNotReadyError | undefined;
+    const run = async (transaction: AnyTransaction): Promise<Result> => {
+      const records = new RecordTransaction(this.#services, transaction, timeoutMs) as CollectionTransaction<T, Id, Indexes>;
+      try {
+        return await write(records, { lease, ttlSeconds, keepLease });
+      } catch (error) {
+        if (error instanceof IndexNotReadyError) notReady = error;
+        throw error;
+      }
+    };
+    try {
+      return (await stm(this.#stored.client, run, { isolation: "serializable", signal, timeoutMs })).value;
+    } catch (error) {
+      // At its timeout, stm does not say what it was waiting for.
+      throw (isDeadlineExceeded(error) && notReady) || error;
+    }
   }
 
   async #within<Result>(
@@ -215,46 +250,10 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
     }
   }
 
-  async #inBatches(
-    call: string,
-    options: RecordSelection,
-    write: (writes: RecordWrites<T>, id: string, value: Uint8Array) => Promise<boolean | UndecodableRecord>,
-  ): Promise<BulkResult> {
-    if (options === undefined) throw new InvalidUseError(`${call} needs a selection; pass {} for all records`);
-    const run = async ({ signal }: Deadline): Promise<BulkResult> => {
-      const stored = this.#used();
-      const [selection, batches] = [Selection.of(stored, this.#backfill, options), new Batches(stored.client, signal)];
-      const undecodable = new Map<string, UndecodableRecord>();
-      // An update can move its record ahead in the index.
-      const written = new Set<string>();
-      let count = 0;
-      const writeAll = async (found: readonly Found[], transaction: AnyTransaction): Promise<(boolean | UndecodableRecord)[]> => {
-        const writes = new RecordWrites(stored, transaction, this.#backfill.start);
-        const outcomes: (boolean | UndecodableRecord)[] = [];
-        for (const [at, { stored: value }] of (await Promise.all(found.map(({ id }) => writes.current(id)))).entries()) {
-          const { id } = found[at] as Found;
-          outcomes.push(value !== undefined && selection.stillHas(id, value) && (await write(writes, id, value)));
-        }
-        return outcomes;
-      };
-      for (let cursor: string | undefined = ""; cursor !== undefined;) {
-        const page = await selection.page({ cursor, signal, timeoutMs: options.timeoutMs });
-        const outcomes: (boolean | UndecodableRecord)[] = [];
-        const left = page.kvs.filter(({ id }) => !written.has(id));
-        while (outcomes.length < left.length)
-          outcomes.push(
-            ...(await batches.next((transaction, size) => writeAll(left.slice(outcomes.length, outcomes.length + size), transaction))),
-          );
-        for (const [at, outcome] of [...outcomes, ...page.unplaced].entries()) {
-          if (typeof outcome === "object" && undecodable.size < REPORTED_MAX) undecodable.set(outcome.key, outcome);
-          if (outcome !== true) continue;
-          count += 1;
-          if (selection.index !== undefined && call === "updateAll") written.add((left[at] as Found).id);
-        }
-        cursor = page.next;
-      }
-      return { count, undecodable: [...undecodable.values()] };
-    };
+  async #inBatches(call: string, options: RecordSelection, write: BulkWrite<T>): Promise<BulkResult> {
+    requireExplicit(call, options);
+    const run = ({ signal }: Deadline): Promise<BulkResult> =>
+      writeSelection(this.#services, Selection.of(this.#services, options), write, { signal, timeoutMs: options.timeoutMs });
     return this.#within(call, options, run, SELECTION_OPTIONS);
   }
 }

@@ -9,8 +9,17 @@
  *     index/<index>/pending/<id>         a program without the index has written the record
  *     index/<index>/skipped/<id>         the record could not be decoded
  *     index/<index>/duplicates/<parts>   a unique index may have several such entries
+ *     unique/<name>/completed            a version of this unique index has been complete
+ *     unique/<name>/guard                writes of new unique keys conflict with each other
  *
- * Invariants:
+ * A collection keeps five rules. The named files state how.
+ * - A record reads back as it was validated (`validation.ts`).
+ * - A selection means what it says, or is rejected (`key-range.ts`, `bulk.ts`).
+ * - A read by index returns only records that match it (`selection.ts`, `verifier.ts`).
+ * - A program that declares a unique index never stores a duplicate (`unique-keys.ts`).
+ * - It works from any replica and for any tenant (`stm.ts`, `selection.ts`, `record-writes.ts`).
+ *
+ * Invariants of the keys:
  * 1. For each registered index, a record that the backfill has passed owns exactly one of: its right
  *    entry, a `pending` key, a `skipped` key, or nothing if the index leaves it out.
  * 2. A write replaces the record and all that it owns in one transaction, on one lease. It needs
@@ -22,6 +31,7 @@ import { InvalidUseError } from "../../errors.ts";
 import { type KeyPart, keyPath } from "../../key-path.ts";
 import { checkValue, FLAG, OptionNames, shown, type Values } from "../../option-names.ts";
 import { isStandardSchema } from "../../schema.ts";
+import { decodeRecord } from "../records.ts";
 import type { CollectionOptions, IndexDefinition, IndexDefinitions, KeyParts } from "./types.ts";
 
 const NAME: Values = {
@@ -37,6 +47,11 @@ const END_OF_PARTS = "!";
 
 export function listOf(parts: KeyParts): readonly KeyPart[] {
   return Array.isArray(parts) ? parts : [parts as KeyPart];
+}
+
+/** The first key after all that begin with `prefix`, whose last character is a separator. */
+export function endOf(prefix: string): string {
+  return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
 }
 
 /** The inverse of `keyPath(...listOf(parts))`. A key that a plain put has written stays as it is. */
@@ -60,6 +75,9 @@ export class Index<T> {
   readonly pending: string;
   readonly skipped: string;
   readonly duplicates: string;
+  /** These two belong to all unique versions of the index, and outlast them. */
+  readonly completed: string;
+  readonly guard: string;
   readonly #definition: IndexDefinition<T>;
 
   constructor(layout: Layout<T>, name: string, definition: IndexDefinition<T>) {
@@ -76,6 +94,8 @@ export class Index<T> {
     this.pending = layout.pendingOf(this.id);
     this.skipped = `${this.folder}skipped/`;
     this.duplicates = `${this.folder}duplicates/`;
+    this.completed = layout.uniqueKeyOf(name, "completed");
+    this.guard = layout.uniqueKeyOf(name, "guard");
   }
 
   /** The prefix of the entries with exactly these parts. */
@@ -143,6 +163,22 @@ export class Layout<T> {
 
   pendingOf(indexId: string): string {
     return `${this.indexFolders}${indexId}/pending/`;
+  }
+
+  uniqueKeyOf(indexName: string, key: "completed" | "guard"): string {
+    return `${this.name}/unique/${indexName}/${key}`;
+  }
+
+  /** The `completed` key of a registered index. Undefined unless it is unique. */
+  completedOf(registration: string): string | undefined {
+    const [indexName = "", , unique] = registration.slice(this.registrations.length).split(".");
+    return unique && this.uniqueKeyOf(indexName, "completed");
+  }
+
+  /** Decodes the value of an `owned` key. */
+  ownedKeys(stored: Uint8Array | undefined): string[] {
+    const keys = stored && decodeRecord<{ keys: unknown }>(stored).keys;
+    return Array.isArray(keys) ? keys.map((key) => this.indexFolders + key) : [];
   }
 
   /** @throws InvalidUseError */

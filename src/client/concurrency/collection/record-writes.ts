@@ -1,20 +1,24 @@
-/** Writes records with their index keys in one `stm` attempt. `layout.ts` states the invariants. */
+/**
+ * Writes records with their index keys in one `stm` attempt. `layout.ts` states their invariants.
+ *
+ * Invariant: a lease for `ttlSeconds` holds keys of one collection only. An update attaches keys to
+ * the record's lease, which needs the permission to write all keys of that lease.
+ */
 import { rpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import { InvalidUseError } from "../../errors.ts";
 import { leaseId } from "../../ids.ts";
+import { LEASE_SCOPE } from "../../time-to-live.ts";
 import { rejectWriteBack, rewrite } from "../../validation.ts";
-import { DuplicateError } from "../errors.ts";
-import { decodeRecord, encodeRecord } from "../records.ts";
+import { encodeRecord } from "../records.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { StoredEntry } from "../stm-attempt.ts";
 import { type AnyTransaction, StmScope } from "../stm-scope.ts";
 import { rejectChangedKeys } from "./changed-keys.ts";
-import { type Index, partsIn } from "./layout.ts";
-import { PENDING_MAX, type Stored } from "./stored.ts";
-
-/** So many records with one key are reported. */
-export const DUPLICATES_MAX = 100;
+import type { Index } from "./layout.ts";
+import type { Services } from "./services.ts";
+import type { Stored } from "./stored.ts";
+import { UniqueKeys } from "./unique-keys.ts";
 
 /** The stored records that a transaction has returned. Each attempt has its own byte arrays. */
 export const returned = new WeakSet<Uint8Array>();
@@ -23,37 +27,28 @@ interface Current extends StoredEntry {
   readonly owned: readonly string[];
 }
 
-export function duplicateIn<T>({ layout }: Stored<T>, index: Index<T>, groups: readonly (readonly string[])[]): DuplicateError {
-  const duplicates = groups.map((entries) => ({
-    key: partsIn(
-      index
-        .split(entries[0] as string)[0]
-        .slice(index.entries.length)
-        .replace(/(?<=[^/])\$\/!$|\/!$/, ""),
-    ),
-    ids: entries.map((entry) => partsIn(index.split(entry)[1])),
-  }));
-  return new DuplicateError({ collection: layout.name, index: index.name, duplicates });
-}
-
 export class RecordWrites<T> {
   readonly scope: StmScope;
+  readonly unique: UniqueKeys<T>;
+  readonly #services: Services<T>;
   readonly #stored: Stored<T>;
-  readonly #onPending: (index: Index<T>) => void;
   #registered: Promise<string[]> | undefined;
 
-  /** Calls must not overlap, or two could take the same unique key. */
-  constructor(stored: Stored<T>, transaction: AnyTransaction, onPending: (index: Index<T>) => void) {
-    this.scope = new StmScope(transaction, stored.client);
-    this.#stored = stored;
-    this.#onPending = onPending;
+  /**
+   * Calls must not overlap, or two could take the same unique key. `timeoutMs` limits a wait for a
+   * backfill.
+   */
+  constructor(services: Services<T>, transaction: AnyTransaction, timeoutMs?: number) {
+    this.scope = new StmScope(transaction, services.stored.client);
+    this.unique = new UniqueKeys(services, this.scope, timeoutMs);
+    this.#services = services;
+    this.#stored = services.stored;
   }
 
   async current(id: string): Promise<Current> {
     const { layout } = this.#stored;
     const [record, owned] = await Promise.all([this.scope.read(layout.records + id), this.scope.read(layout.owned + id)]);
-    const keys = owned.stored && decodeRecord<{ keys: unknown }>(owned.stored).keys;
-    return { ...record, owned: Array.isArray(keys) ? keys.map((key) => layout.indexFolders + key) : [] };
+    return { ...record, owned: layout.ownedKeys(owned.stored) };
   }
 
   /** Returns the record as a read would. */
@@ -87,18 +82,31 @@ export class RecordWrites<T> {
     if (options?.keepLease === true && current.stored === undefined) throw rpcError("key-not-found");
     if (expectedId === undefined && current.stored && returned.has(current.stored)) rejectWriteBack(layout.codec, [current.stored, stored]);
     const kept = current.stored === undefined ? [] : current.owned;
-    const isNew = (entry: string | undefined): entry is string => entry !== undefined && !kept.includes(entry);
-    await Promise.all(layout.indexes.map((index, at) => index.isUnique && isNew(entries[at]) && this.#requireUnique(index, entries[at])));
+    const { backfill } = this.#services;
+    backfill.resume();
+    // Another program may have dropped it, or the first write may have failed to register it.
+    for (const index of layout.indexes) if (!registered.includes(index.registration)) backfill.start(index);
 
-    // Another program may have dropped it, or the first use may have failed to register it.
-    for (const index of layout.indexes) if (!registered.includes(index.registration)) this.#onPending(index);
+    const unique = layout.indexes
+      .map((index, at) => ({ index, entry: entries[at] ?? "" }))
+      .filter(({ index, entry }) => index.isUnique && entry);
+    const claimed = unique.filter(({ index, entry }) => !current.stored || this.#stored.placeOf(index, id, current.stored) !== entry);
+    if (claimed.length > 0) await Promise.all(claimed.map(({ index, entry }) => this.unique.claim(index, entry, registered)));
+
     const unknown = registered.filter((key) => !layout.indexes.some(({ registration }) => registration === key));
     const pending = unknown.map((key) => layout.pendingOf(key.slice(layout.registrations.length)) + id);
-    const lifetime = options?.keepLease === true ? current.lifetime : { lease: options?.lease, ttlSeconds: options?.ttlSeconds };
+    const { lease, ttlSeconds, keepLease } = options ?? {};
+    const given = ttlSeconds === undefined ? { lease } : { ttlSeconds, [LEASE_SCOPE]: this.#stored.fullName };
+    const lifetime: WriteOptions = keepLease === true ? current.lifetime : given;
     const hasSameLease =
       (lifetime.ttlSeconds ?? current.lifetime.ttlSeconds) === undefined && leaseId(lifetime.lease) === leaseId(current.lifetime.lease);
     this.scope.put(layout.records + id, stored, lifetime);
-    this.#own(id, { ...current, lifetime }, [...entries.filter((entry) => entry !== undefined), ...pending], hasSameLease ? kept : []);
+    // A claim rewrites the pending marks, so that it conflicts with one in another version of the
+    // index.
+    const unchanged = hasSameLease ? kept.filter((key) => claimed.length === 0 || !pending.includes(key)) : [];
+    this.#own(id, { ...current, lifetime }, [...entries.filter((entry) => entry !== undefined), ...pending], unchanged);
+    // The record had this key before, but no entry, so this write does the work of the backfill.
+    for (const one of unique) if (!claimed.includes(one) && !kept.includes(one.entry)) await this.#markIfDuplicate(one.index, one.entry);
     return record;
   }
 
@@ -117,8 +125,11 @@ export class RecordWrites<T> {
     if (typeof place === "object") place = current.owned.find((key) => key.startsWith(index.entries)) ?? place;
     const others = current.stored === undefined ? [] : current.owned.filter((key) => !key.startsWith(index.folder));
     this.#own(id, current, place === undefined ? others : [...others, typeof place === "string" ? place : index.skipped + id], others);
-    if (!index.isUnique || typeof place !== "string") return false;
-    const [same] = index.split(place);
+    return index.isUnique && typeof place === "string" && this.#markIfDuplicate(index, place);
+  }
+
+  async #markIfDuplicate(index: Index<T>, entry: string): Promise<boolean> {
+    const [same] = index.split(entry);
     if ((await this.scope.firstKeys(same, 2)).length === 1) return false;
     this.scope.put(index.duplicates + same.slice(index.entries.length), EMPTY_BYTES);
     return true;
@@ -133,26 +144,5 @@ export class RecordWrites<T> {
     for (const key of added) this.scope.put(key, EMPTY_BYTES, lifetime);
     if (keys.length === 0) this.scope.delete(layout.owned + id);
     else this.scope.put(layout.owned + id, encodeRecord({ keys: keys.map((key) => key.slice(layout.indexFolders.length)) }), lifetime);
-  }
-
-  /**
-   * Pending records are checked without conflict detection. A program without the index could just
-   * as well write its duplicate after this commit, and any other write of one adds an entry.
-   */
-  async #requireUnique(index: Index<T>, entry: string): Promise<void> {
-    const { layout } = this.#stored;
-    const { attempt } = this.scope;
-    const [same, id] = index.split(entry);
-    const [entries, waiting] = await Promise.all([
-      this.scope.firstKeys(same, DUPLICATES_MAX),
-      attempt.peek((options) => this.#stored.waiting(index, PENDING_MAX, options)),
-    ]);
-    if (waiting?.length !== 0) this.#onPending(index);
-    const ids = waiting?.filter((other) => !this.scope.hasWritten(layout.records + other)) ?? [];
-    const places = await attempt.peek((options) => this.#stored.places(index, ids, options));
-    const taken = [...entries, ...places].filter(
-      (place): place is string => typeof place === "string" && place.startsWith(same) && place !== same + id,
-    );
-    if (taken.length > 0) throw duplicateIn(this.#stored, index, [[...taken, entry]]);
   }
 }

@@ -1,153 +1,250 @@
 /**
  * Reads a range of a collection's IDs or of an index, at one revision.
  *
- * Invariant: a result has every decodable record of its range. The read of an index therefore also
- * places the pending and newly skipped records, and waits if the backfill runs or there are too many.
+ * Invariants:
+ * 1. A result has every decodable record of its range. The read of an index therefore also places
+ *    the pending and newly skipped records, and waits if the backfill runs or there are too many.
+ * 2. A read by index returns only records that match it. Each is compared with its entry.
+ * 3. A read needs no write. It registers no index of an empty collection, and scans the records if
+ *    the backfill cannot write.
  */
-import { isRpcError, RangeRequest, SortOrder } from "../../../api/index.ts";
-import { compareBytes, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
-import { prefixEnd } from "../../coding.ts";
-import { type CursorPage, narrow, readCursorPage } from "../../cursor-page.ts";
-import { InvalidUseError } from "../../errors.ts";
-import { keyPath } from "../../key-path.ts";
+import { isRpcError, type RangeRequest, rpcError, SortOrder } from "../../../api/index.ts";
+import { compareBytes, utf8Bytes } from "../../../base/bytes/bytes.ts";
+import { type CursorPage, readCursorPage } from "../../cursor-page.ts";
 import { op } from "../../txn.ts";
 import type { WaitOptions } from "../session.ts";
-import type { Backfill } from "./backfill.ts";
-import { type Index, listOf } from "./layout.ts";
-import { type Stored, waitingIds } from "./stored.ts";
+import { isWithin, KeyRange } from "./key-range.ts";
+import type { Index } from "./layout.ts";
+import type { Services } from "./services.ts";
+import { despiteCompaction, PENDING_MAX, type ReadOptions, waitingIds } from "./stored.ts";
 import type { RecordPageOptions, RecordSelection, UndecodableRecord } from "./types.ts";
 
 const SKIPPED_MAX = 10;
-/** A compaction can overtake the revision of the first request. */
-const RESTARTS_MAX = 3;
+const PASSES_MAX = 3;
 
-export interface Found {
+/** It has neither `record` nor `undecodable` if a plain put or delete has left its entry behind. */
+export interface Found<T> {
   /** The key that a cursor refers to: the entry, or the record's own. */
   readonly key: Uint8Array;
   readonly id: string;
-  /** Undefined if a plain delete has left the entry behind. */
-  readonly stored: Uint8Array | undefined;
+  readonly record?: T;
+  readonly undecodable?: UndecodableRecord;
 }
 
-interface Batch {
-  readonly kvs: Found[];
+/** The records that the index could not place. Any of them may belong to the selection. */
+interface Unplaced {
+  readonly count: number;
+  /** Empty unless the whole index is selected: they may belong to another tenant. */
+  readonly first: readonly UndecodableRecord[];
+}
+
+interface Batch<T> {
+  readonly kvs: Found<T>[];
   readonly more: boolean;
   readonly revision: number;
-  readonly unplaced: readonly UndecodableRecord[];
+  readonly unplaced: Unplaced;
 }
+
+interface Entry {
+  readonly text: string;
+  readonly key: Uint8Array;
+}
+
+/** The first entries of a range, and the places of the records that have none. */
+interface Candidates {
+  readonly entries: readonly string[];
+  readonly more: boolean;
+  readonly places: readonly (string | UndecodableRecord)[];
+  readonly unplacedCount: number;
+  readonly revision: number;
+}
+
+export type SelectedPage<T> = CursorPage<Found<T>> & Pick<Batch<T>, "unplaced">;
+
+const NONE_UNPLACED: Unplaced = { count: 0, first: [] };
 
 export class Selection<T> {
   readonly index: Index<T> | undefined;
-  readonly #stored: Stored<T>;
-  readonly #backfill: Backfill<T>;
-  readonly #stem: Uint8Array;
-  readonly #range: RangeRequest;
-  /** Only then are unplaced records reported: they may belong to another tenant. */
-  readonly #isWhole: boolean;
+  readonly #services: Services<T>;
+  readonly #range: KeyRange;
+  /** False for a lookup, which has no bounds and reports no unplaced records. */
+  readonly #isRange: boolean;
 
-  /** `stem` is the prefix of all selected keys. */
-  constructor(stored: Stored<T>, backfill: Backfill<T>, index: Index<T> | undefined, stem: string, { from, before }: RecordSelection = {}) {
+  private constructor(services: Services<T>, index: Index<T> | undefined, range: KeyRange, isRange: boolean) {
     this.index = index;
-    this.#stored = stored;
-    this.#backfill = backfill;
-    this.#stem = utf8Bytes(stem);
-    this.#isWhole = stem === index?.entries && from === undefined && before === undefined;
-    this.#range = RangeRequest.create({ key: this.#stem, rangeEnd: prefixEnd(this.#stem) });
-    if (from !== undefined) narrow(this.#range, { boundary: utf8Bytes(stem + keyPath(...listOf(from))), isUp: true });
-    if (before !== undefined) narrow(this.#range, { boundary: utf8Bytes(stem + keyPath(...listOf(before))), isUp: false });
+    this.#services = services;
+    this.#range = range;
+    this.#isRange = isRange;
   }
 
-  static of<T>(stored: Stored<T>, backfill: Backfill<T>, selection: RecordSelection): Selection<T> {
-    const { parts = [] } = selection;
-    if (!Array.isArray(parts)) throw new InvalidUseError("parts must be an array, such as [tenant]");
-    const index = selection.index === undefined ? undefined : stored.layout.index(selection.index);
-    return new Selection(stored, backfill, index, (index?.entries ?? stored.layout.records) + keyPath.prefix(...parts), selection);
+  static of<T>(services: Services<T>, selection: RecordSelection): Selection<T> {
+    const { layout } = services.stored;
+    const index = selection.index === undefined ? undefined : layout.index(selection.index);
+    return new Selection(services, index, new KeyRange(index?.entries ?? layout.records, selection), true);
+  }
+
+  /** `same` is the prefix of one key's entries. */
+  static ofKey<T>(services: Services<T>, index: Index<T>, same: string): Selection<T> {
+    return new Selection(services, index, new KeyRange(same, {}), false);
   }
 
   /** Whether a record that was found is still in the range. An undecodable one keeps its place. */
   stillHas(id: string, stored: Uint8Array): boolean {
-    const place = this.index && (this.#stored.placeOf(this.index, id, stored) ?? "");
-    return typeof place !== "string" || isWithin(this.#range, utf8Bytes(place));
+    const place = this.index && (this.#services.stored.placeOf(this.index, id, stored) ?? "");
+    return typeof place !== "string" || isWithin(this.#range.request, utf8Bytes(place));
   }
 
-  async page(options: RecordPageOptions): Promise<CursorPage<Found> & Pick<Batch, "unplaced">> {
-    const { signal, timeoutMs } = options;
-    let unplaced: Batch["unplaced"] = [];
-    const page = await readCursorPage({ ...this.#range }, this.#stem, options, async (request) => {
-      const batch = await this.#read(request, { signal, timeoutMs });
+  /** Reads an index at `revision` if that is still possible. */
+  async page(options: RecordPageOptions, revision = 0): Promise<SelectedPage<T>> {
+    const { index } = this;
+    const call = { signal: options.signal, timeoutMs: options.timeoutMs };
+    let unplaced = NONE_UNPLACED;
+    const {
+      kvs,
+      next,
+      previous,
+      revision: readAt,
+    } = await readCursorPage({ ...this.#range.request }, this.#range.stem, options, async (request) => {
+      const batch = await (index === undefined
+        ? this.#readIds(request, call)
+        : despiteCompaction((isFirst) => this.#readIndex(index, request, call, isFirst ? revision : 0)));
       unplaced = batch.unplaced;
       return batch;
     });
-    return { ...page, unplaced };
+    if (this.#isRange && !this.#range.isProvenBy(kvs)) await this.#range.requireTypes(this.#services.stored, kvs, call);
+    return { kvs, next, previous, revision: readAt, unplaced };
   }
 
-  async #read(request: RangeRequest, options: WaitOptions): Promise<Batch> {
-    const { index } = this;
-    const { client, layout } = this.#stored;
-    if (index === undefined) {
-      const { kvs, more, revision } = await client.range(request.key, { ...options, ...rangeOptionsOf(request) });
-      const found = kvs.map(({ key, value }) => ({ key: utf8Bytes(key), id: key.slice(layout.records.length), stored: value }));
-      return { kvs: found, more, revision, unplaced: [] };
-    }
-    for (let restarts = 0; ;) {
-      try {
-        const batch = await this.#readIndex(index, request, options);
-        if (batch !== undefined) return batch;
-        await this.#backfill.wait(index, options);
-      } catch (error) {
-        if (!isRpcError(error, "compacted") || restarts++ === RESTARTS_MAX) throw error;
+  /**
+   * Yields each record that stays in the selection, at least once. An update can move a record
+   * behind the cursor of an index, so the pages share one revision. If that is compacted, another
+   * pass follows.
+   */
+  async *pages(options: WaitOptions): AsyncGenerator<SelectedPage<T>> {
+    for (let pass = 0; pass < PASSES_MAX; pass++) {
+      let page = await this.page(options);
+      let isOneRevision = true;
+      for (yield page; page.next !== undefined; yield page) {
+        const { next, revision } = page;
+        page = await this.page({ ...options, cursor: next }, revision);
+        isOneRevision &&= page.revision === revision;
       }
+      if (isOneRevision || this.index === undefined) return;
     }
+    throw rpcError("compacted");
+  }
+
+  async #readIds(request: RangeRequest, options: WaitOptions): Promise<Batch<T>> {
+    const { stored, backfill } = this.#services;
+    const { stem, exactKey } = this.#range;
+    const read = (from: string | Uint8Array) => stored.client.range(from, { ...options, ...rangeOptionsOf(request, 0) });
+    const { kvs, more, revision } = await (exactKey === undefined || compareBytes(request.key, stem) !== 0
+      ? read(request.key)
+      : // A role may cover only the keys below the stem.
+        read(exactKey).catch((error) => (isRpcError(error, "permission-denied") ? read(stem) : Promise.reject(error))));
+    if (kvs.length > 0) backfill.resume();
+    const found = kvs.map((kv): Found<T> => {
+      // A cursor cannot refer to a key before the stem, so the stem stands for the exact key.
+      const [key, id] = [kv.key === exactKey ? stem : utf8Bytes(kv.key), kv.key.slice(stored.layout.records.length)];
+      try {
+        return { key, id, record: stored.decode(id, kv.value) };
+      } catch (error) {
+        return { key, id, undecodable: stored.undecodable(id, error) };
+      }
+    });
+    return { kvs: found, more, revision, unplaced: NONE_UNPLACED };
+  }
+
+  async #readIndex(index: Index<T>, request: RangeRequest, options: WaitOptions, pinned: number): Promise<Batch<T>> {
+    let candidates = await this.#fromEntries(index, request, options, pinned);
+    while (candidates === undefined)
+      candidates = (await this.#withoutEntries(index, request, options)) ?? (await this.#fromEntries(index, request, options, 0));
+    const { places, revision } = candidates;
+    const added = places.filter((place): place is string => typeof place === "string" && isWithin(request, utf8Bytes(place)));
+    let entries = candidates.entries.map(entryOf);
+    if (added.length > 0) {
+      const direction = request.sortOrder === SortOrder.DESCEND ? -1 : 1;
+      entries = [...new Set([...candidates.entries, ...added])].map(entryOf).sort((a, b) => direction * compareBytes(a.key, b.key));
+    }
+    const at = { signal: options.signal, timeoutMs: options.timeoutMs, revision };
+    const kvs = await this.#records(index, entries.slice(0, request.limit), added, at);
+    const first = this.#range.isWhole ? places.filter((place) => typeof place !== "string").slice(0, SKIPPED_MAX) : [];
+    return { kvs, more: candidates.more || entries.length > kvs.length, revision, unplaced: { count: candidates.unplacedCount, first } };
   }
 
   /** Undefined if the index is incomplete. */
-  async #readIndex(index: Index<T>, request: RangeRequest, options: WaitOptions): Promise<Batch | undefined> {
-    const stored = this.#stored;
-    const { results, revision } = await stored.client
+  async #fromEntries(index: Index<T>, request: RangeRequest, options: WaitOptions, pinned: number): Promise<Candidates | undefined> {
+    const { stored, backfill, verifier } = this.#services;
+    const read = await stored.client
       .txn()
       .do(
-        op.get(index.registration),
-        op.range(request.key, rangeOptionsOf(request)),
-        op.range(index.skipped, { prefix: true, limit: SKIPPED_MAX }),
-        ...stored.waitingOps(index),
+        op.get(index.registration, { revision: pinned }),
+        op.range(request.key, rangeOptionsOf(request, pinned)),
+        ...stored.waitingOps(index, PENDING_MAX, pinned),
+        ...(this.#isRange ? [op.range(index.skipped, { prefix: true, limit: SKIPPED_MAX, revision: pinned })] : []),
       )
       .commit(options);
-    const [registration, entries, skipped, ...waiting] = results;
-    const ids = registration && waitingIds(index, waiting);
-    if (ids === undefined || skipped === undefined || entries === undefined) return undefined;
-    if (ids.length > 0) this.#backfill.start(index);
+    const [registration, entries, pending, untried, skipped] = read.results;
+    const ids = registration && waitingIds(index, [pending, untried]);
+    if (ids === undefined || entries === undefined) return undefined;
+    if (entries.kvs.length > 0) backfill.resume();
+    if (ids.length > 0) backfill.start(index);
+    if (!verifier.isSampled(index)) await verifier.sample(index, options);
 
-    const at = { ...options, revision };
-    const reported = this.#isWhole ? skipped.kvs.map(({ key }) => key.slice(index.skipped.length)) : [];
-    const places = await stored.places(index, [...new Set([...ids, ...reported])], at);
-    const unplaced = this.#isWhole ? places.filter((place) => typeof place !== "string").slice(0, SKIPPED_MAX) : [];
-    const keys = entries.kvs.map(({ key }) => utf8Bytes(key));
-    const added = places.flatMap((place) => (typeof place === "string" ? utf8Bytes(place) : [])).filter((key) => isWithin(request, key));
-    const direction = request.sortOrder === SortOrder.DESCEND ? -1 : 1;
-    const merged = added.length === 0 ? keys : [...keys, ...added].sort((a, b) => direction * compareBytes(a, b));
-    const found = merged.slice(0, request.limit).map((key) => ({ key, id: index.split(utf8Text(key))[1] }));
-    const values = await stored.values(
-      found.map(({ id }) => id),
-      at,
-    );
-    return {
-      kvs: found.map((one, n) => ({ ...one, stored: values[n] })),
-      more: entries.more || merged.length > found.length,
-      revision,
-      unplaced,
-    };
+    const revision = pinned || read.revision;
+    const reported = this.#range.isWhole ? (skipped?.kvs ?? []).map(({ key }) => key.slice(index.skipped.length)) : [];
+    const placesOf = (some: readonly string[]) => stored.places(index, some, { ...options, revision });
+    const waiting = ids.length === 0 ? [] : await placesOf(ids);
+    const places = reported.length === 0 ? waiting : [...waiting, ...(await placesOf(reported.filter((id) => !ids.includes(id))))];
+    const unplacedCount = (skipped?.count ?? 0) - (untried?.kvs.length ?? 0) + waiting.filter((place) => typeof place !== "string").length;
+    return { entries: entries.kvs.map(({ key }) => key), more: entries.more, places, unplacedCount, revision };
+  }
+
+  /** For an incomplete index. Undefined once the backfill has caught up. */
+  async #withoutEntries(index: Index<T>, request: RangeRequest, options: WaitOptions): Promise<Candidates | undefined> {
+    const { stored, backfill } = this.#services;
+    let { keys, revision } = await stored.client.keys(stored.layout.records, { ...options, prefix: true, limit: 1 });
+    let places: Candidates["places"] = [];
+    if (keys.length > 0) {
+      if (await backfill.wait(index, PENDING_MAX, options)) return undefined;
+      ({ places, revision } = await stored.scan(index, (entry) => isWithin(request, utf8Bytes(entry)), { ...options, revision: 0 }));
+    }
+    return { entries: [], more: false, places, unplacedCount: places.filter((place) => typeof place !== "string").length, revision };
+  }
+
+  /** `computed` are the entries that this read has derived from their records. */
+  async #records(index: Index<T>, entries: readonly Entry[], computed: readonly string[], options: ReadOptions): Promise<Found<T>[]> {
+    const { stored, verifier } = this.#services;
+    const ids = entries.map(({ text }) => index.split(text)[1]);
+    const values = await stored.values(ids, options);
+    const differing: string[] = [];
+    const found = entries.map(({ text, key }, at): Found<T> => {
+      const [id, value] = [ids[at] as string, values[at]];
+      if (value === undefined) return { key, id };
+      try {
+        const record = stored.decode(id, value);
+        if (index.entryOf(record, id) !== text && !computed.includes(text)) differing.push(text);
+        return { key, id, record };
+      } catch (error) {
+        return { key, id, undecodable: stored.undecodable(id, error) };
+      }
+    });
+    if (differing.length === 0) return found;
+    const stale = await verifier.staleAmong(index, differing, options);
+    return found.map((one, at) => (stale.includes((entries[at] as Entry).text) ? { key: one.key, id: one.id } : one));
   }
 }
 
-function rangeOptionsOf({ rangeEnd, limit, countOnly, sortOrder }: RangeRequest) {
+function entryOf(text: string): Entry {
+  return { text, key: utf8Bytes(text) };
+}
+
+function rangeOptionsOf({ rangeEnd, limit, countOnly, sortOrder }: RangeRequest, revision: number) {
   return {
+    revision,
     end: rangeEnd,
     limit,
     countOnly,
     sort: sortOrder === SortOrder.DESCEND ? ({ by: "key", order: "descending" } as const) : undefined,
   };
-}
-
-function isWithin({ key: from, rangeEnd, countOnly }: RangeRequest, key: Uint8Array): boolean {
-  return !countOnly && compareBytes(key, from) >= 0 && compareBytes(key, rangeEnd) < 0;
 }

@@ -1,15 +1,23 @@
 /** Reads a collection's stored records, outside of transactions. */
-import { utf8Bytes } from "../../../base/bytes/bytes.ts";
+import { isRpcError } from "../../../api/index.ts";
+import { keyStringOf, utf8Bytes } from "../../../base/bytes/bytes.ts";
+import { EtcdError } from "../../../base/errors.ts";
 import { decoderOf } from "../../codec.ts";
 import type { CallOptions } from "../../deadline.ts";
 import { UndecodableError } from "../../errors.ts";
+import { readMany } from "../../many-keys.ts";
 import { op } from "../../txn.ts";
+import { warnOnce } from "../../warning.ts";
 import type { RecordClient } from "../records.ts";
-import { type Index, type Layout, partsIn } from "./layout.ts";
+import { endOf, type Index, type Layout, partsIn } from "./layout.ts";
 import type { UndecodableRecord } from "./types.ts";
 
 /** With more pending records, an index counts as incomplete. One request reads so many. */
 export const PENDING_MAX = 128;
+/** So many records with one key are reported. */
+export const DUPLICATES_MAX = 100;
+const SCAN_PAGE = 1000;
+const RESTARTS_MAX = 3;
 
 export type ReadOptions = CallOptions & { readonly revision: number };
 
@@ -17,16 +25,49 @@ interface Marks {
   readonly kvs: readonly { readonly key: string }[];
 }
 
+/** The state of an index, as far as it concerns one key. */
+export interface KeyState {
+  /** See {@link waitingIds}. */
+  readonly ids: string[] | undefined;
+  /** The backfill has not passed all records yet. */
+  readonly isFilling: boolean;
+  readonly hasGuard: boolean;
+  /** The first entries of the key. */
+  readonly entries: readonly string[];
+  readonly revision: number;
+}
+
+/** Whether the user lacks the permission or the space for a write. */
+export function cannotWrite(error: unknown): boolean {
+  return EtcdError.is(error) && ["permission-denied", "prefix-limit", "no-space"].includes(error.reason);
+}
+
+/** For requests at the revision of the first one, which a compaction can overtake. */
+export async function despiteCompaction<Result>(read: (isFirst: boolean) => Promise<Result>): Promise<Result> {
+  for (let restarts = 0; ; restarts++) {
+    try {
+      return await read(restarts === 0);
+    } catch (error) {
+      if (!isRpcError(error, "compacted") || restarts === RESTARTS_MAX) throw error;
+    }
+  }
+}
+
 export class Stored<T> {
   readonly client: RecordClient;
   readonly layout: Layout<T>;
   /** This program cannot place the records that were skipped up to this revision. Its schema may accept later ones. */
   readonly triedUpTo = new Map<Index<T>, number>();
+  /** The types that stored keys are known to have, by their position. */
+  readonly provenTypes = new Set<string>();
+  /** Identifies the collection among those of all namespaces. */
+  readonly fullName: string;
   readonly #decode: (stored: Uint8Array) => T;
 
   constructor(client: RecordClient, layout: Layout<T>) {
     this.client = client;
     this.layout = layout;
+    this.fullName = keyStringOf(client.coding.prefix) + layout.name;
     this.#decode = decoderOf(layout.codec, "value");
   }
 
@@ -44,6 +85,10 @@ export class Stored<T> {
     return { key: this.layout.records + id, id: partsIn(id), error };
   }
 
+  warn(index: Index<T>, problem: string): void {
+    warnOnce("HOLDFAST_INDEX", `index ${index.name} of the collection ${this.layout.name}: ${problem}`);
+  }
+
   /** The record's entry, undefined if the index leaves it out, or why it has no place. */
   placeOf(index: Index<T>, id: string, stored: Uint8Array): string | undefined | UndecodableRecord {
     try {
@@ -56,7 +101,10 @@ export class Stored<T> {
   /** Reads the marks of the records that may belong in the index but have no entry. */
   waitingOps(index: Index<T>, max = PENDING_MAX, revision = 0) {
     const first = { prefix: true, limit: max + 1, revision };
-    return [op.range(index.pending, first), op.range(index.skipped, { ...first, minModRevision: this.untriedFrom(index) })] as const;
+    return [
+      op.range(index.pending, first),
+      op.range(index.skipped, { ...first, minModRevision: this.untriedFrom(index, revision) }),
+    ] as const;
   }
 
   /** Returns {@link waitingIds}. */
@@ -65,20 +113,61 @@ export class Stored<T> {
     return waitingIds(index, (await txn.commit(options)).results, max);
   }
 
-  untriedFrom(index: Index<T>): number {
-    return (this.triedUpTo.get(index) ?? 0) + 1;
+  /** `same` is the prefix of the key's entries. */
+  async stateOf(index: Index<T>, same: string, max: number, { revision, signal }: ReadOptions): Promise<KeyState> {
+    const ofKey = [op.range(same, { prefix: true, limit: DUPLICATES_MAX, revision }), op.get(index.guard, { revision })] as const;
+    const read = await this.client
+      .txn()
+      .do(...ofKey, ...this.waitingOps(index, max, revision))
+      .commit({ signal });
+    const [entries, guard, pending, untried] = read.results;
+    return {
+      ids: waitingIds(index, [pending, untried], max),
+      isFilling: pending?.kvs[0]?.key === index.pending,
+      hasGuard: guard !== undefined,
+      entries: entries?.kvs.map(({ key }) => key) ?? [],
+      revision: revision || read.revision,
+    };
   }
 
+  /**
+   * A read at an earlier `revision` also sees the marks that this program has since replaced with
+   * entries.
+   */
+  untriedFrom(index: Index<T>, revision = 0): number {
+    const triedUpTo = this.triedUpTo.get(index) ?? 0;
+    return revision > 0 && revision < triedUpTo ? 1 : triedUpTo + 1;
+  }
+
+  /** Only pass them to {@link decode}: they are not copied. */
   async values(ids: readonly string[], options: ReadOptions): Promise<(Uint8Array | undefined)[]> {
+    const { client } = this;
     const keys = ids.map((id) => this.layout.records + id);
-    const kvs = keys.length === 1 ? [await this.client.get(keys[0] as string, options)] : await this.client.getMany(keys, options);
-    return kvs.map((kv) => kv?.value);
+    if (keys.length === 1) return [(await client.get(keys[0] as string, options))?.value];
+    return readMany(client.coding, client.caller, keys, options, (kv) => kv?.value);
   }
 
   /** Computes what the backfill would store for the records with these IDs. */
   async places(index: Index<T>, ids: readonly string[], options: ReadOptions): Promise<(string | UndecodableRecord)[]> {
     const values = ids.length === 0 ? [] : await this.values(ids, options);
     return values.flatMap((stored, at) => (stored && this.placeOf(index, ids[at] as string, stored)) ?? []);
+  }
+
+  /** Like {@link places} for all records, at one revision. It keeps only the wanted entries. */
+  async scan(index: Index<T>, isWanted: (entry: string) => boolean, { revision, ...options }: ReadOptions) {
+    const { records } = this.layout;
+    const places: (string | UndecodableRecord)[] = [];
+    for (let after: string | undefined = records; after !== undefined;) {
+      const from: string = `${after}\0`;
+      const page = await this.client.range(from, { ...options, end: endOf(records), limit: SCAN_PAGE, revision });
+      revision ||= page.revision;
+      for (const { key, value } of page.kvs) {
+        const place = this.placeOf(index, key.slice(records.length), value);
+        if (typeof place === "string" ? isWanted(place) : place !== undefined) places.push(place as string | UndecodableRecord);
+      }
+      after = page.more ? page.kvs.at(-1)?.key : undefined;
+    }
+    return { places, revision };
   }
 }
 

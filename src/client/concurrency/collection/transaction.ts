@@ -5,26 +5,23 @@ import { OptionNames } from "../../option-names.ts";
 import { checkOneLease } from "../../time-to-live.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
-import type { Backfill } from "./backfill.ts";
 import { listOf } from "./layout.ts";
-import { duplicateIn, RecordWrites, returned } from "./record-writes.ts";
+import { RecordWrites, returned } from "./record-writes.ts";
+import type { Services } from "./services.ts";
 import type { Stored } from "./stored.ts";
 import type { KeyParts } from "./types.ts";
 
 export const WRITE_NAMES = { lease: true, ttlSeconds: true, keepLease: true } as const;
 const WRITE_OPTIONS = new OptionNames<WriteOptions>(WRITE_NAMES);
-/** Each pending record takes one of the transaction's 128 comparisons. */
-const PENDING_MAX = 16;
 
 export class RecordTransaction<T> {
   readonly #stored: Stored<T>;
-  readonly #backfill: Backfill<T>;
   readonly #writes: RecordWrites<T>;
 
-  constructor(stored: Stored<T>, backfill: Backfill<T>, transaction: AnyTransaction) {
-    this.#stored = stored;
-    this.#backfill = backfill;
-    this.#writes = new RecordWrites(stored, transaction, backfill.start);
+  /** `timeoutMs` limits a wait for a backfill. */
+  constructor(services: Services<T>, transaction: AnyTransaction, timeoutMs?: number) {
+    this.#stored = services.stored;
+    this.#writes = new RecordWrites(services, transaction, timeoutMs);
   }
 
   get(id: KeyParts): Promise<T | undefined> {
@@ -33,25 +30,9 @@ export class RecordTransaction<T> {
 
   getBy(name: string, key: KeyParts): Promise<T | undefined> {
     return this.#writes.scope.inOrder(async () => {
-      const { layout } = this.#stored;
-      const { scope } = this.#writes;
-      const index = layout.index(name, true);
-      const same = index.entriesWith(key);
-      const registration = await scope.read(index.registration);
-      const waiting = await scope.attempt.peek((options) => this.#stored.waiting(index, PENDING_MAX, options));
-      if (registration.stored === undefined || waiting === undefined) {
-        await this.#backfill.wait(index, { signal: scope.attempt.signal });
-        throw scope.attempt.restart();
-      }
-      // The marks are read so that a new one is a conflict.
-      const [entries] = await Promise.all([scope.keys(same), scope.firstKeys(index.pending, 1), scope.firstKeys(index.skipped, 1)]);
-      if (waiting.length > 0) this.#backfill.start(index);
-      for (const id of waiting.filter((one) => !scope.hasWritten(layout.records + one))) {
-        const { stored } = await scope.read(layout.records + id);
-        if (stored !== undefined && this.#stored.placeOf(index, id, stored) === same + id) entries.push(same + id);
-      }
-      if (entries.length > 1) throw duplicateIn(this.#stored, index, [entries]);
-      return entries[0] === undefined ? undefined : this.#get(index.split(entries[0])[1]);
+      const index = this.#stored.layout.index(name, true);
+      const id = await this.#writes.unique.find(index, index.entriesWith(key));
+      return id === undefined ? undefined : this.#get(id);
     });
   }
 

@@ -40,13 +40,54 @@ export type IndexKey<Index> = Index extends { key(record: never): infer Key } ? 
 export interface RecordSelection<Name extends string = string> extends WaitOptions {
   /** Default: the order of the IDs. */
   readonly index?: Name | undefined;
-  /** Selects the keys that begin with these parts, such as a tenant. */
+  /** Selects the keys that begin with these parts, such as a tenant, or consist of them. */
   readonly parts?: readonly KeyPart[] | undefined;
   /** Inclusive lower bound of the parts that follow `parts`. */
   readonly from?: KeyParts | undefined;
   /** Exclusive upper bound of the parts that follow `parts`. */
   readonly before?: KeyParts | undefined;
 }
+
+/**
+ * The selection `Given`, if its parts and bounds have the types of the selected key. `Absent` is
+ * what a property may also be. With `parts` of an unknown length, the types are only checked at run
+ * time.
+ */
+export type CheckedSelection<Given, Id, Indexes, Absent> = Given & NoInfer<Expected<Given, Id, Indexes, Absent>>;
+
+type Expected<Given, Id, Indexes, Absent> = {
+  readonly [Name in keyof Given]: Name extends "parts" | "from" | "before"
+    ? Absent | ExpectedKey<Name, PartList<SelectedKey<Option<Given, "index">, Id, Indexes>>, GivenParts<Given>>
+    : Name extends "index"
+      ? Absent | string
+      : Name extends keyof RecordPageOptions
+        ? unknown
+        : never;
+};
+type ExpectedKey<Name, List, Parts extends readonly unknown[]> = number extends Parts["length"]
+  ? KeyParts
+  : Name extends "parts"
+    ? Leading<List> | readonly []
+    : Leading<After<List, Parts>> | Leading<After<List, Parts>>[0];
+
+type Option<Given, Name> = Name extends keyof Given ? Given[Name] : undefined;
+type GivenParts<Given, Parts = Option<Given, "parts">> = Parts extends readonly unknown[] ? Parts : [];
+type SelectedKey<Name, Id, Indexes> = Name extends keyof Indexes ? IndexKey<Indexes[Name]> : Id;
+type PartList<Key> = unknown extends Key ? readonly KeyPart[] : Key extends KeyPart ? [Key] : Key;
+/** A bound need not be one of the stored values, so literal types are widened. */
+type Wide<Part> = Part extends string ? string : Part extends number | bigint ? number | bigint : Part extends boolean ? boolean : Part;
+/** The lists of one or more leading parts. */
+type Leading<List> = List extends readonly [infer First, ...infer Rest]
+  ? readonly [Wide<First>] | readonly [Wide<First>, ...Leading<Rest>]
+  : List extends readonly []
+    ? never
+    : List extends readonly (infer Part)[]
+      ? readonly Wide<Part>[]
+      : never;
+/** The parts of `List` that follow `Parts`. */
+type After<List, Parts> = Parts extends readonly [unknown, ...infer More]
+  ? After<List extends readonly [unknown, ...infer Rest] ? Rest : List, More>
+  : List;
 
 export interface RecordPageOptions<Name extends string = string> extends RecordSelection<Name> {
   /** Default 100. */
@@ -77,7 +118,15 @@ export interface RecordPage<T> {
 export interface BulkResult {
   /** The records that were deleted or written. */
   readonly count: number;
-  /** Up to 100 records that were left as they are. */
+  /**
+   * The records that were left as they are although they may match: the schema or the index
+   * function rejects them.
+   */
+  readonly skipped: number;
+  /**
+   * Up to 100 of them. Those that the index could not place are listed only without `parts` and
+   * bounds.
+   */
   readonly undecodable: readonly UndecodableRecord[];
 }
 

@@ -1,0 +1,183 @@
+/**
+ * Looks up and claims the keys of unique indexes in one `stm` attempt.
+ *
+ * Invariant: once any version of a unique index has been complete, a program that declares it never
+ * stores a duplicate. A write of a new key checks the entries and all pending records, and first
+ * waits for the backfill if it cannot. Only in the very first backfill does it check the entries
+ * alone.
+ *
+ * The commit must also fail if another such program takes the key meanwhile. Its entry alone does
+ * not ensure that: it may belong to another version, or an old replica may rewrite the record and
+ * so replace it with a pending mark. Therefore one of two conditions holds at the commit:
+ *
+ * - Usually, no pending mark was written since the check, and the index has no guard key.
+ * - Beside a busy old replica that would never hold, so a retry creates the guard key, which
+ *   expires. While it exists, each write of a new key reads and rewrites it, and so conflicts with
+ *   the others. A duplicate that the old replica writes meanwhile is its own: it could as well have
+ *   come later.
+ */
+import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
+import { compare, op } from "../../txn.ts";
+import { DuplicateError } from "../errors.ts";
+import type { StmScope } from "../stm-scope.ts";
+import { endOf, type Index, partsIn } from "./layout.ts";
+import type { Services } from "./services.ts";
+import { cannotWrite, DUPLICATES_MAX, type KeyState, PENDING_MAX, type Stored } from "./stored.ts";
+
+/** Each pending record takes one of the transaction's 128 comparisons. */
+const LOOKUP_PENDING_MAX = 16;
+/** A write compares none of them. It accepts more than it waits for, so that one wait suffices. */
+const WRITE_PENDING_MAX = 8 * PENDING_MAX;
+const GUARD_TTL_SECONDS = 10;
+
+export function duplicateIn<T>({ layout }: Stored<T>, index: Index<T>, groups: readonly (readonly string[])[]): DuplicateError {
+  const duplicates = groups.map((entries) => ({
+    key: partsIn(
+      index
+        .split(entries[0] as string)[0]
+        .slice(index.entries.length)
+        .replace(/(?<=[^/])\$\/!$|\/!$/, ""),
+    ),
+    ids: entries.map((entry) => partsIn(index.split(entry)[1])),
+  }));
+  return new DuplicateError({ collection: layout.name, index: index.name, duplicates });
+}
+
+/** `same` is always the prefix of one key's entries. */
+export class UniqueKeys<T> {
+  readonly #services: Services<T>;
+  readonly #scope: StmScope;
+  readonly #timeoutMs: number | undefined;
+
+  /** `timeoutMs` limits a wait for the backfill. */
+  constructor(services: Services<T>, scope: StmScope, timeoutMs: number | undefined) {
+    this.#services = services;
+    this.#scope = scope;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Returns the ID of the record with the key. @throws DuplicateError */
+  async find(index: Index<T>, same: string): Promise<string | undefined> {
+    const { stored, backfill, verifier } = this.#services;
+    const scope = this.#scope;
+    const registration = await scope.read(index.registration);
+    const { ids, revision } = await scope.attempt.peek((options) => stored.stateOf(index, same, LOOKUP_PENDING_MAX, options));
+    let others: readonly string[];
+    if (registration.stored === undefined || ids === undefined) others = await this.#withoutEntries(index, same, LOOKUP_PENDING_MAX);
+    else {
+      if (ids.length > 0) backfill.start(index);
+      await verifier.sample(index, { signal: scope.attempt.signal });
+      this.#requireNoNewMarks(index, revision);
+      others = ids.map((id) => same + id);
+    }
+    const holders = await this.#holders(index, await scope.keys(same), others);
+    if (holders.length > 1) throw duplicateIn(stored, index, [holders]);
+    return holders[0] && index.split(holders[0])[1];
+  }
+
+  /**
+   * `registered` are the registrations that the transaction has read.
+   * @throws DuplicateError, IndexNotReadyError
+   */
+  async claim(index: Index<T>, entry: string, registered: readonly string[]): Promise<void> {
+    const { stored, backfill, verifier } = this.#services;
+    const scope = this.#scope;
+    const [same] = index.split(entry);
+    const state = await scope.attempt.peek((options) => stored.stateOf(index, same, WRITE_PENDING_MAX, options));
+    scope.requireNoPuts(same, endOf(same), state.revision);
+    const isFilling = state.isFilling || !registered.includes(index.registration);
+    const ids = isFilling ? undefined : state.ids;
+    if (ids?.length !== 0) backfill.start(index);
+    let others: readonly string[] = [];
+    if (!isFilling || (await this.#wasComplete(index, registered))) {
+      if (ids === undefined) others = await this.#withoutEntries(index, same, PENDING_MAX);
+      else if (!verifier.isSampled(index)) await verifier.sample(index, { signal: scope.attempt.signal });
+      await this.#excludeRivals(index, state);
+      if (ids !== undefined && ids.length > 0) {
+        const places = await scope.attempt.peek((options) => stored.places(index, ids, options));
+        others = places.filter((place): place is string => typeof place === "string" && place.startsWith(same));
+      }
+    }
+    const entries = [...state.entries, ...scope.writtenKeys(same)];
+    if (entries.length + others.length === 0) return;
+    const isOther = (one: string): boolean => one !== entry;
+    const holders = await this.#holders(index, entries.filter(isOther), others.filter(isOther).slice(0, DUPLICATES_MAX));
+    if (holders.length > 0) throw duplicateIn(stored, index, [[...holders, entry]]);
+  }
+
+  /**
+   * 0.9.0 writes no `completed` key. Another version, or a registration that a rebuild has
+   * rewritten, stands for it.
+   */
+  async #wasComplete(index: Index<T>, registered: readonly string[]): Promise<boolean> {
+    const { client, layout } = this.#services.stored;
+    if (registered.some((key) => key !== index.registration && layout.completedOf(key) === index.completed)) return true;
+    if ((await this.#scope.read(index.completed)).stored !== undefined) return true;
+    const registration = await this.#scope.attempt.peek((options) => client.get(index.registration, options));
+    return (registration?.version ?? 0) > 1;
+  }
+
+  /** Adds one of the two conditions in this file's header. */
+  async #excludeRivals(index: Index<T>, { ids, hasGuard, revision }: KeyState): Promise<void> {
+    const scope = this.#scope;
+    const { attempt } = scope;
+    scope.requireNoPuts(index.guard, `${index.guard}\0`, revision);
+    if (hasGuard) {
+      if ((await scope.read(index.guard)).stored === undefined) throw attempt.restart();
+      // `stm-fairness.ts` takes a write of the same value for a touch.
+      scope.put(index.guard, utf8Bytes(String(revision)), { keepLease: true });
+      return;
+    }
+    if (attempt.isRetry && ids?.length !== 0 && (await this.#createGuard(index))) throw attempt.restart();
+    this.#requireNoNewMarks(index, revision);
+  }
+
+  /** False if there is no space for it. */
+  #createGuard({ guard }: Index<T>): Promise<boolean> {
+    return this.#services.stored.client
+      .txn()
+      .if(compare.absent(guard))
+      .do(op.put(guard, EMPTY_BYTES, { ttlSeconds: GUARD_TTL_SECONDS }))
+      .commit({ signal: this.#scope.attempt.signal, retry: "always" })
+      .then(
+        () => true,
+        (error) => (cannotWrite(error) ? false : Promise.reject(error)),
+      );
+  }
+
+  #requireNoNewMarks(index: Index<T>, revision: number): void {
+    this.#scope.requireNoPuts(index.pending, endOf(index.skipped), revision);
+  }
+
+  /**
+   * Waits for the backfill and runs the transaction again. If the backfill cannot write, it scans
+   * the records.
+   */
+  async #withoutEntries(index: Index<T>, same: string, pendingMax: number): Promise<string[]> {
+    const { stored, backfill } = this.#services;
+    const { attempt } = this.#scope;
+    // This also makes a put of any record a conflict.
+    if ((await this.#scope.firstKeys(stored.layout.records, 1)).length === 0) return [];
+    if (await backfill.wait(index, pendingMax, { signal: attempt.signal, timeoutMs: this.#timeoutMs })) throw attempt.restart();
+    const { places } = await attempt.peek((options) => stored.scan(index, (entry) => entry.startsWith(same), options));
+    return places.filter((place) => typeof place === "string");
+  }
+
+  /** Returns those of the stored and the possible entries that match their records. */
+  async #holders(index: Index<T>, entries: readonly string[], possible: readonly string[]): Promise<string[]> {
+    const { stored, verifier } = this.#services;
+    const [holders, differing]: [string[], string[]] = [[], []];
+    for (const entry of new Set([...entries, ...possible])) {
+      const id = index.split(entry)[1];
+      const { stored: value } = await this.#scope.read(stored.layout.records + id);
+      if (value === undefined) continue;
+      const place = stored.placeOf(index, id, value);
+      if (place === entry) holders.push(entry);
+      // An undecodable record keeps its place.
+      else if (entries.includes(entry)) (typeof place === "object" ? holders : differing).push(entry);
+    }
+    if (differing.length === 0) return holders;
+    const stale = await this.#scope.attempt.peek((options) => verifier.staleAmong(index, differing, options));
+    return [...holders, ...differing.filter((entry) => !stale.includes(entry))];
+  }
+}

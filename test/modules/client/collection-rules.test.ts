@@ -1,0 +1,323 @@
+/** The rules that `collection/layout.ts` states, on the inputs that have broken them. */
+import { describe, expect, it, onTestFinished } from "vitest";
+import { z } from "zod";
+import { Collection, DuplicateError, type IndexDefinitions, type RecordPageOptions, stm } from "../../../src/client/concurrency/index.ts";
+import { type EtcdClient, json, keyPath, localClient } from "../../../src/client/index.ts";
+import { startEtcd } from "../../../src/index.ts";
+import { startTestEtcd } from "../../../src/testing/index.ts";
+
+interface User {
+  readonly id: number;
+  readonly email: string;
+  readonly team?: string | undefined;
+  readonly visits?: number;
+}
+
+const email = { unique: true, key: (one: User) => one.email } as const;
+const team = { key: (one: User) => [one.team as string, one.id] as const };
+const user = (id: number, more: Partial<User> = {}): User => ({ id, email: `${id}@x`, team: "web", ...more });
+const idsOf = ({ records }: { records: readonly { id: number }[] }): number[] => records.map(({ id }) => id);
+const open = <const Indexes extends IndexDefinitions<User>>(client: EtcdClient, indexes: Indexes) =>
+  new Collection(client, "users", { codec: json<User>(), id: ({ id }) => id, indexes });
+const plainPut = (client: EtcdClient, one: User) => client.put(`users/records/${keyPath(one.id)}`, JSON.stringify(one));
+const invalidUse = { reason: "invalid-use" };
+
+async function started(): Promise<EtcdClient> {
+  const etcd = await startTestEtcd();
+  onTestFinished(() => etcd.close());
+  return etcd.client;
+}
+
+async function fill(users: { put(one: User): Promise<void> }, count: number): Promise<void> {
+  await Promise.all(Array.from({ length: count }, (_, id) => users.put(user(id))));
+}
+
+/** Returns the clients of root, and of a user with these permissions on prefixes. */
+async function withRole(permissions: Readonly<Record<string, "READ" | "READWRITE">>): Promise<[root: EtcdClient, tenant: EtcdClient]> {
+  const server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [], bcryptCost: 4 });
+  onTestFinished(() => server.close());
+  await server.ready;
+  const { auth } = server.client;
+  await auth.addRole("tenant");
+  for (const [key, type] of Object.entries(permissions)) await auth.grantPermission("tenant", { type, key, prefix: true });
+  for (const name of ["root", "tenant"]) {
+    await auth.addUser(name, "secret");
+    await auth.grantRole(name, name);
+  }
+  await auth.enable();
+  const login = (username: string): EtcdClient => {
+    const client = localClient({
+      members: [{ name: "a", services: () => server.services }],
+      credentials: { username, password: "secret" },
+    });
+    onTestFinished(() => client.close());
+    return client;
+  };
+  return [login("root"), login("tenant")];
+}
+
+describe("a selection", { timeout: 60_000 }, () => {
+  const schema = z.object({ id: z.number(), user: z.string(), at: z.coerce.date() });
+  const year = (n: number): Date => new Date(Date.UTC(n, 0));
+
+  it("is rejected if a type is wrong, or if a bulk call would be wider than it looks", async () => {
+    const indexes = { at: { key: (one: z.infer<typeof schema>) => [one.user, one.at] as const } };
+    const logins = new Collection(await started(), "logins", { schema, id: ({ id }) => id, indexes });
+    for (const id of [0, 1, 2]) await logins.put({ id, user: "ann", at: year(2020 + id) });
+    const [ann, unset] = [{ index: "at", parts: ["ann"] } as const, undefined as Date | undefined];
+    const mistakes = [
+      // @ts-expect-error a number for a date
+      () => logins.deleteAll({ ...ann, before: Date.now() }),
+      // @ts-expect-error a string for a date
+      () => logins.updateAll({ ...ann, before: "2021" }, (one) => one),
+      // @ts-expect-error the same in a later part
+      () => logins.deleteAll({ index: "at", before: ["ann", "2021"] }),
+      // @ts-expect-error a bound of the second part, without the first
+      () => logins.deleteAll({ index: "at", from: year(2021) }),
+      // @ts-expect-error a string for an ID
+      () => logins.page({ parts: ["1"] }),
+      // @ts-expect-error bounds of two types
+      () => logins.page({ from: 0, before: "9" }),
+      // @ts-expect-error an absent bound
+      () => logins.deleteAll({ ...ann, before: unset }),
+      // @ts-expect-error absent parts
+      () => logins.deleteAll({ parts: undefined }),
+      // @ts-expect-error an unknown option
+      () => logins.deleteAll({ ...ann, befor: year(2021) }),
+      () => logins.deleteAll({ parts: [] }),
+      ...[[], null, new Date(), Promise.resolve({})].map((wrong) => () => logins.deleteAll(wrong as never)),
+    ];
+    for (const mistake of mistakes) await expect(mistake(), String(mistake)).rejects.toMatchObject(invalidUse);
+    const loose: RecordPageOptions<"at"> = { index: "at", parts: ["bob"] };
+    expect([await logins.page({ ...ann, before: unset }), await logins.page(loose)].map(idsOf)).toEqual([[0, 1, 2], []]);
+    expect([await logins.deleteAll({ ...ann, before: year(2021) }), await logins.deleteAll({})]).toMatchObject([
+      { count: 1 },
+      { count: 2 },
+    ]);
+  });
+
+  it("compares a bound only with keys of its type", async () => {
+    const users = open(await started(), { mixed: { key: ({ id }) => [year(2020), 5, true, "a", ""][id] } });
+    await fill(users, 5);
+    const below = async (bound: Date | number | string): Promise<number[]> => idsOf(await users.page({ index: "mixed", before: bound }));
+    expect([await below(year(2021)), await below(6), await below("b")]).toEqual([[0], [1], [4, 3]]);
+    expect(idsOf(await users.page({ index: "mixed", from: 0 }))).toEqual([1]);
+  });
+
+  it("includes the record whose ID is its parts, also across pages", async () => {
+    const paths = new Collection(await started(), "paths", { codec: json<string[]>(), id: (path) => path });
+    const [all, selection] = [[["a"], ["a", "b"], ["a", "c"], ["a0"]], { parts: ["a"], limit: 1 } as const];
+    for (const path of all) await paths.put(path);
+    const first = await paths.page(selection);
+    const second = await paths.page({ ...selection, cursor: first.next });
+    const back = await paths.page({ ...selection, cursor: second.previous });
+    expect([first, second, back].flatMap(({ records }) => records)).toEqual([["a"], ["a", "b"], ["a"]]);
+    expect([(await paths.deleteAll({ parts: ["a", "b"] })).count, (await paths.deleteAll({ parts: ["a"] })).count]).toEqual([1, 2]);
+    expect((await paths.page()).records).toEqual([["a0"]]);
+  });
+
+  it("counts the records that a bulk call could not place", async () => {
+    const client = await started();
+    await Promise.all(Array.from({ length: 15 }, (_, id) => open(client, {}).put(user(id, id < 12 ? { team: undefined } : {}))));
+    expect(await open(client, { team }).deleteAll({ index: "team", parts: ["web"] })).toEqual({ count: 3, skipped: 12, undecodable: [] });
+  });
+
+  it.each([false, true])("reaches a record that moves behind the cursor of a bulk call (compaction: %s)", async (compacts) => {
+    const client = await started();
+    const users = open(client, { visits: { key: ({ id, visits }) => visits ?? id } });
+    await fill(users, 250);
+    await users.indexed();
+    let moved: Promise<unknown> | undefined;
+    const move = async (): Promise<void> => {
+      await users.update(249, (one) => ({ ...one, visits: -1 }));
+      if (compacts) await client.compact((await users.page({ limit: 1 })).revision);
+    };
+    const { count } = await users.updateAll({ index: "visits" }, (one) => {
+      moved ??= move();
+      return { ...one, team: "done" };
+    });
+    await moved;
+    expect([count, (await users.get(249))?.team]).toEqual([250, "done"]);
+  });
+});
+
+describe("a read by index", { timeout: 60_000 }, () => {
+  it("ignores the entries that plain writes leave behind, and indexed() finds the hidden records", async () => {
+    const client = await started();
+    const users = open(client, { email, team });
+    await fill(users, 300);
+    await users.indexed();
+    await plainPut(client, user(1, { email: "new", team: "app" }));
+    await plainPut(client, user(999));
+    await client.delete(`users/records/${keyPath(2)}`);
+    expect([await users.getBy("email", "1@x"), (await stm(client, (tx) => users.in(tx).getBy("email", "1@x"))).value]).toEqual([
+      undefined,
+      undefined,
+    ]);
+    expect(idsOf(await users.page({ index: "team", parts: ["web"], before: 4 }))).toEqual([0, 3]);
+    await users.put(user(400, { email: "1@x" }));
+    await users.put(user(401, { email: "2@x" }));
+    await expect(users.update(1, (one) => ({ ...one, email: "1@x" }))).rejects.toThrow(DuplicateError);
+    await expect(users.indexed()).rejects.toMatchObject({ reason: "index-mismatch", index: "email", ids: [1, 999] });
+    await users.rebuild();
+    expect((await users.getBy("email", "new"))?.id).toBe(1);
+  });
+
+  it.each([0, 200])("fails if the index function has changed the key of record %i", async (id) => {
+    const client = await started();
+    const before = open(client, { email });
+    await fill(before, 200);
+    await before.put(user(id, { email: "Ada@x" }));
+    await before.indexed();
+    const lower = { unique: true, key: (one: User) => one.email.toLowerCase() } as const;
+    const [after, mismatch] = [open(client, { email: lower }), { reason: "index-mismatch", ids: [id] }];
+    await expect(after.indexed()).rejects.toMatchObject(mismatch);
+    await expect(after.page({ index: "email", descending: true })).rejects.toMatchObject(mismatch);
+    // The first use compares the first records.
+    if (id === 0) await expect(after.put(user(300, { email: "Ada@x" }))).rejects.toMatchObject(mismatch);
+    expect((await open(client, { email: { ...lower, version: 2 } }).getBy("email", "ada@x"))?.id).toBe(id);
+  });
+
+  it("fails for a changed function although every record is newer than its entry", async () => {
+    const client = await started();
+    const before = open(client, { email });
+    await fill(before, 20);
+    await before.indexed();
+    await before.updateAll({}, (one) => ({ ...one, visits: 1 }));
+    const after = open(client, { email: { unique: true, key: (one) => one.email.toUpperCase() } });
+    await expect(after.getBy("email", "1@X")).rejects.toMatchObject({ reason: "index-mismatch" });
+  });
+
+  it("returns records that were stored without a generated field of their key", async () => {
+    const client = await started();
+    await fill(open(client, {}), 3);
+    const schema = z.object({ id: z.number(), at: z.number().default(() => Date.now()) });
+    const users = new Collection(client, "users", { schema, id: ({ id }) => id, indexes: { at: { key: ({ at }) => at } } });
+    await users.indexed();
+    const { records } = await users.page({ index: "at" });
+    expect(records).toHaveLength(3);
+  });
+});
+
+describe("a unique index", { timeout: 60_000 }, () => {
+  const versionTwo = { email: { ...email, version: 2 } };
+
+  it.each<[string, (client: EtcdClient) => Promise<unknown>, IndexDefinitions<User>?]>([
+    ["a script has rewritten 300 records", (client) => open(client, {}).updateAll({ from: 800 }, (one) => ({ ...one, visits: 1 }))],
+    ["a script has rewritten all records", (client) => open(client, {}).updateAll({}, (one) => ({ ...one, visits: 1 }))],
+    ["it was dropped", (client) => open(client, {}).dropOtherIndexes()],
+    ["0.9.0 has completed another version", (client) => client.delete("users/unique/", { prefix: true }), versionTwo],
+    [
+      "0.9.0 has begun a rebuild",
+      async (client) => {
+        await client.delete("users/unique/", { prefix: true });
+        await client.delete("users/index/", { prefix: true });
+        for (const key of ["users/index/email.1.unique/pending/", "users/indexes/email.1.unique"]) await client.put(key, "");
+      },
+    ],
+  ])("rejects a duplicate after %s", async (_, disturb, indexes = { email }) => {
+    const client = await started();
+    await fill(open(client, {}), 1100);
+    await open(client, { email }).indexed();
+    await disturb(client);
+    await expect(open(client, indexes).put(user(2000, { email: "1099@x" }))).rejects.toThrow(DuplicateError);
+  });
+
+  it("delays only writes of new keys, and none in its first backfill", async () => {
+    const client = await started();
+    await fill(open(client, {}), 3000);
+    const isFilling = async (version: number): Promise<boolean> =>
+      (await client.count(`users/index/email.${version}.unique/entries/`, { prefix: true })) < 3000;
+    const first = open(client, { email });
+    await first.put(user(5000));
+    expect(await isFilling(1)).toBe(true);
+    await first.indexed();
+    const second = open(client, versionTwo);
+    await second.update(2999, (one) => ({ ...one, visits: 1 }));
+    expect(await isFilling(2)).toBe(true);
+    await expect(second.put(user(5001), { timeoutMs: 100 })).rejects.toMatchObject({ reason: "index-not-ready" });
+    await second.put(user(5001));
+    expect(await isFilling(2)).toBe(false);
+  });
+
+  it.each([
+    ["another version takes the key", false, false],
+    ["an old replica rewrites the record that has just taken the key", true, false],
+    ["the same happens while the guard key exists", true, true],
+  ])("rejects a duplicate if, before the commit, %s", async (_, isRewritten, hasGuard) => {
+    const client = await started();
+    const [users, rival] = [open(client, { email }), open(client, isRewritten ? { email } : versionTwo)];
+    await users.indexed();
+    await rival.indexed();
+    if (hasGuard) await client.put("users/unique/email/guard", "");
+    let hasRun = false;
+    const written = stm(client, async (tx) => {
+      await users.in(tx).put(user(1));
+      if (hasRun) return;
+      hasRun = true;
+      await rival.put(user(2, { email: "1@x" }));
+      if (isRewritten) await open(client, {}).update(2, (one) => ({ ...one, visits: 1 }));
+    });
+    await expect(written).rejects.toThrow(DuplicateError);
+  });
+
+  it("takes a new key although an old replica writes before every commit", async () => {
+    const client = await started();
+    const users = open(client, { email });
+    await users.indexed();
+    let id = 100;
+    const signUp = stm(
+      client,
+      async (tx) => {
+        await users.in(tx).put(user(1));
+        await open(client, {}).put(user(id++));
+      },
+      { attemptsMax: 10 },
+    );
+    await expect(signUp).resolves.toMatchObject({ value: undefined });
+  });
+});
+
+describe("a tenant", { timeout: 60_000 }, () => {
+  it("leaves no keys by reading an empty collection", async () => {
+    const client = await started();
+    const users = open(client, { email, team });
+    await Promise.all([users.get(1), users.getBy("email", ""), users.page(), users.page({ index: "team" }), users.delete(1)]);
+    await Promise.all([stm(client, (tx) => users.in(tx).getBy("email", "")), users.deleteAll({ index: "team" })]);
+    // A backfill that those calls had started would end before this one.
+    await open(client.namespace("other/"), { team }).indexed();
+    expect((await client.keys("users/", { prefix: true })).keys).toEqual([]);
+  });
+
+  it("reads by a new index at its limit", async () => {
+    const tenant = (await started()).namespace("a/");
+    await fill(open(tenant, {}), 5);
+    await tenant.maintenance.setLimit("", { keys: 5 });
+    const users = open(tenant, { email, team });
+    const page = await users.page({ index: "team", parts: ["web"], from: 1, descending: true, limit: 3 });
+    const next = await users.page({ index: "team", parts: ["web"], from: 1, descending: true, cursor: page.next });
+    const inTransaction = (await stm(tenant, (tx) => users.in(tx).getBy("email", "3@x"))).value;
+    expect([idsOf(page), idsOf(next), await users.getBy("email", "2@x"), inTransaction]).toEqual([[4, 3, 2], [1], user(2), user(3)]);
+  });
+
+  it("reads with a role that may not write, or that covers only its IDs", async () => {
+    const [root, reader] = await withRole({ "users/": "READ", [`paths/records/${keyPath.prefix("a")}`]: "READ" });
+    await fill(open(root, {}), 2);
+    expect(await open(reader, { email }).getBy("email", "1@x")).toEqual(user(1));
+    const paths = (client: EtcdClient) => new Collection(client, "paths", { codec: json<string[]>(), id: (path) => path });
+    expect((await paths(reader).page({ parts: ["a"] })).records).toEqual([]);
+    await paths(root).put(["a", "b"]);
+    expect((await paths(reader).page({ parts: ["a"] })).records).toEqual([["a", "b"]]);
+  });
+
+  it.each([30, 3600])("updates and indexes the records that root has written with a TTL of %i s", async (ttlSeconds) => {
+    const [root, tenant] = await withRole({ "a/": "READWRITE" });
+    const tenants = ["a/", "b/"].map((prefix) => open(root.namespace(prefix), {}));
+    for (let id = 0; id < 10; id++) await stm(root, (tx) => Promise.all(tenants.map((one) => one.in(tx).put(user(id), { ttlSeconds }))));
+    const users = open(tenant.namespace("a/"), { team });
+    await users.indexed();
+    expect((await users.updateAll({}, (one) => ({ ...one, team: "app" }))).count).toBe(10);
+    await root.leases.revoke((await root.get(`a/users/records/${keyPath(9)}`))?.lease ?? 0n);
+    expect([await users.get(9), (await tenants[1]?.get(9))?.id]).toEqual([undefined, 9]);
+  });
+});
