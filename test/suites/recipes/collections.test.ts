@@ -1,14 +1,15 @@
 import { expect, it, onTestFinished } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
-import { createClient, type EtcdClient, type WatchEvent } from "../../../src/client/index.ts";
+import { createClient, type EtcdClient, localClient, type WatchEvent } from "../../../src/client/index.ts";
+import { startEtcd } from "../../../src/index.ts";
 import { COLLECTION_MUTANTS } from "../../mutants/collections.ts";
 import { seeds } from "../../support/amounts.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING, OracleEtcd } from "../../support/oracle-etcd.ts";
 import { sleep } from "../../support/waiting.ts";
-import { collections, runCollections } from "./collections.ts";
+import { COLLECTIONS, collections, runCollections } from "./collections.ts";
 import { TRANSPORTS } from "./transports.ts";
 
 const timeout = 300_000;
@@ -27,7 +28,51 @@ it.for(COLLECTION_MUTANTS.map(({ name }) => name))("the model finds %s", { timeo
     for (let seed = 1; seed <= 10; seed += 1)
       await faulty.runCollections({ seed, transport: "in-process", followers: false, busyMs: 4000, faults: [] });
   };
-  await expect(search()).rejects.toThrow(/a page has|has duplicates|the index has the keys/);
+  await expect(search()).rejects.toThrow(
+    /a page has|has stored a duplicate|the index has the keys|IndexMismatchError|a wrong selection|shares a lease|a read has written/,
+  );
+});
+
+/** Runs the model in real time, until the store has reached a revision. */
+async function runOn(connect: (name: string) => EtcdClient): Promise<number> {
+  const client = (name = "root"): EtcdClient => {
+    const one = connect(name);
+    onTestFinished(() => one.close());
+    return one;
+  };
+  const [recorder, stop] = [client(), new AbortController()];
+  const history: WatchEvent[][] = [];
+  const record = async (): Promise<never> => {
+    for await (const { events } of recorder.watch("", { prefix: true, fromRevision: 1 }))
+      for (const event of events) {
+        const isNew = history.at(-1)?.[0]?.revision !== event.revision;
+        if (isNew) history.push([]);
+        history.at(-1)?.push(event);
+        if (isNew && event.revision % 100 === 0) await recorder.compact(event.revision - 1);
+        if (event.revision === 1000) stop.abort();
+      }
+    throw new Error("the watch has ended");
+  };
+  const run = { seed: 1, random: seededRandom(1), clock: systemClock(), signal: stop.signal, client, sleep, history };
+  return Promise.race([collections(run), record()]);
+}
+
+it("collections equal their model with a role for each", { timeout }, async () => {
+  const server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [], bcryptCost: 4 });
+  onTestFinished(() => server.close());
+  await server.ready;
+  const { auth } = server.client;
+  for (const name of [...COLLECTIONS, "root"]) {
+    await auth.addRole(name);
+    await auth.grantPermission(name, { type: "READWRITE", key: `${name}/`, prefix: true });
+    await auth.addUser(name, "secret");
+    await auth.grantRole(name, name);
+  }
+  await auth.enable();
+  const members = [{ name: "a", services: () => server.services }];
+  const login = (name: string): EtcdClient =>
+    localClient({ members, credentials: { username: name.split(" ")[0] as string, password: "secret" } });
+  expect(await runOn(login)).toBeGreaterThan(20);
 });
 
 it("collections equal their model on etcd", { timeout }, async ({ skip }) => {
@@ -35,23 +80,5 @@ it("collections equal their model on etcd", { timeout }, async ({ skip }) => {
   const port = await freePorts(2);
   const etcd = await OracleEtcd.start(port);
   onTestFinished(() => etcd.stop());
-  const client = (): EtcdClient => {
-    const one = createClient({ endpoints: [`http://127.0.0.1:${port}`] });
-    onTestFinished(() => one.close());
-    return one;
-  };
-  const [recorder, stop] = [client(), new AbortController()];
-  const history: WatchEvent[][] = [];
-  const record = async (): Promise<void> => {
-    for await (const { events } of recorder.watch("", { prefix: true, fromRevision: 1 }))
-      for (const event of events) {
-        const isNew = history.at(-1)?.[0]?.revision !== event.revision;
-        if (isNew) history.push([]);
-        history.at(-1)?.push(event);
-        if (isNew && event.revision % 100 === 0) await recorder.compact(event.revision - 1);
-        if (event.revision === 600) stop.abort();
-      }
-  };
-  const run = { seed: 1, random: seededRandom(1), clock: systemClock(), signal: stop.signal, client, sleep, history };
-  expect(await Promise.race([collections(run), record()])).toBeGreaterThan(20);
+  expect(await runOn(() => createClient({ endpoints: [`http://127.0.0.1:${port}`] }))).toBeGreaterThan(20);
 });

@@ -1,96 +1,131 @@
 /**
- * Programs of several versions share a collection, crash, and are replaced by other versions. Each
- * page that one of them reads must equal the model, which is the records at the page's revision.
+ * Programs of several versions share collections, crash, and are replaced by other versions.
+ * Scripts without the indexes and the console write beside them. `collections-model.ts` checks the
+ * history.
+ *
+ * A client's name begins with its user, who is "root" or may only use the collection of that name.
  */
-import { Collection, type IndexDefinitions, type KeyParts, type RecordSelection, stm } from "../../../src/client/concurrency/index.ts";
-import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
-import { check, isExpected, type RecipeRun, settle, untilOver } from "./checks.ts";
+import { z } from "zod";
+import { type KeyWrite, upkeepOf } from "../../../src/base/collection-upkeep.ts";
+import { Collection, type IndexDefinitions, stm } from "../../../src/client/concurrency/index.ts";
+import { compare, type EtcdClient, EtcdError, keyPath, op } from "../../../src/client/index.ts";
+import { check, isExpected, MEMBERS, type RecipeRun, settle, untilOver, untilRecovered } from "./checks.ts";
+import { checkHistory, type Item, type Seen, select } from "./collections-model.ts";
 import { runRecipe, type Setup } from "./recipe-run.ts";
 
-interface Item {
-  readonly id: number;
-  readonly name: number | null;
-  readonly team: number;
-  readonly rank: number;
-}
-
-/** A page that is compared once the history has its revision. */
-interface Seen {
-  readonly collection: string;
-  readonly revision: number;
-  readonly ids: readonly number[];
-  expected(items: readonly Item[]): number[];
-}
-
 const IDS = 40;
+/** With these records, "mixed" has more than a read accepts as pending. */
+const FILLERS = 130;
 const name = { unique: true, key: (item: Item) => item.name };
+const changedName = { ...name, version: 2 };
 const team = { key: (item: Item) => [item.team, item.rank] };
 const changedTeam = { version: 2, key: (item: Item) => (item.rank % 5 === 0 ? undefined : [item.team, -item.rank]) };
-/** Every version of "strict" knows the unique index, so it never has a duplicate. */
+/**
+ * Every version of "strict" has a unique index, so it never has a duplicate. "plain" also gets
+ * plain puts.
+ */
 const VERSIONS: Readonly<Record<string, readonly IndexDefinitions<Item>[]>> = {
-  mixed: [{}, { name, team }, { name, team: changedTeam }, { team: changedTeam }],
-  strict: [{ name }, { name, team }],
+  mixed: [{}, { name, team }, { name, team: changedTeam }, { name: changedName }, { team: changedTeam }],
+  strict: [{ name }, { name, team }, { name: changedName }],
+  plain: [{ team }],
 };
+export const COLLECTIONS = Object.keys(VERSIONS);
+/** No fault explains these. */
+const FINDINGS = ["permission-denied", "index-mismatch", "undecodable"];
 
-const open = (client: EtcdClient, collection: string, indexes: IndexDefinitions<Item>): Collection<Item> =>
-  new Collection(client, collection, { codec: json<Item>(), id: ({ id }) => id, indexes });
-const partsOf = (key: KeyParts | undefined | null): number[] | undefined =>
-  [key ?? []].flat().length === 0 ? undefined : ([key].flat() as number[]);
+const pick = <T>({ random }: RecipeRun, options: readonly T[]): T => options[random.below(options.length)] as T;
+const latestRevision = ({ history }: RecipeRun): number => history?.at(-1)?.[0]?.revision ?? 0;
 
-function select(items: readonly Item[], indexes: IndexDefinitions<Item>, { index, parts = [], from }: RecordSelection): number[] {
-  const placed = items.flatMap((item) => {
-    const key = partsOf(index === undefined ? item.id : indexes[index]?.key(item));
-    const isInside =
-      key !== undefined &&
-      parts.every((part, at) => key[at] === part) &&
-      (from === undefined || (key[parts.length] as number) >= (from as number));
-    return isInside ? [[...key, item.id]] : [];
+function open(run: RecipeRun, client: EtcdClient, collection: string, indexes: IndexDefinitions<Item>): Collection<Item> {
+  const older = z.object({
+    id: z.number(),
+    name: z.string().toLowerCase().nullable(),
+    team: z.coerce.number(),
+    rank: z.number().default(0),
+    token: z.string().default(() => `t${run.random.below(2 ** 30)}`),
+    isChecked: z.boolean(),
+    since: z.number(),
   });
-  return placed
-    .sort((a, b) => a.map((part, at) => part - (b[at] as number)).find((order) => order !== 0) ?? 0)
-    .map((key) => key.at(-1) as number);
+  const schema = pick(run, [older, older.extend({ note: z.string().optional() })]);
+  return new Collection<Item>(client, collection, { schema, id: ({ id }) => id, indexes });
+}
+
+/** The fields that an update changes. */
+function anyFields(run: RecipeRun, isChecked: boolean): Omit<Item, "id" | "token"> {
+  const { random } = run;
+  // Concurrent calls compete for this name while it is still free.
+  const fresh = 2000 + Math.floor(run.clock.monotonicMs() / 50);
+  const some = pick(run, [null, random.below(2 * IDS), 1000 + random.below(FILLERS), fresh, fresh, fresh]);
+  return { name: some === null ? null : `n${some}`, team: random.below(3), rank: random.below(20), isChecked, since: latestRevision(run) };
+}
+
+/** The schema generates the token, converts the name and the team, and strips the role. */
+function anyInput(run: RecipeRun, isChecked: boolean): Item {
+  const fields = anyFields(run, isChecked);
+  const converted = { name: fields.name?.toUpperCase() ?? null, team: String(fields.team) };
+  return { ...fields, ...converted, id: run.random.below(IDS), note: "kept", role: "admin" } as unknown as Item;
+}
+
+async function unlessFinding(call: Promise<unknown>): Promise<void> {
+  try {
+    await call;
+  } catch (error) {
+    if (!EtcdError.is(error)) throw error;
+    check(!FINDINGS.includes(error.reason), `a call has failed with ${error}`);
+    if (error.reason !== "duplicate") throw error;
+  }
 }
 
 async function program(run: RecipeRun, collection: string, seen: Seen[]): Promise<void> {
   const { random } = run;
-  const pick = <T>(options: readonly T[]): T => options[random.below(options.length)] as T;
-  const anyItem = (id = random.below(IDS)): Item => ({
-    id,
-    name: pick([null, random.below(2 * IDS), random.below(4)]),
-    team: random.below(3),
-    rank: random.below(20),
-  });
   const deploy = () => {
-    const [client, indexes] = [run.client(collection), pick(VERSIONS[collection] ?? [])];
-    return { client, indexes, items: open(client, collection, indexes) };
+    // Some replicas stay on one member, so that clients of the leader and of followers compete.
+    const client = run.client(pick(run, [collection, `${collection} on ${pick(run, MEMBERS)}`]));
+    const indexes = pick(run, VERSIONS[collection] ?? []);
+    return { client, indexes, items: open(run, client, collection, indexes) };
   };
   let process = deploy();
-  await untilOver(run, async () => {
+  await untilRecovered(run, async () => {
     const { client, indexes, items } = process;
-    const index = pick([undefined, ...Object.keys(indexes)]);
-    const selection = { index, parts: index === "team" ? [random.below(3)] : [], from: pick([undefined, random.below(20) - 8]) };
+    const isChecked = "name" in indexes;
+    const index = pick(run, [undefined, ...Object.keys(indexes)]);
+    const bound = index === "name" ? `n${random.below(20)}` : random.below(20) - 8;
+    const ranged = { ...(index && { index }), ...(index === "team" && { parts: [random.below(3)] }) };
+    const selection = pick(run, [ranged, { ...ranged, from: bound }, { ...ranged, from: bound }, { parts: [random.below(IDS)] }]);
     const read = async (): Promise<void> => {
-      const [descending, limit] = [random.below(2) === 0, pick([3, 100])];
+      const mayLack = collection === "plain" && "index" in selection;
+      const [descending, limit] = [random.below(2) === 0, pick(run, [3, 100])];
       const { records, revision } = await items.page({ ...selection, descending, limit });
-      const expected = (all: readonly Item[]): number[] =>
-        (descending ? select(all, indexes, selection).reverse() : select(all, indexes, selection)).slice(0, limit);
-      seen.push({ collection, revision, ids: records.map(({ id }) => id), expected });
+      const expected = (all: readonly Item[]): Item[] =>
+        (descending ? select(all, indexes, selection).reverse() : select(all, indexes, selection)).slice(0, mayLack ? undefined : limit);
+      seen.push({ collection, revision, records, mayLack, expected });
     };
-    const put = (): Promise<void> => items.put(anyItem(), { ttlSeconds: pick([undefined, undefined, 3]) });
+    const deleteWrongly = async (): Promise<void> => {
+      const wrong = { ...ranged, before: pick<unknown>(run, index === "name" ? [undefined, 5] : [undefined, "5", ["5", 1]]) };
+      const result = await items
+        .deleteAll(wrong as never)
+        .catch((error) => (error.reason === "invalid-use" ? undefined : Promise.reject(error)));
+      check(!result?.count, `a wrong selection has deleted records: ${JSON.stringify(wrong)}`);
+    };
+    const put = (): Promise<void> => items.put(anyInput(run, isChecked), { ttlSeconds: pick(run, [undefined, undefined, 3]) });
     const rare = [
-      () => items.deleteAll({ ...selection, from: 15 }),
+      deleteWrongly,
+      () => items.deleteAll(index === "team" ? { index, parts: [random.below(3)], from: 15 } : { parts: [random.below(IDS)] }),
       () => items.dropOtherIndexes(),
       () => items.updateAll(selection, (item) => ({ ...item, rank: item.rank + 1 })),
+      () => (collection === "plain" ? items.page() : pick(run, [items.rebuild, items.indexed, items.indexed]).call(items)),
     ];
-    const call = pick<() => Promise<unknown>>([
-      ...[read, read, read, put, put, put],
-      () => Promise.all([put(), put(), put()]),
-      () => items.update(random.below(IDS), ({ id }) => anyItem(id)),
-      () => items.delete(random.below(IDS)),
-      () => stm(client, (tx) => Promise.all([anyItem(), anyItem()].map((item) => items.in(tx).put(item)))),
-      pick(rare),
-    ])();
-    if (random.below(25) > 0) return void (await call.catch((error) => error.reason === "duplicate" || Promise.reject(error)));
+    const call = unlessFinding(
+      pick<() => Promise<unknown>>(run, [
+        ...[read, read, read, put, put, put],
+        () => Promise.all([put(), put(), put()].map(unlessFinding)),
+        () => items.update(random.below(IDS), (item) => ({ ...item, ...anyFields(run, isChecked) })),
+        () => items.delete(random.below(IDS)),
+        () => stm(client, (tx) => Promise.all([0, 1].map(() => items.in(tx).put(anyInput(run, isChecked))))),
+        pick(run, rare),
+      ])(),
+    );
+    if (run.signal.aborted || random.below(25) > 0) return call;
     // The process dies in the middle of its call and of its backfills.
     await Promise.race([call.catch((error) => isExpected(error) || Promise.reject(error)), run.sleep(random.below(10))]);
     client.close();
@@ -99,51 +134,81 @@ async function program(run: RecipeRun, collection: string, seen: Seen[]): Promis
   process.client.close();
 }
 
+/** Writes as the console and `restore-prefix` do. */
+async function writeAsConsole(client: EtcdClient, write: KeyWrite): Promise<void> {
+  const upkeep = await upkeepOf(write, async ({ key, isPrefix = false, limit }) => {
+    const { kvs, revision } = await client.range(key, { prefix: isPrefix, limit });
+    return { revision: BigInt(revision), kvs: kvs.map((kv) => ({ key: kv.key, value: kv.value, lease: String(kv.lease ?? 0n) })) };
+  });
+  if (upkeep === "index-key") throw new Error(`the console rejects a write of ${write.key}`);
+  const operationOf = ({ key, value, isPrefix = false }: KeyWrite) =>
+    value === undefined ? op.delete(key, { prefix: isPrefix }) : op.put(key, value);
+  await client
+    .txn()
+    .if(...upkeep.guards.map(({ key, isPrefix = false, below }) => compare.modRevision(key, "<", Number(below), { prefix: isPrefix })))
+    .do(...[write, ...upkeep.writes].map(operationOf))
+    .commit();
+}
+
+/** All that root does without the programs' indexes. */
+async function operator(run: RecipeRun): Promise<void> {
+  const { random } = run;
+  const client = run.client("root");
+  const [mixed, plain] = [open(run, client, "mixed", {}), open(run, client, "plain", {})];
+  const filler = (n: number): Item => ({ ...anyInput(run, false), id: 1000 + n, name: `n${1000 + n}`, team: 9 });
+  await Promise.allSettled(Array.from({ length: FILLERS }, (_, n) => mixed.put(filler(n))));
+  await untilOver(run, async () => {
+    const id = random.below(IDS);
+    const key = `mixed/records/${keyPath(id)}`;
+    const edited = { id, token: `e${random.below(2 ** 30)}`, ...anyFields(run, false) };
+    const restore = async (): Promise<void> => {
+      const old = run.history?.flat().find((event) => event.key === key);
+      if (old?.type === "put")
+        await writeAsConsole(client, { key, value: JSON.stringify({ ...JSON.parse(old.kv.value), isChecked: false }) });
+    };
+    const expiring = { ttlSeconds: pick(run, [3, 1000]) };
+    const rare = [
+      () => mixed.updateAll({}, (item) => ({ ...item, rank: (item.rank + 1) % 20 })),
+      () => writeAsConsole(client, { key: `mixed/records/${keyPath(random.below(10))}`, isPrefix: true }),
+      () => open(run, client, "unused", { name, team }).page({ index: pick(run, ["name", "team"]) }),
+    ];
+    await unlessFinding(
+      pick<() => Promise<unknown>>(run, [
+        () => writeAsConsole(client, { key, value: JSON.stringify(edited) }),
+        () => writeAsConsole(client, { key }),
+        restore,
+        // Many of them would be taken for a changed index function.
+        () => client.put(`plain/records/${keyPath(id % 6)}`, JSON.stringify({ ...edited, id: id % 6 })),
+        () => stm(client, (tx) => Promise.all([mixed, plain].map((items) => items.in(tx).put(anyInput(run, false), expiring)))),
+        pick(run, rare),
+      ])(),
+    );
+  });
+  client.close();
+}
+
 /** Returns the number of pages that it has compared. */
 export async function collections(run: RecipeRun): Promise<number> {
   const seen: Seen[] = [];
-  await Promise.all(["mixed", "mixed", "mixed", "strict", "strict"].map((collection) => program(run, collection, seen)));
-  const client = run.client("checker");
+  const programs = ["mixed", "mixed", "mixed", "strict", "strict", "strict", "plain"].map((collection) => program(run, collection, seen));
+  await Promise.all([...programs, operator(run)]);
+  const client = run.client("root");
   await run.sleep(5000);
   await settle(run, "the index keys are exactly those of the records", async () => {
     const indexes = { team: changedTeam };
-    const items = open(client, "mixed", indexes);
+    const items = open(run, client, "mixed", indexes);
     await items.dropOtherIndexes();
-    await items.indexed();
-    const { records, revision } = await items.page();
+    await unlessFinding(items.indexed());
+    const { records, revision } = await items.page({ limit: 1000 });
     const { keys } = await client.keys("mixed/index/", { prefix: true, revision });
     const ids = keys.map(({ key }) => key.slice(key.indexOf("!") + 1));
-    check(
-      ids.join() ===
-        select(records, indexes, { index: "team" })
-          .map((id) => keyPath(id))
-          .join(),
-      `the index has the keys ${keys.map(({ key }) => key)}`,
-    );
+    const expected = select(records, indexes, { index: "team" }).map(({ id }) => keyPath(id));
+    check(ids.join() === expected.join(), `the index has the keys ${keys.map(({ key }) => key)}`);
     return true;
   });
-  const history = run.history ?? [];
   const newest = Math.max(...seen.map(({ revision }) => revision));
-  await settle(run, "the history is complete", async () => (history.at(-1)?.[0]?.revision ?? 0) >= newest);
-
-  const stored = new Map<string, Item>();
-  const itemsOf = (collection: string): Item[] => [...stored].flatMap(([key, item]) => (key.startsWith(collection) ? item : []));
-  let compared = 0;
-  for (const events of history) {
-    for (const event of events.filter(({ key }) => key.includes("/records/")))
-      if (event.type === "put") stored.set(event.key, JSON.parse(event.kv.value));
-      else stored.delete(event.key);
-    const names = itemsOf("strict").flatMap((item) => item.name ?? []);
-    check(new Set(names).size === names.length, `a unique index has duplicates among ${names}`);
-    for (const { collection, revision, ids, expected } of seen.filter((page) => page.revision === events[0]?.revision)) {
-      check(
-        ids.join() === expected(itemsOf(collection)).join(),
-        `at revision ${revision}, a page has [${ids}] instead of [${expected(itemsOf(collection))}]`,
-      );
-      compared += 1;
-    }
-  }
-  return compared;
+  await settle(run, "the history is complete", async () => latestRevision(run) >= newest);
+  return checkHistory(run.history ?? [], seen);
 }
 
 export async function runCollections(setup: Setup): Promise<number> {
