@@ -103,7 +103,7 @@ it("a store that was written in one piece continues from its position", async ()
 });
 
 /** A writer whose time stands still until `pass` is called. */
-function gathering(): { backend: MemoryBackend; writer: BackendWriter; pass: () => void } {
+function gathering(): { backend: MemoryBackend; writer: BackendWriter; timers: ReadonlySet<unknown>; pass: () => void } {
   const backend = new MemoryBackend();
   const timers = new Set<() => void>();
   const writer = writerOf(backend, undefined, undefined, (_ms, fn) => {
@@ -115,7 +115,7 @@ function gathering(): { backend: MemoryBackend; writer: BackendWriter; pass: () 
     timers.clear();
     for (const fn of due) fn();
   };
-  return { backend, writer, pass };
+  return { backend, writer, timers, pass };
 }
 
 it("consecutive entries are written to the store in one batch", async () => {
@@ -129,6 +129,14 @@ it("consecutive entries are written to the store in one batch", async () => {
   pass();
   await writer.reached(6);
   expect(writer.written.sequence).toBe(4);
+});
+
+it("leaves no timer after it is closed", async () => {
+  const { writer, timers } = gathering();
+  writer.advance(1, 1);
+  expect(timers.size).toBe(1);
+  await writer.close();
+  expect(timers.size).toBe(0);
 });
 
 it("a batch is written without delay if a caller waits for it or it is large", async () => {

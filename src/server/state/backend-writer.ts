@@ -443,6 +443,7 @@ export class BackendWriter {
       assert(this.#failed !== undefined, "only a failed backend rejects", { error });
     }
     this.#failed ??= new BackendClosedError();
+    this.#gathering?.cancel();
   }
 
   /**
