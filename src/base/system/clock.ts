@@ -1,13 +1,12 @@
-import { performance } from "node:perf_hooks";
 import { runInNewContext } from "node:vm";
 import { type Clock, TIMER_MS_MAX } from "../clock.ts";
-import { realTimers } from "./timers.ts";
+import { realPerformance, realTimers } from "./timers.ts";
 
 /** The process's clock. Timers keep the process alive unless `unref` is requested. */
 export function systemClock(options: { unref?: boolean } = {}): Clock {
   return {
     isSystem: true,
-    monotonicMs: () => performance.now(),
+    monotonicMs: () => realPerformance.now(),
     wallMs: () => Date.now(),
     fakedMs,
     timer(ms, fn) {

@@ -2,6 +2,7 @@
  * Node's own timers, which keep running when a test of the embedding program installs fake ones. A
  * member does real I/O, and would hang if it waited for fake time.
  */
+import { performance } from "node:perf_hooks";
 import * as timers from "node:timers";
 
 type Timers = Pick<typeof timers, "setTimeout" | "clearTimeout" | "setInterval" | "clearInterval" | "setImmediate">;
@@ -14,3 +15,6 @@ const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate } = t
  */
 export const realTimers: Timers =
   setTimeout.name === "setTimeout" ? { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate } : globalThis;
+
+/** `faultRun` replaces `performance.now`, while a real member may be running beside it. */
+export const realPerformance = { now: performance.now.bind(performance) };

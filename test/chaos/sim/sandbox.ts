@@ -2,7 +2,7 @@
  * Inside the simulation there is no real time, no real chance and no real timer: whoever asks for
  * one has found a way around the ports, which breaks replay.
  */
-import { realTimers } from "../../../src/base/system/timers.ts";
+import { realPerformance, realTimers } from "../../../src/base/system/timers.ts";
 
 export class EscapeError extends Error {
   constructor(name: string) {
@@ -24,6 +24,7 @@ export function sandboxed<T>(work: () => T, stacks: boolean): T {
   const { now: dateNow } = Date;
   const { random } = Math;
   const { now: performanceNow } = performance;
+  const { now: realNow } = realPerformance;
   const ban = (name: string) => (): never => {
     throw new EscapeError(name);
   };
@@ -33,6 +34,7 @@ export function sandboxed<T>(work: () => T, stacks: boolean): T {
   Date.now = ban("Date.now");
   Math.random = ban("Math.random");
   performance.now = ban("performance.now");
+  realPerformance.now = ban("performance.now");
   const { stackTraceLimit } = Error;
   if (!stacks) Error.stackTraceLimit = 0;
   try {
@@ -44,5 +46,6 @@ export function sandboxed<T>(work: () => T, stacks: boolean): T {
     Date.now = dateNow;
     Math.random = random;
     performance.now = performanceNow;
+    realPerformance.now = realNow;
   }
 }

@@ -116,4 +116,13 @@ describe("faultRun", () => {
     expect(await once()).toEqual(await once());
     await etcd.client.put("a", "1");
   });
+
+  it("does not move the monotonic time of a real server", async () => {
+    await using etcd = await startTestEtcd();
+    const before = etcd.clock.monotonicMs();
+    const body = async (): Promise<number> => etcd.clock.monotonicMs();
+    const { value: during } = await faultRun({ seed: 1, members: 1, faults: [], body });
+    expect(during).toBeGreaterThanOrEqual(before);
+    expect(during).toBeLessThanOrEqual(etcd.clock.monotonicMs());
+  });
 });
