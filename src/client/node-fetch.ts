@@ -109,11 +109,15 @@ export function nodeFetch(endpoint: string, tls: ClientTls | undefined): Closabl
 
 declare const Deno: { createHttpClient?(options: object): { close(): void } };
 declare const fetch: (url: string, init: object) => ReturnType<Fetch>;
+declare const Blob: new (parts: string[]) => { stream(): unknown };
 
 /** Deno's `node:https` needs a further permission, so it serves only for custom certificates. */
 function denoFetch(): ClosableFetch | undefined {
   const client = Deno.createHttpClient?.({ http2: false, poolIdleTimeout: POOL.timeout });
-  return client && { fetch: (url, init) => fetch(url, { ...init, client }), close: () => client.close() };
+  // If a reused connection breaks, Deno sends the request again, unless its body is a stream. A
+  // write could then be applied twice.
+  const send: Fetch = (url, init) => fetch(url, { ...init, client, body: new Blob([init.body]).stream(), duplex: "half" });
+  return client && { fetch: send, close: () => client.close() };
 }
 
 function limitConnecting(request: Outgoing, socket: Socket): void {

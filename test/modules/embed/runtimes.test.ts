@@ -3,7 +3,8 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { createClient } from "../../../src/client/index.ts";
 import { type EtcdServer, joinCluster, startEtcd } from "../../../src/index.ts";
 import { prepareBuild, ROOT } from "../../support/built.ts";
 
@@ -44,6 +45,21 @@ it.each([
 ] as const)("on %s, %s is accepted", async (runtime, feature) => {
   await using server = await startOn(runtime, feature);
   expect(await server.client.put("a", "1")).toMatchObject({ revision: 2 });
+});
+
+it("on Deno, a write has a body that fetch cannot send twice", async () => {
+  await using server = await startEtcd({ ...NO_PORTS, inMemory: true, listenClientUrls: ["http://127.0.0.1:0"] });
+  process.versions.deno = "1.0.0";
+  vi.stubGlobal("Deno", { createHttpClient: () => ({ close: () => undefined }) });
+  const sent = vi.spyOn(globalThis, "fetch");
+  onTestFinished(() => {
+    delete process.versions.deno;
+    vi.unstubAllGlobals();
+    sent.mockRestore();
+  });
+  await using client = createClient({ endpoints: server.clientUrls });
+  expect(await client.put("a", "1")).toMatchObject({ revision: 2 });
+  expect(sent.mock.lastCall?.[1]?.body).toBeInstanceOf(ReadableStream);
 });
 
 function runOnNode(version: string, ...args: string[]) {
