@@ -23,7 +23,6 @@ export function buildCommonJs(bundle, built, entries, dependencies) {
     external: dependencies.filter((name) => !CONVERTED.includes(name)),
     supported: { "dynamic-import": false },
     define: { "import.meta.url": "undefined" },
-    inject: ["scripts/lib/any-realm-error.mjs"],
     sourcemap: true,
     minifyWhitespace: true,
     lineLimit: 200,

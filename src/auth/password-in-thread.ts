@@ -17,7 +17,7 @@ export function inThreadHasher(): PasswordHasher {
         return compareSync(password, hash);
       } catch (error) {
         // An invalid hash matches no password.
-        if (error instanceof Error) return false;
+        if (Error.isError(error)) return false;
         throw error;
       }
     },

@@ -51,7 +51,7 @@ export function runCluster(words: readonly string[], server: string): void {
     cluster = readCluster(wanted.size);
     if (wanted.fresh) for (const { dataDir } of cluster.members) wipe(dataDir);
   } catch (error) {
-    say(error instanceof Error ? error.message : String(error));
+    say(Error.isError(error) ? error.message : String(error));
     process.exitCode = 2;
     return;
   }

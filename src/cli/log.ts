@@ -64,7 +64,7 @@ function readable(fields: LogFields): LogFields {
   const entries = Object.entries(fields).flatMap(([name, value]): [string, unknown][] => {
     if (typeof value === "bigint") return [[name, value.toString()]];
     if (name === "stack" && typeof value === "string") return [[name, sourceStack(value)]];
-    if (!(value instanceof Error)) return [[name, value]];
+    if (!Error.isError(value)) return [[name, value]];
     // A stack is worth its length only where the error was not expected.
     const expected = "reason" in value || "code" in value;
     return expected || value.stack === undefined

@@ -420,7 +420,7 @@ function startText(error: unknown, { ownerText }: ProcessIo): string {
     const place = port === undefined ? `unix ${address}` : `tcp ${address.includes(":") ? `[${address}]` : address}:${port}`;
     return `listen ${place}: bind: ${reason}`;
   }
-  if (!(error instanceof Error)) return String(error);
+  if (!Error.isError(error)) return String(error);
   const text = EtcdError.is(error) || error.message !== "" ? error.message : error.name;
   const owner = (code === "EACCES" || code === "EPERM") && path !== undefined ? ownerText?.(path) : undefined;
   return `${text.replace(/\s*\n\s*/g, " ")}${owner === undefined ? "" : ` (${owner})`}`;

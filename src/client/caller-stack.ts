@@ -1,3 +1,4 @@
+import { isError } from "../base/is-error.ts";
 import { addAdvice } from "./advice.ts";
 
 /**
@@ -9,7 +10,7 @@ import { addAdvice } from "./advice.ts";
  */
 export function rethrowWithCallerStack(error: unknown): never {
   addAdvice(error);
-  if (error instanceof Error && typeof error.stack === "string") {
+  if (isError(error) && typeof error.stack === "string") {
     // Skip the message line and this function's frame.
     const callers = (new Error().stack ?? "").split("\n").slice(2);
     const { stack } = error;

@@ -1,5 +1,7 @@
 /** Codecs convert keys and values between bytes and application types. */
+
 import { copyBytes, utf8Bytes, utf8TextStrict } from "../base/bytes/bytes.ts";
+import { isError } from "../base/is-error.ts";
 import { InvalidUseError, UndecodableError } from "./errors.ts";
 import { isPlain, typeName } from "./fingerprint.ts";
 import { isStandardSchema, type StandardSchema } from "./schema.ts";
@@ -94,7 +96,7 @@ function stringify(value: unknown): string | undefined {
     if (text !== undefined) rejectLoss(value);
     return text;
   } catch (error) {
-    const problem = error instanceof Error ? error.message : String(error);
+    const problem = isError(error) ? error.message : String(error);
     throw new InvalidUseError(`a value cannot be encoded as JSON: ${problem}; convert it, or use the msgpack codec`);
   }
 }

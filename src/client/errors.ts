@@ -3,8 +3,10 @@
  * in-process member throws. Every rejection from the client is an `EtcdError`. Recognize it with
  * `EtcdError.is`, and branch on `reason` or `grpcCode`.
  */
+
 import { RPC_ERRORS, RpcError, type RpcErrorReason, rpcError } from "../api/index.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
+import { isError } from "../base/is-error.ts";
 import { LIMIT_FORM, LIMIT_REACHED } from "../base/prefix-limit.ts";
 
 /** Reasons for errors raised by the client. The server's are in `RpcErrorReason`. */
@@ -113,7 +115,7 @@ export function canceledError(signal: { readonly reason?: unknown }): EtcdError 
   if (EtcdError.is(reason)) return reason;
   const error = rpcError("canceled", { cause: reason });
   // Programs recognize `AbortController.abort` and `AbortSignal.timeout` by the error's name.
-  error.name = reason instanceof Error ? reason.name : "AbortError";
+  error.name = isError(reason) ? reason.name : "AbortError";
   return error;
 }
 

@@ -3,8 +3,10 @@
  * so that only its users load the library.
  */
 // This entry of msgpackr needs no native addon, so it runs wherever the client does.
+
 import { Packr } from "msgpackr/pack";
 import { utf8Bytes } from "../base/bytes/bytes.ts";
+import { isError } from "../base/is-error.ts";
 import type { Codec } from "./codec.ts";
 import { InvalidUseError } from "./errors.ts";
 import { isPlain, typeName } from "./fingerprint.ts";
@@ -33,7 +35,7 @@ export function msgpack<T>(schema?: StandardSchema<unknown, T>): Codec<T> {
         rejectChanges(value, packr.unpack(encoded), new Set());
         return encoded;
       } catch (error) {
-        throw new InvalidUseError(`a value cannot be written as MessagePack: ${error instanceof Error ? error.message : String(error)}`);
+        throw new InvalidUseError(`a value cannot be written as MessagePack: ${isError(error) ? error.message : String(error)}`);
       }
     },
     decode: (bytes) => packr.unpack(bytes),

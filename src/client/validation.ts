@@ -10,7 +10,9 @@
  *    again. A copy that reaches a put outside of a transaction cannot be told from an input.
  * 3. An update keeps the stored fields that its schema strips. A newer program may need them.
  */
+
 import { copyBytes, equalBytes } from "../base/bytes/bytes.ts";
+import { isError } from "../base/is-error.ts";
 import type { Codec } from "./codec.ts";
 import { InvalidUseError } from "./errors.ts";
 import { fingerprint, isSameData } from "./fingerprint.ts";
@@ -180,7 +182,7 @@ class Validation<Output> {
     try {
       return this.#read(given);
     } catch (error) {
-      throw new InvalidUseError(`the value does not match its schema: ${error instanceof Error ? error.message : String(error)}`);
+      throw new InvalidUseError(`the value does not match its schema: ${isError(error) ? error.message : String(error)}`);
     }
   }
 

@@ -66,7 +66,7 @@ async function startAndRecord(key: string, settings: string, start: Start): Prom
     return server;
   } catch (error) {
     const previous = started.get(key)?.server.deref();
-    if (error instanceof Error && previous !== undefined && previous.status !== "closed") explainConflict(error, key);
+    if (Error.isError(error) && previous !== undefined && previous.status !== "closed") explainConflict(error, key);
     throw error;
   }
 }

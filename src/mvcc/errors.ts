@@ -26,7 +26,7 @@ export class RowCorruptError extends EtcdError {
  */
 export class ExecutionFailedError extends Error {
   constructor(cause: unknown) {
-    super(`a committed request cannot be executed: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+    super(`a committed request cannot be executed: ${Error.isError(cause) ? cause.message : String(cause)}`, { cause });
     this.name = "ExecutionFailedError";
   }
 }

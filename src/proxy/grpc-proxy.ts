@@ -131,7 +131,7 @@ export class GrpcProxy {
     const { clock, logger, limits, upstream, advertisedUrl, enableProfiling, address, metricsAddress, connectionsMax } = this.#options;
     const { metrics } = this;
     const services = this.#options.hasUser === true ? withAnonymousClients(this.services, this.#upstream) : this.services;
-    const onBug = (error: unknown): void => this.#fail(error instanceof Error ? error : new Error(String(error)));
+    const onBug = (error: unknown): void => this.#fail(Error.isError(error) ? error : new Error(String(error)));
     this.#grpc = await createGrpcServer({ services, metrics, clock, logger, maxRequestBytes: REQUEST_BYTES_MAX, limits, onBug });
     this.#http = await buildProxyHttp({
       ...{ services, metrics, clock, logger, enableProfiling },

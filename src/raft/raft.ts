@@ -1112,7 +1112,7 @@ export class Raft {
     const change = type === "conf-change" ? decodeConfChange(data) : undefined;
     if (this.transferee !== NO_MEMBER) {
       this.#dropProposals(1, "transferring");
-    } else if (change !== undefined && (change instanceof Error || this.#confChangeMustWait(change))) {
+    } else if (change !== undefined && (Error.isError(change) || this.#confChangeMustWait(change))) {
       this.#dropProposals(1, "pending");
     } else if (this.#overLimit(data.length)) {
       this.#dropProposals(1, "over-limit");

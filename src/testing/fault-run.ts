@@ -193,5 +193,5 @@ function watched<T>(promise: Promise<T>): Outcome<T> {
 }
 
 function describe(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return Error.isError(error) ? error.message : String(error);
 }

@@ -31,7 +31,7 @@ export class ArchiveError extends EtcdError {
 export function messageOf(error: unknown): string {
   // Node reports a failed connection to several addresses with an empty message.
   if (error instanceof AggregateError && error.message === "") return messageOf(error.errors[0]);
-  return error instanceof Error ? error.message : String(error);
+  return Error.isError(error) ? error.message : String(error);
 }
 
 /** For an error of the AWS SDK. Undefined if the server has not responded. */

@@ -187,14 +187,14 @@ export function describeEntry(entry: Entry): string {
   try {
     return entry.type === "conf-change" ? describeConfChange(entry.data) : describeRequest(decodeRaftRequest(entry.data));
   } catch (error) {
-    if (!EtcdError.is(error) && !(error instanceof Error)) throw error;
+    if (!EtcdError.is(error) && !Error.isError(error)) throw error;
     return `unknown (${error.message})`;
   }
 }
 
 function describeConfChange(data: Uint8Array): string {
   const decoded = decodeConfChange(data);
-  if (decoded instanceof Error) throw decoded;
+  if (Error.isError(decoded)) throw decoded;
   const change = decodeMemberChange(decoded.context);
   const parts = decoded.steps.map((step) => `method=${step.kind} id=${hexId(step.memberId)}`);
   if (change !== undefined) parts.push(`member=${change.action}`, ...change.member.peerUrls.map((url) => `peer-url=${url}`));

@@ -244,7 +244,7 @@ export class FlagSet {
       value = parseValue(spec, text);
     } catch (error) {
       const shown = spec.short === undefined ? `--${spec.name}` : `-${spec.short}, --${spec.name}`;
-      const problem = error instanceof DurationError || error instanceof Error ? error.message : String(error);
+      const problem = error instanceof DurationError || Error.isError(error) ? error.message : String(error);
       throw new FlagError(`invalid argument ${JSON.stringify(text)} for "${shown}" flag: ${problem}`);
     }
     const before = this.#given.get(spec.name);

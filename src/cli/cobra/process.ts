@@ -14,7 +14,7 @@ export async function runProcess(tool: Tool<ToolIo>): Promise<never> {
     requireUtf8(words.join(" "), "an argument");
     status = await runTool(tool, words, io, io);
   } catch (error) {
-    const text = error instanceof Error ? sourceStack(error.stack ?? error.message) : String(error);
+    const text = Error.isError(error) ? sourceStack(error.stack ?? error.message) : String(error);
     io.stderr(`Error: ${error instanceof ExitError ? error.message : text}\n`);
     status = error instanceof ExitError ? error.status : 1;
   }

@@ -25,9 +25,9 @@ export function nameOptionsIn(error: unknown): unknown {
 }
 
 function withSourceStack(error: unknown): unknown {
-  for (const one of error instanceof Error ? [error, error.cause] : []) {
+  for (const one of Error.isError(error) ? [error, error.cause] : []) {
     // The program's own abort reason may be frozen, and an assignment would throw.
-    if (one instanceof Error && typeof one.stack === "string") Reflect.set(one, "stack", sourceStack(one.stack));
+    if (Error.isError(one) && typeof one.stack === "string") Reflect.set(one, "stack", sourceStack(one.stack));
   }
   return error;
 }

@@ -32,7 +32,7 @@ async function readKey(path: string | undefined): Promise<Uint8Array | undefined
   try {
     return await readFile(path);
   } catch (error) {
-    throw invalidSetting(`auth: invalid auth options: ${error instanceof Error ? error.message : String(error)}`);
+    throw invalidSetting(`auth: invalid auth options: ${Error.isError(error) ? error.message : String(error)}`);
   }
 }
 

@@ -157,7 +157,7 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
           onFailed(toFailure(error));
           return;
         }
-        const text = error instanceof Error ? error.message : String(error);
+        const text = Error.isError(error) ? error.message : String(error);
         if (text !== lastLogged) logger.warn({ error: text }, "the member cannot be started yet");
         lastLogged = text;
       }

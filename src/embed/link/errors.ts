@@ -21,7 +21,7 @@ export interface ErrorFacts {
 }
 
 export function factsOf(error: unknown): ErrorFacts {
-  if (!(error instanceof Error)) return { name: "Error", message: String(error) };
+  if (!Error.isError(error)) return { name: "Error", message: String(error) };
   const { name, message } = error;
   if (ConfigError.is(error)) return { name, message, problems: error.problems };
   if (EtcdError.is(error)) {

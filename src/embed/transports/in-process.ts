@@ -443,6 +443,6 @@ export class InProcessTransport implements MemberTransport {
 
 /** Wraps an error of a start that cannot be retried. */
 function toFailure(error: unknown): ServerFailedError {
-  const cause = error instanceof Error ? error : new Error(String(error));
+  const cause = Error.isError(error) ? error : new Error(String(error));
   return new ServerFailedError("storage", cause.message, { cause });
 }

@@ -305,7 +305,7 @@ export class SharedWorkerTransport implements MemberTransport {
   #fail(error: unknown): void {
     // `joinCluster` rejects with the error itself, such as a `ConfigError`.
     this.#events.onNotReady(error);
-    const message = error instanceof Error ? error.message : String(error);
+    const message = Error.isError(error) ? error.message : String(error);
     const failure = error instanceof ServerFailedError ? error : new ServerFailedError("storage", message, { cause: error });
     this.#channel.end(failure);
     this.#events.onFailed(failure);

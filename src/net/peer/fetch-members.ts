@@ -28,7 +28,7 @@ export interface FetchedCluster {
 /** The URL gave no usable response. */
 export class NoMembersError extends EtcdError {
   constructor(url: string, cause: unknown) {
-    const why = cause instanceof Error ? cause.message : String(cause);
+    const why = Error.isError(cause) ? cause.message : String(cause);
     super("no-members-fetched", GrpcCode.Unavailable, `could not retrieve cluster information from ${url}: ${why}`, { cause });
     this.name = "NoMembersError";
   }

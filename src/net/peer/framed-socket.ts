@@ -154,7 +154,7 @@ export class FramedSocket {
     try {
       this.#decoder.push(chunk);
     } catch (error) {
-      this.#finish(error instanceof Error ? error : new Error(String(error)));
+      this.#finish(Error.isError(error) ? error : new Error(String(error)));
     }
   }
 

@@ -213,12 +213,12 @@ export function remoteTlsError(status: number | undefined, text: string): Error 
 }
 
 export function isBadCertificate(error: unknown): boolean {
-  return error instanceof Error && error.message.endsWith(BAD_CERTIFICATE);
+  return Error.isError(error) && error.message.endsWith(BAD_CERTIFICATE);
 }
 
 /** A TLS listener has responded, but this member lacks its CA, or a certificate of its own. */
 export function lacksTlsSettings(error: unknown): boolean {
-  return error instanceof Error && /^tls: failed to verify certificate|tls: certificate required$/.test(error.message);
+  return Error.isError(error) && /^tls: failed to verify certificate|tls: certificate required$/.test(error.message);
 }
 
 /** The destination options for an HTTP request. */

@@ -88,5 +88,5 @@ export async function refusedBy(response: http.IncomingMessage): Promise<PeerRef
 /** True for ECONNREFUSED: nothing listens at the address. */
 export function isConnectionRefused(error: unknown): boolean {
   const { code, cause } = error as { code?: unknown; cause?: unknown };
-  return code === "ECONNREFUSED" || (cause instanceof Error && isConnectionRefused(cause));
+  return code === "ECONNREFUSED" || (Error.isError(cause) && isConnectionRefused(cause));
 }

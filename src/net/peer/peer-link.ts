@@ -485,7 +485,7 @@ export class PeerLink implements MemberLink {
     const now = this.#context.clock.monotonicMs();
     if (now - this.#lastWarnMs < WARN_INTERVAL_MS) return;
     this.#lastWarnMs = now;
-    const text = error instanceof Error ? error.message : String(error);
+    const text = Error.isError(error) ? error.message : String(error);
     if (error instanceof PeerRefusedError && error.status === 412 && error.text === CLUSTER_MISMATCH) {
       this.#logger.warn(
         { "remote-peer-cluster-id": error.clusterId, error: CLUSTER_MISMATCH },

@@ -172,7 +172,7 @@ export class CompactionRunner {
           );
         },
         (error: unknown) => {
-          if (!this.#stopped) this.#options.onFatal(error instanceof Error ? error : new Error(String(error)));
+          if (!this.#stopped) this.#options.onFatal(Error.isError(error) ? error : new Error(String(error)));
         },
       );
   }

@@ -205,7 +205,7 @@ export class IndexSaver {
       if (isDamage(error)) this.#options.onFatal(error);
       // An interrupted save is still due, in particular at shutdown.
       if (!signal.aborted) this.#failedAt = rowsIn(appended);
-      logger.info({ reason: error instanceof Error ? error.message : String(error) }, "the key index is not saved now");
+      logger.info({ reason: Error.isError(error) ? error.message : String(error) }, "the key index is not saved now");
     } finally {
       state.savingSequence = undefined;
       if (!signal.aborted) this.#isDiscarded = false;
@@ -218,7 +218,7 @@ export class IndexSaver {
       await state.store.readUnread({ signal, turn: () => pause(clock, REST_MS, undefined) });
     } catch (error) {
       if (signal.aborted || state.writer.failed !== undefined) return;
-      this.#options.onFatal(error instanceof Error ? error : new Error(String(error)));
+      this.#options.onFatal(Error.isError(error) ? error : new Error(String(error)));
     }
   }
 }

@@ -556,7 +556,7 @@ export class RaftDriver {
         this.#pump();
       })
       .catch((error: unknown) => {
-        if (!this.#stopped) this.#hooks.onFatal(error instanceof Error ? error : new Error(String(error)));
+        if (!this.#stopped) this.#hooks.onFatal(Error.isError(error) ? error : new Error(String(error)));
       });
   }
 
@@ -590,6 +590,6 @@ export class RaftDriver {
 
   /** Stops the member on an invariant violation instead of throwing into the event loop. */
   #broken(error: unknown): void {
-    this.#hooks.onFatal(error instanceof Error ? error : new Error(String(error)));
+    this.#hooks.onFatal(Error.isError(error) ? error : new Error(String(error)));
   }
 }

@@ -30,7 +30,7 @@ export class RestartingError extends EtcdError {
 /** The error itself, or the first of its causes, that reports damaged data. */
 export function damageIn(error: unknown): EtcdError | undefined {
   let at = error;
-  for (let i = 0; i < CAUSES_MAX && at instanceof Error; i++) {
+  for (let i = 0; i < CAUSES_MAX && Error.isError(at); i++) {
     if (isDamage(at)) return at;
     at = at.cause;
   }

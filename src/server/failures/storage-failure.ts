@@ -59,7 +59,7 @@ const CAUSES_MAX = 10;
  */
 export function shortageIn(error: unknown): Shortage | undefined {
   let at = error;
-  for (let i = 0; i < CAUSES_MAX && at instanceof Error; i++) {
+  for (let i = 0; i < CAUSES_MAX && Error.isError(at); i++) {
     const { code, syscall, message } = at as Error & { code?: unknown; syscall?: unknown };
     const shortage = typeof code === "string" ? CODES[code] : undefined;
     if (shortage !== undefined) return syscall === "fsync" || syscall === "fdatasync" ? undefined : shortage;

@@ -133,7 +133,7 @@ export class Healer {
       (error: unknown) => {
         timer.cancel();
         this.#requesting = false;
-        this.#lastError = `${hexId(to)}: ${error instanceof Error ? error.message : String(error)}`;
+        this.#lastError = `${hexId(to)}: ${Error.isError(error) ? error.message : String(error)}`;
         this.#notBeforeMs = clock.monotonicMs() + electionMs / 2;
       },
     );
@@ -163,7 +163,7 @@ export class Healer {
         onHealed();
       },
       (error: unknown) => {
-        if (!this.#abort.signal.aborted) onFatal(error instanceof Error ? error : new Error(String(error)));
+        if (!this.#abort.signal.aborted) onFatal(Error.isError(error) ? error : new Error(String(error)));
       },
     );
   }

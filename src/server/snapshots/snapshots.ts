@@ -187,7 +187,7 @@ export class Snapshots {
       },
       (error: unknown) => {
         this.#checkpointing = undefined;
-        if (!this.#closed) this.#options.onFatal(error instanceof Error ? error : new Error(String(error)));
+        if (!this.#closed) this.#options.onFatal(Error.isError(error) ? error : new Error(String(error)));
       },
     );
   }

@@ -235,7 +235,7 @@ export class ApplyLoop {
   #fatal(error: unknown): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#options.onFatal(error instanceof Error ? error : new Error(String(error)));
+    this.#options.onFatal(Error.isError(error) ? error : new Error(String(error)));
   }
 
   #wakeIndexWaiters(): void {

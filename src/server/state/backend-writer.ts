@@ -544,7 +544,7 @@ export class BackendWriter {
       },
       (error: unknown) => {
         this.#inFlight = undefined;
-        const failure = error instanceof Error ? error : new Error(String(error));
+        const failure = Error.isError(error) ? error : new Error(String(error));
         this.abandon(failure);
         this.#options.onFailed(failure);
       },

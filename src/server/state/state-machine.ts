@@ -172,7 +172,7 @@ export class StateMachine {
     try {
       applied = this.#executeAll(state, entries, requests, prefetched);
     } catch (error) {
-      state.writer.abandon(error instanceof Error ? error : new Error(String(error)));
+      state.writer.abandon(Error.isError(error) ? error : new Error(String(error)));
       throw error;
     } finally {
       state.store.prefetcher.release();

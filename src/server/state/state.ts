@@ -348,7 +348,7 @@ async function openStore(options: StateOptions, removeLinks: MvccOptions["remove
       found = await findIndex(indexPlace, backend);
       if (found !== undefined) return await readStore(options, removeLinks, found);
     } catch (error) {
-      onIndexRefused?.(error instanceof Error ? error.message : String(error));
+      onIndexRefused?.(Error.isError(error) ? error.message : String(error));
       await removeIndex(indexPlace);
     } finally {
       await found?.close();

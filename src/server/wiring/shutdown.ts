@@ -55,7 +55,7 @@ export class Shutdown {
 
   /** Calls {@link fail} for a storage error, a shortage or an invariant violation. */
   onError(thrown: unknown): void {
-    const error = thrown instanceof Error ? thrown : new Error(String(thrown));
+    const error = Error.isError(thrown) ? thrown : new Error(String(thrown));
     const reason: FailureReason = error instanceof InvariantError ? "invariant" : (shortageIn(error) ?? "storage");
     this.fail(new ServerFailedError(reason, error.message, { cause: error }));
   }
@@ -68,7 +68,7 @@ export class Shutdown {
     const member = this.#member();
     if (this.#stopped !== undefined) return;
     member.deps.logger.error(
-      { error: error.message, reason: error.failure, stack: error.cause instanceof Error ? error.cause.stack : undefined },
+      { error: error.message, reason: error.failure, stack: Error.isError(error.cause) ? error.cause.stack : undefined },
       "server error",
     );
     member.consensus.driver.stop();

@@ -23,7 +23,7 @@ const CAUSES_MAX = 10;
  */
 export function isReadFault(error: unknown): boolean {
   let at = error;
-  for (let i = 0; i < CAUSES_MAX && at instanceof Error; i += 1, at = at.cause) {
+  for (let i = 0; i < CAUSES_MAX && Error.isError(at); i += 1, at = at.cause) {
     const { code, syscall } = at as Error & { code?: unknown; syscall?: unknown };
     if (FAULT_CODES.has(code) && READING_CALLS.has(syscall)) return true;
   }
@@ -104,6 +104,6 @@ export class DirectoryLostError extends EtcdError {
 
 /** LevelDB's own message is the innermost cause. */
 function textOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  return error.cause instanceof Error ? error.cause.message : error.message;
+  if (!Error.isError(error)) return String(error);
+  return Error.isError(error.cause) ? error.cause.message : error.message;
 }

@@ -91,7 +91,7 @@ export class WalExistsError extends EtcdError {
  */
 export class WalFailedError extends EtcdError {
   constructor(cause: unknown) {
-    super("wal-failed", GrpcCode.Unavailable, `wal: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+    super("wal-failed", GrpcCode.Unavailable, `wal: ${Error.isError(cause) ? cause.message : String(cause)}`, { cause });
     this.name = "WalFailedError";
   }
 }

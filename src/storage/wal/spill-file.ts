@@ -82,7 +82,7 @@ export class SpillFile {
     const block = this.#blockOf(from);
     assert(block !== undefined && from > this.baseIndex, "a read is outside the spilled entries", { from });
     const loaded = this.#loaded.get(block);
-    if (loaded instanceof Error) throw loaded;
+    if (Error.isError(loaded)) throw loaded;
     if (loaded === undefined && this.#makeSpace()) void this.#load(block);
     return Array.isArray(loaded) ? loaded.filter(({ index }) => index >= from) : [];
   }
@@ -105,7 +105,7 @@ export class SpillFile {
     try {
       this.#loaded.set(block, decodeBlock(block, await this.#file.read(block.offset, block.bytes, true)));
     } catch (error) {
-      this.#loaded.set(block, error instanceof Error ? error : new Error(String(error)));
+      this.#loaded.set(block, Error.isError(error) ? error : new Error(String(error)));
     }
     this.#onLoaded();
   }

@@ -65,7 +65,7 @@ export class CallParts {
    */
   asEtcdError(error: unknown): EtcdError {
     if (EtcdError.is(error)) return error;
-    this.#logger.error({ error: String(error), stack: error instanceof Error ? error.stack : undefined }, "unexpected error in a call");
+    this.#logger.error({ error: String(error), stack: Error.isError(error) ? error.stack : undefined }, "unexpected error in a call");
     this.#onBug(error);
     return new EtcdError("internal", GrpcCode.Internal, "internal error", { cause: error });
   }

@@ -94,7 +94,7 @@ function asTransportError(error: unknown, limit: number): EtcdError {
   const { code } = error as NodeJS.ErrnoException;
   if (code === "ERR_BUFFER_TOO_LARGE") return decompressedTooLarge(limit);
   if (code === "Z_BUF_ERROR") return decompressionBroken(new Error("unexpected EOF"));
-  const text = error instanceof Error ? error.message : String(error);
+  const text = Error.isError(error) ? error.message : String(error);
   if (/incorrect data check|incorrect length check/.test(text)) return decompressionBroken(new Error("gzip: invalid checksum"));
   return decompressionBroken(new Error(text === "incorrect header check" ? "gzip: invalid header" : text));
 }

@@ -89,7 +89,7 @@ async function whyUnhealthy({ health, clock, requestTimeoutMs }: HealthOptions, 
 }
 
 function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return Error.isError(error) ? error.message : String(error);
 }
 
 async function serveProbe(

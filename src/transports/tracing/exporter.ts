@@ -62,5 +62,5 @@ function errorOfFailure(failure: Failure): Error {
   if (failure.kind === "canceled") return failure.signal?.reason as Error;
   if (failure.kind === "status") return new ExportError(`status ${failure.code} ${failure.message}`.trimEnd());
   const { cause } = failure as { cause?: unknown };
-  return new ExportError(cause instanceof Error && cause.message !== "" ? cause.message : `the call failed: ${failure.kind}`);
+  return new ExportError(Error.isError(cause) && cause.message !== "" ? cause.message : `the call failed: ${failure.kind}`);
 }

@@ -170,7 +170,7 @@ export class Tracer {
       this.#dropped += batch.length;
       if (!this.#failing)
         logger.warn(
-          { address, error: error instanceof Error ? error.message : String(error) },
+          { address, error: Error.isError(error) ? error.message : String(error) },
           "failed to export traces; spans are dropped until an export succeeds",
         );
       this.#failing = true;

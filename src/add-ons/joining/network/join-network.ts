@@ -38,7 +38,7 @@ export function httpJoinNetwork(
     request: (url, request, timeoutMs) =>
       send(url, request, { clock, timeoutMs, signal, tls: tls.peer }).catch((error: unknown) => {
         signal.throwIfAborted();
-        const reason = error instanceof Error ? error.message : String(error);
+        const reason = Error.isError(error) ? error.message : String(error);
         const ofTls = tlsProblem(reason);
         return { outcome: "silent", reason: ofTls ?? reason, isTls: ofTls !== undefined };
       }),

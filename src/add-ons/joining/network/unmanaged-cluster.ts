@@ -107,7 +107,7 @@ export class UnmanagedCluster {
     try {
       return await act(client);
     } catch (error) {
-      return wait(`the cluster has rejected the change of its members: ${error instanceof Error ? error.message : error}`);
+      return wait(`the cluster has rejected the change of its members: ${Error.isError(error) ? error.message : error}`);
     } finally {
       this.#isChanging = false;
       client.close();

@@ -86,7 +86,7 @@ function lineOf(entry: Entry): string | undefined {
     request = decodeRaftRequest(entry.data);
   } catch (error) {
     // A request that this version does not know: the description says so.
-    if (error instanceof Error) return `{${facts}}`;
+    if (Error.isError(error)) return `{${facts}}`;
     throw error;
   }
   if (WITHOUT_EFFECT.has(request.kind)) return undefined;

@@ -89,7 +89,7 @@ async function withoutRestoredFounding(disk: Disk, piece: LogPiece): Promise<Log
   for await (const entries of loadEntries(disk, [last])) {
     for (const { data } of entries) {
       const change = decodeConfChange(data);
-      if (change instanceof Error || !decodeMemberChange(change.context)?.member.name) return piece;
+      if (Error.isError(change) || !decodeMemberChange(change.context)?.member.name) return piece;
     }
   }
   return { ...piece, before: { index: last.index, term: last.term }, entries: piece.entries.filter(({ index }) => index > last.index) };

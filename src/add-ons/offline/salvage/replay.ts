@@ -18,7 +18,7 @@ export class ReplayStoppedError extends Error {
   readonly index: LogIndex;
 
   constructor(index: LogIndex, cause: unknown) {
-    super(`entry ${index} cannot be applied: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+    super(`entry ${index} cannot be applied: ${Error.isError(cause) ? cause.message : String(cause)}`, { cause });
     this.name = "ReplayStoppedError";
     this.index = index;
   }

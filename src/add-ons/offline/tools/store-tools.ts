@@ -109,7 +109,7 @@ export function restoreGenerated(
 
 function restoreOptions(settings: RestoreSettings, patience: Patience): Omit<RestoreOptions, "source"> {
   const initialCluster = parseInitialCluster(settings.initialCluster, (_part, url) => {
-    if (url instanceof Error) throw url;
+    if (Error.isError(url)) throw url;
   });
   const initialAdvertisePeerUrls = parseUrls(settings.initialAdvertisePeerUrls).map((url) => url.text);
   const { name, dataDir, initialClusterToken, skipHashCheck, bumpRevision, markCompacted, logger } = settings;

@@ -161,7 +161,7 @@ async function cacheKeyOf({ member }: ConsoleCore, name: string, request: unknow
 function toClientError({ member }: ConsoleCore, call: string, error: unknown): unknown {
   if (EtcdError.is(error) || error instanceof InvariantError || error instanceof RowCorruptError) return error;
   member.logger.error(
-    { call, error: String(error), stack: error instanceof Error ? error.stack : undefined },
+    { call, error: String(error), stack: Error.isError(error) ? error.stack : undefined },
     "unexpected error in the console",
   );
   return new EtcdError("internal", GrpcCode.Internal, "internal error", { cause: error });

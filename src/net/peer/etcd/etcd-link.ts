@@ -174,7 +174,7 @@ export class EtcdLink implements MemberLink {
 
   #down(error: unknown, wasOpen: boolean): void {
     if (this.#closed) return;
-    const text = error instanceof Error ? error.message : String(error);
+    const text = Error.isError(error) ? error.message : String(error);
     this.#warn(text.endsWith(CLUSTER_MISMATCH) ? CLUSTER_MISMATCH : text, "lost a stream of a remote peer or could not dial it");
     this.#refused(error);
     if (wasOpen) this.#checkDown();

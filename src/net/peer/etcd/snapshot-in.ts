@@ -72,7 +72,7 @@ export async function receiveSnapshot({ context, handlers, snapshotsIn, request,
     observer.snapshotReceive?.(from, { type: "failed", ms: clock.monotonicMs() - startedMs });
     logger.warn({ "remote-peer-id": hexId(from), error: String(error), "snapshot-id": info.id }, "receiving a snapshot failed");
     if (error instanceof HttpRefusal) throw error;
-    throw new HttpRefusal(500, `failed to save KV snapshot (${error instanceof Error ? error.message : String(error)})`);
+    throw new HttpRefusal(500, `failed to save KV snapshot (${Error.isError(error) ? error.message : String(error)})`);
   } finally {
     if (snapshotsIn.get(from)?.request === request) snapshotsIn.delete(from);
   }

@@ -47,7 +47,7 @@ export async function openLevelCopy(directory: string, copy: string): Promise<Le
     if (!(error instanceof BackendCorruptError)) throw error;
     // LevelDB's message is the innermost cause. Remove the temporary path from it.
     const { cause, message } = error.cause as Error;
-    throw new BackendCorruptError(new Error((cause instanceof Error ? cause.message : message).replaceAll(`${copy}/`, "")));
+    throw new BackendCorruptError(new Error((Error.isError(cause) ? cause.message : message).replaceAll(`${copy}/`, "")));
   }
   throw new BackendCorruptError(new Error("the list of its files is older than they are"));
 }

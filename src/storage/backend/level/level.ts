@@ -460,13 +460,13 @@ class LevelBackendIterator implements BackendIterator {
  * rather than a disk failure (test/failure-catalogue.md: BW18).
  */
 function lacksFile(error: unknown): boolean {
-  return error instanceof Error && error.cause instanceof Error && /No such file or directory/.test(error.cause.message);
+  return Error.isError(error) && Error.isError(error.cause) && /No such file or directory/.test(error.cause.message);
 }
 
 /** Of an open store. A table that is too short for its index gives EINVAL. */
 function isCorruption(error: unknown): boolean {
   if (codeOf(error) === "LEVEL_CORRUPTION") return true;
-  return error instanceof Error && /\.ldb: (No such file or directory|Invalid argument)/.test(error.message);
+  return Error.isError(error) && /\.ldb: (No such file or directory|Invalid argument)/.test(error.message);
 }
 
 function codeOf(error: unknown): string | undefined {
