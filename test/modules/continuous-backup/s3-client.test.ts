@@ -1,10 +1,15 @@
 /** What S3 deployments require of the client, against a server that the test controls. */
+
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { get } from "node:https";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { promisify } from "node:util";
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
+import { httpsAgentOf } from "../../../src/add-ons/continuous-backup/bucket/https-agent.ts";
 import { openS3Bucket } from "../../../src/add-ons/continuous-backup/bucket/s3-bucket.ts";
 import { put } from "../../support/cluster.ts";
 import { listening } from "../../support/free-ports.ts";
@@ -86,6 +91,27 @@ it("connects through HTTPS_PROXY, except to the hosts in NO_PROXY", async () => 
   // Node would connect directly.
   vi.stubEnv("HTTPS_PROXY", `socks5://${address}`);
   expect((await backup("list", `s3://bucket?endpoint=https://${address}`)).stderr).toContain("HTTPS_PROXY is not an http");
+});
+
+it("closes a tunnel whose TLS handshake stalls, but not a quiet direct connection", { timeout: 60_000 }, async () => {
+  await using proxy = createServer().on("connect", (_request, socket) => {
+    socket.on("end", () => socket.end()).resume();
+    socket.write("HTTP/1.1 200 OK\r\n\r\n");
+  });
+  await using silent = createTcpServer((socket) => socket.resume());
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const url = `https://127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  vi.stubEnv("https_proxy", `127.0.0.1:${await listening(proxy)}`);
+  const request = (except: string) => {
+    vi.stubEnv("no_proxy", except);
+    return get(url, { agent: httpsAgentOf({}) });
+  };
+  const direct = request("127.0.0.1").on("error", () => undefined);
+  const [error] = await once(request("other.test"), "error");
+  const wasClosed = direct.socket?.destroyed;
+  direct.destroy();
+  expect(error.message).toContain("the tunnel timed out (through the proxy");
+  expect(wasClosed).toBe(false);
 });
 
 it("uploads for a user without HOME and a passwd entry, and leaves HOME alone for others", async () => {

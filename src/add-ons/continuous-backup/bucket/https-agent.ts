@@ -1,6 +1,7 @@
 /** The connections to a bucket: direct, or through the proxy that `HTTPS_PROXY` names. */
 import { Agent, type AgentOptions } from "node:https";
 import type { Socket } from "node:net";
+import { systemClock } from "../../../base/system/clock.ts";
 import { ArchiveError, messageOf } from "../errors.ts";
 
 /** Shorter than the SDK's timeout, which neither names the proxy nor closes its socket. */
@@ -17,15 +18,23 @@ export function httpsAgentOf(options: AgentOptions): Agent {
   if (proxy === null || !/^https?:$/.test(proxy.protocol)) throw new ArchiveError("HTTPS_PROXY is not an http:// or https:// URL");
   const agent = new Agent({ ...options, proxyEnv: { HTTPS_PROXY: proxy.href, NO_PROXY: no_proxy || NO_PROXY } });
   const connect = agent.createConnection.bind(agent);
-  // Node calls back only for a tunnel.
-  agent.createConnection = (target, onTunnel) =>
-    connect({ ...target, timeout: TUNNEL_MS }, (error, socket) => {
+  agent.createConnection = (target, onTunnel) => {
+    // Node calls back only for a tunnel.
+    const connection = connect(target, (error, socket) => {
+      deadline.cancel();
       if (error) {
         // Node leaves the connection open if the proxy has responded.
         socket.destroy();
         error.message = `${messageOf(error)} (through the proxy ${proxy.origin}; to connect directly, add ${target.host} to NO_PROXY)`;
-      } else (socket as Socket).setTimeout(0);
+      }
       onTunnel?.(error, socket);
+    }) as Socket;
+    // Node's own timeout ends before the TLS handshake. A direct connection is already in the pool.
+    const deadline = systemClock({ unref: true }).timer(TUNNEL_MS, () => {
+      const pooled = [agent.sockets, agent.freeSockets].flatMap((pool) => Object.values(pool).flat());
+      if (!pooled.includes(connection)) connection.destroy(Object.assign(new Error("the tunnel timed out"), { code: "ETIMEDOUT" }));
     });
+    return connection;
+  };
   return agent;
 }
