@@ -484,6 +484,11 @@ describe("sources", () => {
     expect(uses(others, /\b(?:add|remove)EventListener\(/g)).toEqual([]);
   });
 
+  it("recognize errors with isError, because Node's own fail instanceof Error in Jest", () => {
+    const others = code.filter((path) => path !== "src/base/is-error.ts" && rootOf(path) !== "console/ui");
+    expect(uses(others, /\binstanceof Error\b/g)).toEqual([]);
+  });
+
   it("have no default export and no empty catch block", () => {
     expect(uses(code, /\bexport default\b/g)).toEqual([]);
     const silent = sources.filter((path) => /\bcatch\s*(\([^)]*\)\s*)?\{\s*\}|\.catch\(\(\w*\)\s*=>\s*\{\s*\}\)/.test(bare(textOf(path))));
