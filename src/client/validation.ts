@@ -149,9 +149,10 @@ class Validation<Output> {
     const form = this.#stableForm(record, stored);
     const stripped = form === stored ? undefined : markStripped(this.#codec.decode(copyBytes(stored)), record);
     const encode = (changed: Output): Uint8Array => {
-      if (form === undefined) throw writeBackError();
       const given = this.#codec.encode(changed);
       const output = this.#validate(given);
+      // A record that was not stable may only become one that the schema leaves as it is.
+      if (form === undefined && fingerprint(changed) !== fingerprint(output)) throw writeBackError();
       const stable = isSameData(changed, output) ? given : this.#stableForm(output, given);
       if (stable === undefined) throw writeBackError();
       if (stripped === undefined) return stable;

@@ -142,6 +142,12 @@ describe("an update", () => {
     expect(await recordsOf(client, json<{ id: string }>()).get("a")).toEqual({ id: "a", email: "b@x" });
   });
 
+  it("may replace a converted field with a value that reads back as it is", async () => {
+    const users = recordsOf(fresh(), json(z.object({ id, note: z.string().transform((text) => text || null) })));
+    await users.put({ id: "a", note: "" });
+    expect(await users.update("a", (user) => ({ ...user, note: "n" }))).toEqual({ id: "a", note: "n" });
+  });
+
   it("is rejected if its function only mutates the record", async () => {
     const client = fresh();
     const records = recordsOf(client, json<{ id: string; tags: string[] }>());
