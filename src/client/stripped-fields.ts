@@ -51,19 +51,20 @@ export function editsToward(input: unknown, output: unknown, edits: FieldEdit[] 
 }
 
 /** Finds what `record` lacks of its stored form, and marks the objects of `record` that lack something. */
-export function markStripped(stored: unknown, record: unknown, seen = new Set<unknown>()): Stripped | undefined {
+export function markStripped(stored: unknown, record: unknown, seen = new Set<unknown>(), isItem = false): Stripped | undefined {
   const [all, known] = pairOf(stored, record, seen) ?? [];
   if (all === undefined || known === undefined) return undefined;
   const [fields, below] = [new Map<string, unknown>(), new Map<unknown, Stripped>()];
   for (const [name, child] of all) {
     if (!known.has(name) && typeName(stored) === "Object") fields.set(name as string, child);
-    const inner = markStripped(child, known.get(name), seen);
+    const inner = markStripped(child, known.get(name), seen, isList(record));
     if (inner !== undefined) below.set(name, inner);
   }
   if (fields.size + below.size === 0) return undefined;
   const stripped = { fields, below, items: isList(record) ? Array.from(record, (item) => fingerprint(item)) : [] };
-  // A frozen object stays unmarked, and is found by its place or its fingerprint.
-  if (!isList(record)) Reflect.set(record as object, STRIPPED, stripped);
+  // A frozen object stays unmarked, and is found by its place or its fingerprint. So is a
+  // dictionary, whose schema would reject a symbol as a key if the change parses it.
+  if (!isList(record) && (isItem || fields.size > 0)) Reflect.set(record as object, STRIPPED, stripped);
   return stripped;
 }
 

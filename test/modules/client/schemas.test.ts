@@ -148,6 +148,15 @@ describe("an update", () => {
     expect(await users.update("a", (user) => ({ ...user, note: "n" }))).toEqual({ id: "a", note: "n" });
   });
 
+  it("may parse a record whose dictionary has entries with unknown fields", async () => {
+    const client = fresh();
+    const Cart = z.object({ id, items: z.record(id, z.object({ n: z.number() })) });
+    const all = recordsOf(client, json<{ id: string; items: object }>());
+    await all.put({ id: "a", items: { lamp: { n: 1, tax: 7 } } });
+    await recordsOf(client, json(Cart)).update("a", (cart) => Cart.parse({ ...cart, items: { ...cart.items, desk: { n: 2 } } }));
+    expect((await all.get("a"))?.items).toEqual({ lamp: { n: 1, tax: 7 }, desk: { n: 2 } });
+  });
+
   it("is rejected if its function only mutates the record", async () => {
     const client = fresh();
     const records = recordsOf(client, json<{ id: string; tags: string[] }>());
