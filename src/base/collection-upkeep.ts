@@ -122,6 +122,8 @@ function refill(root: string, idPrefix: string, indexes: readonly string[]): Key
   const restarts = indexes.flatMap((index) => [
     ...["entries", "skipped", "duplicates"].map((folder) => ({ key: `${root}index/${index}/${folder}/`, isPrefix: true })),
     { key: `${root}index/${index}/pending/`, value: "" },
+    // Without this, a unique index that 0.9.0 has completed would seem to be in its first backfill.
+    { key: `${root}indexes/${index}`, value: "" },
   ]);
   return [{ key: `${root}owned/${idPrefix}`, isPrefix: true }, ...restarts];
 }

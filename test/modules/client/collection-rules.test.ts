@@ -1,6 +1,7 @@
 /** The rules that `collection/layout.ts` states, on the inputs that have broken them. */
 import { describe, expect, it, onTestFinished } from "vitest";
 import { z } from "zod";
+import { type ReadKeys, type Upkeep, upkeepOf } from "../../../src/base/collection-upkeep.ts";
 import { Collection, DuplicateError, type IndexDefinitions, type RecordPageOptions, stm } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, json, keyPath, localClient } from "../../../src/client/index.ts";
 import { startEtcd } from "../../../src/index.ts";
@@ -221,6 +222,20 @@ describe("a unique index", { timeout: 60_000 }, () => {
     await open(client, { email }).indexed();
     await disturb(client);
     await expect(open(client, indexes).put(user(2000, { email: "1099@x" }))).rejects.toThrow(DuplicateError);
+  });
+
+  it("rejects a duplicate after the console has deleted a folder of a collection from 0.9.0", async () => {
+    const client = await started();
+    await fill(open(client, {}), 300);
+    await open(client, { email }).indexed();
+    await client.delete("users/unique/", { prefix: true });
+    const read: ReadKeys = async ({ key }) => {
+      const { kvs, revision } = await client.range(key, { prefix: true });
+      return { revision: BigInt(revision), kvs: kvs.map((kv) => ({ ...kv, lease: "0" })) };
+    };
+    const { writes } = (await upkeepOf({ key: "users/records/tenant/", isPrefix: true }, read)) as Upkeep;
+    for (const { key, value } of writes) await (value === undefined ? client.delete(key, { prefix: true }) : client.put(key, value));
+    await expect(open(client, { email }).put(user(2000, { email: "299@x" }))).rejects.toThrow(DuplicateError);
   });
 
   it("delays only writes of new keys, and none in its first backfill", async () => {
