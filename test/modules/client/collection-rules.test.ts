@@ -238,6 +238,21 @@ describe("a unique index", { timeout: 60_000 }, () => {
     await expect(open(client, { email }).put(user(2000, { email: "299@x" }))).rejects.toThrow(DuplicateError);
   });
 
+  it("rejects the key of a record that only the program with another version can decode", async () => {
+    const client = await started();
+    const schema = z.object({ id: z.number(), email: z.string(), team: z.literal("web") });
+    const old = new Collection(client, "users", { schema, id: ({ id }) => id, indexes: { email } });
+    const next = open(client, versionTwo);
+    await Promise.all([old.indexed(), next.indexed()]);
+    await next.put(user(1, { team: "app" }));
+    const signUp = (id: number) => old.put({ id, email: "1@x", team: "web" });
+    await expect(signUp(2)).rejects.toThrow(DuplicateError);
+    // The record is no longer pending then, but skipped.
+    await old.indexed();
+    await expect(signUp(2)).rejects.toThrow(DuplicateError);
+    await signUp(1);
+  });
+
   it("delays only writes of new keys, and none in its first backfill", async () => {
     const client = await started();
     await fill(open(client, {}), 3000);

@@ -99,10 +99,30 @@ export class UniqueKeys<T> {
       }
     }
     const entries = [...state.entries, ...scope.writtenKeys(same)];
+    for (const version of this.#otherVersions(index, registered)) entries.push(...(await this.#undecodableIn(version, index, same)));
     if (entries.length + others.length === 0) return;
     const isOther = (one: string): boolean => one !== entry;
     const holders = await this.#holders(index, entries.filter(isOther), others.filter(isOther).slice(0, DUPLICATES_MAX));
     if (holders.length > 0) throw duplicateIn(stored, index, [[...holders, entry]]);
+  }
+
+  /** The registrations of the index's other unique versions. */
+  #otherVersions(index: Index<T>, registered: readonly string[]): string[] {
+    const { layout } = this.#services.stored;
+    return registered.filter((key) => key !== index.registration && layout.completedOf(key) === index.completed);
+  }
+
+  /** A record that this program cannot place counts as having the key that another version gives it. */
+  async #undecodableIn(registration: string, index: Index<T>, same: string): Promise<string[]> {
+    const { stored } = this.#services;
+    const { client, layout } = stored;
+    const theirs = layout.indexFolders + registration.slice(layout.registrations.length) + same.slice(index.folder.length - 1);
+    return this.#scope.attempt.peek(async (options) => {
+      const { keys } = await client.keys(theirs, { ...options, prefix: true, limit: DUPLICATES_MAX });
+      const ids = keys.map(({ key }) => key.slice(theirs.length));
+      const values = ids.length === 0 ? [] : await stored.values(ids, options);
+      return ids.filter((id, at) => values[at] && typeof stored.placeOf(index, id, values[at]) === "object").map((id) => same + id);
+    });
   }
 
   /**
@@ -110,8 +130,8 @@ export class UniqueKeys<T> {
    * rewritten, stands for it.
    */
   async #wasComplete(index: Index<T>, registered: readonly string[]): Promise<boolean> {
-    const { client, layout } = this.#services.stored;
-    if (registered.some((key) => key !== index.registration && layout.completedOf(key) === index.completed)) return true;
+    const { client } = this.#services.stored;
+    if (this.#otherVersions(index, registered).length > 0) return true;
     if ((await this.#scope.read(index.completed)).stored !== undefined) return true;
     const registration = await this.#scope.attempt.peek((options) => client.get(index.registration, options));
     return (registration?.version ?? 0) > 1;
