@@ -12,6 +12,8 @@ export interface FieldEdit {
 /** The fields of an object that only the stored form has, and the children that have such fields. */
 export interface Stripped {
   readonly fields: ReadonlyMap<string, unknown>;
+  /** The names of its other fields. */
+  readonly known: readonly unknown[];
   readonly below: ReadonlyMap<unknown, Stripped>;
   /** The fingerprints of a list's items, by which deep copies are recognized. */
   readonly items: readonly string[];
@@ -61,7 +63,12 @@ export function markStripped(stored: unknown, record: unknown, seen = new Set<un
     if (inner !== undefined) below.set(name, inner);
   }
   if (fields.size + below.size === 0) return undefined;
-  const stripped = { fields, below, items: isList(record) ? Array.from(record, (item) => fingerprint(item)) : [] };
+  const stripped = {
+    fields,
+    known: [...known.keys()],
+    below,
+    items: isList(record) ? Array.from(record, (item) => fingerprint(item)) : [],
+  };
   // A frozen object stays unmarked, and is found by its place or its fingerprint. So is a
   // dictionary, whose schema would reject a symbol as a key if the change parses it.
   if (!isList(record) && (isItem || fields.size > 0)) Reflect.set(record as object, STRIPPED, stripped);
@@ -83,7 +90,7 @@ export function editsToKeep(
 ): FieldEdit[] {
   const [written, given] = pairOf(next, changed, seen) ?? [];
   if (written === undefined || given === undefined) return edits;
-  const stripped = markOf(changed) ?? atPlace;
+  const stripped = markOf(changed) ?? (isOtherVariant(given, atPlace) ? undefined : atPlace);
   for (const [name, value] of stripped?.fields ?? []) {
     const isRemoved = Object.hasOwn(changed as object, name) && !given.has(name);
     if (!isRemoved && !written.has(name)) edits.push({ holder: next as object, name, value });
@@ -91,6 +98,12 @@ export function editsToKeep(
   const below = isList(changed) ? matchItems(given, stripped) : stripped?.below;
   for (const [name, child] of written) editsToKeep(child, given.get(name), below?.get(name), edits, seen);
   return edits;
+}
+
+/** A new object that has both lost and gained fields is another variant of a union, and no copy. */
+function isOtherVariant(given: ReadonlyMap<unknown, unknown>, before: Stripped | undefined): boolean {
+  if (before === undefined || before.fields.size === 0) return false;
+  return before.known.some((name) => !given.has(name)) && [...given.keys()].some((name) => !before.known.includes(name));
 }
 
 function markOf(value: unknown): Stripped | undefined {

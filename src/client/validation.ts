@@ -22,6 +22,9 @@ import { editsToKeep, editsToward, type FieldEdit, markStripped } from "./stripp
 /** A property of the codec's `decode`, so that a codec which wraps it is not taken for it. */
 const VALIDATION = Symbol.for("holdfast.validation");
 
+/** A transform may derive a field from the clock, which can tick between two validations. */
+const ENCODE_ATTEMPTS = 5;
+
 type Change<T> = (record: T) => T | undefined;
 
 interface Rewritten<T> {
@@ -128,7 +131,7 @@ class Validation<Output> {
     return Object.assign(decode, { [VALIDATION]: this });
   }
 
-  encode(value: unknown): Uint8Array {
+  encode(value: unknown, attempt = 1): Uint8Array {
     const given = this.#codec.encode(value);
     const output = this.#validate(given);
     this.#lastStable = isSameData(value, output) ? given : this.#stableForm(output, given);
@@ -139,9 +142,10 @@ class Validation<Output> {
     const [defaults, stripped] = [edits.filter((edit) => edit.value !== undefined), edits.filter((edit) => edit.value === undefined)];
     const readsBack = this.#readsAs(input, output);
     applyWhile(readsBack, defaults);
-    if (!readsBack()) throw new InvalidUseError("the schema gives another result at each read; pass the fields that it would generate");
     applyWhile(readsBack, stripped);
-    return this.#codec.encode(input);
+    if (readsBack()) return this.#codec.encode(input);
+    if (attempt < ENCODE_ATTEMPTS) return this.encode(value, attempt + 1);
+    throw new InvalidUseError("the schema gives another result at each read; pass the fields that it would generate");
   }
 
   /** Returns the encoder for a changed `record`. Call it before the change, which may mutate `record`. */

@@ -45,6 +45,28 @@ describe.each([
     expect(() => codec.encode({} as never)).toThrow("another result at each read");
   });
 
+  it("a put passes if a transform reads a clock that ticks meanwhile", () => {
+    let reads = 0;
+    const schema = z.object({ id: generated, at: z.number() }).transform((one) => ({ ...one, age: Math.min(2, ++reads) }));
+    const stored = format().decode(format(schema).encode({ at: 0, role: "admin" } as never));
+    expect(stored).toEqual({ id: expect.any(String), at: 0, age: expect.any(Number) });
+  });
+
+  it("an update that replaces a union's variant drops the former one's unknown fields", async () => {
+    const client = fresh();
+    const payment = z.discriminatedUnion("type", [
+      z.object({ type: z.literal("card"), card: id }),
+      z.object({ type: z.literal("bank"), iban: id }),
+    ]);
+    const all = recordsOf(client, format(z.looseObject({ id })));
+    await all.put({ id: "a", payment: { type: "card", card: "1", isVerified: true } });
+    await recordsOf(client, format(z.object({ id, payment }))).update("a", (r) => ({
+      ...r,
+      payment: { type: "bank" as const, iban: "2" },
+    }));
+    expect(await all.get("a")).toEqual({ id: "a", payment: { type: "bank", iban: "2" } });
+  });
+
   it("a record keeps its generated ID", async () => {
     const records = recordsOf(fresh(), format(z.object({ id: generated })));
     await records.put({} as never);
