@@ -17,7 +17,7 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-producers-fill-quota",
     breaks: "a backlog leaves space for its workers",
-    edits: [{ file: "src/server/services/kv.ts", from: "admission?.concerns(request, costBytes) === true", to: "false" }],
+    edits: [{ file: "src/server/services/admission.ts", from: 'costBytes > 0 && "success" in request', to: "false" }],
   },
   {
     name: "deploy-canary-keeps-cron",

@@ -10,16 +10,16 @@
  * it. The worker then records the failure without it.
  */
 import type * as api from "../../api/index.ts";
-import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { pause } from "../../base/async/waiting.ts";
+import { rpcError } from "../../api/rpc-errors.ts";
 import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import { isReady, JOB_FOLDERS, QUEUE_KEYS } from "../../base/job-folders.ts";
 import { type JobKey, jobKeyOf } from "../../base/undo-rule.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
-import type { TxnAdmission } from "../../server/member/add-ons.contract.ts";
+import type { JobCheck, TxnAdmission } from "../../server/member/add-ons.contract.ts";
 import type { Usage } from "../../server/space/pressure.ts";
 import type { SpaceView } from "../../server/space/space-guard.ts";
+import { type Branch, branchesOf } from "../../server/space/write-cost.ts";
 
 /** Below this share of the quota and memory, every job is accepted. Autopilot compacts earlier. */
 const JOBS_SHARE = 0.85;
@@ -37,8 +37,7 @@ const SAMPLED_JOBS = 256;
 /** Smaller requests cannot overshoot much, so they are inspected only under pressure. */
 const LARGE_SHARE = 1 / 1000;
 const STACK_FIELD = '{"stack":';
-const POLL_MS = 50;
-const POLLS_MAX = 100;
+const WAIT_MS_MAX = 5000;
 
 type Limit = Omit<Usage, "level">;
 
@@ -49,43 +48,45 @@ interface Backlog {
 
 export class JobAdmission implements TxnAdmission {
   readonly #space: SpaceView;
-  /** The size of the jobs that are admitted but not yet applied. */
-  #pendingBytes = 0;
 
   constructor(space: SpaceView) {
     this.#space = space;
   }
 
   /** A transaction that finishes a job may always add others. */
-  concerns(request: api.TxnRequest, costBytes: number): boolean {
-    if (costBytes < this.#space.quotaBytes * LARGE_SHARE && this.#fits(costBytes)) return false;
-    const ops = opsOf(request);
-    return (endsClaim(ops) ? queuesWithStacks(ops) : queuesAddedTo(ops)).size > 0;
+  checkFor(request: api.TxnRequest, costBytes: number, pendingBytes: number): JobCheck | undefined {
+    if (costBytes < this.#space.quotaBytes * LARGE_SHARE && this.#fits(costBytes, pendingBytes)) return undefined;
+    const branches = branchesOf(request);
+    const puts = branches.flatMap((branch) => branch.puts);
+    // A worker's other moves wait for this request, so it does not wait for a compaction.
+    const [queues, waitMsMax] = branches.some(endsClaim) ? [queuesWithStacks(puts), 0] : [queuesAddedTo(puts), WAIT_MS_MAX];
+    return queues.size === 0 ? undefined : this.#check(queues, costBytes, waitMsMax);
   }
 
-  /** @throws no-space, without raising the alarm */
-  async run<T>(request: api.TxnRequest, costBytes: number, signal: AbortSignal | undefined, propose: () => Promise<T>): Promise<T> {
-    const ops = opsOf(request);
-    // A worker's other moves wait for this request, so it does not wait for a compaction.
-    const [queues, pollsMax] = endsClaim(ops) ? [queuesWithStacks(ops), 0] : [queuesAddedTo(ops), POLLS_MAX];
-    for (let polls = 0; !this.#fits(costBytes) && !this.#fits(costBytes, await backlogOf(this.#space.store(), queues)); polls += 1) {
-      if (polls === pollsMax || !(this.#pendingBytes > 0 || (await this.#space.mayBeFreed(costBytes)))) throw rpcError("no-space");
-      await pause(this.#space.clock, POLL_MS, signal, abortError);
-    }
-    this.#pendingBytes += costBytes;
-    try {
-      return await propose();
-    } finally {
-      this.#pendingBytes -= costBytes;
-    }
+  /** The check throws no-space, without raising the alarm. */
+  #check(queues: ReadonlySet<string>, costBytes: number, waitMsMax: number): JobCheck {
+    let measured: Backlog | undefined;
+    return (pendingBytes, waitedMs) => {
+      const backlog = measured;
+      measured = undefined;
+      if (this.#fits(costBytes, pendingBytes, backlog)) return undefined;
+      if (backlog === undefined)
+        return backlogOf(this.#space.store(), queues).then((found) => {
+          measured = found;
+          return undefined;
+        });
+      if (waitedMs >= waitMsMax) throw rpcError("no-space");
+      if (this.#fits(costBytes, 0, backlog)) return "wait";
+      return this.#space.mayBeFreed(costBytes).then((mayBeFreed) => (mayBeFreed ? "wait" : Promise.reject(rpcError("no-space"))));
+    };
   }
 
   /** Without `backlog`: whether the jobs fit after a backlog of any size. */
-  #fits(costBytes: number, backlog?: Backlog): boolean {
+  #fits(costBytes: number, pendingBytes: number, backlog?: Backlog): boolean {
     const { quotaBytes, usedBytes, memory } = this.#space;
     const jobBytes = backlog === undefined ? Number.POSITIVE_INFINITY : backlog.jobs * JOB_BYTES;
-    const quota = { usedBytes: usedBytes() + this.#pendingBytes + costBytes, limitBytes: quotaBytes };
-    return leavesEnough(quota, jobBytes + (backlog?.payloadBytes ?? 0) + this.#pendingBytes) && leavesEnough(memory(), jobBytes);
+    const quota = { usedBytes: usedBytes() + pendingBytes + costBytes, limitBytes: quotaBytes };
+    return leavesEnough(quota, jobBytes + (backlog?.payloadBytes ?? 0) + pendingBytes) && leavesEnough(memory(), jobBytes);
   }
 }
 
@@ -121,25 +122,20 @@ async function backlogOf(store: MvccStore, queues: ReadonlySet<string>): Promise
   }
 }
 
-function opsOf({ success, failure }: api.TxnRequest): api.RequestOp[] {
-  return [...success, ...failure].flatMap((op) => (op.requestTxn === undefined ? op : opsOf(op.requestTxn)));
+function queuesAddedTo(puts: readonly api.PutRequest[]): ReadonlySet<string> {
+  return new Set(puts.flatMap((put) => queueOf(put, "jobs") ?? []));
 }
 
-function queuesAddedTo(ops: readonly api.RequestOp[]): ReadonlySet<string> {
-  return new Set(ops.flatMap((op) => queueOf(op.requestPut, "jobs") ?? []));
+function endsClaim({ deletions }: Branch): boolean {
+  return deletions.some((deletion) => queueOf(deletion, "active") !== undefined);
 }
 
-function endsClaim(ops: readonly api.RequestOp[]): boolean {
-  return ops.some((op) => queueOf(op.requestDeleteRange, "active") !== undefined);
-}
-
-function queuesWithStacks(ops: readonly api.RequestOp[]): ReadonlySet<string> {
-  const puts = ops.flatMap((op) => op.requestPut ?? []);
+function queuesWithStacks(puts: readonly api.PutRequest[]): ReadonlySet<string> {
   const stacks = puts.filter(({ value }) => keyStringOf(value.subarray(0, STACK_FIELD.length)) === STACK_FIELD);
   return new Set(stacks.flatMap((put) => queueOf(put, "ready") ?? queueOf(put, "dead") ?? []));
 }
 
-function queueOf(request: { readonly key: Uint8Array } | undefined, role: JobKey["role"]): string | undefined {
-  const job = request && jobKeyOf(keyStringOf(request.key));
+function queueOf(request: { readonly key: Uint8Array }, role: JobKey["role"]): string | undefined {
+  const job = jobKeyOf(keyStringOf(request.key));
   return job?.role === role ? job.queue : undefined;
 }

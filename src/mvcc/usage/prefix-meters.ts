@@ -27,8 +27,6 @@ export interface PrefixMeter {
   /** With the history. Too low until the meter is measured, and too high until it is settled. */
   readonly bytes: number;
   readonly currentBytes: number;
-  /** The rows that were written since the meter was added. */
-  readonly writtenRows: number;
   readonly isMeasured: boolean;
   readonly isSettled: boolean;
 }
@@ -45,7 +43,6 @@ class Meter implements PrefixMeter {
   keys = 0;
   bytes = 0;
   currentBytes = 0;
-  writtenRows = 0;
   isMeasured = false;
   isSettled = false;
   /** The last compaction that `bytes` accounts for. */
@@ -63,10 +60,11 @@ export class PrefixMeters {
   readonly #readers: Readers;
   readonly #store: Revisions;
   /** In key order. */
-  #meters: Meter[] = [];
+  readonly #meters: Meter[] = [];
   /** Theirs. A search in this array has fewer cache misses. */
-  #prefixes: KeyString[] = [];
+  readonly #prefixes: KeyString[] = [];
   readonly #unsettled = new Set<Meter>();
+  #observer: { readonly prefix: KeyString; readonly onChange: (key: KeyString) => void } | undefined;
 
   constructor(parts: HistoryParts, readers: Readers, store: Revisions) {
     this.#parts = parts;
@@ -78,22 +76,57 @@ export class PrefixMeters {
     return this.#unsettled.size === 0;
   }
 
-  /**
-   * Meters exactly these prefixes from now on, and returns their meters in key order. Existing ones
-   * continue. Call it only between requests and while `settleNext` does not run.
-   */
-  choose(prefixes: readonly KeyString[]): readonly PrefixMeter[] {
-    const previous = new Map(this.#meters.map((meter) => [meter.prefix, meter]));
-    this.#prefixes = [...new Set(prefixes)].sort();
-    this.#meters = this.#prefixes.map((prefix) => previous.get(prefix) ?? this.#create(prefix));
-    let last: Meter | undefined;
-    for (const meter of this.#meters) {
-      previous.delete(meter.prefix);
-      meter.outer = containing(last, meter.prefix);
-      last = meter;
-    }
-    for (const dropped of previous.values()) this.#onSettled(dropped);
+  /** In key order. */
+  get all(): readonly PrefixMeter[] {
     return this.#meters;
+  }
+
+  /** The prefix must have no meter. Call this and `remove` only between requests, and while `settleNext` does not run. */
+  add(prefix: KeyString): PrefixMeter {
+    const meter = new Meter(prefix, this.#store);
+    meter.keys = this.#parts.index.count(prefix, endOfPrefix(prefix));
+    meter.outer = this.#innermost(prefix);
+    const at = this.#countUpTo(prefix);
+    this.#relink(at, prefix, meter.outer, meter);
+    this.#meters.splice(at, 0, meter);
+    this.#prefixes.splice(at, 0, prefix);
+    this.#unsettle(meter);
+    return meter;
+  }
+
+  remove({ prefix }: PrefixMeter): void {
+    const at = this.#countUpTo(prefix) - 1;
+    const [meter] = this.#meters.splice(at, 1) as [Meter];
+    this.#prefixes.splice(at, 1);
+    this.#relink(at, prefix, meter, meter.outer);
+    this.#onSettled(meter);
+  }
+
+  /** Reports each write under the prefix, before it is visible. It replaces the previous observer. */
+  observe(prefix: KeyString, onChange: (key: KeyString) => void): void {
+    this.#observer = { prefix, onChange };
+  }
+
+  /** The prefix's size at `revision`, less what has been compacted since. @throws the slicer's reason */
+  async sizeAt(prefix: KeyString, revision: Revision, slicer: Slicer): Promise<{ bytes: number; keys: number }> {
+    const size = { bytes: 0, keys: 0 };
+    const compacted = this.#store.compactRevision;
+    this.#readers.enter(compacted);
+    try {
+      await walkUsage(
+        this.#parts,
+        [prefix, endOfPrefix(prefix)],
+        { compacted, upTo: revision },
+        slicer,
+        (_leaf, _slot, current, history) => {
+          size.bytes += current + history;
+          if (current > 0) size.keys += 1;
+        },
+      );
+    } finally {
+      this.#readers.leave(compacted);
+    }
+    return size;
   }
 
   /** The meter of the key's longest prefix. Its `outer` ones contain the key too. */
@@ -115,10 +148,10 @@ export class PrefixMeters {
     return found;
   }
 
-  /** Settles one meter. Calls must not overlap. @throws the slicer's reason */
-  async settleNext(slicer: Slicer): Promise<void> {
+  /** Settles one meter, and returns it. Calls must not overlap. @throws the slicer's reason */
+  async settleNext(slicer: Slicer): Promise<PrefixMeter | undefined> {
     const [meter] = this.#unsettled;
-    if (meter === undefined) return;
+    if (meter === undefined) return undefined;
     const walk = (selection: RowSelection, sign: number): Promise<void> =>
       walkUsage(this.#parts, [meter.prefix, endOfPrefix(meter.prefix)], selection, slicer, (_leaf, _slot, currentBytes, historyBytes) => {
         meter.bytes += sign * (currentBytes + historyBytes);
@@ -135,13 +168,14 @@ export class PrefixMeters {
     // It waits behind the others, so that frequent compactions cannot starve them.
     if (removedAt < this.#store.compactRevision) this.#unsettle(meter);
     this.#readers.leave(removedAt);
+    return meter;
   }
 
   // -- called by the store --
 
   /** `replacedMain` is 0 for a new key. */
   onPut(key: KeyString, bytes: number, replacedMain: Revision, replacedSub: number): void {
-    const meter = this.#innermost(key);
+    const meter = this.#onChange(key);
     if (meter === undefined) return;
     if (replacedMain === 0) add(meter, 1, bytes, bytes);
     else add(meter, 0, bytes, bytes - putRowBytes(this.#parts.rows, replacedMain, replacedSub));
@@ -149,7 +183,7 @@ export class PrefixMeters {
 
   /** The position is that of the deleted put. */
   onDeleted(key: KeyString, main: Revision, sub: number): void {
-    const meter = this.#innermost(key);
+    const meter = this.#onChange(key);
     if (meter !== undefined) add(meter, -1, deletionRowBytes(key.length), -putRowBytes(this.#parts.rows, main, sub));
   }
 
@@ -157,7 +191,18 @@ export class PrefixMeters {
     for (const meter of this.#meters) if (meter.isSettled) this.#unsettle(meter);
   }
 
+  #onChange(key: KeyString): Meter | undefined {
+    if (this.#observer !== undefined && hasPrefix(key, this.#observer.prefix)) this.#observer.onChange(key);
+    return this.#innermost(key);
+  }
+
   #innermost(key: KeyString): Meter | undefined {
+    const count = this.#countUpTo(key);
+    return count === 0 ? undefined : containing(this.#meters[count - 1], key);
+  }
+
+  /** The number of prefixes that do not sort after the key. */
+  #countUpTo(key: KeyString): number {
     const prefixes = this.#prefixes;
     let low = 0;
     for (let high = prefixes.length; low < high;) {
@@ -165,14 +210,15 @@ export class PrefixMeters {
       if ((prefixes[middle] as KeyString) <= key) low = middle + 1;
       else high = middle;
     }
-    return low === 0 ? undefined : containing(this.#meters[low - 1], key);
+    return low;
   }
 
-  #create(prefix: KeyString): Meter {
-    const meter = new Meter(prefix, this.#store);
-    meter.keys = this.#parts.index.count(prefix, endOfPrefix(prefix));
-    this.#unsettle(meter);
-    return meter;
+  /** Replaces the outer meter of those within `prefix`, which begin at `first`. */
+  #relink(first: number, prefix: KeyString, from: Meter | undefined, to: Meter | undefined): void {
+    for (let at = first; this.#prefixes[at]?.startsWith(prefix); at += 1) {
+      const inner = this.#meters[at] as Meter;
+      if (inner.outer === from) inner.outer = to;
+    }
   }
 
   #unsettle(meter: Meter): void {
@@ -199,6 +245,5 @@ function add(innermost: Meter, keys: number, bytes: number, currentBytes: number
     meter.keys += keys;
     meter.bytes += bytes;
     meter.currentBytes += currentBytes;
-    meter.writtenRows += 1;
   }
 }

@@ -4,6 +4,7 @@
  * still be applied later, at most once.
  */
 
+import { AlarmAction, AlarmRequest } from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { lowWord, splitBigint } from "../../api/wire/int64.ts";
 import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/async/abort-listeners.ts";
@@ -14,7 +15,8 @@ import type { LogIndex, RequestId, Term } from "../../base/ids.ts";
 import type { Flow } from "../../base/scheduler/flow.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome } from "../../raft/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
-import { encodeRaftRequest, type RaftRequest } from "./raft-request.ts";
+import { AbandonedProposals } from "./abandoned-proposals.ts";
+import { encodeRaftRequest, type RaftRequest, raftRequest } from "./raft-request.ts";
 import type { RequestIdGenerator } from "./request-id.ts";
 import type { WindowPlace, WriteWindow } from "./write-window.ts";
 
@@ -195,6 +197,7 @@ const URGENT_APPLY_LAG_MAX = 10_000;
 export class Proposals {
   readonly #options: ProposalsOptions;
   readonly #pending = new Pending();
+  readonly #abandoned: AbandonedProposals;
   /**
    * Not yet accepted by raft: no leader known, a transfer under way, or not a member yet. In order;
    * a subset of `#pending`.
@@ -207,6 +210,9 @@ export class Proposals {
 
   constructor(options: ProposalsOptions) {
     this.#options = options;
+    // Listing the alarms passes through the log of every release and of etcd, and changes nothing.
+    const proposeMarker = (): Promise<unknown> => this.submit(raftRequest("alarm", AlarmRequest.create({ action: AlarmAction.GET })), {});
+    this.#abandoned = new AbandonedProposals(options.clock, options.requestTimeoutMs, proposeMarker);
   }
 
   get pending(): number {
@@ -301,6 +307,7 @@ export class Proposals {
    * the caller is gone.
    */
   take(id: bigint): Proposal | undefined {
+    this.#abandoned.release(id);
     const proposal = this.#pending.get(id);
     if (proposal === undefined) return undefined;
     this.#pending.delete(proposal);
@@ -333,13 +340,14 @@ export class Proposals {
     while (proposal !== undefined) {
       const { later } = proposal;
       if (proposal.term > 0 && proposal.term < term) {
-        proposal.term = 0;
+        if (!mayComeLate) proposal.term = 0;
         if (proposal.unclear || mayComeLate || proposal.proposeOther !== undefined)
           this.#finish(proposal, rpcError("timeout-leader-failure"));
         else this.#propose(proposal);
       }
       proposal = later;
     }
+    if (!mayComeLate) this.#abandoned.releaseBefore(term);
     if (this.#waiting.length > 0 && !this.#retrying) this.#arm();
   }
 
@@ -366,6 +374,7 @@ export class Proposals {
     this.#sweeper?.cancel();
     this.#sweeper = undefined;
     while (this.#pending.first !== undefined) this.#finish(this.#pending.first, error);
+    this.#abandoned.stop();
     this.#waiting = [];
   }
 
@@ -414,6 +423,8 @@ export class Proposals {
   #finish(proposal: Proposal, error: EtcdError): void {
     if (!this.#pending.delete(proposal)) return;
     this.#release(proposal, false);
+    const reservation = proposal.request?.reservation;
+    if (reservation !== undefined && proposal.term > 0) this.#abandoned.add(proposal.id, proposal.term, reservation);
     if (this.#stopped === undefined) this.#options.onFailed?.();
     proposal.reject(error);
   }

@@ -86,14 +86,22 @@ export interface RaftRequestOf<Kind extends RaftRequestKind> {
   readonly deadlineMs: number;
   /** In a checkpoint, an `InSyncChange` as JSON. Otherwise empty. */
   readonly inSync: string;
+  /** Only on the member that proposes it. It is not encoded. */
+  readonly reservation: Reservation | undefined;
 }
 
-type OwnFields = Partial<Pick<RaftRequest, "leaderTerm" | "endsEtcdRules" | "formatLevel" | "deadlineMs" | "inSync">>;
+/** The space that admission has set aside for a write. It is free once every holder has released it. */
+export interface Reservation {
+  retain(): void;
+  release(): void;
+}
+
+type OwnFields = Partial<Pick<RaftRequest, "leaderTerm" | "endsEtcdRules" | "formatLevel" | "deadlineMs" | "inSync" | "reservation">>;
 
 export function raftRequest<Kind extends RaftRequestKind>(
   kind: Kind,
   body: Bodies[Kind],
-  { leaderTerm = 0, endsEtcdRules = false, formatLevel = 0, deadlineMs = 0, inSync = "" }: OwnFields = {},
+  { leaderTerm = 0, endsEtcdRules = false, formatLevel = 0, deadlineMs = 0, inSync = "", reservation }: OwnFields = {},
 ): RaftRequestOf<Kind> {
   return {
     kind,
@@ -107,6 +115,7 @@ export function raftRequest<Kind extends RaftRequestKind>(
     formatLevel,
     deadlineMs,
     inSync,
+    reservation,
   };
 }
 

@@ -102,11 +102,19 @@ export interface ClusterManager extends Pick<JoinHandlers, "onJoinRequest"> {
 
 // -- job admission (src/add-ons/jobs) --
 
+/**
+ * What a check of `services/admission.ts` returns, unless it throws. Undefined: the write passes.
+ * "wait": judge it again after a pause. A promise: judge it again when that has resolved.
+ */
+export type Verdict = undefined | "wait" | Promise<undefined | "wait">;
+
+/** `pendingBytes` is the size of the writes that are admitted but not applied yet. */
+export type JobCheck = (pendingBytes: number, waitedMs: number) => Verdict;
+
 /** May delay or reject transactions that grow the store, before they are proposed. */
 export interface TxnAdmission {
-  /** Called for each of them, so it must be fast. */
-  concerns(request: api.TxnRequest, costBytes: number): boolean;
-  run<T>(request: api.TxnRequest, costBytes: number, signal: AbortSignal | undefined, propose: () => Promise<T>): Promise<T>;
+  /** Called for each of them, so it must be fast. Undefined if the transaction needs no check. */
+  checkFor(request: api.TxnRequest, costBytes: number, pendingBytes: number): JobCheck | undefined;
 }
 
 // -- diagnostics (src/observability/diagnostics) --

@@ -10,6 +10,7 @@ import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import { equalBytes, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { CallContext } from "../calls/services.contract.ts";
+import type { Reservation } from "../consensus/raft-request.ts";
 import { ContentionTracker, type KeyQueue } from "./cas-contention.ts";
 
 /** The maximum time in the queue. */
@@ -22,7 +23,7 @@ export interface CompareAndSwapOptions {
   /** Resolves when a local read is linearizable. Undefined if it already is. */
   linearizable(signal: Ending | undefined): Promise<void> | undefined;
   /** Executes the transaction through the Raft log. */
-  replicate(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse>;
+  replicate(request: api.TxnRequest, context: CallContext, reservation?: Reservation): Promise<api.TxnResponse>;
   /** Whether the comparisons hold in the local state. Undefined if that takes long. */
   holdsNow(request: api.TxnRequest): boolean | undefined;
   /** The response if the comparisons fail in the local state, otherwise undefined. */
@@ -39,7 +40,7 @@ export class CompareAndSwap {
   }
 
   /** `key` is what {@link swappedKey} gave for the request. */
-  async run(key: Uint8Array, request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
+  async run(key: Uint8Array, request: api.TxnRequest, context: CallContext, reservation?: Reservation): Promise<api.TxnResponse> {
     const { holdsNow, linearizable, replicate } = this.#options;
     let name: KeyString | undefined;
     if (this.#contention.any) {
@@ -48,31 +49,31 @@ export class CompareAndSwap {
       if (queue !== undefined && !(holdsNow(request) === true && queue.tryTake())) {
         // From here on the local state has everything that was acknowledged before the call.
         await linearizable(endingOf(context));
-        return this.#waitInQueue(queue, request, context);
+        return this.#waitInQueue(queue, request, context, reservation);
       }
-      if (queue !== undefined) return this.#write(queue, request, context);
+      if (queue !== undefined) return this.#write(queue, request, context, reservation);
     }
-    const response = await replicate(request, context);
+    const response = await replicate(request, context, reservation);
     if (response.succeeded) return response;
     const queue = this.#contention.recordFailure(name ?? keyStringOf(key));
     // The transaction's own entry has been applied here, so a local read is linearizable.
-    return queue === undefined ? response : this.#waitInQueue(queue, request, context);
+    return queue === undefined ? response : this.#waitInQueue(queue, request, context, reservation);
   }
 
   /** Replicates the transaction. The caller holds the key's write slot. */
-  async #write(queue: KeyQueue, request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
+  async #write(queue: KeyQueue, request: api.TxnRequest, context: CallContext, reservation?: Reservation): Promise<api.TxnResponse> {
     let response: api.TxnResponse;
     try {
-      response = await this.#options.replicate(request, context);
+      response = await this.#options.replicate(request, context, reservation);
     } finally {
       queue.release();
     }
     if (response.succeeded) return response;
     queue.recordFailure();
-    return this.#waitInQueue(queue, request, context);
+    return this.#waitInQueue(queue, request, context, reservation);
   }
 
-  async #waitInQueue(queue: KeyQueue, request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
+  async #waitInQueue(queue: KeyQueue, request: api.TxnRequest, context: CallContext, reservation?: Reservation): Promise<api.TxnResponse> {
     const { clock, failure, replicate } = this.#options;
     const now = clock.monotonicMs();
     const leftMs = context.deadlineMs === undefined || context.deadlineMs === 0 ? Number.POSITIVE_INFINITY : context.deadlineMs - now;
@@ -83,7 +84,7 @@ export class CompareAndSwap {
     try {
       response = await failure(request, context);
       isFailureSent = response !== undefined;
-      response ??= await replicate(request, context);
+      response ??= await replicate(request, context, reservation);
     } finally {
       if (hasSlot) {
         if (isFailureSent) queue.awaitRetry();

@@ -4,15 +4,15 @@ import { endingOf } from "../../base/async/abort-listeners.ts";
 import { inSlices } from "../../base/async/steps.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn as checkTxnFields, returnsMany } from "../../mvcc/index.ts";
 import type { CallContext, KvService } from "../calls/services.contract.ts";
-import { raftRequest } from "../consensus/raft-request.ts";
-import type { TxnAdmission } from "../member/add-ons.contract.ts";
-import { type Applied, txnHasPut } from "../state/state-machine.ts";
+import { type Reservation, raftRequest } from "../consensus/raft-request.ts";
+import type { WriteRequest } from "../space/write-cost.ts";
+import type { Applied } from "../state/state-machine.ts";
+import { Admission, type AdmissionCore, type Execute, later } from "./admission.ts";
 import { requireSameEverywhere } from "./among-etcd.ts";
 import { CompareAndSwap, swappedKey } from "./compare-and-swap.ts";
 import type { ServiceCore } from "./core.ts";
 import { requireCurrentRoot } from "./current-state.ts";
 import { readInline } from "./inline-reads.ts";
-import { type LimitedCore, LimitedWrites } from "./limited-writes.ts";
 import { type OverdueCore, OverdueKeys } from "./overdue-keys.ts";
 import { plainDeletion, plainTxn } from "./plain-key-values.ts";
 import { checkRangeStream, streamRange } from "./range-stream.ts";
@@ -28,28 +28,23 @@ export type KvCore = Pick<
   | "state"
   | "byEtcdRules"
   | "backup"
-  | "admission"
   | "admit"
   | "linearizable"
   | "propose"
   | "deadline"
   | "reading"
   | "header"
-  | "space"
   | "onRead"
 > &
-  LimitedCore &
+  AdmissionCore &
   OverdueCore &
   ResponsesCore;
 
-/** Space a put is expected to take besides its key and value. */
-const PUT_COST_BYTES = 256;
-
 /** The KV service. Its rules: docs/reference/semantics.md. */
 export function createKvService(core: KvCore): KvService {
-  const { config, admission } = core;
+  const { config } = core;
   const overdue = new OverdueKeys(core);
-  const limited = new LimitedWrites(core);
+  const admission = new Admission(core);
   const responses = new ScheduledResponses(core);
 
   async function range(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
@@ -106,40 +101,27 @@ export function createKvService(core: KvCore): KvService {
   }
 
   /** Not async, to avoid allocations on the hot path. */
-  function put(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
-    try {
-      core.admit(context);
-      return limited.concerns(request) ? withinLimits(growingPut, request, context) : growingPut(request, context);
-    } catch (error) {
-      return Promise.reject(error);
-    }
+  function admitted<Request extends WriteRequest, Response>(execute: Execute<Request, Response>) {
+    return (request: Request, context: CallContext): Promise<Response> => {
+      try {
+        core.admit(context);
+        return admission.run(request, context, execute);
+      } catch (error) {
+        return Promise.reject(error);
+      }
+    };
   }
 
-  /** Before the quota, so that a write beyond a prefix's limit raises no alarm. */
-  function withinLimits<Request extends api.PutRequest | api.TxnRequest, Response>(
-    write: (request: Request, context: CallContext) => Promise<Response>,
-    request: Request,
-    context: CallContext,
-  ): Promise<Response> {
-    // A limit is judged only for a valid request.
-    if ("value" in request) checkPut(request);
-    else checkTxnFields(request, config.maxTxnOps, core.byEtcdRules);
-    return limited.run(request, context, () => write(request, context));
-  }
-
-  function growingPut(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
-    const space = core.space.admit(putCost(request), context);
-    return space === undefined ? admittedPut(request, context) : later(space, admittedPut, request, context);
-  }
-
-  function admittedPut(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
+  function put(request: api.PutRequest, context: CallContext, reservation?: Reservation): Promise<api.PutResponse> {
     checkPut(request);
     const expiring = overdue.gone(request, context);
-    return expiring === undefined ? replicatePut(request, context) : later(expiring, replicatePut, request, context);
+    return expiring === undefined
+      ? replicatePut(request, context, reservation)
+      : later(expiring, replicatePut, request, context, reservation);
   }
 
-  function replicatePut(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
-    return core.propose<Applied<api.PutResponse>>(raftRequest("put", request), context).then(withHeader);
+  function replicatePut(request: api.PutRequest, context: CallContext, reservation?: Reservation): Promise<api.PutResponse> {
+    return core.propose<Applied<api.PutResponse>>(raftRequest("put", request, { reservation }), context).then(withHeader);
   }
 
   function withHeader<Response extends api.PutResponse | api.TxnResponse>({ response, revision }: Applied<Response>): Response {
@@ -148,9 +130,7 @@ export function createKvService(core: KvCore): KvService {
   }
 
   async function deleteRange(request: api.DeleteRangeRequest, context: CallContext): Promise<api.DeleteRangeResponse> {
-    core.admit(context);
     checkDeleteRange(request);
-    if (limited.changesLimits(request)) await limited.authorizeChange(request, context);
     const expiring = overdue.gone(request, context);
     if (expiring !== undefined) await expiring;
     const propose = (): Promise<Applied<api.DeleteRangeResponse>> => core.propose(raftRequest("delete-range", request), context);
@@ -160,51 +140,24 @@ export function createKvService(core: KvCore): KvService {
     return response;
   }
 
-  /** Not async, as `put`. */
-  function txn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
-    try {
-      core.admit(context);
-      return limited.concerns(request) ? withinLimits(anyTxn, request, context) : anyTxn(request, context);
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  }
-
-  function anyTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
-    const costBytes = txnCost(request);
-    if (costBytes === 0) return admittedTxn(request, context);
-    return admission?.concerns(request, costBytes) === true
-      ? jobTxn(admission, request, context, costBytes)
-      : growingTxn(request, context, costBytes);
-  }
-
-  function jobTxn(limit: TxnAdmission, request: api.TxnRequest, context: CallContext, costBytes: number): Promise<api.TxnResponse> {
-    return limit.run(request, costBytes, context.signal, () => growingTxn(request, context, costBytes));
-  }
-
-  function growingTxn(request: api.TxnRequest, context: CallContext, costBytes: number): Promise<api.TxnResponse> {
-    const space = core.space.admit(costBytes, context);
-    return space === undefined ? admittedTxn(request, context) : later(space, admittedTxn, request, context);
-  }
-
-  function admittedTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
+  function txn(request: api.TxnRequest, context: CallContext, reservation?: Reservation): Promise<api.TxnResponse> {
     checkTxnFields(request, config.maxTxnOps, core.byEtcdRules);
     if (isReadOnly(request)) return timedReadTxn(request, context);
     if (core.byEtcdRules) requireSameEverywhere(request, core.state.clusterVersion);
     const expiring = overdue.gone(request, context);
-    return expiring === undefined ? writeTxn(request, context) : later(expiring, writeTxn, request, context);
+    return expiring === undefined ? writeTxn(request, context, reservation) : later(expiring, writeTxn, request, context, reservation);
   }
 
-  function writeTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
-    if (returnsMany(request)) return readingTxn(request, context);
+  function writeTxn(request: api.TxnRequest, context: CallContext, reservation?: Reservation): Promise<api.TxnResponse> {
+    if (returnsMany(request)) return readingTxn(request, context, reservation);
     // With an active alarm, even a transaction whose comparison fails may have to be rejected.
     const key = core.state.alarms.any ? undefined : swappedKey(request);
-    return key === undefined ? replicateTxn(request, context) : swaps.run(key, request, context);
+    return key === undefined ? replicateTxn(request, context, reservation) : swaps.run(key, request, context, reservation);
   }
 
   /** It bypasses the queue of compare-and-swaps, where it would read while it holds its bytes. */
-  function readingTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
-    return responses.write(request, context, () => replicateTxn(request, context));
+  function readingTxn(request: api.TxnRequest, context: CallContext, reservation?: Reservation): Promise<api.TxnResponse> {
+    return responses.write(request, context, () => replicateTxn(request, context, reservation));
   }
 
   async function timedReadTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
@@ -219,8 +172,8 @@ export function createKvService(core: KvCore): KvService {
     }
   }
 
-  function replicateTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
-    const applied = core.propose<Applied<api.TxnResponse>>(raftRequest("txn", request), context);
+  function replicateTxn(request: api.TxnRequest, context: CallContext, reservation?: Reservation): Promise<api.TxnResponse> {
+    const applied = core.propose<Applied<api.TxnResponse>>(raftRequest("txn", request, { reservation }), context);
     return applied.then(context.form === undefined ? plainWithHeader : withHeader);
   }
 
@@ -278,37 +231,7 @@ export function createKvService(core: KvCore): KvService {
     return api.CompactionResponse.create({ header: core.header(revision) });
   }
 
-  return { range, rangeStream, put, deleteRange, txn, compact };
-}
-
-/** A function of its own, because a closure would make V8 allocate a context for every write. */
-async function later<Request, Response>(
-  wait: Promise<void>,
-  write: (request: Request, context: CallContext) => Promise<Response>,
-  request: Request,
-  context: CallContext,
-): Promise<Response> {
-  await wait;
-  return write(request, context);
-}
-
-function putCost(request: api.PutRequest): number {
-  return PUT_COST_BYTES + request.key.length + request.value.length;
-}
-
-/** Puts of the larger branch; 0 for a txn without puts. */
-function txnCost(request: api.TxnRequest): number {
-  if (!txnHasPut(request)) return 0;
-  return Math.max(opsCost(request.success), opsCost(request.failure));
-}
-
-function opsCost(ops: readonly api.RequestOp[]): number {
-  let cost = 0;
-  for (const op of ops) {
-    if (op.requestPut !== undefined) cost += putCost(op.requestPut);
-    else if (op.requestTxn !== undefined) cost += txnCost(op.requestTxn);
-  }
-  return cost;
+  return { range, rangeStream, put: admitted(put), deleteRange: admitted(deleteRange), txn: admitted(txn), compact };
 }
 
 function isReadOnly(request: api.TxnRequest): boolean {

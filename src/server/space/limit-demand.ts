@@ -1,4 +1,8 @@
-/** Works out what a request's puts and deletions add to each limited prefix. */
+/**
+ * Works out what a branch of a request adds to each limited prefix, and whether that is cleanup: a
+ * few updates of each key, the moves of jobs, or no more than the branch deletes. It goes by the
+ * applied state, which concurrent writes may change. The ceiling bounds the error.
+ */
 import type * as api from "../../api/index.ts";
 import { type KeyInterval, KeyIntervals, pointInterval } from "../../auth/index.ts";
 import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
@@ -6,96 +10,81 @@ import { endOf, endOfPrefix } from "../../base/bytes/range-end.ts";
 import { QUEUE_KEYS } from "../../base/job-folders.ts";
 import { LIMITS_FOLDER } from "../../base/prefix-limit.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
-import type { Demand, Limit } from "./limit.ts";
+import type { Dimension, Growth, Limit } from "./limit.ts";
 import type { PrefixLimits } from "./prefix-limits.ts";
+import { type Branch, putCost } from "./write-cost.ts";
 
-/** A row takes less than this besides its key and value. */
-export const ROW_BYTES_MAX = 88;
 /** Kubernetes marks an object as deleted, and then removes each of its finalizers. */
 const CLEANUP_UPDATES = 3;
+/** Cleanup may add a little, such as a timestamp. */
+const CLEANUP_GROWTH = { bytes: 256, factor: 1.1 } as const;
 /** kube-apiserver writes it before each compaction. */
 const KUBERNETES_COMPACTION_KEY = "compact_rev_key";
 /** Any key of a queue or schedule but a job's payload, which only a new job writes. */
 const JOB_STATE = new RegExp(`holdfast/(?:queues|schedules)/[^/]+/(?!${QUEUE_KEYS.jobs})`);
 
-export interface Changes {
-  readonly puts: readonly api.PutRequest[];
-  readonly deletions: readonly api.DeleteRangeRequest[];
+export interface Demand extends Growth {
+  readonly limit: Limit;
+  readonly rows: { readonly key: KeyString; readonly bytes: number }[];
 }
 
-export interface KeyedDemand extends Demand {
-  /** The keys that use up one of their updates. */
-  readonly updated: KeyString[];
-}
-
-/** No limit may block its own change, or the compaction that frees its history. */
-export function isUnlimited(key: KeyString): boolean {
-  return key === KUBERNETES_COMPACTION_KEY || key.startsWith(LIMITS_FOLDER);
-}
-
-/** Cleanup may add a little, such as a timestamp. */
-const GROWTH = { bytes: 256, factor: 1.1 } as const;
-
-class Tally {
-  readonly since: number;
-  readonly updated: KeyString[] = [];
-  bytes = 0;
-  keys = 0;
-  /** The parts that are no cleanup by themselves. */
-  otherBytes = 0;
-  otherKeys = 0;
-  deletedBytes = 0;
-  deletedKeys = 0;
-
-  constructor(limit: Limit, store: MvccStore) {
-    this.since = Math.max(limit.fullSince(store.revision), store.compactRevision);
-  }
-
-  get demand(): KeyedDemand {
-    return {
-      bytes: this.bytes,
-      keys: this.keys - this.deletedKeys,
-      hasOnlyCleanupBytes: this.otherBytes <= (this.deletedKeys > 0 ? this.deletedBytes + GROWTH.bytes : 0),
-      hasOnlyCleanupKeys: this.otherKeys <= this.deletedKeys,
-      updated: this.updated,
-    };
-  }
-}
-
-export function demandsOf({ puts, deletions }: Changes, limits: PrefixLimits, store: MvccStore): Map<Limit, KeyedDemand> {
-  const tallies = new Map<Limit, Tally>();
+/** Undefined if a limit that may apply has not been read yet. */
+export function demandsOf({ puts }: Branch, limits: PrefixLimits, store: MvccStore): Demand[] | undefined {
+  const demands: Demand[] = [];
+  const byLimit = puts.length > 1 ? new Map<Limit, Demand>() : undefined;
   for (const put of puts) {
     const key = keyStringOf(put.key);
-    if (isUnlimited(key)) continue;
-    const isJobState = JOB_STATE.test(key);
-    limits.each(key, (limit) => {
-      const tally = tallies.get(limit) ?? new Tally(limit, store);
-      tallies.set(limit, tally);
-      const existing = store.meters.describe(key, tally.since);
-      const bytes = put.ignoreValue ? (existing?.bytes ?? 0) : ROW_BYTES_MAX + put.key.length + put.value.length;
-      tally.bytes += bytes;
-      if (existing === undefined) tally.keys += 1;
-      if (isJobState) return;
-      if (existing === undefined) tally.otherKeys += 1;
-      if (existing !== undefined && existing.changes < CLEANUP_UPDATES && bytes <= GROWTH.factor * existing.bytes + GROWTH.bytes)
-        tally.updated.push(key);
-      else tally.otherBytes += bytes;
-    });
-  }
-  const deleted = new KeyIntervals(deletions.map(intervalOf));
-  for (const [{ meter }, tally] of tallies) {
-    for (const [from, to] of deleted.within(meter.prefix, endOfPrefix(meter.prefix))) {
-      const count = store.countNow(from, to);
-      tally.deletedKeys += count;
-      // The size of a range would take a walk, so it is estimated. The ceiling bounds the error.
-      const single = count === 1 ? store.meters.describe(from, store.revision) : undefined;
-      if (count > 0) tally.deletedBytes += single?.bytes ?? (count * meter.currentBytes) / meter.keys;
+    // No limit may block its own change, or the compaction that frees its history.
+    if (key === KUBERNETES_COMPACTION_KEY || key.startsWith(LIMITS_FOLDER)) continue;
+    if (!limits.isKnownFor(key)) return undefined;
+    for (let limit = limits.innermost(key); limit !== undefined; limit = limits.around(limit)) {
+      const bytes = putCost(put) + (put.ignoreValue ? (store.meters.describe(key, store.revision)?.bytes ?? 0) : 0);
+      const keys = limit.keysMax < Number.POSITIVE_INFINITY && !store.has(key) ? 1 : 0;
+      const demand = byLimit?.get(limit);
+      if (demand === undefined) {
+        const first = { limit, bytes, puts: 1, keys, rows: [{ key, bytes }] };
+        demands.push(first);
+        byLimit?.set(limit, first);
+      } else {
+        demand.bytes += bytes;
+        demand.puts += 1;
+        demand.keys += keys;
+        demand.rows.push({ key, bytes });
+      }
     }
   }
-  return new Map([...tallies].map(([limit, { demand }]) => [limit, demand]));
+  return demands;
 }
 
-export function intervalOf({ key, rangeEnd }: api.DeleteRangeRequest | api.Compare): KeyInterval {
+export function deletedBy({ deletions }: Branch): KeyIntervals {
+  return new KeyIntervals(deletions.map(intervalOf));
+}
+
+/** In which dimensions the demand is cleanup. Subtracts the deleted keys from `demand.keys`. */
+export function judgeCleanup(demand: Demand, deleted: KeyIntervals, store: MvccStore): Record<Dimension, boolean> {
+  const { meter } = demand.limit;
+  const since = Math.max(demand.limit.fullSince(store.revision), store.compactRevision);
+  const other = { bytes: 0, keys: 0 };
+  for (const { key, bytes } of demand.rows) {
+    if (JOB_STATE.test(key)) continue;
+    const old = store.meters.describe(key, since);
+    if (old === undefined) other.keys += 1;
+    if (old === undefined || old.changes >= CLEANUP_UPDATES || bytes > CLEANUP_GROWTH.factor * old.bytes + CLEANUP_GROWTH.bytes)
+      other.bytes += bytes;
+  }
+  const freed = { bytes: 0, keys: 0 };
+  for (const [from, to] of deleted.within(meter.prefix, endOfPrefix(meter.prefix))) {
+    const count = store.countNow(from, to);
+    freed.keys += count;
+    // The size of a range would take a walk, so it is estimated.
+    const single = count === 1 ? store.meters.describe(from, store.revision) : undefined;
+    if (count > 0) freed.bytes += single?.bytes ?? (count * meter.currentBytes) / meter.keys;
+  }
+  demand.keys = Math.max(0, demand.keys - freed.keys);
+  return { bytes: other.bytes <= (freed.keys > 0 ? freed.bytes + CLEANUP_GROWTH.bytes : 0), keys: other.keys <= freed.keys };
+}
+
+export function intervalOf({ key, rangeEnd }: api.DeleteRangeRequest): KeyInterval {
   const start = keyStringOf(key);
   return rangeEnd.length === 0 ? pointInterval(start) : { start, end: endOf(rangeEnd) };
 }

@@ -1,12 +1,18 @@
 /**
- * The rule of one prefix's limit (docs/operations/maintenance.md).
+ * The rule of one prefix's limit (docs/operations/maintenance.md). It has two thresholds.
  *
- * A full prefix still takes the writes that empty it: a few updates of each key, the moves of
- * jobs, and transactions that delete as much as they put.
+ * - At the limit, a request is rejected if any of its branches would grow the prefix. Cleanup still
+ *   passes, by a judgment that may be wrong (`limit-demand.ts`).
+ * - At the ceiling, every put is rejected. That check guesses nothing: each put counts as a new key.
  *
- * Invariant: with the writes that this member has in flight, the prefix stays within its limit, or
- * within a ceiling if they are such cleanup. Other members' writes in flight are not known, and a
- * write stops counting when its caller gives up.
+ * Invariant: a member proposes a put only if the prefix in its applied state, plus the member's own
+ * pending puts, stays within the ceiling. A put is pending until it is applied or cannot be any
+ * more. So the puts through n members never take a prefix beyond n times its ceiling, whatever the
+ * clients do. Tombstones come on top, because deletions always pass. A put with `ignore_value`
+ * counts with the size that its key has when it is admitted.
+ *
+ * Invariant: three prefixes that are each limited to a tenth of the quota do not fill it. They take
+ * at most 90 % by the applied state, and the other members' pending writes fit into the rest.
  */
 import { bytesOfKey, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -16,92 +22,110 @@ import type { PrefixMeter } from "../../mvcc/index.ts";
 
 /** Running a job writes about four times its size. The constant part is for tiny limits. */
 const CEILING = { factor: 5, bytes: 1 << 20, keys: 1000 } as const;
+/** Cleanup stops at this share of the quota. Two large prefixes leave a tenth more for a third. */
+const CLEANUP_SHARE = { usual: 0.9, ofLarge: 0.8, largeFrom: 0.3 } as const;
+/** The share of the quota that the other members together may have pending under one prefix. */
+const PENDING_SHARE = 1 / 40;
 
-/** What a request adds to a prefix. */
-export interface Demand {
+export type Dimension = "bytes" | "keys";
+
+/** What a branch of a request adds to a prefix, or what all pending requests add. */
+export interface Growth {
   bytes: number;
-  /** New keys, less the deleted ones. */
+  puts: number;
+  /** A guess: the puts of absent keys, less the deleted keys if the prefix is full. */
   keys: number;
-  /** Whether the bytes and the keys serve to empty the prefix. */
-  hasOnlyCleanupBytes: boolean;
-  hasOnlyCleanupKeys: boolean;
 }
 
-/** A prefix when it was last within its limit, or when this member first saw it beyond. */
-interface Full {
-  readonly revision: Revision;
-  /** Without the history, which has the cleanup that other members have admitted. */
-  readonly bytes: number;
-  readonly keys: number;
+/** The whole store, as this member sees it. `usedBytes` includes the pending writes. */
+export interface StoreSpace {
+  readonly usedBytes: number;
+  readonly quotaBytes: number;
 }
 
 export class Limit {
-  readonly meter: PrefixMeter;
+  /** A snapshot from the leader replaces it. */
+  meter: PrefixMeter;
   bytesMax = Number.POSITIVE_INFINITY;
   keysMax = Number.POSITIVE_INFINITY;
-  /** Admitted, but not applied yet. */
-  pendingBytes = 0;
-  pendingKeys = 0;
+  readonly pending: Growth = { bytes: 0, puts: 0, keys: 0 };
   /** The writes that this member has rejected. */
   rejections = 0;
-  #full: Full | undefined;
-  /** The history that the prefix had when this member read the limit, less what was compacted since. */
-  #earlierHistoryBytes: number | undefined;
+  /** The prefix's size when the limit was set. It falls if compactions leave the prefix smaller. */
+  #initial = { bytes: 0, keys: 0 };
+  /** When the prefix was last within its limit, or when this member first saw it beyond. */
+  #fullSince: Revision | undefined;
 
   constructor(meter: PrefixMeter) {
     this.meter = meter;
   }
 
-  set({ bytes = Number.POSITIVE_INFINITY, keys = Number.POSITIVE_INFINITY }: PrefixLimit): this {
-    if (bytes !== this.bytesMax || keys !== this.keysMax) [this.#full, this.#earlierHistoryBytes] = [undefined, undefined];
-    [this.bytesMax, this.keysMax] = [bytes, keys];
-    return this;
+  /** For messages. */
+  get name(): string {
+    return JSON.stringify(utf8Text(bytesOfKey(this.meter.prefix)));
   }
 
-  /** Call it whenever the meter has been measured or has followed a compaction. */
-  onSettled(): void {
-    const historyBytes = this.meter.bytes - this.meter.currentBytes;
-    this.#earlierHistoryBytes = Math.min(historyBytes, this.#earlierHistoryBytes ?? historyBytes);
+  /** Storing the same limit again does not raise the ceiling. */
+  set({ bytes = Number.POSITIVE_INFINITY, keys = Number.POSITIVE_INFINITY }: PrefixLimit, initial: Record<Dimension, number>): void {
+    if (bytes === this.bytesMax && keys === this.keysMax) return;
+    [this.bytesMax, this.keysMax, this.#initial, this.#fullSince] = [bytes, keys, initial, undefined];
   }
 
-  /** With the pending writes. */
-  get isWithin(): boolean {
-    const { meter } = this;
-    return meter.bytes + this.pendingBytes <= this.bytesMax && meter.keys + this.pendingKeys <= this.keysMax;
+  /** Call it whenever the meter has followed a compaction. */
+  onCompacted(): void {
+    const { bytes, keys } = this.meter;
+    this.#initial = { bytes: Math.min(bytes, this.#initial.bytes), keys: Math.min(keys, this.#initial.keys) };
+  }
+
+  ceiling(what: Dimension): number {
+    const base = what === "bytes" ? Math.max(this.bytesMax, this.#initial.bytes) : Math.max(this.keysMax, this.#initial.keys);
+    return CEILING.factor * base + (what === "bytes" ? CEILING.bytes : CEILING.keys);
   }
 
   /** The revision from which updates count as cleanup. `revision` is the store's. */
   fullSince(revision: Revision): Revision {
-    const { bytes, currentBytes, keys, isMeasured } = this.meter;
-    if (this.#full === undefined || !isMeasured || (bytes <= this.bytesMax && keys <= this.keysMax))
-      this.#full = { revision, bytes: currentBytes, keys };
-    return this.#full.revision;
+    if (this.#fullSince === undefined || this.meter.bytes <= this.bytesMax) this.#fullSince = revision;
+    return this.#fullSince;
   }
 
-  /** Which limit the demand exceeds. `allowsCleanup` is false if the whole store is nearly full. */
-  exceededBy(demand: Demand, countsPending: boolean, allowsCleanup: boolean): "bytes" | "keys" | undefined {
-    const { meter } = this;
-    const ceiling = (what: "bytes" | "keys", max: number): number =>
-      CEILING.factor * Math.max(max, this.#full?.[what] ?? 0) + CEILING[what];
-    const keysMax = demand.hasOnlyCleanupKeys && allowsCleanup ? ceiling("keys", this.keysMax) : this.keysMax;
-    if (demand.keys > 0 && meter.keys + demand.keys + (countsPending ? this.pendingKeys : 0) > keysMax) return "keys";
-    // An operator often limits a prefix only after its history has grown.
-    const cleanupBytesMax = ceiling("bytes", this.bytesMax) + (this.#earlierHistoryBytes ?? 0);
-    const bytesMax = demand.hasOnlyCleanupBytes && allowsCleanup ? cleanupBytesMax : this.bytesMax;
-    return demand.bytes > 0 && meter.bytes + demand.bytes + (countsPending ? this.pendingBytes : 0) > bytesMax ? "bytes" : undefined;
+  /** Counts the pending writes. */
+  exceedsLimit(what: Dimension, { bytes, keys }: Growth): boolean {
+    const { meter, pending } = this;
+    return what === "bytes"
+      ? meter.bytes + pending.bytes + bytes > this.bytesMax
+      : keys > 0 && meter.keys + pending.keys + keys > this.keysMax;
+  }
+
+  exceededCeiling(bytes: number, puts: number): Dimension | undefined {
+    if (this.meter.keys + puts > this.ceiling("keys")) return "keys";
+    return this.meter.bytes + bytes > this.ceiling("bytes") ? "bytes" : undefined;
+  }
+
+  /** Whether the pending writes leave no space for this one, so that some must be applied first. */
+  isCongested({ bytes, puts }: Growth, quotaBytes: number, members: number): boolean {
+    const { pending } = this;
+    if (pending.puts === 0) return false;
+    if (this.exceededCeiling(pending.bytes + bytes, pending.puts + puts) !== undefined) return true;
+    return this.bytesMax < quotaBytes && (members - 1) * (pending.bytes + bytes) > PENDING_SHARE * quotaBytes;
+  }
+
+  /** Cleanup beyond a limit leaves the rest of the quota to the other prefixes. */
+  allowsCleanup({ bytes }: Growth, { usedBytes, quotaBytes }: StoreSpace): boolean {
+    const isLarge = this.meter.bytes + this.pending.bytes + bytes > CLEANUP_SHARE.largeFrom * quotaBytes;
+    return usedBytes + bytes < (isLarge ? CLEANUP_SHARE.ofLarge : CLEANUP_SHARE.usual) * quotaBytes;
   }
 
   /**
    * etcd's clients retry `Unavailable`, HTTP clients the 429 of `ResourceExhausted`, and operators
    * take the latter for a full store. The message has no usage, which the caller may not read.
    */
-  errorFor(exceeded: "bytes" | "keys", demand: Demand): EtcdError {
-    const { prefix, currentBytes } = this.meter;
-    const limit = exceeded === "keys" ? `${this.keysMax} keys` : `${this.bytesMax} bytes`;
-    let advice = "; delete keys, or raise the limit";
-    if (exceeded === "bytes" && currentBytes + demand.bytes > this.bytesMax) advice = "; delete keys and compact, or raise the limit";
-    else if (exceeded === "bytes") advice = " because of its history; writes resume after a compaction";
-    const message = `${LIMIT_REACHED}${JSON.stringify(utf8Text(bytesOfKey(prefix)))} has reached its limit of ${limit}${advice}`;
-    return new EtcdError("prefix-limit", GrpcCode.FailedPrecondition, message);
+  errorFor(exceeded: Dimension, { bytes }: Growth): EtcdError {
+    const { meter, bytesMax } = this;
+    let rest = `${bytesMax} bytes with the writes in flight; try again`;
+    if (exceeded === "keys") rest = `${this.keysMax} keys; delete keys, or raise the limit`;
+    else if (bytes > bytesMax) rest = `${bytesMax} bytes with this write alone; raise the limit`;
+    else if (meter.currentBytes + bytes > bytesMax) rest = `${bytesMax} bytes; delete keys and compact, or raise the limit`;
+    else if (meter.bytes + bytes > bytesMax) rest = `${bytesMax} bytes because of its history; writes resume after a compaction`;
+    return new EtcdError("prefix-limit", GrpcCode.FailedPrecondition, `${LIMIT_REACHED}${this.name} has reached its limit of ${rest}`);
   }
 }

@@ -1,13 +1,12 @@
 /**
  * Follows the limits that operators have stored (`base/prefix-limit.ts`), and meters their prefixes.
- * Without a limit it meters nothing. `services/limited-writes.ts` enforces them.
+ * It reads only the limits that change. `services/limit-checks.ts` enforces them.
  */
 import * as api from "../../api/index.ts";
-import type { CancelSignal } from "../../base/async/slicer.ts";
+import type { CancelSignal, Slicer } from "../../base/async/slicer.ts";
 import { bytesOfKey, type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
-import type { Revision } from "../../base/ids.ts";
-import { LIMIT_FORM, LIMITS_FOLDER, type PrefixLimit, parseLimit } from "../../base/prefix-limit.ts";
+import { LIMIT_FORM, LIMITS_FOLDER, parseLimit } from "../../base/prefix-limit.ts";
 import type { MvccStore, PrefixMeter } from "../../mvcc/index.ts";
 import type { Parts } from "../member/parts.ts";
 import type { State } from "../state/state.ts";
@@ -15,84 +14,89 @@ import { Limit } from "./limit.ts";
 
 export const LIMITS_RANGE: readonly [KeyString, KeyString] = [LIMITS_FOLDER as KeyString, endOfPrefix(LIMITS_FOLDER as KeyString)];
 
+/** With more unread limits, every write waits instead of searching them. */
+const SEARCHED_MAX = 256;
+
 type LimitsParts = Parts<"shutdown" | "installer">;
 
-/** The limits of one store. A snapshot from the leader replaces both. */
-class Followed {
+/** The work that is left for one store. A snapshot from the leader replaces both. */
+interface Followed {
   readonly store: MvccStore;
-  limits = new Map<PrefixMeter, Limit>();
-  /** Counts the changes of the limits. Undefined while there is none. */
-  folder: PrefixMeter | undefined;
-  /** The folder's `writtenRows` when `limits` was read. */
-  loadedRows = 0;
-  checkedRevision: Revision = 0;
-  /** Set while it loads or measures. */
-  busySinceMs: number | undefined;
-
-  constructor(store: MvccStore) {
-    this.store = store;
-  }
-
-  get isLoaded(): boolean {
-    return (this.folder?.writtenRows ?? 0) === this.loadedRows;
-  }
+  /** False until the limits that the store had at first are in `unread`. */
+  isListed: boolean;
+  /** The prefixes whose limit has changed, each with the number of its changes. */
+  readonly unread: Map<KeyString, number>;
+  isWorking: boolean;
 }
 
 export class PrefixLimits {
   readonly #member: LimitsParts;
+  /** They outlive a store, because their pending writes do. */
+  readonly #limits = new Map<KeyString, Limit>();
+  #byMeter = new Map<PrefixMeter | undefined, Limit>();
   #followed: Followed;
 
   constructor(member: LimitsParts) {
     this.#member = member;
-    this.#followed = new Followed(member.state.store);
+    this.#followed = this.#follow(member.state.store);
   }
 
   /** False if the store has no limit. */
   get isActive(): boolean {
-    return this.#followed.folder !== undefined || !this.#followed.isLoaded;
+    return this.#limits.size > 0 || !this.#isRead;
   }
 
-  /** False until a changed limit has been read. */
-  get isLoaded(): boolean {
-    return this.#followed.isLoaded;
-  }
-
-  /** For how long it has been loading or measuring. Infinite if it is not. */
-  get busyMs(): number {
-    return this.#member.deps.clock.monotonicMs() - (this.#followed.busySinceMs ?? Number.NEGATIVE_INFINITY);
+  /** True once every limit is read, and its usage is exact. */
+  get isSettled(): boolean {
+    return this.#isRead && this.#followed.store.meters.isSettled;
   }
 
   /** In key order. */
   get all(): Limit[] {
-    return [...this.#followed.limits.values()];
+    return this.#followed.store.meters.all.flatMap((meter) => this.#byMeter.get(meter) ?? []);
   }
 
-  /** Visits the limits that apply to the key, innermost first. */
-  each(key: KeyString, visit: (limit: Limit) => void): void {
-    const { store, limits } = this.#followed;
-    for (let meter = store.meters.innermost(key); meter !== undefined; meter = meter.outer) {
-      const limit = limits.get(meter);
-      if (limit !== undefined) visit(limit);
-    }
+  get #isRead(): boolean {
+    return this.#followed.isListed && this.#followed.unread.size === 0;
+  }
+
+  /** False while a limit of the key has changed and is not read yet. */
+  isKnownFor(key: KeyString): boolean {
+    const { isListed, unread } = this.#followed;
+    return isListed && (unread.size === 0 || (unread.size <= SEARCHED_MAX && !unread.keys().some((prefix) => key.startsWith(prefix))));
+  }
+
+  /** The limit of the key's longest limited prefix. */
+  innermost(key: KeyString): Limit | undefined {
+    return this.#byMeter.get(this.#followed.store.meters.innermost(key));
+  }
+
+  /** The limit of the next shorter prefix. */
+  around({ meter }: Limit): Limit | undefined {
+    return meter.outer && this.#byMeter.get(meter.outer);
   }
 
   /** Call this whenever the store has changed. */
   check(): void {
-    const { state, installer, deps } = this.#member;
-    const { store } = state;
+    const { state, installer } = this.#member;
     if (installer.running) return;
-    if (this.#followed.store !== store) this.#followed = new Followed(store);
-    const followed = this.#followed;
-    if (followed.folder === undefined && followed.checkedRevision !== store.revision && store.countNow(...LIMITS_RANGE) > 0)
-      followed.loadedRows = -1;
-    followed.checkedRevision = store.revision;
-    if (followed.busySinceMs !== undefined || (followed.isLoaded && store.meters.isSettled)) return;
-    followed.busySinceMs = deps.clock.monotonicMs();
-    void this.#work(state, followed);
+    if (this.#followed.store !== state.store) this.#followed = this.#follow(state.store);
+    if (!this.#followed.isWorking && !this.isSettled) void this.#work(state, this.#followed);
+  }
+
+  #follow(store: MvccStore): Followed {
+    const unread = new Map(this.#limits.keys().map((prefix) => [prefix, 0]));
+    this.#byMeter = new Map();
+    store.meters.observe(LIMITS_RANGE[0], (key) => {
+      const prefix = key.slice(LIMITS_FOLDER.length) as KeyString;
+      unread.set(prefix, (unread.get(prefix) ?? 0) + 1);
+    });
+    return { store, isListed: store.countNow(...LIMITS_RANGE) === 0, unread, isWorking: false };
   }
 
   async #work(state: State, followed: Followed): Promise<void> {
     const member = this.#member;
+    const { meters } = followed.store;
     const signal: CancelSignal = {
       get aborted() {
         return member.shutdown.stopped !== undefined || member.state !== state;
@@ -100,55 +104,60 @@ export class PrefixLimits {
       reason: api.rpcError("canceled"),
     };
     const slicer = state.slicer(signal);
+    followed.isWorking = true;
     try {
-      while (!followed.isLoaded || !followed.store.meters.isSettled) {
-        await (followed.isLoaded ? followed.store.meters.settleNext(slicer) : this.#load(state, followed, signal));
+      if (!followed.isListed) await this.#list(followed, signal);
+      while (!signal.aborted && !this.isSettled) {
+        const [prefix] = followed.unread.keys();
+        if (prefix !== undefined) await this.#read(followed, prefix, slicer, signal);
+        else this.#byMeter.get(await meters.settleNext(slicer))?.onCompacted();
         if (slicer.due) await slicer.pause();
       }
-      for (const limit of followed.limits.values()) limit.onSettled();
-      followed.busySinceMs = undefined;
+      followed.isWorking = false;
     } catch (error) {
       if (!signal.aborted && !member.installer.running) member.shutdown.onError(error);
-      // If the installation fails, this store stays, and a walk may have ended halfway.
-      else if (this.#followed === followed) this.#startOver(followed);
+      else if (this.#followed === followed) {
+        // If the installation fails, this store stays, and a walk may have ended halfway.
+        for (const meter of meters.all.toReversed()) meters.remove(meter);
+        this.#followed = this.#follow(followed.store);
+      }
     }
   }
 
-  #startOver({ store }: Followed): void {
-    store.meters.choose([]);
-    this.#followed = new Followed(store);
-  }
-
-  async #load(state: State, followed: Followed, signal: CancelSignal): Promise<void> {
-    const { store } = followed;
-    const slicer = state.slicer(signal);
-    // Meters are chosen between requests, and a long one runs in slices.
-    while (!store.isNewest(store.revision)) await slicer.pause();
-    // The folder is metered before it is read, so that no change is missed.
-    followed.folder ??= store.meters.choose([LIMITS_RANGE[0]])[0];
-    const loadedRows = followed.folder?.writtenRows ?? 0;
-    const stored = await this.#read(store, signal);
-    while (!store.isNewest(store.revision)) await slicer.pause();
-    const isEmpty = store.countNow(...LIMITS_RANGE) === 0;
-    const previous = followed.limits;
-    followed.limits = new Map();
-    for (const meter of store.meters.choose(isEmpty ? [] : [LIMITS_RANGE[0], ...stored.keys()])) {
-      const setting = stored.get(meter.prefix);
-      if (setting !== undefined) followed.limits.set(meter, (previous.get(meter) ?? new Limit(meter)).set(setting));
-    }
-    if (isEmpty) followed.folder = undefined;
-    followed.loadedRows = isEmpty ? 0 : loadedRows;
-  }
-
-  async #read(store: MvccStore, signal: CancelSignal): Promise<Map<KeyString, PrefixLimit>> {
-    const stored = new Map<KeyString, PrefixLimit>();
+  async #list(followed: Followed, signal: CancelSignal): Promise<void> {
     const [key, rangeEnd] = LIMITS_RANGE.map(bytesOfKey) as [Uint8Array, Uint8Array];
-    for (const kv of (await store.reads.range(api.RangeRequest.create({ key, rangeEnd }), { signal })).kvs) {
-      const limit = parseLimit(utf8Text(kv.value));
-      // A member of an earlier release, or etcd, accepts any value.
-      if (limit === undefined) this.#member.deps.logger.warn({ key: utf8Text(kv.key), error: LIMIT_FORM }, "ignored an invalid limit");
-      else stored.set(keyStringOf(kv.key.subarray(LIMITS_FOLDER.length)), limit);
+    const { kvs } = await followed.store.reads.range(api.RangeRequest.create({ key, rangeEnd, keysOnly: true }), { signal });
+    for (const kv of kvs) followed.unread.getOrInsert(keyStringOf(kv.key.subarray(LIMITS_FOLDER.length)), 0);
+    followed.isListed = true;
+  }
+
+  async #read({ store, unread }: Followed, prefix: KeyString, slicer: Slicer, signal: CancelSignal): Promise<void> {
+    // A long request runs in slices. Its changes are not visible yet, and no meter may be added.
+    while (!store.isNewest(store.revision)) await slicer.pause();
+    const changes = unread.get(prefix);
+    const key = bytesOfKey((LIMITS_FOLDER + prefix) as KeyString);
+    const [kv] = (await store.reads.range(api.RangeRequest.create({ key }), { signal })).kvs;
+    const setting = kv && parseLimit(utf8Text(kv.value));
+    // Going by the limit's revision, a restart cannot raise the ceiling.
+    const initial = kv && setting && (await store.meters.sizeAt(prefix, kv.modRevision, slicer));
+    while (!store.isNewest(store.revision)) await slicer.pause();
+    if (signal.aborted) return;
+    // A member of an earlier release, or etcd, accepts any value.
+    if (kv && !setting) this.#member.deps.logger.warn({ key: utf8Text(key), error: LIMIT_FORM }, "ignored an invalid limit");
+    if (unread.get(prefix) === changes) unread.delete(prefix);
+    const known = this.#limits.get(prefix);
+    const meter = known !== undefined && this.#byMeter.has(known.meter) ? known.meter : undefined;
+    if (setting === undefined || initial === undefined) {
+      this.#limits.delete(prefix);
+      this.#byMeter.delete(meter);
+      if (meter !== undefined) store.meters.remove(meter);
+      return;
     }
-    return stored;
+    const metered = meter ?? store.meters.add(prefix);
+    const limit = known ?? new Limit(metered);
+    limit.meter = metered;
+    limit.set(setting, initial);
+    this.#limits.set(prefix, limit);
+    this.#byMeter.set(metered, limit);
   }
 }

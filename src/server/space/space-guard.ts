@@ -15,7 +15,6 @@
 import type { CompactionDelay } from "../../api/diagnostics.contract.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { addAbortListener, endingOf } from "../../base/async/abort-listeners.ts";
-import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { MemoryReading } from "../../base/memory-gauge.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
@@ -48,7 +47,6 @@ interface WaitingWrite {
 
 /** For an add-on that limits writes before the store is full. */
 export interface SpaceView {
-  readonly clock: Clock;
   readonly quotaBytes: number;
   usedBytes(): number;
   memory(): Omit<Usage, "level"> | undefined;
@@ -93,7 +91,6 @@ export class SpaceGuard {
     this.#warnings = new PressureWarnings({ logger: deps.logger, autopilot, onWarning: (code, text) => observer.onWarning?.(code, text) });
     this.#compactor = autopilot ? new PressureCompactor(member, tasks, this.#quotaBytes, this.#warnings) : undefined;
     this.view = {
-      clock: deps.clock,
       quotaBytes: this.#quotaBytes,
       usedBytes: () => this.#chargedBytes,
       memory: () => this.#memory?.reading,

@@ -645,7 +645,7 @@ export function countOperations(request: api.TxnRequest, response: api.TxnRespon
 }
 
 /** True when either branch, at any depth, contains a put. */
-export function txnHasPut(txn: api.TxnRequest): boolean {
+function txnHasPut(txn: api.TxnRequest): boolean {
   return txn.success.some(opHasPut) || txn.failure.some(opHasPut);
 }
 

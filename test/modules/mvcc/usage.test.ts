@@ -5,7 +5,7 @@ import { Slicer } from "../../../src/base/async/slicer.ts";
 import type { KeyString } from "../../../src/base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../src/base/bytes/range-end.ts";
 import { seededRandom } from "../../../src/base/random.ts";
-import type { MvccEvent, MvccStore, PrefixMeter, Usage } from "../../../src/mvcc/index.ts";
+import type { MvccEvent, MvccStore, Usage } from "../../../src/mvcc/index.ts";
 import { seeds } from "../../support/amounts.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
 import { deleteOp, MvccHarness, putOp } from "../../support/mvcc-harness.ts";
@@ -68,13 +68,13 @@ async function compareWithModel(seed: number, Harness = MvccHarness): Promise<vo
     },
   ];
 
-  let meters: readonly PrefixMeter[] = [];
   for (let round = 0; round < 6; round += 1) {
     // More rows of one key than a step of a walk takes.
     for (let n = pick([50, 2500]), hot = anyKey(); n > 0; n -= 1) record(harness.put(random.below(9) === 0 ? anyKey() : hot, anyValue()));
     if (random.below(3) === 0) await harness.restart();
     const { store } = harness;
-    meters = store.meters.choose(PREFIXES.filter(() => random.below(4) > 0));
+    for (const meter of store.meters.all.filter(() => random.below(4) === 0)) store.meters.remove(meter);
+    for (const one of PREFIXES) if (random.below(4) > 0 && !store.meters.all.some(({ prefix }) => prefix === one)) store.meters.add(one);
     const prefix = pick(PREFIXES);
     const expected = model.ofPrefix(prefix);
     const walks = Promise.all([usageOf(store, prefix), settle(store)]);
@@ -84,7 +84,7 @@ async function compareWithModel(seed: number, Harness = MvccHarness): Promise<vo
     }
     expect((await walks)[0].total).toMatchObject(expected);
     await settle(store);
-    for (const { prefix, keys, currentBytes, bytes } of meters)
+    for (const { prefix, keys, currentBytes, bytes } of store.meters.all)
       expect({ keys, currentBytes, historyBytes: bytes - currentBytes }, prefix).toEqual(model.ofPrefix(prefix));
 
     const { total, folders, loose, keys } = await usageOf(store, prefix);
@@ -114,7 +114,7 @@ test("a meter subtracts the history of compactions that were merged during its w
   const rewrite = (): void => {
     for (let n = 0; n < 6000; n += 1) harness.put(`a/${n % 3000}`, "x");
   };
-  const [meter] = store.meters.choose(["a/" as KeyString]);
+  const meter = store.meters.add("a/" as KeyString);
   await settle(store);
   rewrite();
   harness.compact(store.revision);
@@ -132,7 +132,7 @@ test("a meter subtracts the history of compactions that were merged during its w
   await settle(store);
   await removal;
   await harness.finishCompaction(100_000);
-  expect(meter?.bytes).toBe(bytesOf((await usageOf(store, "a/")).total));
+  expect(meter.bytes).toBe(bytesOf((await usageOf(store, "a/")).total));
 });
 
 test("ranks folders of both separators by size, and names the deepest folder with the same keys", async () => {

@@ -1,5 +1,4 @@
 /** Limits of prefixes and their usage, on real members. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { LIMITS_FOLDER, type PrefixLimit } from "../../../src/base/prefix-limit.ts";
@@ -64,7 +63,7 @@ describe("a limited prefix", { timeout: 60_000 }, () => {
     expect(await outcomeOf(client.put("a/new", KB))).toBe("ok");
   });
 
-  it("holds its limits exactly under concurrent writes, also nested ones", async () => {
+  it("counts concurrent writes, also under nested limits", async () => {
     const { client } = await started();
     await setLimit(client, "a/", { keys: 30 });
     await setLimit(client, "a/b/", { keys: 10 });
@@ -74,26 +73,20 @@ describe("a limited prefix", { timeout: 60_000 }, () => {
     expect([await create("a/b/"), await create("a/"), await create("a/b/")]).toEqual([10, 20, 10]);
   });
 
-  it("judges the branch that runs, so the losers of a race fail their comparison", async () => {
+  it("rejects a transaction if any of its branches would grow the prefix", async () => {
     const { client } = await started();
     await setLimit(client, "a/", { keys: 1 });
-    const create = () => client.txn().if(compare.absent("a/k")).do(op.put("a/k", "")).commit();
-    expect((await Promise.all(Array.from({ length: 20 }, create))).filter(({ succeeded }) => succeeded)).toHaveLength(1);
-    expect(await outcomeOf(client.txn().if(compare.absent("a/k")).else(op.put("a/other", "")).commit())).toBe("prefix-limit");
+    const create = client.txn().if(compare.absent("a/k")).do(op.put("a/k", ""));
+    expect([(await create.commit()).succeeded, (await create.commit()).succeeded]).toEqual([true, false]);
+    const never = op.txn({ if: [compare.absent("a/k")], do: [op.put("a/other", "")] });
+    const calls = [client.txn().if(compare.absent("a/k")).do(op.put("a/other", "")).commit(), client.txn().else(never).commit()];
+    expect(await Promise.all(calls.map(outcomeOf))).toEqual(["prefix-limit", "prefix-limit"]);
   });
 
-  it("judges a comparison over many keys, and counts the deletion of a range", async () => {
+  it("counts the deletion of a range", async () => {
     const { client } = await started();
-    for (let n = 0; n < 30; n += 1)
-      await client
-        .txn()
-        .do(...Array.from({ length: 100 }, (_, i) => op.put(`many/${n}-${i}`, "")))
-        .commit();
-    for (const key of ["many/9-99", "a/old/1", "a/old/2"]) await client.put(key, KB);
+    for (const key of ["a/old/1", "a/old/2"]) await client.put(key, KB);
     await setLimit(client, "a/", { keys: 2, bytes: 2200 });
-    const unchanged = client.txn().if(compare.version("many/", "=", 1, { prefix: true }));
-    expect(await outcomeOf(unchanged.else(op.put("a/new", "")).commit())).toBe("prefix-limit");
-    expect((await unchanged.do(op.put("a/new", "")).commit()).succeeded).toBe(false);
     expect(
       await outcomeOf(
         client
@@ -104,13 +97,12 @@ describe("a limited prefix", { timeout: 60_000 }, () => {
     ).toBe("ok");
   });
 
-  it.each([1, 50])("stops %i loops that rewrite one key, until a compaction", async (loops) => {
+  it("stops a loop that rewrites one key, until a compaction", async () => {
     const { client } = await started();
     await setLimit(client, "", { bytes: 21_000 });
     const rewrite = () => untilRejected(() => client.put("blob", KB));
-    const results = await Promise.all(Array.from({ length: loops }, rewrite));
-    expect(results.reduce((sum, [accepted]) => sum + accepted, 0)).toBe(19 + 3);
-    expect(results[0]?.[1].message).toContain("because of its history; writes resume after a compaction");
+    const [accepted, { message }] = await rewrite();
+    expect([accepted, message]).toEqual([19 + 3, expect.stringContaining("because of its history; writes resume after a compaction")]);
     const { revision } = await client.put("compact_rev_key", "1");
     await setLimit(client, "", { bytes: 21_001 });
     await client.compact(revision);
@@ -135,7 +127,7 @@ describe("a limited prefix", { timeout: 60_000 }, () => {
     expect([(await queue.dequeue()).value, await client.count("a/", { prefix: true })]).toEqual(["item", 0]);
   });
 
-  it("stops a loop that deletes as much as it puts, at one ceiling for all members", async () => {
+  it("stops a loop that deletes as much as it puts, at one ceiling for all members, also after a restart", async () => {
     await using cluster = await startCluster(["a", "b"], DEFAULT_TIMEOUTS);
     const [{ client }, other] = [cluster.member("a"), cluster.member("b")];
     const value = KB.repeat(100);
@@ -148,7 +140,12 @@ describe("a limited prefix", { timeout: 60_000 }, () => {
     );
     expect(accepted).toBe(20);
     await other.client.revision();
-    expect(await outcomeOf(other.client.txn().do(op.delete("a/19"), op.put("a/20", value)).commit())).toBe("prefix-limit");
+    const next = (through: EtcdClient) => outcomeOf(through.txn().do(op.delete("a/19"), op.put("a/20", value)).commit());
+    expect(await next(other.client)).toBe("prefix-limit");
+    await cluster.stop("b");
+    const restarted = await cluster.start("b");
+    await restarted.ready;
+    expect(await next(restarted.client)).toBe("prefix-limit");
   });
 
   it.each<[PrefixLimit]>([[{ bytes: 50_000 }], [{ keys: 100 }]])("rejects new jobs at %j, and runs those that it has", async (limit) => {
@@ -277,131 +274,29 @@ it.for(seeds(10))("members agree with a model through expiries, snapshots and re
   expect(await outcomeOf(restarted.client.put("a/new", ""))).toBe("prefix-limit");
 });
 
-/** Sends rounds of 50 concurrent transactions to a prefix at its limit of ten keys. Returns its keys afterwards. */
-async function keysAfter(commit: (client: EtcdClient, round: number, n: number) => Promise<unknown>, otherKeys = 0): Promise<number> {
-  const etcd = await startTestEtcd();
-  onTestFinished(() => etcd.close());
-  const { client } = etcd;
-  await client.put(`${LIMITS_FOLDER}a/`, JSON.stringify({ keys: 10 }));
-  for (let n = 0; n < 10; n += 1) await client.put(`a/0-${n}`, "");
-  await Promise.all(Array.from({ length: otherKeys }, (_, n) => client.put(`other/${n}`, "")));
-  for (let round = 0; round < 3; round += 1) await Promise.allSettled(Array.from({ length: 50 }, (_, n) => commit(client, round, n)));
-  return client.count("a/", { prefix: true });
-}
-
-it("gives only one of several concurrent transactions credit for a deletion", async () => {
-  const replace = (client: EtcdClient, round: number, n: number): Promise<unknown> =>
-    client
-      .txn()
-      .do(op.delete(`a/0-${round}`), op.put(`a/${round + 1}-${n}`, ""))
-      .commit();
-  expect(await keysAfter(replace)).toBe(10);
-});
-
-it("judges concurrent transactions with the same comparison one after the other", async () => {
-  const lockOrPut = (client: EtcdClient, round: number, n: number): Promise<unknown> =>
-    client
-      .txn()
-      .if(compare.absent(`lock/${round}`))
-      .do(op.put(`lock/${round}`, ""))
-      .else(op.put(`a/${round + 1}-${n}`, ""))
-      .commit();
-  expect(await keysAfter(lockOrPut)).toBe(10);
-});
-
-it("gives only one transaction credit for a key that several different ranges delete", async () => {
-  const replace = (client: EtcdClient, round: number, n: number): Promise<unknown> =>
-    client
-      .txn()
-      .do(op.delete(`a/0-${round}~${n}`, { end: `a/0-${round + 1}!` }), op.put(`a/${round + 1}-${n}`, ""))
-      .commit();
-  expect(await keysAfter(replace)).toBe(10);
-});
-
-it.for([10, 3000])("evaluates a comparison of %i keys after the transactions that change one of them", async (otherKeys) => {
-  const changeOrPut = (client: EtcdClient, round: number, n: number): Promise<unknown> =>
-    client
-      .txn()
-      .if(compare.version("other/", "<", round + 2, { prefix: true }))
-      .do(op.put("other/9", ""))
-      .else(op.put(`a/${round + 1}-${n}`, ""))
-      .commit();
-  expect(await keysAfter(changeOrPut, otherKeys)).toBe(10);
-});
-
-it("counts a put as a new key if a transaction in flight has moved that key", async () => {
-  const moveOrPut = (client: EtcdClient, round: number, n: number): Promise<unknown> => {
-    const key = `a/0-${n >> 1}`;
-    return n % 2 === 1
-      ? client.put(key, "")
-      : client
-          .txn()
-          .do(op.delete(key), op.put(`a/${round + 1}-${n}`, ""))
-          .commit();
-  };
-  expect(await keysAfter(moveOrPut)).toBe(10);
-});
-
-it("admits a transaction at a limit although others keep changing the range that it compares", async () => {
-  const { client } = await started();
-  await setLimit(client, "a/", { keys: 8 });
-  for (let n = 0; n < 8; n += 1) await client.put(`a/${n}-0`, "");
-  let moves = 0;
-  let isDone = false;
-  const movers = Array.from({ length: 8 }, async (_, n) => {
-    // Staggered, so that some move is always in flight.
-    await sleep(3 * n);
-    for (let at = 0; !isDone; at += 1, moves += 1)
-      await client
-        .txn()
-        .do(op.delete(`a/${n}-${at}`), op.put(`a/${n}-${at + 1}`, ""))
-        .commit();
-  });
-  await eventually("moves", () => moves > 200);
-  const comparing = client
-    .txn()
-    .if(compare.version("a/", "<", 9, { prefix: true }))
-    .do(op.put("other", ""))
-    .else(op.put("a/new", ""));
-  const outcome = await outcomeOf(comparing.commit());
-  isDone = true;
-  await Promise.all(movers);
-  expect(outcome).toBe("ok");
-});
-
-it("proposes transactions together at a limit if none of them changes the key that they compare", async () => {
+it("proposes cleanup that shares a key together", async () => {
   await using cluster = await startCluster(["a", "b"], DEFAULT_TIMEOUTS);
   const leader = await cluster.leader();
   const { client } = leader;
-  await client.put(`${LIMITS_FOLDER}a/`, JSON.stringify({ keys: 10 }));
-  for (let n = 0; n < 10; n += 1) await client.put(`a/${n}`, "");
+  await setLimit(client, "a/", { keys: 11 });
+  await Promise.all(Array.from({ length: 11 }, (_, n) => client.put(`a/${n}`, "")));
   // Without a quorum nothing commits, so a transaction that waits for another is not proposed.
   await cluster.stop(cluster.names.find((name) => name !== leader.name) as string);
-  const updates = Array.from({ length: 10 }, (_, n) =>
-    client
-      .txn()
-      .if(compare.absent("lock"))
-      .do(op.put(`a/${n}`, "x"))
-      .else(op.put(`lost/${n}`, ""))
-      .commit(),
-  );
-  void Promise.allSettled(updates);
+  for (let n = 0; n < 10; n += 1)
+    void outcomeOf(
+      client
+        .txn()
+        .do(op.delete(`a/${n}`), op.put(`a/done/${n}`, ""), op.put("a/10", ""))
+        .commit(),
+    );
   await eventually("ten pending proposals", async () => /^etcd_server_proposals_pending 10$/m.test(await leader.metrics.text()));
 });
 
-it("proposes an update as cleanup if pending writes keep it out for long", async () => {
-  await using cluster = await startCluster(["a", "b"], DEFAULT_TIMEOUTS);
-  const leader = await cluster.leader();
-  const { client } = leader;
-  const isPending = async (count: number): Promise<boolean> =>
-    (await leader.metrics.text()).includes(`\netcd_server_proposals_pending ${count}\n`);
-  await setLimit(client, "a/", { bytes: 20_000 });
-  await client.put("a/object", KB.repeat(9));
-  await cluster.stop(cluster.names.find((name) => name !== leader.name) as string);
-  void outcomeOf(client.put("a/new", KB.repeat(3)));
-  await eventually("the new key's proposal", () => isPending(1));
-  void outcomeOf(client.put("a/object", KB.repeat(9)));
-  await eventually("the update's proposal", () => isPending(2));
+it("accepts more concurrent updates than the ceiling has keys", async () => {
+  const { client } = await started();
+  await setLimit(client, "a/", { keys: 1 });
+  await client.put("a/k", "");
+  expect(new Set(await Promise.all(Array.from({ length: 1100 }, () => outcomeOf(client.put("a/k", "")))))).toEqual(new Set(["ok"]));
 });
 
 it("accepts cleanup in a prefix whose history had exceeded the ceiling before the limit was set", async () => {
