@@ -101,6 +101,8 @@ export interface Vitals {
   readonly formatLevel?: number | undefined;
   /** It enforces the limits of prefixes. */
   readonly enforcesLimits?: true | undefined;
+  /** Its autopilot compacts when history fills the limit of a prefix. */
+  readonly compactsForLimits?: boolean | undefined;
   /** Random for each start. It distinguishes processes that have the same member ID. */
   readonly instance?: string | undefined;
   /** It joined automatically, so the leader decides whether it votes. */

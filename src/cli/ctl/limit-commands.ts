@@ -18,6 +18,8 @@ import { keyOf, prefixRange } from "./key-ranges.ts";
 import { aligned, CANNOT_MEASURE, fieldsOf, headingsOf, measure, rowOf } from "./usage-command.ts";
 
 const FOLDER = utf8Bytes(LIMITS_FOLDER);
+const NOTHING_COMPACTS =
+  "history counts toward the limit, and no member compacts it. Unless a client compacts, as Kubernetes does, start the members with --autopilot or a positive --auto-compaction-retention.";
 
 function prefixOf({ args }: Call, name: string): Uint8Array {
   if (args.length !== 1) throw badArguments(`limit ${name} takes one prefix argument`);
@@ -34,13 +36,15 @@ function limitOf({ flags }: Call): PrefixLimit {
 }
 
 /** The limit is stored by now, so a failure here is only a warning. */
-async function enforcementWarnings(client: Client, timeoutMs: number): Promise<string[]> {
+async function enforcementWarnings(client: Client, limit: PrefixLimit, timeoutMs: number): Promise<string[]> {
   const { nameOf, withoutLimits } = await import("../../observability/doctor/index.ts");
   try {
     const { members } = JSON.parse((await client.call(api.DiagnosticsService.report, {}, { timeoutMs })).json) as ClusterReport;
     const old = withoutLimits(members);
     const unknown = members.filter((member) => member.vitals === undefined && !old.includes(member));
+    const compacts = members.some(({ vitals }) => vitals?.compactsForLimits === true || vitals?.autoCompaction?.mode !== "off");
     return [
+      ...(limit.bytes === undefined || compacts ? [] : [NOTHING_COMPACTS]),
       ...old.map((member) => `${nameOf(member)} does not enforce limits. Writes through it are not limited until you upgrade it.`),
       ...unknown.map((member) => `${nameOf(member)} did not respond. It enforces limits only if it runs holdfast after 0.8.0.`),
     ];
@@ -74,7 +78,7 @@ const set: Command<ToolIo> = {
         fields: () => printer.header(response.header),
         protobuf: () => api.PutResponse.encode(response),
       });
-      for (const warning of await enforcementWarnings(client, timeoutMs)) io.stderr(`Warning: ${warning}\n`);
+      for (const warning of await enforcementWarnings(client, limit, timeoutMs)) io.stderr(`Warning: ${warning}\n`);
     });
   },
 };

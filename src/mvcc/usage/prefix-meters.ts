@@ -108,25 +108,13 @@ export class PrefixMeters {
   }
 
   /** The prefix's size at `revision`, less what has been compacted since. @throws the slicer's reason */
-  async sizeAt(prefix: KeyString, revision: Revision, slicer: Slicer): Promise<{ bytes: number; keys: number }> {
-    const size = { bytes: 0, keys: 0 };
-    const compacted = this.#store.compactRevision;
-    this.#readers.enter(compacted);
-    try {
-      await walkUsage(
-        this.#parts,
-        [prefix, endOfPrefix(prefix)],
-        { compacted, upTo: revision },
-        slicer,
-        (_leaf, _slot, current, history) => {
-          size.bytes += current + history;
-          if (current > 0) size.keys += 1;
-        },
-      );
-    } finally {
-      this.#readers.leave(compacted);
-    }
-    return size;
+  sizeAt(prefix: KeyString, revision: Revision, slicer: Slicer): Promise<{ bytes: number; keys: number }> {
+    return this.#sum(prefix, { compacted: this.#store.compactRevision, upTo: revision }, slicer);
+  }
+
+  /** The prefix's bytes that a compaction at `revision` would free. @throws the slicer's reason */
+  async freedAt(prefix: KeyString, revision: Revision, slicer: Slicer): Promise<number> {
+    return (await this.#sum(prefix, { compacted: this.#store.compactRevision, removedAt: revision }, slicer)).bytes;
   }
 
   /** The meter of the key's longest prefix. Its `outer` ones contain the key too. */
@@ -189,6 +177,20 @@ export class PrefixMeters {
 
   onCompacted(): void {
     for (const meter of this.#meters) if (meter.isSettled) this.#unsettle(meter);
+  }
+
+  async #sum(prefix: KeyString, selection: RowSelection, slicer: Slicer): Promise<{ bytes: number; keys: number }> {
+    const size = { bytes: 0, keys: 0 };
+    this.#readers.enter(selection.compacted);
+    try {
+      await walkUsage(this.#parts, [prefix, endOfPrefix(prefix)], selection, slicer, (_leaf, _slot, currentBytes, historyBytes) => {
+        size.bytes += currentBytes + historyBytes;
+        if (currentBytes > 0) size.keys += 1;
+      });
+    } finally {
+      this.#readers.leave(selection.compacted);
+    }
+    return size;
   }
 
   #onChange(key: KeyString): Meter | undefined {

@@ -1,5 +1,6 @@
 /** This member's measurements for the health checks. */
 
+import { keptForLimitsMs } from "../../server/space/prefix-compactor.ts";
 import type { AutoCompaction, CompactionDelay, Vitals } from "../../api/diagnostics.contract.ts";
 import type { ServerConfig } from "../../server/config/config.ts";
 import type { Parts } from "../../server/member/parts.ts";
@@ -25,6 +26,7 @@ export async function vitalsHere(member: VitalsParts, processVitals: ProcessVita
     ...ofProcess,
     isComplete: true,
     enforcesLimits: true,
+    compactsForLimits: keptForLimitsMs(config) !== undefined,
     isReplica: config.isReplica === true && config.standby !== true,
     connected: peers.ids().flatMap((id) => (transport.activeSince(id) === undefined ? [] : String(id))),
     foreignFounders: member.consensus.secondCluster.foreignFounders.map(String),

@@ -48,7 +48,7 @@ export interface ServiceCore {
   /** See `ServerDependencies.realWallMs`. */
   realWallMs(): number;
   readonly compaction: CompactionRunner;
-  readonly space: Pick<SpaceGuard, "admit" | "admitRecord" | "limits" | "view">;
+  readonly space: Pick<SpaceGuard, "admit" | "admitRecord" | "limits" | "prefixCompactor" | "view">;
   readonly pool: BytePool;
   readonly scheduler: Scheduler;
   readonly oversized: OversizedResponses;

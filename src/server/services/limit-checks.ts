@@ -60,10 +60,10 @@ export function checkLimits(core: LimitsCore, write: LimitedWrite, pendingBytes:
         const isCleanup = judgeCleanup(demand, deleted, store);
         const allowsCleanup = limit.allowsCleanup(demand, { usedBytes: view.usedBytes() + pendingBytes, quotaBytes: view.quotaBytes });
         for (const what of ["keys", "bytes"] as const)
-          if (limit.exceedsLimit(what, demand) && !(isCleanup[what] && allowsCleanup)) return reject(core, write, demand, what);
+          if (limit.exceedsLimit(what, demand) && !(isCleanup[what] && allowsCleanup)) return reject(core, write, demand, what, limit.bytesMax);
       }
       const exceeded = limit.exceededCeiling(demand.bytes, demand.puts);
-      if (exceeded !== undefined) return reject(core, write, demand, exceeded);
+      if (exceeded !== undefined) return reject(core, write, demand, exceeded, limit.ceiling("bytes"));
       isCongested ||= limit.isCongested(demand, view.quotaBytes, membership.size);
     }
     all = all?.concat(demands) ?? demands;
@@ -72,11 +72,13 @@ export function checkLimits(core: LimitsCore, write: LimitedWrite, pendingBytes:
   return isCongested ? "wait" : undefined;
 }
 
-function reject(core: LimitsCore, write: LimitedWrite, demand: Demand, exceeded: Dimension): Verdict {
+/** `bytesMax` is the threshold that applies to the write. */
+function reject(core: LimitsCore, write: LimitedWrite, demand: Demand, exceeded: Dimension, bytesMax: number): Verdict {
   const { limit } = demand;
   if (!write.isCurrent) return prepareRejection(core, write);
   if (exceeded === "bytes" && !limit.meter.isSettled && write.waitedMs < SETTLING_MS_MAX) return "wait";
   limit.rejections += 1;
+  if (exceeded === "bytes") core.space.prefixCompactor.onRejected(limit, bytesMax - demand.bytes);
   throw limit.errorFor(exceeded, demand);
 }
 

@@ -51,6 +51,8 @@ export class Limit {
   readonly pending: Growth = { bytes: 0, puts: 0, keys: 0 };
   /** The writes that this member has rejected. */
   rejections = 0;
+  /** Counts the changes of the limit, including its removal. */
+  changes = 0;
   /** The prefix's size when the limit was set. It falls if compactions leave the prefix smaller. */
   #initial = { bytes: 0, keys: 0 };
   /** When the prefix was last within its limit, or when this member first saw it beyond. */
@@ -69,6 +71,7 @@ export class Limit {
   set({ bytes = Number.POSITIVE_INFINITY, keys = Number.POSITIVE_INFINITY }: PrefixLimit, initial: Record<Dimension, number>): void {
     if (bytes === this.bytesMax && keys === this.keysMax) return;
     [this.bytesMax, this.keysMax, this.#initial, this.#fullSince] = [bytes, keys, initial, undefined];
+    this.changes += 1;
   }
 
   /** Call it whenever the meter has followed a compaction. */

@@ -148,6 +148,7 @@ export class PrefixLimits {
     const known = this.#limits.get(prefix);
     const meter = known !== undefined && this.#byMeter.has(known.meter) ? known.meter : undefined;
     if (setting === undefined || initial === undefined) {
+      if (known !== undefined) known.changes += 1;
       this.#limits.delete(prefix);
       this.#byMeter.delete(meter);
       if (meter !== undefined) store.meters.remove(meter);

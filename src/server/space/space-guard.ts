@@ -26,6 +26,7 @@ import { HeldHistory } from "./held-history.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 import { type MemoryPlan, NO_ACTION } from "./memory-policy.ts";
 import { NoSpaceAlarm } from "./nospace-alarm.ts";
+import { PrefixCompactor } from "./prefix-compactor.ts";
 import { PrefixLimits } from "./prefix-limits.ts";
 import { type Pressure, quotaBytes, type Usage, usageOf } from "./pressure.ts";
 import { type CompactionTasks, PressureCompactor } from "./pressure-compactor.ts";
@@ -59,6 +60,7 @@ export class SpaceGuard {
   readonly alarm: NoSpaceAlarm;
   readonly view: SpaceView;
   readonly limits: PrefixLimits;
+  readonly prefixCompactor: PrefixCompactor;
   readonly #member: SpaceParts;
   readonly #quotaBytes: number;
   readonly #memory: MemoryMonitor | undefined;
@@ -78,6 +80,7 @@ export class SpaceGuard {
     this.#quotaBytes = quotaBytes(config.quotaBackendBytes);
     this.alarm = new NoSpaceAlarm(member);
     this.limits = new PrefixLimits(member);
+    this.prefixCompactor = new PrefixCompactor(member, tasks.ages);
     this.#held = new HeldHistory(member, () => this.check());
     this.#memory =
       deps.memory &&

@@ -19,6 +19,7 @@ import { indexPlace, memberDirectory } from "../config/directories.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import { realWallMs } from "../member/parts.ts";
 import { hashKvHere } from "../services/maintenance.ts";
+import { keptForLimitsMs } from "../space/prefix-compactor.ts";
 import { SpaceGuard } from "../space/space-guard.ts";
 import type { Assembled, Background, Built } from "./member.ts";
 
@@ -74,6 +75,7 @@ export function createBackground(member: Earlier, assembled: Assembled): Backgro
     agesMs: [
       config.autoCompactionMode === "periodic" ? config.autoCompactionRetention : 0,
       config.autopilot === true ? (config.autopilotMinHistoryMs ?? 0) : 0,
+      keptForLimitsMs(config) ?? 0,
     ],
     place: config.inMemory ? undefined : { disk: deps.disk, directory: memberDirectory(config) },
     revision: () => member.state.store.revision,

@@ -52,7 +52,7 @@ describe("holdfastctl", { timeout: 60_000 }, () => {
     const { client, ctl } = await started();
     for (const key of ["a/1", "a/1", "a/2", "b/1", "c"]) await client.put(key, KB);
     const set = await ctl("limit set a/ --bytes 1MB --keys 2");
-    expect(set).toEqual({ status: 0, stdout: 'Prefix "a/" is limited to 1.0 MB and 2 keys\n', stderr: "" });
+    expect(set).toEqual({ status: 0, stdout: 'Prefix "a/" is limited to 1.0 MB and 2 keys\n', stderr: expect.stringContaining("no member compacts") });
     expect(await ctl("put a/3 x")).toMatchObject({ status: 1, stderr: expect.stringContaining("has reached its limit of 2 keys") });
     expect((await ctl("limit list")).stdout).toMatch(/\n"a\/" +2 +2\.\d kB +1\.\d kB +3\.\d kB +1\.0 MB \(0 %\), 2 keys \(100 %\)\n$/);
     expect((await ctl("usage --limit 1")).stdout).toMatch(/FOLDER.*\n"a\/".*\n\(in no folder\) +1 [\s\S]*Not listed: 2 smaller folders/);
@@ -77,7 +77,7 @@ describe("holdfastctl", { timeout: 60_000 }, () => {
     onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
     await using _replica = await joinCluster({ dataDir });
     const ctl = ctlAt(`--data-dir=${dataDir}`);
-    expect(await ctl("limit set a/ --keys 5")).toMatchObject({ status: 0, stderr: "" });
+    expect(await ctl("limit set a/ --bytes 1MB --keys 5")).toMatchObject({ status: 0, stderr: "" });
     expect((await ctl("limit list")).stdout).toContain("5 keys (0 %)");
   });
 
