@@ -113,6 +113,7 @@ export class MvccStore {
   #removedBytes = 0;
   /** The compaction at `revision` has finished when `#removedBytes` reaches at least `removedBytes`. */
   #measured = { revision: -1, removedBytes: 0 };
+  #retained = { compacted: -1, bytes: 0 };
 
   /**
    * Builds the index from all rows in revision order, or from `saved` and the rows written after
@@ -226,7 +227,7 @@ export class MvccStore {
     return this.#bytesInUse;
   }
 
-  /** Divides the uncompacted part of `bytesInUse`, as of now. @throws the slicer's reason */
+  /** Divides the uncompacted part of `bytesInUse`, as of now, without retained deletions. @throws the slicer's reason */
   async usage(query: UsageQuery, slicer: Slicer): Promise<UsageReport> {
     const unpin = this.pin(this.#compactRevision);
     try {
@@ -507,6 +508,17 @@ export class MvccStore {
   get retainedDeletions(): RetainedDeletions {
     const isCompacted = this.#compactRevision === this.#revision && !this.compactionPending && this.#halfWay === undefined;
     return isCompacted ? measureDeletions(this.#index) : NO_DELETIONS;
+  }
+
+  /**
+   * The size of {@link retainedDeletions}, which later writes do not reset. The next compaction
+   * removes them. It is 0 if a write came first, because a compaction can then remove them at any time.
+   */
+  get retainedBytes(): number {
+    if (this.#retained.compacted === this.#compactRevision) return this.#retained.bytes;
+    const { bytes } = this.retainedDeletions;
+    if (bytes > 0) this.#retained = { compacted: this.#compactRevision, bytes };
+    return bytes;
   }
 
   /** True while rows of a recorded compaction are still to be removed (also after a restart). */

@@ -26,9 +26,7 @@ export class UsageModel {
 
   compact(revision: number): void {
     const newest = new Map(this.#rows.filter((row) => row.revision <= revision).map((row) => [row.key, row]));
-    this.#rows = this.#rows.filter(
-      (row) => row.revision > revision || (newest.get(row.key) === row && (!row.isDeletion || row.revision === revision)),
-    );
+    this.#rows = this.#rows.filter((row) => row.revision > revision || (newest.get(row.key) === row && !row.isDeletion));
   }
 
   get keys(): string[] {

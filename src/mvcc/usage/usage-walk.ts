@@ -9,7 +9,7 @@ import type { Slicer } from "../../base/async/slicer.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { HistoryParts } from "../history/history.ts";
-import { changeAt, countRemoved, findChange } from "../key-index/key-changes.ts";
+import { changeAt, findChange } from "../key-index/key-changes.ts";
 import { beginAt, endAt, keyAt, type Leaf } from "../key-index/tree-node.ts";
 import { walkLeaves } from "../key-index/tree-walks.ts";
 import { deletionRowBytes, putRowBytes } from "./row-bytes.ts";
@@ -18,10 +18,10 @@ import { deletionRowBytes, putRowBytes } from "./row-bytes.ts";
 const STEP_LEAVES = 2048;
 const STEP_ROWS = 2048;
 
-/** The rows that a compaction at `compacted` keeps. */
+/** The rows that a compaction at `compacted` does not free. */
 export type RowSelection = { readonly compacted: Revision } & (
   | { readonly upTo: Revision; readonly removedAt?: undefined }
-  /** Only those that a later compaction at `removedAt` removes. */
+  /** Only those that a later compaction at `removedAt` frees. */
   | { readonly removedAt: Revision }
 );
 
@@ -43,9 +43,9 @@ export async function walkUsage(
   let stoppedAt: KeyString | undefined;
 
   function addKey(leaf: Leaf, slot: number): boolean {
-    const first = countRemoved(leaf, slot, selection.compacted);
+    const first = countFreed(leaf, slot, selection.compacted);
     const end =
-      selection.removedAt === undefined ? findChange(leaf, slot, selection.upTo) + 1 : countRemoved(leaf, slot, selection.removedAt);
+      selection.removedAt === undefined ? findChange(leaf, slot, selection.upTo) + 1 : countFreed(leaf, slot, selection.removedAt);
     let currentBytes = 0;
     for (; first + counted < end; counted += 1) {
       if (rowsLeft-- <= 0) return false;
@@ -73,4 +73,13 @@ export async function walkUsage(
     next = walkLeaves(index.root, next, to, STEP_LEAVES, addLeaf) ?? stoppedAt;
     if (next !== undefined && slicer.due) await slicer.pause();
   }
+}
+
+/**
+ * How many of the key's oldest rows a compaction frees. That includes a deletion which it keeps
+ * (`retained-deletions.ts`), because a full prefix could otherwise not be emptied in an idle store.
+ */
+function countFreed(leaf: Leaf, slot: number, revision: Revision): number {
+  const last = findChange(leaf, slot, revision);
+  return last < 0 || changeAt(leaf, slot, last).version === 0 ? last + 1 : last;
 }

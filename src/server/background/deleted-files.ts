@@ -154,7 +154,7 @@ export class DeletedFiles {
   async #restartForCopy(finding: string): Promise<void> {
     const { config, deps, state } = this.#member;
     // The row tables and the links are not part of the logical size.
-    const neededBytes = 1.5 * (state.sizeInUse + state.store.compactedBytes) + SPARE_BYTES;
+    const neededBytes = 1.5 * (state.sizeInUse + state.store.compactedBytes + state.store.retainedBytes) + SPARE_BYTES;
     const freeBytes = (await deps.disk.freeBytes?.(memberDirectory(config))) ?? neededBytes;
     if (freeBytes < neededBytes)
       return this.#report(`${finding}, and the repair needs ${Math.ceil(neededBytes / 1e6)} MB of free disk space`);

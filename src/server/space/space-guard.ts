@@ -5,8 +5,8 @@
  * entry. They only delay or reject a request before it is proposed, and cause alarm and compaction
  * requests, which every member applies alike (test/failure-catalogue.md: BV6).
  *
- * Invariant: deleting and compacting always let writes resume. The deletions of the current
- * revision survive every compaction until the next write, so they count as free until then.
+ * Invariant: deleting and compacting always let writes resume. A compaction keeps the deletions of
+ * its own revision, and an idle store has no later one. So those deletions count as free.
  *
  * The quota alarm is a last resort. While a compaction is freeing space, or autopilot may start
  * one, a write that does not fit waits instead.
@@ -95,7 +95,7 @@ export class SpaceGuard {
     this.#compactor = autopilot ? new PressureCompactor(member, tasks, this.#quotaBytes, this.#warnings) : undefined;
     this.view = {
       quotaBytes: this.#quotaBytes,
-      usedBytes: () => this.#chargedBytes,
+      usedBytes: () => member.state.sizeInUse,
       memory: () => this.#memory?.reading,
       store: () => member.state.store,
       mayBeFreed: (costBytes) => this.#compactForJobs(costBytes),
@@ -152,7 +152,7 @@ export class SpaceGuard {
     this.#warnings.memory(this.#memory?.reading);
     if (this.#waiting.size > 0) this.#release();
     if (!hasMemory) this.#raiseForMemory();
-    else if (this.alarm.isActive && this.#chargedBytes < this.#quotaBytes * CLEAR_SHARE) this.alarm.clear(this.#quota);
+    else if (this.alarm.isActive && state.sizeInUse < this.#quotaBytes * CLEAR_SHARE) this.alarm.clear(this.#quota);
     if (this.#compactor !== undefined) this.#compact(this.#compactor);
     if (
       !hasMemory ||
@@ -181,13 +181,8 @@ export class SpaceGuard {
     return usageOf(this.#member.state.sizeInUse, this.#quotaBytes);
   }
 
-  get #chargedBytes(): number {
-    const { sizeInUse, store } = this.#member.state;
-    return sizeInUse - store.retainedDeletions.bytes;
-  }
-
   #fits(costBytes: number): boolean {
-    return this.#chargedBytes + costBytes < this.#quotaBytes;
+    return this.#member.state.sizeInUse + costBytes < this.#quotaBytes;
   }
 
   /** Raises the alarm if the quota rejects the write. */

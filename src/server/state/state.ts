@@ -315,7 +315,7 @@ export class State {
    * that have finished the same compactions. See `space/held-history.ts` for `compactedBytes`.
    */
   get sizeInUse(): number {
-    return BASE_SIZE_BYTES + this.store.bytesInUse - this.store.compactedBytes;
+    return BASE_SIZE_BYTES + this.store.bytesInUse - this.store.compactedBytes - this.store.retainedBytes;
   }
 
   /** Rewrites the backend without its deleted rows. */

@@ -93,6 +93,10 @@ async function compareWithModel(seed: number, Harness = MvccHarness): Promise<vo
     expect([...folders, loose].reduce((sum, usage) => sum + bytesOf(usage), 0)).toBe(bytesOf(total));
     expect((await usageOf(store, prefix, 2)).keys).toEqual(keys.slice(0, 2));
   }
+  // The usage leaves out the deletions that a compaction at their revision keeps.
+  harness.put("last", "");
+  harness.compact(harness.store.revision);
+  await settle(harness.store);
   await harness.flush();
   await harness.finishCompaction(3000);
   expect([bytesOf((await usageOf(harness.store, "")).total), harness.store.readerCount]).toEqual([harness.store.bytesInUse, 0]);

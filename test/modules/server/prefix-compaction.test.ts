@@ -17,9 +17,10 @@ async function filled(config: EtcdConfig, keyOf: (n: number) => string): Promise
 
 const compacted = ({ server }: TestEtcd): number => server.server.store.compactRevision;
 
-async function untilCompacted(etcd: TestEtcd, withinMs: number): Promise<void> {
+/** Returns autopilot's last action. */
+async function untilCompacted(etcd: TestEtcd, withinMs: number): Promise<unknown> {
   await etcd.advance(withinMs);
-  await eventually("autopilot has compacted", () => etcd.server.server.autopilotActions.length > 0);
+  return eventually("autopilot has compacted", async () => (await etcd.server.server.serviceCore.vitals()).autopilot?.actions[0], 10_000);
 }
 
 it.each<[EtcdConfig, number]>([
@@ -31,8 +32,7 @@ it.each<[EtcdConfig, number]>([
   for (let n = 0; n < 5; n += 1) await etcd.client.put("other", "");
   await etcd.advance(0.9 * keptMs);
   expect(compacted(etcd)).toBe(-1);
-  await untilCompacted(etcd, 0.3 * keptMs);
-  expect(etcd.server.server.autopilotActions).toMatchObject([{ kind: "compact", reason: 'history filled the limit of the prefix "a/"' }]);
+  expect(await untilCompacted(etcd, 0.3 * keptMs)).toMatchObject({ reason: 'history filled the limit of the prefix "a/"' });
   expect(compacted(etcd)).toBeLessThan(20);
   await etcd.client.put("a/new", KB);
 });

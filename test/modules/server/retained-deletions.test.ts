@@ -116,10 +116,11 @@ test("autopilot frees a quota that deleted keys fill", async () => {
   await start({ autopilot: true, quotaBackendBytes: (LONG_KEYS - 1) * PERCENT });
   await untilAlarm();
   await server.client.delete("old/", { prefix: true });
-  await eventually("the keys are gone", () => write().then(() => store().indexSize.size === 1));
+  await eventually("writes resume", write);
+  expect(server.server.pressure.quota.level).toBe("ok");
 });
 
-test("a quota that deleted keys fill admits one revision, after which they can be compacted", async () => {
+test("deleted keys that a compaction has kept take no quota, also after further writes", async () => {
   await start();
   // With the mean key length, the deleted keys would seem small.
   await addShortKeys();
@@ -129,8 +130,8 @@ test("a quota that deleted keys fill admits one revision, after which they can b
   await server.close();
   await start({ quotaBackendBytes: 5 * PERCENT });
   await expect(server.client.leases.grant({ ttlSeconds: 3600 })).resolves.toBeDefined();
-  await write();
-  await expect(write()).rejects.toMatchObject({ reason: "no-space" });
+  for (let n = 0; n < 3; n += 1) await write();
+  expect([server.server.pressure.quota.level, store().bytesInUse > LONG_KEYS * PERCENT]).toEqual(["ok", true]);
   await compact();
-  expect(server.server.pressure.quota.level).toBe("ok");
+  expect(store().bytesInUse).toBeLessThan(PERCENT);
 });

@@ -30,11 +30,13 @@ function largestIn({ usage }: Subject): string {
 /** The steps that free space, as sentences. */
 function stepsToFree({ usage, members }: Subject): string {
   const quotaBytes = Math.min(...members.flatMap(({ quota }) => quota?.limitBytes ?? []));
-  if (usage === undefined || usage.currentBytes >= HIGH_SHARE * quotaBytes)
+  const usedBytes = Math.min(...members.flatMap(({ quota }) => quota?.usedBytes ?? []));
+  // An empty store has a size too, which is neither current data nor history.
+  if (usage === undefined || Math.max(usage.currentBytes, usedBytes - usage.historyBytes) >= HIGH_SHARE * quotaBytes)
     return `${DELETE} (see holdfastctl usage), and ${COMPACT}. Or raise --quota-backend-bytes.`;
   if (usage.revision > usage.compactRevision)
     return `Discard ${size(usage.historyBytes)} of history (holdfastctl compact ${usage.revision}).`;
-  return `The store is compacted, except for the deletions of its last revision. After the next write, ${COMPACT}.`;
+  return "The store is compacted, and has free space.";
 }
 
 export function quotaOf({ status, vitals }: MemberReport): QuotaUsage | undefined {

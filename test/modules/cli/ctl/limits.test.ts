@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Finding } from "../../../../src/api/diagnostics.contract.ts";
+import type { PrefixLimit } from "../../../../src/base/prefix-limit.ts";
 import { parseSize } from "../../../../src/base/text/parse-size.ts";
 import { grpc } from "../../../../src/client/grpc/index.ts";
 import { createClient } from "../../../../src/client/index.ts";
@@ -52,7 +53,11 @@ describe("holdfastctl", { timeout: 60_000 }, () => {
     const { client, ctl } = await started();
     for (const key of ["a/1", "a/1", "a/2", "b/1", "c"]) await client.put(key, KB);
     const set = await ctl("limit set a/ --bytes 1MB --keys 2");
-    expect(set).toEqual({ status: 0, stdout: 'Prefix "a/" is limited to 1.0 MB and 2 keys\n', stderr: expect.stringContaining("no member compacts") });
+    expect(set).toEqual({
+      status: 0,
+      stdout: 'Prefix "a/" is limited to 1.0 MB and 2 keys\n',
+      stderr: expect.stringContaining("no member compacts"),
+    });
     expect(await ctl("put a/3 x")).toMatchObject({ status: 1, stderr: expect.stringContaining("has reached its limit of 2 keys") });
     expect((await ctl("limit list")).stdout).toMatch(/\n"a\/" +2 +2\.\d kB +1\.\d kB +3\.\d kB +1\.0 MB \(0 %\), 2 keys \(100 %\)\n$/);
     expect((await ctl("usage --limit 1")).stdout).toMatch(/FOLDER.*\n"a\/".*\n\(in no folder\) +1 [\s\S]*Not listed: 2 smaller folders/);
@@ -138,6 +143,38 @@ describe("doctor", { timeout: 60_000 }, () => {
       expect([command, status]).toEqual([command, 0]);
     }
     await client.put("/app/users/2", KB.repeat(50));
+  });
+});
+
+describe("the advice for a full prefix works in an idle store", { timeout: 60_000 }, () => {
+  const fill = (client: EtcdClient, keyOf: (n: number) => string): Promise<unknown> =>
+    Promise.all(Array.from({ length: 300 }, (_, n) => client.put(keyOf(n), "")));
+
+  it.each<[string, PrefixLimit, (n: number) => string, string, string]>([
+    ["keys", { keys: 100 }, (n) => `a/${n}`, "delete keys, or", "Delete keys there, or"],
+    ["current data", { bytes: 10_000 }, (n) => `a/${n}`, "delete keys and compact", "Delete keys there and then compact"],
+    ["history", { bytes: 10_000 }, () => "a/hot", "writes resume after a compaction", "Compact (holdfastctl compact REVISION)"],
+  ])("%s", async (_, limit, keyOf, error, advice) => {
+    const { client, ctl } = await started();
+    await fill(client, keyOf);
+    await client.maintenance.setLimit("a/", limit);
+    await expect(client.put("a/new", KB)).rejects.toThrow(error);
+    expect((await findingOf(ctl, "prefix-limit"))?.advice).toContain(advice);
+    if (advice.startsWith("Delete")) await ctl("del --prefix a/");
+    // The console's button also compacts at the current revision.
+    if (/compact/i.test(advice)) expect((await ctl(`compact ${await client.revision()}`)).status).toBe(0);
+    for (const key of ["a/new", "a/next"]) await client.put(key, KB);
+    expect(await findingOf(ctl, "prefix-limit")).toBeUndefined();
+  });
+
+  it("and an emptied store no longer looks full", async () => {
+    const { client, ctl } = await started({ quotaBackendBytes: 400_000 });
+    await fill(client, (n) => `a/${n}${KB}`);
+    expect((await findingOf(ctl, "quota"))?.advice).toContain("Delete keys that you do not need");
+    await ctl("del --prefix a/");
+    await ctl(`compact --physical ${await client.revision()}`);
+    expect(await findingOf(ctl, "quota")).toBeUndefined();
+    await fill(client, (n) => `b/${n}${KB}`);
   });
 });
 
