@@ -12,6 +12,7 @@ import { HISTORY_IDENTITY_MUTANTS } from "./history-identity.ts";
 import { IN_SYNC_MUTANTS } from "./in-sync.ts";
 import { JOB_MUTANTS } from "./jobs.ts";
 import { LEASE_MUTANTS } from "./lease.ts";
+import { LIMIT_MUTANTS } from "./limits.ts";
 import { LOCK_MUTANTS } from "./locks.ts";
 import { MEMORY_MUTANTS } from "./memory.ts";
 import { MIGRATION_MUTANTS } from "./migration.ts";
@@ -54,6 +55,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: JOB_MUTANTS, file: "test/mutants/jobs.ts", tests: "test/suites/recipes src/client/concurrency/jobs" },
   { mutants: RECIPE_MUTANTS, file: "test/mutants/recipes.ts", tests: "test/suites/recipes/healthy-bodies.test.ts" },
   { mutants: COLLECTION_MUTANTS, file: "test/mutants/collections.ts", tests: "test/suites/recipes/collections.test.ts" },
+  { mutants: LIMIT_MUTANTS, file: "test/mutants/limits.ts", tests: "test/chaos/sim/limits.test.ts" },
   { mutants: MOUNT_MUTANTS, file: "test/mutants/mount.ts", tests: "test/modules/console/mount-mutants.test.ts" },
   { mutants: START_MUTANTS, file: "test/mutants/start.ts", tests: "test/chaos/sweep/starts src/add-ons/recovery src/server" },
   { mutants: HISTORY_IDENTITY_MUTANTS, file: "test/mutants/history-identity.ts" },

@@ -24,6 +24,7 @@ const FROM_CI = [
   "src/storage/backend/store-directory.test.ts",
   "src/transports/grpc/compression.test.ts",
   "test/bench/series/series.test.ts",
+  "test/chaos/sim/limits.test.ts",
   "test/chaos/sim/sim.test.ts",
   "test/chaos/sweep/**",
   "test/docs/guide.test.ts",
