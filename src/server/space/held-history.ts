@@ -23,6 +23,11 @@ const HELD_MS_MIN = 250;
 const FREE_BYTES_MIN = 256 << 20;
 const DISK_CHECK_MS = 250;
 const STALLED_MS_MAX = 60_000;
+/**
+ * The member sees progress only when the client extends its flow-control window, which can be
+ * megabytes. So the client also gets the time to read what may still be in buffers, at this rate.
+ */
+const BUFFERED = { bytesMax: 8 << 20, bytesPerMs: 10 } as const;
 /** After this time, the log and `doctor` report the delay. */
 const REPORT_AFTER_MS = 30_000;
 /** A backup may hold as much as the quota, and this much with a smaller quota. */
@@ -95,7 +100,9 @@ export class HeldHistory {
       deps.logger.warn({ "held-bytes": heldBytes, "sent-bytes": sentBytes }, "a slow backup or snapshot delays a compaction");
     }
     if (!isBackup(copy)) return;
-    if (nowMs - holder.progressMs >= STALLED_MS_MAX) this.#abort(state, copy, "the client has read nothing for a minute");
+    const stalledMs = nowMs - holder.progressMs;
+    if (stalledMs >= STALLED_MS_MAX + Math.min(sentBytes ?? 0, BUFFERED.bytesMax) / BUFFERED.bytesPerMs)
+      this.#abort(state, copy, `the client has accepted no data for ${Math.floor(stalledMs / 1000)} s`);
     else if (heldBytes > Math.max(HELD_BYTES_MIN, quotaBytes(config.quotaBackendBytes))) {
       this.#abort(state, copy, "the compacted revisions exceed the space quota");
     }

@@ -221,7 +221,7 @@ async function expectAbort({ member, finish, clock }: StalledBackup & { clock: V
   expect((await backupOf(member)).length).toBeGreaterThan(0);
 }
 
-test("a slow backup continues and is reported, until it makes no progress for a minute", async () => {
+test("a slow backup continues and is reported, until it has had the time to read its buffers", async () => {
   const backup = await holdingBackup();
   const { member, clock, lines } = backup;
   for (let i = 0; i < 4; i++) {
@@ -233,9 +233,13 @@ test("a slow backup continues and is reported, until it makes no progress for a 
   const delay = async (): Promise<unknown> => (await member.server.serviceCore.vitals()).compactionDelay;
   expect(await delay()).toEqual({ seconds: expect.closeTo(220, -1), heldBytes: member.server.store.compactedBytes });
 
-  await clock.advance(7000);
+  // A client with a large window takes a burst, and then reads it for long without a sign of progress.
+  for (let i = 0; i < 20; i++) await backup.readBlob();
+  await clock.advance(120_000);
+  expect(member.server.state.copies.size).toBe(1);
+  await clock.advance(40_000);
   expect(member.server.state.copies.size).toBe(0);
-  await expectAbort(backup, "has read nothing for a minute");
+  await expectAbort(backup, "has accepted no data for");
   expect(await delay()).toBeUndefined();
 }, 60_000);
 
