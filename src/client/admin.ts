@@ -124,7 +124,12 @@ export class MaintenanceClient {
    * covers the keys that the user may read. etcd and holdfast 0.8.0 do not have this call.
    */
   async usage(prefix: string | Uint8Array = "", options?: UsageOptions): Promise<UsageReport> {
-    const request = { prefix: this.#absolute(prefix), limit: options?.limit ?? 0, serializable: options?.serializable ?? false };
+    const request = {
+      prefix: this.#absolute(prefix),
+      limit: options?.limit ?? 0,
+      serializable: options?.serializable ?? false,
+      limitsOnly: false,
+    };
     return usageReportOf(await this.#unary(api.DiagnosticsService.usage, request, options, "read", USAGE_OPTIONS), this.#namespace);
   }
 

@@ -84,6 +84,8 @@ export interface UsageRequest {
   limit: number;
   /** Reads this member's state without a quorum. */
   serializable: boolean;
+  /** Returns only `limits`, which needs no walk over the keys. Release 0.9.0 ignores it. */
+  limitsOnly: boolean;
 }
 
 export function createUsageRequest(init?: Partial<UsageRequest>): UsageRequest {
@@ -91,10 +93,12 @@ export function createUsageRequest(init?: Partial<UsageRequest>): UsageRequest {
     prefix: init?.prefix ?? EMPTY_BYTES,
     limit: init?.limit ?? 0,
     serializable: init?.serializable ?? false,
+    limitsOnly: init?.limitsOnly ?? false,
   };
 }
 
 export function writeUsageRequest(w: Writer, m: UsageRequest): void {
+  if (m.limitsOnly) w.bool(32, m.limitsOnly);
   if (m.serializable) w.bool(24, m.serializable);
   if (m.limit !== 0) w.number(16, m.limit);
   if (m.prefix.length !== 0) w.bytes(10, m.prefix);
@@ -107,6 +111,7 @@ export function readUsageRequest(r: Reader, end: number, m: UsageRequest): Usage
       case 10: m.prefix = r.view(end); break;
       case 16: m.limit = r.counter(end); break;
       case 24: m.serializable = r.bool(end); break;
+      case 32: m.limitsOnly = r.bool(end); break;
       default: r.skip(tag, end);
     }
   }
@@ -118,6 +123,7 @@ export function printUsageRequest(m: UsageRequest): string {
   if (m.prefix.length !== 0) s += '"prefix":' + jsonBytes(m.prefix);
   if (m.limit !== 0) s += (s.length === 1 ? '"limit":' : ',"limit":') + '"' + m.limit + '"';
   if (m.serializable) s += (s.length === 1 ? '"serializable":' : ',"serializable":') + (m.serializable ? "true" : "false");
+  if (m.limitsOnly) s += (s.length === 1 ? '"limits_only":' : ',"limits_only":') + (m.limitsOnly ? "true" : "false");
   return s + "}";
 }
 
@@ -127,6 +133,7 @@ export const UsageRequest: MessageType<UsageRequest> = messageType(
     field("prefix", "prefix", "prefix", 1, "bytes"),
     field("limit", "limit", "limit", 2, "int64", { counter: true }),
     field("serializable", "serializable", "serializable", 3, "bool"),
+    field("limitsOnly", "limits_only", "limitsOnly", 4, "bool"),
   ],
   createUsageRequest,
   writeUsageRequest,

@@ -2,7 +2,7 @@
 
 import type { ClusterReport } from "../../api/diagnostics.contract.ts";
 import * as api from "../../api/index.ts";
-import { concatBytes, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { concatBytes, keyStringOf, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { GrpcCode } from "../../base/errors.ts";
 import { LIMIT_FORM, LIMITS_FOLDER, type PrefixLimit, parseLimit } from "../../base/prefix-limit.ts";
 import { plural, size } from "../../base/text/amounts.ts";
@@ -107,20 +107,16 @@ const remove: Command<ToolIo> = {
 
 async function listLimits(client: Client, { io, printer, timeoutMs }: Ctl): Promise<void> {
   const { header, kvs } = await client.call(api.KvService.range, api.RangeRequest.create(prefixRange(FOLDER)), { timeoutMs });
-  const limits: api.Usage[] = [];
-  let isMeasured = true;
-  for (const kv of kvs) {
+  const measured = await measure(client, api.UsageRequest.create({ limit: 1, limitsOnly: true }), timeoutMs);
+  const isMeasured = measured !== undefined;
+  const usages = new Map(measured?.limits.map((usage) => [keyStringOf(usage.key), usage]));
+  const limits = kvs.map((kv) => {
     const [key, stored] = [kv.key.subarray(FOLDER.length), parseLimit(utf8Text(kv.value))];
     if (stored === undefined) io.stderr(`Warning: the limit of ${quoted(key)} has no effect: ${LIMIT_FORM}\n`);
-    // One call for each prefix spares the member a walk over the keys without a limit.
-    const response: api.UsageResponse | undefined = isMeasured
-      ? await measure(client, { prefix: key, limit: 1, serializable: false }, timeoutMs)
-      : undefined;
-    isMeasured = response !== undefined;
-    limits.push(api.Usage.create({ ...response?.total, key, limitBytes: stored?.bytes ?? 0, limitKeys: stored?.keys ?? 0 }));
-  }
+    return api.Usage.create({ ...usages.get(keyStringOf(key)), key, limitBytes: stored?.bytes ?? 0, limitKeys: stored?.keys ?? 0 });
+  });
   if (!isMeasured) io.stderr(`Warning: ${CANNOT_MEASURE}. It does not enforce limits either.\n`);
-  const [headings, rows] = [headingsOf("PREFIX"), limits.map((one) => rowOf(printer, one, isMeasured))];
+  const [headings, rows] = [headingsOf("PREFIX"), limits.map((one) => rowOf(printer, one, usages.has(keyStringOf(one.key))))];
   const response = api.UsageResponse.create({ revision: header?.revision ?? 0, limits });
   printer.show({
     simple: () => (rows.length === 0 ? [] : aligned([headings, ...rows])),

@@ -34,7 +34,11 @@ export const usage: Command<ToolIo> = {
     if (limit < 0 || limit > LISTED_MAX) throw badArguments(`--limit must be from 0 to ${LISTED_MAX}`);
     if (consistency !== "l" && consistency !== "s") throw badArguments(`unknown consistency flag ${quoted(consistency)}`);
     return withClient(call, async (client, { printer, timeoutMs }) => {
-      const response = await measure(client, { prefix: keyOf(call.args[0] ?? ""), limit, serializable: consistency === "s" }, timeoutMs);
+      const response = await measure(
+        client,
+        api.UsageRequest.create({ prefix: keyOf(call.args[0] ?? ""), limit, serializable: consistency === "s" }),
+        timeoutMs,
+      );
       if (response === undefined) throw new ExitError(Status.error, `${CANNOT_MEASURE}; name an upgraded member in --endpoints`);
       show(printer, response);
     });

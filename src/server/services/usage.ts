@@ -1,6 +1,8 @@
 /** The call `Usage`: the space that a prefix takes, within the keys that the caller may read. */
 import * as api from "../../api/index.ts";
+import { abortError } from "../../api/rpc-errors.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
+import { pause } from "../../base/async/waiting.ts";
 import { bytesOfKey, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import type { Usage } from "../../mvcc/index.ts";
@@ -8,9 +10,10 @@ import type { CallContext } from "../calls/services.contract.ts";
 import type { Limit } from "../space/limit.ts";
 import type { ServiceCore } from "./core.ts";
 
-type UsageCore = Pick<ServiceCore, "access" | "admit" | "linearizable" | "reading" | "scheduler" | "space">;
+type UsageCore = Pick<ServiceCore, "access" | "admit" | "clock" | "linearizable" | "reading" | "scheduler" | "space">;
 
 const LIMIT = { usual: 20, most: 1000 } as const;
+const SETTLING = { pollMs: 10, mostMs: 3000 } as const;
 
 /** @throws permission-denied if the caller may read no key with the prefix */
 export async function measureUsage(core: UsageCore, request: api.UsageRequest, context: CallContext): Promise<api.UsageResponse> {
@@ -21,9 +24,11 @@ export async function measureUsage(core: UsageCore, request: api.UsageRequest, c
   const permissions = access.userPermissions(caller);
   const mayReadAll = (prefix: KeyString): boolean => permissions.readDenial(prefix, endOfPrefix(prefix)) === undefined;
   const prefix = keyStringOf(request.prefix);
+  const readable = permissions.readableParts(prefix, endOfPrefix(prefix));
+  if (request.limitsOnly) await untilSettled(core, context);
   const query = {
     prefix,
-    ranges: permissions.readableParts(prefix, endOfPrefix(prefix)),
+    ranges: request.limitsOnly ? [] : readable,
     limit: request.limit > 0 ? Math.min(request.limit, LIMIT.most) : LIMIT.usual,
   };
   const { revision, report } = await core.reading(endingOf(context), async ({ store }) => ({
@@ -48,6 +53,12 @@ export async function measureUsage(core: UsageCore, request: api.UsageRequest, c
     ),
     partial: !mayReadAll(prefix),
   };
+}
+
+/** The meters lag after a new limit or a compaction. Frequent compactions may keep them busy. */
+async function untilSettled({ clock, space }: UsageCore, { signal }: CallContext): Promise<void> {
+  for (let waitedMs = 0; !space.limits.isSettled && waitedMs < SETTLING.mostMs; waitedMs += SETTLING.pollMs)
+    await pause(clock, SETTLING.pollMs, signal, abortError);
 }
 
 function messageOf(usage: Usage, limit?: Limit): api.Usage {

@@ -1,5 +1,5 @@
 /** Limits of prefixes and their usage, on real members. */
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import * as api from "../../../src/api/index.ts";
 import { LIMITS_FOLDER, type PrefixLimit } from "../../../src/base/prefix-limit.ts";
 import { seededRandom } from "../../../src/base/random.ts";
@@ -290,6 +290,20 @@ it("proposes cleanup that shares a key together", async () => {
         .commit(),
     );
   await eventually("ten pending proposals", async () => /^etcd_server_proposals_pending 10$/m.test(await leader.metrics.text()));
+});
+
+it("reads only the limit that has changed", async () => {
+  await using etcd = await startTestEtcd();
+  const { client, server } = etcd;
+  await Promise.all(Array.from({ length: 100 }, (_, n) => setLimit(client, `a/${n}/`, { keys: 1 })));
+  const listed = await server.services.diagnostics.usage(api.UsageRequest.create({ limitsOnly: true }), {});
+  expect([listed.limits.length, listed.total?.keys]).toEqual([100, 0]);
+  const reads = vi.spyOn(server.server.store.reads, "range");
+  await setLimit(client, "a/", { keys: 1 });
+  expect([await outcomeOf(client.put("a/1/k", "")), await outcomeOf(client.put("a/2/k", ""))]).toEqual(["ok", "prefix-limit"]);
+  expect(reads.mock.settledResults.map(({ value }) => value.kvs.length)).toEqual([1]);
+  await client.maintenance.removeLimit("a/");
+  expect([await outcomeOf(client.put("a/2/k", "")), await outcomeOf(client.put("a/2/l", ""))]).toEqual(["ok", "prefix-limit"]);
 });
 
 it("accepts more concurrent updates than the ceiling has keys", async () => {
