@@ -63,7 +63,7 @@ export function deletedBy({ deletions }: Branch): KeyIntervals {
 /** In which dimensions the demand is cleanup. Subtracts the deleted keys from `demand.keys`. */
 export function judgeCleanup(demand: Demand, deleted: KeyIntervals, store: MvccStore): Record<Dimension, boolean> {
   const { meter } = demand.limit;
-  const since = Math.max(demand.limit.fullSince(store.revision), store.compactRevision);
+  const since = demand.limit.fullSince(store.revision);
   const other = { bytes: 0, keys: 0 };
   for (const { key, bytes } of demand.rows) {
     if (JOB_STATE.test(key)) continue;

@@ -55,7 +55,7 @@ export class Limit {
   changes = 0;
   /** The prefix's size when the limit was set. It falls if compactions leave the prefix smaller. */
   #initial = { bytes: 0, keys: 0 };
-  /** When the prefix was last within its limit, or when this member first saw it beyond. */
+  /** When the prefix was last within its limit, or first seen beyond it since a compaction. */
   #fullSince: Revision | undefined;
 
   constructor(meter: PrefixMeter) {
@@ -78,6 +78,7 @@ export class Limit {
   onCompacted(): void {
     const { bytes, keys } = this.meter;
     this.#initial = { bytes: Math.min(bytes, this.#initial.bytes), keys: Math.min(keys, this.#initial.keys) };
+    this.#fullSince = undefined;
   }
 
   ceiling(what: Dimension): number {

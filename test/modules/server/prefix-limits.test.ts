@@ -103,6 +103,9 @@ describe("a limited prefix", { timeout: 60_000 }, () => {
     const rewrite = () => untilRejected(() => client.put("blob", KB));
     const [accepted, { message }] = await rewrite();
     expect([accepted, message]).toEqual([19 + 3, expect.stringContaining("because of its history; writes resume after a compaction")]);
+    // Kubernetes compacts at an old revision, which must also allow new updates.
+    await client.compact(2);
+    expect((await rewrite())[0]).toBe(3);
     const { revision } = await client.put("compact_rev_key", "1");
     await setLimit(client, "", { bytes: 21_001 });
     await client.compact(revision);

@@ -130,15 +130,20 @@ async function run(hasLimits: boolean): Promise<void> {
     console.log(`${plural}: ${successes} written, ${failures.length} rejected, the last with ${failures.at(-1)?.trim()}`);
     for (const failure of failures) assert(failure.includes(`${prefixOf(plural)}\\" has reached its limit`), failure);
   }
-  const metrics = await (await fetch(`${clientUrl}/metrics`)).text();
-  const rejections = Number(/^grpc_server_handled_total\{(?=.*"FailedPrecondition")(?=.*"Txn").*\} (\d+)$/m.exec(metrics)?.[1]);
+  const metric = async (pattern: RegExp): Promise<number> => Number(pattern.exec(await (await fetch(`${clientUrl}/metrics`)).text())?.[1]);
+  const rejections = await metric(/^grpc_server_handled_total\{(?=.*"FailedPrecondition")(?=.*"Txn").*\} (\d+)$/m);
   assert.equal(rejections, creator.failures.length + rewriter.failures.length, "the API server has retried a rejected write");
 
   await deleteAll(kube, "reports");
-  // The loop has used up its key's cleanup updates, and only a compaction grants new ones.
-  const stoppedMs = performance.now();
-  await eventually("the rewritten object can be deleted", () => deleteAll(kube, "states"), PATIENCE_MS);
-  console.log(`the rewritten object was deleted after ${Math.round((performance.now() - stoppedMs) / 1000)} s`);
+  // The loop may have used up its key's cleanup updates, and the next compaction grants new ones.
+  const compacted = (): Promise<number> => metric(/^etcd_debugging_mvcc_compact_revision (\S+)$/m);
+  const before = await compacted();
+  await deleteAll(kube, "states").catch(async (error: Error) => {
+    assert.match(error.message, /has reached its limit/);
+    await eventually("the next compaction", async () => (await compacted()) > before, PATIENCE_MS);
+    await deleteAll(kube, "states");
+    console.log("the rewritten object was deleted after the next compaction");
+  });
   for (const plural of CULPRITS) {
     const isEmpty = async (): Promise<boolean> => {
       const { total } = await maintenance.usage(prefixOf(plural));
