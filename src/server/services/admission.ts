@@ -66,7 +66,8 @@ class PendingWrite implements Reservation {
     for (const { limit, bytes, puts, keys } of this.#demands) {
       limit.pending.bytes += sign * bytes;
       limit.pending.puts += sign * puts;
-      limit.pending.keys += sign * keys;
+      // -1 * 0 is a double, and would make V8 box the field.
+      if (keys > 0) limit.pending.keys += sign * keys;
     }
   }
 }

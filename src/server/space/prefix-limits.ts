@@ -154,7 +154,8 @@ export class PrefixLimits {
       if (meter !== undefined) store.meters.remove(meter);
       return;
     }
-    const metered = meter ?? store.meters.add(prefix);
+    // `prefix` may be a sliced string, which V8 compares slowly.
+    const metered = meter ?? store.meters.add(keyStringOf(key.subarray(LIMITS_FOLDER.length)));
     const limit = known ?? new Limit(metered);
     limit.meter = metered;
     limit.set(setting, initial);
