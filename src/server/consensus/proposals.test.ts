@@ -265,3 +265,23 @@ test("a client that writes alone gets twice the window", async () => {
   for (let n = 0; n < 3 * WINDOW_WRITES; n++) submit("burst", { flow });
   expect(proposed).toHaveLength(1 + 2 * WINDOW_WRITES);
 });
+
+test.for(["applied", "a later term", "a marker"])("an abandoned proposal keeps its reservation until: %s", async (end) => {
+  const { pass, proposals, proposed } = stage();
+  let holders = 0;
+  const reservation = { retain: () => void (holders += 1), release: () => void (holders -= 1) };
+  const outcome = proposals
+    .submit(raftRequest("compaction", CompactionRequest.create(), { reservation }), {})
+    .catch((error: EtcdError) => error.reason);
+  await pass(TIMEOUT_MS);
+  expect(await outcome).toBe("timeout");
+  // An etcd member may still append it in the next term.
+  proposals.proposeLostAgain(2, true);
+  await pass(TIMEOUT_MS);
+  const [abandoned, marker] = proposed as [Proposal, Proposal];
+  expect([holders, marker.request?.kind]).toEqual([1, "alarm"]);
+  if (end === "a later term") proposals.proposeLostAgain(2);
+  else proposals.take(end === "applied" ? abandoned.id : marker.id)?.resolve(undefined);
+  await new Promise(setImmediate);
+  expect(holders).toBe(0);
+});
