@@ -1,10 +1,10 @@
 /** This member's measurements for the health checks. */
 
-import { keptForLimitsMs } from "../../server/space/prefix-compactor.ts";
 import type { AutoCompaction, CompactionDelay, Vitals } from "../../api/diagnostics.contract.ts";
 import type { ServerConfig } from "../../server/config/config.ts";
 import type { Parts } from "../../server/member/parts.ts";
 import type { Peers } from "../../server/member/peers.ts";
+import { keptForLimitsMs } from "../../server/space/prefix-compactor.ts";
 import type { Pressure } from "../../server/space/pressure.ts";
 
 export interface VitalsParts extends Parts<"backup" | "consensus"> {

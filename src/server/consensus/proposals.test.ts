@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { ManualClock } from "../../../test/support/manual-clock.ts";
 import { CompactionRequest, TxnRequest } from "../../api/index.ts";
 import { LightAbort } from "../../base/async/light-abort.ts";
@@ -268,8 +268,7 @@ test("a client that writes alone gets twice the window", async () => {
 
 test.for(["applied", "a later term", "a marker"])("an abandoned proposal keeps its reservation until: %s", async (end) => {
   const { pass, proposals, proposed } = stage();
-  let holders = 0;
-  const reservation = { retain: () => void (holders += 1), release: () => void (holders -= 1) };
+  const reservation = { retain: vi.fn(), release: vi.fn() };
   const outcome = proposals
     .submit(raftRequest("compaction", CompactionRequest.create(), { reservation }), {})
     .catch((error: EtcdError) => error.reason);
@@ -279,9 +278,9 @@ test.for(["applied", "a later term", "a marker"])("an abandoned proposal keeps i
   proposals.proposeLostAgain(2, true);
   await pass(TIMEOUT_MS);
   const [abandoned, marker] = proposed as [Proposal, Proposal];
-  expect([holders, marker.request?.kind]).toEqual([1, "alarm"]);
+  expect([reservation.retain.mock.calls.length, reservation.release.mock.calls.length, marker.request?.kind]).toEqual([1, 0, "alarm"]);
   if (end === "a later term") proposals.proposeLostAgain(2);
   else proposals.take(end === "applied" ? abandoned.id : marker.id)?.resolve(undefined);
   await new Promise(setImmediate);
-  expect(holders).toBe(0);
+  expect(reservation.release).toHaveBeenCalledOnce();
 });

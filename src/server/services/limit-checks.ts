@@ -60,7 +60,8 @@ export function checkLimits(core: LimitsCore, write: LimitedWrite, pendingBytes:
         const isCleanup = judgeCleanup(demand, deleted, store);
         const allowsCleanup = limit.allowsCleanup(demand, { usedBytes: view.usedBytes() + pendingBytes, quotaBytes: view.quotaBytes });
         for (const what of ["keys", "bytes"] as const)
-          if (limit.exceedsLimit(what, demand) && !(isCleanup[what] && allowsCleanup)) return reject(core, write, demand, what, limit.bytesMax);
+          if (limit.exceedsLimit(what, demand) && !(isCleanup[what] && allowsCleanup))
+            return reject(core, write, demand, what, limit.bytesMax);
       }
       const exceeded = limit.exceededCeiling(demand.bytes, demand.puts);
       if (exceeded !== undefined) return reject(core, write, demand, exceeded, limit.ceiling("bytes"));
