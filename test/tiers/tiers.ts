@@ -149,6 +149,7 @@ const FROM_CI = [
   "test/modules/tls/trust.test.ts",
   "test/modules/transports/grpc/abuse.test.ts",
   "test/modules/transports/grpc/etcd-answers.test.ts",
+  "test/modules/server/prefix-usage.test.ts",
   "test/modules/transports/grpc/etcd3.test.ts",
   "test/modules/transports/grpc/floods.test.ts",
   "test/modules/transports/grpc/member-abuse.test.ts",
