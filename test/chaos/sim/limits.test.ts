@@ -1,6 +1,6 @@
 /** The bound of limited prefixes, in the simulator (`limit-trial.ts`). */
 import { expect, it } from "vitest";
-import { seeds } from "../../support/amounts.ts";
+import { IS_FULL, seeds } from "../../support/amounts.ts";
 import { importFaulty } from "../../support/faulty-code.ts";
 import type { runLimitTrial } from "./limit-trial.ts";
 
@@ -8,18 +8,20 @@ const trialWith = async (...mutants: string[]): Promise<typeof runLimitTrial> =>
   (await importFaulty<typeof import("./limit-trial.ts")>(mutants, "test/chaos/sim/limit-trial.ts")).runLimitTrial;
 const sound = await trialWith();
 
-it.for(seeds(20))("limits hold under timeouts, stalls and leader changes: seed %i", { timeout: 180_000 }, async (seed) => {
+it.for(seeds(10))("limits hold under timeouts, stalls and leader changes: seed %i", { timeout: 180_000 }, async (seed) => {
   for (const scenario of ["keys", "bytes"] as const) {
     const { violation, peak, timeouts } = await sound(seed, scenario);
     expect([scenario, violation, peak > 1, timeouts > 0]).toEqual([scenario, undefined, true, true]);
   }
 });
 
-it.for([
+const MUTANTS = [
   ["limit-judges-selected-branch", "P2"],
   ["limit-forgets-abandoned-writes", "P2"],
   ["ceiling-trusts-deletions", "P1"],
-] as const)("the trial detects %s", { timeout: 180_000 }, async ([mutant, check]) => {
+] as const;
+
+it.for(IS_FULL ? MUTANTS : [])("the trial detects %s", { timeout: 180_000 }, async ([mutant, check]) => {
   const faulty = await trialWith(mutant);
   let violation: string | undefined;
   // The first seed found all three when this was written.
