@@ -2,7 +2,7 @@
  * Decides who may use a mounted console. The member sees every forwarded request as a local one, so
  * this check is required, and anything but an explicit approval rejects the request.
  */
-import { createHash, timingSafeEqual } from "node:crypto";
+import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { InvalidUseError } from "../client/index.ts";
 import { type ConsoleResponse, textResponse } from "./proxy.ts";
@@ -35,6 +35,18 @@ export function guardOf(access: object): Guard {
     "the console can read and change the whole store, so it needs either { password } with a password that is not empty, " +
       "or { authorize } with a function",
   );
+}
+
+/**
+ * Returns a new random password for the console, and prints it to standard output. Unlike a check
+ * of `Host` or of the remote address, it is safe behind any proxy. With `NODE_ENV=production` it is
+ * not printed, because logs have many readers, so the console stays closed.
+ */
+export function developmentPassword(): string {
+  const password = randomBytes(16).toString("hex");
+  if (process.env.NODE_ENV === "production") console.log("holdfast console: closed, because no password is set");
+  else console.log(`holdfast console: log in with any user name and the password ${password}`);
+  return password;
 }
 
 function basicPasswordOf(authorization = ""): string {

@@ -7,7 +7,7 @@ import { type ConsoleAccess, guardOf } from "./access.ts";
 import { rootsBelow, whereItIs } from "./paths.ts";
 import { ConsoleProxy, type ConsoleResponse, checkTarget, textResponse } from "./proxy.ts";
 
-export type { ConsoleAccess } from "./access.ts";
+export { type ConsoleAccess, developmentPassword } from "./access.ts";
 
 export type ConsoleOptions<Request = IncomingMessage, Response = ServerResponse> = ConsoleAccess<Request, Response> & {
   /** The full path before `/console/`. Default: the mount path in Express, or else "/holdfast". */

@@ -100,14 +100,22 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
   }
 
   /** Runs the program during `use`, and expects a clean exit on SIGTERM. */
-  async function withProgram<Result>(cwd: string, env: NodeJS.ProcessEnv, use: (url: string) => Promise<Result>): Promise<Result> {
+  async function withProgram<Result>(
+    cwd: string,
+    env: NodeJS.ProcessEnv,
+    use: (url: string, output: () => string) => Promise<Result>,
+  ): Promise<Result> {
     const port = await freePorts(1);
     const child = spawn(process.execPath, ["app.mjs"], { cwd, env: { ...env, PORT: `${port}` } });
     onTestFinished(() => void child.kill("SIGKILL"));
     const [closed, errors] = [once(child, "close"), child.stderr.toArray()];
+    let output = "";
+    child.stdout.on("data", (chunk) => {
+      output += chunk;
+    });
     const url = `http://127.0.0.1:${port}`;
     await eventually("the program listens", () => textAt(url), 60_000);
-    const result = await use(url);
+    const result = await use(url, () => output);
     child.kill("SIGTERM");
     expect([(await closed)[0], (await errors).join("")]).toEqual([0, ""]);
     return result;
@@ -132,14 +140,27 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
     });
   }
 
-  it("stops although a connection is open", () => withProgram(createProject(), {}, openUnusedConnection));
+  it("stops although a connection is open", () => withProgram(createProject(), {}, (url) => openUnusedConnection(url)));
 
-  it("serves the development console only under a loopback name, against DNS rebinding", () =>
-    withProgram(createProject(), {}, async (url) => {
-      const open = (host: string): Promise<string> => textAt(`${url}/holdfast/console/`, { accept: "text/html", host });
-      for (const host of ["localhost:8080", "127.0.0.1", "[::1]:8080"]) expect(await open(host)).toContain("<html");
-      for (const host of ["other.test:8080", "localhost.other.test", "127.0.0.1.other.test"]) expect(await open(host)).toBe("Forbidden\n");
+  it("serves the development console only with the printed password, also to requests that look local", () =>
+    withProgram(createProject(), {}, async (url, output) => {
+      const open = (headers = {}): Promise<string> => textAt(`${url}/holdfast/console/`, { accept: "text/html", ...headers });
+      expect(await open()).toBe("Unauthorized\n");
+      await eventually("the password is printed", () => output().includes("\n"));
+      const password = /password (\w{32})\n/.exec(output())?.[1];
+      expect(await open({ authorization: `Basic ${btoa(`me:${password}`)}` })).toContain("<html");
     }));
+
+  it("prints no password in production", async () => {
+    const project = createProject();
+    const program = readFileSync(join(project, "app.mjs"), "utf8").replace("dns: PEERS_DNS,", "");
+    writeFileSync(join(project, "app.mjs"), program);
+    const env = { NODE_ENV: "production", PEERS_DNS: "app", BACKUP_URL: pathToFileURL(join(project, "backup")).href };
+    await withProgram(project, env, async (_, output) => {
+      await eventually("the program has reported its console", () => output().includes("\n"));
+      expect(output()).toBe("holdfast console: closed, because no password is set\n");
+    });
+  });
 
   it("runs as printed, without variables", async () => {
     const project = createProject();
@@ -168,7 +189,7 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
     expect(after >= before).toBe(true);
   });
 
-  it("serves the console without a password only in development", async () => {
+  it("serves the console in production only with its password", async () => {
     const path = /`http:\/\/localhost:8080(\S+)`.*console/.exec(readme)?.[1];
     const open = (env: NodeJS.ProcessEnv, headers = {}): Promise<string> => {
       const project = createProject();
@@ -180,8 +201,7 @@ describe("the README's embedding example", { timeout: 120_000 }, () => {
     };
     const production = { NODE_ENV: "production", PEERS_DNS: "app" };
     const withPassword = { ...production, CONSOLE_PASSWORD: "pw" };
-    expect(await open({})).toContain("<html");
-    expect(await open(production)).toBe("Forbidden\n");
+    expect(await open(production)).toBe("Unauthorized\n");
     expect(await open(withPassword)).toBe("Unauthorized\n");
     expect(await open(withPassword, { authorization: `Basic ${btoa("me:pw")}` })).toContain("<html");
   });
