@@ -18,7 +18,7 @@ import { PAGE_SIZE, rawPages } from "./pages.ts";
 import { headerOf } from "./results.ts";
 import type { Caller } from "./retrying-caller.ts";
 import { SortedValues } from "./sorted-values.ts";
-import { warn } from "./warning.ts";
+import { warn, warnOnce } from "./warning.ts";
 import { type WatchEvent, watchEvent } from "./watch.ts";
 import type { WatchHandle, WatchHub } from "./watch-hub.ts";
 
@@ -40,8 +40,8 @@ export interface ViewChange<V = string, K = string> {
   readonly events: readonly WatchEvent<V, K>[];
   readonly revision: number;
   /**
-   * True if the history in between was compacted. The events are then the net difference between
-   * two states, not every change.
+   * True if the history in between was compacted, or the view was suspended. The events are then
+   * the net difference between two states, not every change.
    */
   readonly resynchronized: boolean;
 }
@@ -62,7 +62,10 @@ interface Waiter {
 /**
  * A live in-memory copy of a key range. It survives broken connections, member failures and
  * compaction. Reads are synchronous and make no request, but may lag behind the cluster. To read
- * your own write, use `await view.atLeast(revision)`. Reads throw until `ready` has resolved.
+ * your own write, use `await view.atLeast(revision)`.
+ *
+ * Reads throw before `ready`, after any end other than `close`, and while the view is suspended
+ * because its user may not read the range. A suspended view resumes by itself.
  */
 export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   /**
@@ -78,7 +81,8 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   readonly #range: KeyRange;
   readonly #requireLeader: boolean;
   readonly #signal: AbortSignal | undefined;
-  readonly #over = new Ending();
+  /** Ends when the view ends or is suspended. A view that resumes gets a new one. */
+  #updates = new Ending();
   readonly #reading = new AbortController();
   readonly #releaseClient: () => void;
   readonly #listeners = new Set<(change: ViewChange<V, K>) => void>();
@@ -93,6 +97,8 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   #revision = 0;
   #handle: WatchHandle | undefined;
   #nudging = false;
+  /** The application has closed the view while it was current. */
+  #isSnapshot = false;
   #end: EtcdError | undefined;
   #settleEnded: (error: EtcdError) => void = () => undefined;
 
@@ -147,6 +153,14 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     return this.#end === undefined;
   }
 
+  /**
+   * True if the view has loaded, and is being updated.
+   * @internal
+   */
+  get isCurrent(): boolean {
+    return this.#revision > 0 && !this.#updates.over;
+  }
+
   get(key: KeyInput<K>): KeyValue<V, K> | undefined {
     return this.#loaded.get(keyStringOf(this.#coding.key(key)));
   }
@@ -157,7 +171,8 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
 
   /** Returns a snapshot of all key-values in key order. Later changes do not affect it. */
   list(): readonly KeyValue<V, K>[] {
-    this.#sorted ??= new SortedValues(this.#loaded);
+    const entries = this.#loaded;
+    this.#sorted ??= new SortedValues(entries);
     return this.#sorted.snapshot();
   }
 
@@ -165,21 +180,27 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     return this.list()[Symbol.iterator]();
   }
 
-  /** Before the initial load, an empty result would report existing keys as absent. */
   get #loaded(): ReadonlyMap<KeyString, KeyValue<V, K>> {
-    if (this.#revision > 0) return this.#entries;
-    throw this.#end ?? new InvalidUseError("the view has not loaded yet; await its ready property before you read it");
+    if (!this.#isSnapshot) this.#throwIfStopped();
+    // An empty result would report existing keys as absent.
+    if (this.#revision === 0) throw new InvalidUseError("the view has not loaded yet; await its ready property before you read it");
+    return this.#entries;
+  }
+
+  #throwIfStopped(): void {
+    const error = this.#end ?? this.#updates.error;
+    if (error !== undefined) throw error;
   }
 
   /**
    * Resolves when the content is at least as new as `revision`, for example that of a put.
-   * @throws `canceled`, `deadline-exceeded`, or the error that ended the view
+   * @throws `canceled`, `deadline-exceeded`, or the error that stopped the view
    */
   async atLeast(revision: number, options?: Pick<CallOptions, "signal" | "timeoutMs">): Promise<this> {
     WAIT_OPTIONS.check("atLeast", options);
-    if (this.#end !== undefined) throw this.#end;
+    this.#throwIfStopped();
     if (this.#revision >= revision) return this;
-    const deadline = new Deadline(this.#caller.clock, options?.timeoutMs ?? 0, options?.signal, this.#over);
+    const deadline = new Deadline(this.#caller.clock, options?.timeoutMs ?? 0, options?.signal, this.#updates);
     try {
       await new Promise<void>((resolve, reject) => {
         const waiter: Waiter = { revision, resolve, reject };
@@ -201,7 +222,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   /**
    * Evaluates `condition` as soon as the view has loaded, and after each change. Resolves with its
    * first result that is not undefined, even `false`. To wait for a boolean, use {@link untilTrue}.
-   * @throws `canceled`, `deadline-exceeded`, the condition's error, or the one that ended the view
+   * @throws `canceled`, `deadline-exceeded`, the condition's error, or the one that stopped the view
    */
   async until<T>(condition: (view: this) => T | undefined, options?: Pick<CallOptions, "signal" | "timeoutMs">): Promise<T> {
     WAIT_OPTIONS.check("until", options);
@@ -210,7 +231,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
 
   /**
    * Resolves when `condition` is true. It is evaluated as in {@link until}.
-   * @throws `canceled`, `deadline-exceeded`, the condition's error, or the one that ended the view
+   * @throws `canceled`, `deadline-exceeded`, the condition's error, or the one that stopped the view
    */
   async untilTrue(condition: (view: this) => boolean | undefined, options?: Pick<CallOptions, "signal" | "timeoutMs">): Promise<void> {
     WAIT_OPTIONS.check("untilTrue", options);
@@ -224,10 +245,10 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   }
 
   async #firstResult<T>(condition: (view: this) => T | undefined, options: CallOptions | undefined): Promise<T> {
-    if (this.#end !== undefined) throw this.#end;
+    this.#throwIfStopped();
     const now = this.#revision > 0 ? condition(this) : undefined;
     if (now !== undefined) return now;
-    const deadline = new Deadline(this.#caller.clock, options?.timeoutMs ?? 0, options?.signal, this.#over);
+    const deadline = new Deadline(this.#caller.clock, options?.timeoutMs ?? 0, options?.signal, this.#updates);
     let check = (): void => undefined;
     try {
       const met = new Promise<T>((resolve, reject) => {
@@ -259,8 +280,9 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Idempotent. */
+  /** Stops the updates. The last content stays readable. Idempotent. */
   close(): void {
+    this.#isSnapshot ||= this.isCurrent;
     this.#finish(new ClosedError("the view"));
   }
 
@@ -342,6 +364,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     this.#entries = entries;
     this.#sorted = undefined;
     this.#revision = revision;
+    if (this.#updates.over) this.#updates = new Ending();
     this.#watch();
     if (again) this.#notify({ events: differences(before, entries, revision), revision, resynchronized: true });
     else for (const listener of [...this.#loadListeners]) this.#report(listener);
@@ -362,32 +385,37 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
         onCreated: () => undefined,
         onEvents: (events, revision) => this.#onEvents(events, revision),
         onProgress: (revision) => this.#reached(revision),
-        onEnd: (error) => this.#onWatchEnd(error),
+        onEnd: (error) => this.#recover(error),
       },
     );
   }
 
-  #onWatchEnd(error: EtcdError): void {
+  /** Reads the range again if that can help, and otherwise ends the view. */
+  #recover(error: EtcdError): void {
+    const handle = this.#handle;
     this.#handle = undefined;
+    handle?.close();
     if (this.#end !== undefined) return;
-    if (error.reason !== "compacted") {
-      this.#finish(error);
-      return;
-    }
-    this.#resynchronize().catch((failure: unknown) => this.#finish(asEtcdError(failure)));
+    if (error.reason !== "compacted" && !isDenial(error)) this.#finish(error);
+    else this.#resynchronize(error).catch((failure: unknown) => this.#finish(asEtcdError(failure)));
   }
 
-  async #resynchronize(): Promise<void> {
-    for (let retries = 0; ; retries++) {
+  async #resynchronize(cause: EtcdError): Promise<void> {
+    for (let retries = 0, last = cause; ; retries++) {
+      if (isDenial(last)) {
+        this.#updates.end(last);
+        warnOnce("HOLDFAST_VIEW_SUSPENDED", `a view is not updated until its user may read the range again: ${last.message}`);
+      }
+      if (last.reason !== "compacted")
+        await pause(this.#caller.clock, backoffMs(retries, RETRY_FIRST_MS, RETRY_MAX_MS), this.#reading.signal);
       try {
         const { entries, revision } = await this.#read();
         this.#install(entries, revision, true);
         return;
       } catch (error) {
-        if (this.#end !== undefined) return;
-        if (!isTransient(error)) throw error;
+        last = asEtcdError(error);
+        if (!isTransient(last) && !isDenial(last)) throw last;
       }
-      await pause(this.#caller.clock, backoffMs(retries, RETRY_FIRST_MS, RETRY_MAX_MS), this.#reading.signal);
     }
   }
 
@@ -429,7 +457,8 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
 
   #notify(change: ViewChange<V, K>): void {
     for (const listener of [...this.#listeners]) {
-      this.#report(() => listener(change));
+      // An earlier listener may have ended the view, which the next one could then not read.
+      if (this.#end === undefined) this.#report(() => listener(change));
     }
   }
 
@@ -478,8 +507,9 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     try {
       response = await this.#caller.unary(api.KvService.range, request, { signal: this.#reading.signal }, "read");
     } catch (error) {
-      if (isTransient(error)) return; // The caller retries.
-      throw error;
+      // After a transient error, the caller retries.
+      if (!isTransient(error) && this.#handle === handle) this.#recover(asEtcdError(error));
+      return;
     }
     if (this.#end !== undefined || this.#revision !== before || this.#handle !== handle) return;
     const { revision } = headerOf(response);
@@ -506,7 +536,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     this.#releaseClient?.();
     this.#handle?.close();
     this.#handle = undefined;
-    this.#over.end(error);
+    this.#updates.end(error);
     this.#reading.abort(error);
     this.#listeners.clear();
     this.#settleEnded(error);
@@ -519,6 +549,11 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
 /** Whether the error is temporary unavailability that is worth retrying. */
 function isTransient(error: unknown): boolean {
   return EtcdError.is(error) && (error.grpcCode === GrpcCode.Unavailable || error.grpcCode === GrpcCode.DeadlineExceeded);
+}
+
+/** Whether an operator can lift the rejection, with the client's credentials unchanged. */
+function isDenial({ grpcCode }: EtcdError): boolean {
+  return grpcCode === GrpcCode.PermissionDenied || grpcCode === GrpcCode.Unauthenticated;
 }
 
 function asEtcdError(error: unknown): EtcdError {

@@ -39,7 +39,7 @@ export class Registration {
 
   /** The currently registered proxies, including this one. */
   get proxies(): readonly ProxyMember[] {
-    if (this.#others === undefined || this.#others.revision === 0) return [];
+    if (this.#others?.isCurrent !== true) return [];
     return this.#others.list().flatMap(({ value }) => readProxy(value) ?? []);
   }
 

@@ -4,7 +4,6 @@
  */
 
 import { addAbortListener } from "../../base/async/abort-listeners.ts";
-import type { EtcdError } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import type { KeyValue, ValueInput } from "../coding.ts";
 import { type CallOptions, Deadline, linked } from "../deadline.ts";
@@ -215,30 +214,23 @@ export async function* observeOldest<V, K>(
     await opened.ready;
     return opened;
   }).finally(() => opening.done());
-  let wake: (() => void) | undefined;
-  let ended: EtcdError | undefined;
-  const stop = view.onChange(() => wake?.());
-  void view.ended.then((error) => {
-    ended = error;
-    wake?.();
-  });
+  // The iteration throws the reason, so the view need not warn of its end.
+  void view.ended;
+  let yieldedRevision = 0;
+  const changed = (): KeyValue<V, string> | undefined => {
+    const oldest = first(view, isCandidate);
+    return oldest?.modRevision === yieldedRevision ? undefined : oldest;
+  };
   try {
-    let lastYielded: KeyValue<V, string> | undefined;
     for (;;) {
-      const oldest = first(view, isCandidate);
-      if (ended !== undefined) throw ended;
-      if (oldest !== undefined && oldest.modRevision !== lastYielded?.modRevision) {
-        lastYielded = oldest;
+      const oldest = changed();
+      if (oldest === undefined) await view.until(changed);
+      else {
+        yieldedRevision = oldest.modRevision;
         yield oldest;
-        continue;
       }
-      await new Promise<void>((resolve) => {
-        wake = resolve;
-      });
-      wake = undefined;
     }
   } finally {
-    stop();
     view.close();
   }
 }

@@ -225,7 +225,7 @@ export class Registration {
 
 /** The providers of one service, kept up to date. */
 export class ServiceView {
-  /** Resolves when the providers have been read. Until then, `list` and `pick` throw. */
+  /** Resolves when the providers have been read. `list` and `pick` throw when a view's reads do. */
   readonly ready: Promise<void>;
   readonly #view: View<Uint8Array, string>;
   readonly #prefix: string;
@@ -244,7 +244,9 @@ export class ServiceView {
 
   /** Returns the providers in ID order. Entries in another format are skipped. */
   list(): readonly Provider[] {
-    this.#providers ??= this.#view.list().flatMap((kv) => providerIn(kv.key.slice(this.#prefix.length), kv.value));
+    // Always read the view, which throws if the providers are no longer updated.
+    const kvs = this.#view.list();
+    this.#providers ??= kvs.flatMap((kv) => providerIn(kv.key.slice(this.#prefix.length), kv.value));
     return this.#providers;
   }
 
@@ -258,7 +260,7 @@ export class ServiceView {
 
   /**
    * Waits until there is a provider.
-   * @throws `canceled`, `deadline-exceeded`, or the error that ended the view
+   * @throws `canceled`, `deadline-exceeded`, or the error that stopped the view
    */
   async waitForOne(options?: WaitOptions): Promise<Provider> {
     return this.#view.until(() => this.pick(), options);
