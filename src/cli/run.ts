@@ -2,6 +2,7 @@
  * Runs the server command, from parsing its arguments to its exit. All dependencies are injected.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { pause, settlesWithin } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError } from "../base/errors.ts";
@@ -13,6 +14,9 @@ import {
   ConfigError,
   type ConfigProblem,
   type EtcdConfig,
+  environmentVariableOf,
+  isSafetySetting,
+  keyOf,
   type LogRotation,
   parseConfigFile,
   type ResolvedConfig,
@@ -205,6 +209,7 @@ function fromFile(
     throw new ConfigError([{ setting: "config-file", message: systemText(error, path) }]);
   }
   const { config, unknownKeys, outdatedKeys, shortDurations } = parseConfigFile(text);
+  checkIgnoredSettings(config, line.values, io);
   for (const { key, advice } of shortDurations) early.warn({ path, key, advice }, "duration in the configuration file has no unit");
   for (const { key, successor } of outdatedKeys)
     early.warn({ path, key, successor }, "key in the configuration file is outdated and was treated as its successor");
@@ -217,6 +222,17 @@ function fromFile(
   // The one exception, because ignoring a secret would leave the ports open.
   const clusterSecretFile = (line.values.get("cluster-secret-file") as string | undefined) ?? io.environment.ETCD_CLUSTER_SECRET_FILE;
   return { config: { ...config, clusterSecretFile, clusterSecret: io.environment.ETCD_CLUSTER_SECRET || undefined }, problems: [] };
+}
+
+/** @throws ConfigError if the file would override a flag or variable that protects the store */
+function checkIgnoredSettings(file: EtcdConfig, flags: ReadonlyMap<SettingName, unknown>, io: SettingsIo): void {
+  const problems = [...readEnvironment(io.environment, flags).values, ...flags].flatMap(([setting, value]) => {
+    // The secret is read even beside a file.
+    if (!isSafetySetting(setting) || setting.startsWith("cluster-secret") || isDeepStrictEqual(file[keyOf(setting)], value)) return [];
+    const source = flags.has(setting) ? `--${setting}` : environmentVariableOf(setting);
+    return { setting, message: `${source} has no effect with a configuration file; move it into the file, or remove it` };
+  });
+  if (problems.length > 0) throw new ConfigError(problems);
 }
 
 function fromFlags(

@@ -85,6 +85,23 @@ client-transport-security: {}
     );
   });
 
+  it.each([
+    ["backupUrl: s3://b", "backup-url at the top level"],
+    ["backup-ulr: s3://b", "backup-url"],
+    ["backup: {url: s3://b}", "backup-url"],
+    ["cluster_secret_file: s", "cluster-secret-file"],
+    ["secret: s", "cluster-secret"],
+    ["peer-transport-security: {cluster-secret-file: s}", "cluster-secret-file at the top level"],
+    ["client-cert-allowed-cn: [a]", "allowed-cn under client-transport-security"],
+  ])("rejects %j, which would drop a safety setting", (text, advice) => {
+    expect(message(text)).toContain(`in the configuration file; write ${advice}`);
+  });
+
+  it("reads an unquoted on or off as the choice of that name", () => {
+    expect(read("backup-restore: off\nconsole: on")).toMatchObject({ backupRestore: "off", console: "on" });
+    expect(message("backup-restore: on")).toContain("cannot unmarshal bool");
+  });
+
   it("keeps etcd's advertised defaults, unlike a program's config", () => {
     expect(
       resolveConfig(read("name: n1\nlisten-client-urls: http://127.0.0.1:5\nlisten-peer-urls: http://127.0.0.1:6")).server,

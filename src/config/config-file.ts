@@ -1,8 +1,8 @@
 /**
  * etcd's configuration file: YAML (or JSON, which is a part of it) whose keys are the flags' names.
  * Durations have units or are integer nanoseconds, most lists are one string, TLS, discovery and
- * socket settings are nested, unknown keys are not an error. The texts for wrong types are those of
- * Go's JSON decoder, because that is what operators find when they search for them.
+ * socket settings are nested. An unknown key is an error only if it resembles a safety setting. The
+ * texts for wrong types are those of Go's JSON decoder, because operators search for them.
  */
 
 import type * as Yaml from "yaml";
@@ -11,6 +11,7 @@ import { parseDurationMs } from "../base/text/go-duration.ts";
 import { ConfigError, type ConfigProblem, type EtcdConfig } from "./config.ts";
 import { INTEGER_RANGES, ValueError } from "./go-values.ts";
 import { successorOf } from "./old-names.ts";
+import { safetySettingMeantBy } from "./safety-settings.ts";
 import {
   DEFAULT_CLIENT_URL,
   DEFAULT_PEER_URL,
@@ -83,9 +84,18 @@ export function parseConfigFile(text: string): ConfigFile {
     }
   }
   const outdatedKeys = readOldKeys(old, values, problems, unknownKeys);
+  problems.push(...unknownKeys.flatMap(misspelledSafetySetting));
   if (problems.length > 0) throw new ConfigError(problems);
   const shortDurations = resolveNanoseconds(values);
   return { config: withEtcdAdvertiseDefaults(toConfig(values)), unknownKeys, outdatedKeys, shortDurations };
+}
+
+function misspelledSafetySetting(key: string): ConfigProblem[] {
+  const setting = safetySettingMeantBy(key);
+  if (setting === undefined) return [];
+  const { file } = settingSpec(setting);
+  const place = typeof file === "object" ? `${file[1]} under ${file[0]}` : `${setting} at the top level`;
+  return [{ setting, message: `unknown key ${JSON.stringify(key)} in the configuration file; write ${place}, or remove the key` }];
 }
 
 /** Reads keys of older etcd versions. If the file has both names, the current one wins. */
@@ -224,6 +234,11 @@ function readValue(
 ): void {
   if (value === null || value === undefined) return; // As in Go: null leaves what was there.
   const spec = settingSpec(name);
+  // YAML 1.1 reads an unquoted `on` or `off` as a boolean.
+  if (spec.kind === "choice" && typeof value === "boolean" && spec.choices.includes(value ? "on" : "off")) {
+    values.set(name, value ? "on" : "off");
+    return;
+  }
   const wrongType = mismatch(name, spec, value);
   if (wrongType !== undefined) {
     problems.push({

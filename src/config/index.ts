@@ -16,9 +16,11 @@ export { parseBoolean, ValueError } from "./go-values.ts";
 export { successorOf } from "./old-names.ts";
 export { type ListenerTlsSettings, openListenerTls } from "./open-tls.ts";
 export { type LogRotation, readLogLevel } from "./rules.ts";
+export { isSafetySetting } from "./safety-settings.ts";
 export {
   environmentVariableOf,
   isSettingName,
+  keyOf,
   parseSetting,
   SECTIONS,
   SETTING_NAMES,

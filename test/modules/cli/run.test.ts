@@ -162,6 +162,23 @@ describe("a configuration file", () => {
   });
 
   it.each([
+    ["--backup-url", ["--backup-url=s3://bucket"], {}],
+    ["ETCD_BACKUP_URL", [], { ETCD_BACKUP_URL: "s3://bucket" }],
+    ["--console", ["--console=off"], {}],
+  ])("rejects %s, which it would drop", async (source, flags, environment) => {
+    const { status, log } = await refused(["--config-file", "c.yml", ...flags], { files: { "c.yml": "console: auto" }, environment });
+    expect([status, log()]).toMatchObject([1, [{ error: expect.stringContaining(`${source} has no effect`) }]]);
+  });
+
+  it("accepts a flag that it repeats, and a tuning flag", async () => {
+    const stage = perform(["--config-file", "c.yml", "--console=off", "--threads=1"], {
+      files: { "c.yml": "console: off" },
+    });
+    await stage.listening;
+    expect(stage.started[0]).toMatchObject({ console: "off" });
+  });
+
+  it.each([
     ["nope.yml", "open nope.yml: no such file or directory"],
     ["c.yml", expect.stringContaining("max-wals")],
   ])("names %s when it is rejected", async (path, error) => {
