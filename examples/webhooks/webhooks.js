@@ -58,7 +58,7 @@ const app = express();
 if (CONSOLE_PASSWORD) app.use("/holdfast", consoleHandler(member, { password: CONSOLE_PASSWORD }));
 
 // Add your own authentication here. After an error, the caller repeats the request with the same
-// ID, which adds nothing while the first job is unfinished.
+// ID, which adds nothing while the first job is unfinished, and fails while it is dead.
 app.put("/customers/:customer/events/:id", express.json(), async (request, response) => {
   const { customer, id } = request.params;
   if (!/^[\w-]{1,64}$/.test(customer) || request.body === undefined) return response.sendStatus(400);

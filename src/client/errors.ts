@@ -21,6 +21,7 @@ export type ClientErrorReason =
   | "lease-lost"
   | "lock-lost"
   | "job-lost"
+  | "job-exists"
   | "wrong-clock"
   | "lock-busy"
   | "election-lost"

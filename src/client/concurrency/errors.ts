@@ -70,6 +70,14 @@ export class QueueFullError extends RpcError {
   }
 }
 
+/** `add` has added nothing, and the job that has the ID will not run in its place. */
+export class JobExistsError extends ClientError {
+  constructor(message: string) {
+    super("job-exists", GrpcCode.AlreadyExists, message);
+    this.name = "JobExistsError";
+  }
+}
+
 /** A schedule has reached a time in this process's future, so some clock is or was wrong. */
 export class ScheduleClockError extends ClientError {
   constructor({ key, reachedMs, nowMs, continues }: { key: string; reachedMs: number; nowMs: number; continues: boolean }) {

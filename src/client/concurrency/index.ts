@@ -34,6 +34,7 @@ export {
   DuplicateError,
   IndexMismatchError,
   IndexNotReadyError,
+  JobExistsError,
   JobLostError,
   LockLostError,
   QueueFullError,

@@ -138,3 +138,40 @@ describe("tryAdd", { timeout: 60_000 }, () => {
     expect(await outcome).toMatchObject({ reason: "canceled" });
   });
 });
+
+describe("add with an ID that is in use", { timeout: 60_000 }, () => {
+  it.each([{}, { key: "k" }, { key: "k", ordered: true }])(
+    "rejects beside a dead job with %j, but not beside a waiting one",
+    async (kind) => {
+      await using etcd = await startTestEtcd();
+      const queue = new WorkQueue(etcd.client, "q", { ...quiet, attempts: 1 });
+      await queue.add("first", { id: "dead", ...kind });
+      const worker = queue.work(() => Promise.reject(new Error("down")));
+      await eventually("the job is dead", async () => (await queue.get("dead"))?.state === "dead");
+      await worker.close();
+      await queue.add("first", { id: "waiting" });
+      // Enough for full batches, which must fit the limit on operations.
+      const others = Array.from({ length: 250 }, (_, n) => `other-${n}`);
+      const calls = ["dead", "waiting", ...others].map((id) => queue.add("second", { id }).catch((error) => error.reason));
+      expect(await Promise.all(calls)).toEqual(["job-exists", "waiting", ...others]);
+      expect([(await queue.get("dead"))?.value, (await queue.get("waiting"))?.value]).toEqual(["first", "first"]);
+      await queue.discard("dead");
+      expect(await queue.add("second", { id: "dead" })).toBe("dead");
+    },
+  );
+
+  it("rejects in the handler of that job, but not elsewhere while the job runs", async () => {
+    await using etcd = await startTestEtcd();
+    const queue = new WorkQueue(etcd.client, "q", quiet);
+    const add = (name: string): Promise<string> => new WorkQueue(etcd.client, name).add("", { id: "a" }).catch((error) => error.reason);
+    await Promise.all([add("q"), add("other")]);
+    const [inside, outside] = [Promise.withResolvers<string[]>(), Promise.withResolvers<void>()];
+    await using _worker = queue.work(async () => {
+      inside.resolve([await add("other"), await add("q")]);
+      await outside.promise;
+    });
+    const outcomes = [...(await inside.promise), await add("q")];
+    outside.resolve();
+    expect(outcomes).toEqual(["a", "job-exists", "a"]);
+  });
+});

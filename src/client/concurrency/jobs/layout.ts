@@ -360,6 +360,10 @@ export class QueueLayout {
     return this.folderOf(key)?.state === "active" || jobRecord<ActiveRecord>(record).from !== undefined;
   }
 
+  isNotDead(id: string): Compare<never, never>[] {
+    return [this.dead, this.deadKeyed, this.deadOrdered].map((folder) => compare.absent(folder + id));
+  }
+
   isAborted(id: string): Compare<never, never> {
     return compare.value(this.due + id, "=", verbatim(ABORT));
   }

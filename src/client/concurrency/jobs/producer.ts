@@ -39,8 +39,8 @@ export interface NewJob {
   readonly bytes: number;
 }
 
-/** "skip": the ID is generated, so it needs no check. */
-export type DuplicateCheck = "skip" | "ignore" | "report";
+/** The jobs with the same ID that are reported. "skip": the ID is generated, so there are none. */
+export type DuplicateCheck = "skip" | "dead" | "any";
 
 interface Addition extends NewJob {
   readonly check: DuplicateCheck;
@@ -67,7 +67,7 @@ export class Producer {
     this.#leases = new ExpiringLeases(client.leases, client.clock);
     this.#batcher = new Batcher({
       share: ({ operation, bytes, check }) =>
-        Math.max((check === "skip" ? operation.do.length : 1) / BATCH_OPS_MAX, bytes / BATCH_BYTES_MAX),
+        Math.max((check === "skip" ? operation.do.length : check === "dead" ? 2 : 1) / BATCH_OPS_MAX, bytes / BATCH_BYTES_MAX),
       send: (additions) => this.#send(additions),
       clock: client.clock,
     });
@@ -90,7 +90,7 @@ export class Producer {
     return { id: this.#layout.idOf(readyKey), operation: this.#layout.add(payload, readyKey, record, isHinted), bytes: payload.length };
   }
 
-  /** Returns false if `check` is "report" and the job was a duplicate. */
+  /** Returns false if the job was a duplicate of a job that `check` reports. */
   add(job: NewJob, check: DuplicateCheck): Promise<boolean> {
     return this.#batcher.submit({ id: job.id, operation: job.operation, bytes: job.bytes, check });
   }
@@ -119,11 +119,14 @@ export class Producer {
     const receipt = `${this.#layout.prefix}added/${this.#name}-${this.#receipts.toString(36)}`;
     const deadline = new Deadline(clock, TIMEOUT_MS, undefined);
     const duplicateKey = (index: number): string => `${receipt}/${index}`;
-    const operationsOf = ({ operation, check }: Addition, index: number, lease: bigint | undefined): readonly Op[] => {
+    const operationsOf = ({ id, operation, check }: Addition, index: number, lease: bigint | undefined): readonly Op[] => {
       if (check === "skip") return operation.do as Op[];
-      return [check === "ignore" ? operation : { ...operation, else: [op.put(duplicateKey(index), EMPTY_BYTES, { lease })] }];
+      const report = op.put(duplicateKey(index), EMPTY_BYTES, { lease });
+      if (check === "any") return [{ ...operation, else: [report] }];
+      // Beside the addition, because nesting it would need a higher limit on operations.
+      return [operation, op.txn({ if: this.#layout.isNotDead(id), else: [report] })];
     };
-    const reports = additions.some(({ check }) => check === "report");
+    const reports = additions.some(({ check }) => check !== "skip");
     // Read in the same request, because the keys expire.
     const readDuplicates = reports ? [op.range(`${receipt}/`, { prefix: true })] : [];
     const outcomes = (results: readonly unknown[]): boolean[] => {

@@ -7,8 +7,7 @@ import { type CallOptions, Deadline } from "../../deadline.ts";
 import { InvalidUseError } from "../../errors.ts";
 import { CALL_NAMES, CALL_OPTIONS, OptionNames, WAIT_NAMES } from "../../option-names.ts";
 import { type Op, op } from "../../txn.ts";
-import { warnOnce } from "../../warning.ts";
-import { QueueFullError } from "../errors.ts";
+import { JobExistsError, QueueFullError } from "../errors.ts";
 import { callback, integer, milliseconds, oneOf, prefixOf } from "../recipe-input.ts";
 import { encodeRecord, type RecordClient } from "../records.ts";
 import { enlist } from "../replacement.ts";
@@ -19,6 +18,7 @@ import { countJobs, type QueueCounts } from "./counts.ts";
 import { type CloseOptions, Dispatcher, type Worker } from "./dispatcher.ts";
 import { type DueOptions, requiredDueTime } from "./due-time.ts";
 import { withStack } from "./error-text.ts";
+import { isInHandlerOf, runAsHandler } from "./handler-context.ts";
 import { decodeId, encodeId, encodeLine, jobInput } from "./job-input.ts";
 import { type DeadRecord, jobRecord, type Origin } from "./job-record.ts";
 import type {
@@ -98,18 +98,20 @@ export class WorkQueue<V = string, K = string> {
   /**
    * Adds a job and returns its ID. The request is retried for 15 s during an outage, and never adds
    * the job twice. A rejected call may still have added it: see `mayHaveHappened`.
+   * If an unfinished job has the ID, that job stands for this one, and nothing is added.
    * @throws QueueFullError if the store is nearly full
+   * @throws JobExistsError if the job with the ID is dead, or the call comes from its handler
    */
   async add(value: ValueInput<V>, options: JobOptions & WaitOptions = {}): Promise<string> {
     ADD_OPTIONS.check("add", options);
-    const { id, delayMs = 0, runAt } = options;
-    if (id !== undefined && (delayMs > 0 || runAt !== undefined) && this.#dispatcher?.holds(encodeId(id)) === true) {
-      const remedy = "to add a successor, call job.finish(queue.addOp(value, { id: job.id }))";
-      warnOnce("HOLDFAST_JOB_EXISTS", `queue ${this.name}: add does nothing while a job with the same ID runs; ${remedy}`);
-    }
+    const { id } = options;
     const job = this.#job(this.#client.encodeValue(value), options);
-    await this.#add(job, id === undefined ? "skip" : "ignore", options);
-    return id ?? job.id;
+    const isOwn = id !== undefined && isInHandlerOf(this.#records, this.#layout.jobs + job.id);
+    if (await this.#add(job, id === undefined ? "skip" : isOwn ? "any" : "dead", options)) return id ?? job.id;
+    const why = isOwn
+      ? "is the one that this handler runs; to add a successor, call job.finish(queue.addOp(value, { id: job.id }))"
+      : "is dead; discard or retry it first";
+    throw new JobExistsError(`queue ${this.name}: nothing was added, because the job with the ID ${JSON.stringify(id)} ${why}`);
   }
 
   /**
@@ -119,14 +121,14 @@ export class WorkQueue<V = string, K = string> {
   async tryAdd(value: ValueInput<V>, options: JobOptions & WaitOptions & { readonly id: string }): Promise<boolean> {
     ADD_OPTIONS.check("tryAdd", options);
     if (options?.id === undefined) throw new InvalidUseError("tryAdd needs the option id; a job without one is never a duplicate");
-    return this.#add(this.#job(this.#client.encodeValue(value), options), "report", options);
+    return this.#add(this.#job(this.#client.encodeValue(value), options), "any", options);
   }
 
   /**
    * Returns an operation that adds a job, for `txn().do()` or `finish()`. The job is then added
    * atomically with other writes. The transaction may have another namespace, if its client and the
    * queue's are derived from one client. In `finish`, the new job may have the ID of the finished
-   * one.
+   * one. It adds nothing if an unfinished or dead job has the ID.
    */
   addOp(value: ValueInput<V>, options: JobOptions = {}): Op<never, never> {
     JOB_OPTIONS.check("addOp", options);
@@ -153,11 +155,13 @@ export class WorkQueue<V = string, K = string> {
         totals: new Totals(this.#records, this.#layout),
         rateLimit: this.#rateLimit,
       });
-    const worker = this.#dispatcher.start({
+    const dispatcher = this.#dispatcher;
+    const worker = dispatcher.start({
       handler: (attempt) => {
         const { id, key, line, record } = attempt.job;
         const value = this.#client.decodeValue(attempt.payload);
-        return handler(attempt.context({ id: decodeId(id), value, ...jobOrigin(line, this.#layout.isOrdered(key), record) }));
+        const job = attempt.context({ id: decodeId(id), value, ...jobOrigin(line, this.#layout.isOrdered(key), record) });
+        return runAsHandler({ client: this.#records, key: this.#layout.jobs + id, isHeld: () => dispatcher.holds(id) }, () => handler(job));
       },
       concurrency,
       timeoutMs,
