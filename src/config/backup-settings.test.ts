@@ -20,6 +20,10 @@ it.each([
   [{ backupUrl: "s3://key:SE/CRET@bucket" }, /^(?!.*CRET@).*must not contain credentials/s],
   [{ backupUrl: "https://key:SECRET1@minio/bucket" }, /^(?!.*SECRET1).*must not contain credentials/s],
   [{ backupRecipient: ["AGE-SECRET-KEY-1ABC"] }, /^(?!.*1ABC).*takes public keys/s],
+  [{ backupUrl: "s3://bucket/app&endpoint=http://minio:9000" }, '"endpoint" is not a parameter here'],
+  [{ backupUrl: "s3://bucket/app?region=r?endpoint=http://minio:9000" }, '"endpoint" is not a parameter here'],
+  [{ backupUrl: "file:///srv/data/backup", dataDir: "/srv/data/" }, "inside the data directory"],
+  [{ backupUrl: "file:///srv/data/", dataDir: "/srv/other/../data" }, "inside the data directory"],
   [{ backupSnapshotInterval: 0 }, "greater than 0"],
 ])("rejects %j", (config, message) => {
   expect(() => resolveConfig(config)).toThrow(message);
@@ -32,4 +36,8 @@ it.each([
   [{ inMemory: true }, "off", 0],
 ] as const)("with %j, a founder's choice is %s, and the last replica uploads for %i ms", (config, restore, flushTimeoutMs) => {
   expect(resolveConfig({ backupUrl: "s3://bucket", ...config }).backup).toMatchObject({ restore, flushTimeoutMs });
+});
+
+it("accepts a backup beside the data directory", () => {
+  expect(resolveConfig({ backupUrl: "file:///srv/data-backup", dataDir: "/srv/data" }).backup).toBeDefined();
 });

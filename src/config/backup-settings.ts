@@ -1,6 +1,7 @@
 /** The settings of the continuous backup (docs/operations/continuous-backup.md). */
 
 import { fileURLToPath } from "node:url";
+import { absolutePath } from "../base/system/paths.ts";
 import { withoutCredentials } from "../base/text/redaction.ts";
 import { ValueError } from "./go-values.ts";
 import type { SettingSpec } from "./settings-table.ts";
@@ -142,6 +143,11 @@ export function resolveBackup(
   }
 }
 
+/** Whether the backup would be lost together with the data directory, which is an absolute path. */
+export function isBackupInside({ address }: BackupConfig, dataDirectory: string): boolean {
+  return address.kind === "file" && `${absolutePath(address.directory)}/`.startsWith(dataDirectory.replace(/\/?$/, "/"));
+}
+
 const S3_PARAMETERS = ["endpoint", "region", "force-path-style"];
 const NO_CREDENTIALS = "the URL must not contain credentials, because it is logged: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
 
@@ -162,6 +168,10 @@ export function parseBucketUrl(text: string): BucketAddress {
 }
 
 function s3Address(text: string, { host, pathname, searchParams }: URL): BucketAddress {
+  // Such a parameter would become part of the prefix or of another value, and have no effect.
+  const misplaced = new RegExp(`[&;?/](${S3_PARAMETERS.join("|")})=`).exec([pathname, ...searchParams.values()].join(" "))?.[1];
+  if (misplaced !== undefined)
+    throw new ValueError(`"${misplaced}" is not a parameter here: write ? before the first one, and & before the others`);
   const unknown = [...searchParams.keys()].find((name) => !S3_PARAMETERS.includes(name));
   if (unknown !== undefined) throw new ValueError(`unknown parameter "${unknown}": an s3 URL takes ${S3_PARAMETERS.join(", ")}`);
   const [endpoint, region, pathStyle] = S3_PARAMETERS.map((name) => searchParams.get(name) ?? undefined);

@@ -30,7 +30,7 @@ import {
   toListenUrl,
 } from "./addresses.ts";
 import { resolveAutopilot } from "./autopilot-rules.ts";
-import { type BackupConfig, resolveBackup } from "./backup-settings.ts";
+import { type BackupConfig, isBackupInside, resolveBackup } from "./backup-settings.ts";
 import { ConfigError, type ConfigProblem } from "./config-error.ts";
 import type { Discovery } from "./discovery.ts";
 import { type FeatureGates, resolveFeatureGates } from "./feature-gates.ts";
@@ -303,13 +303,15 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   }
   const dataDirectoryName = values["data-dir"] === "" ? `${values.name}.etcd` : values["data-dir"];
   if (values["data-dir"] === "" && !inMemory) warn("'data-dir' was empty; using default", { "data-dir": dataDirectoryName });
+  const dataDirectory = absolutePath(workingDirectory, dataDirectoryName);
+  if (backup !== undefined && !inMemory && isBackupInside(backup, dataDirectory))
+    problem("backup-url", `--backup-url is inside the data directory ${dataDirectory}, and would be lost with it; put it on another disk`);
   noteSettings(values, given, notices);
   const memory = memoryBudget(values["memory-limit-bytes"] || memoryBytes());
 
   const all = [...problems, ...(options.problems ?? [])];
   if (all.length > 0) throw new ConfigError(all.map((one) => ({ ...one, message: withoutCredentials(one.message) })));
 
-  const dataDirectory = absolutePath(workingDirectory, dataDirectoryName);
   // Do not block the embedding program's event loop by default.
   const walInlineSyncMs = isGiven("wal-inline-sync-duration") ? values["wal-inline-sync-duration"] : 0;
   const consoleMode = isGiven("console") ? values.console : "off";
