@@ -44,6 +44,12 @@ it("renders the same objects each time with existing secrets", () => {
   expect(ofKind(objects, "Secret")).toEqual([]);
 });
 
+it("without autoRestore, leaves the restore setting unset, so that a new cluster waits beside a backup", () => {
+  const podWith = (autoRestore: boolean): string => JSON.stringify(podOf(render({ backup: { url: "s3://bucket", autoRestore } })));
+  expect(podWith(true)).toContain('{"name":"ETCD_BACKUP_RESTORE","value":"auto"}');
+  expect(podWith(false)).not.toContain("ETCD_BACKUP_RESTORE");
+});
+
 it.each(['{{ fail "x" }}: #\n---\n"ü\\', "$(POD_NAME)$$", "0123", "no"])("keeps %j as text", (text) => {
   const objects = render({
     auth: { rootPassword: text },

@@ -99,8 +99,10 @@ spec:
             {{- if .Values.backup.url }}
             - name: ETCD_BACKUP_URL
               value: {{ include "holdfast.literal" .Values.backup.url }}
+            {{- if .Values.backup.autoRestore }}
             - name: ETCD_BACKUP_RESTORE
-              value: {{ ternary "auto" "off" .Values.backup.autoRestore | quote }}
+              value: auto
+            {{- end }}
             {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
