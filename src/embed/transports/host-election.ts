@@ -15,7 +15,7 @@ import type { Logger } from "../../base/logger.ts";
 import { ConfigError } from "../../config/config.ts";
 import type { HostDirectory } from "./host-directory.ts";
 import type { HostFacts } from "./host-file.ts";
-import { type HostOptions, hasPeers, notInEffect, outranks } from "./host-options.ts";
+import { dutiesBeyond, type HostOptions, hasPeers, notInEffect, outranks } from "./host-options.ts";
 
 /** How long a process with fewer options leaves a free lock to the others. */
 const HEAD_START_MS = 1000;
@@ -96,6 +96,8 @@ export class HostElection {
       this.#served = host.instance;
       this.#abstainsUntilMs = undefined;
     }
+    // Only at the start, because a later change of the host must not end a running process.
+    if (this.#host === undefined) this.#checkProtection(host.pid, host.options);
     this.#host = host;
     if (host.handsOver === true && outranks(options, host.options)) {
       if (!outranks(directory.request ?? {}, host.options)) directory.setRequest(options);
@@ -108,6 +110,17 @@ export class HostElection {
       `process ${host.pid} hosts the member of ${dataDirectory} with other options. ${advice}`,
     );
     return true;
+  }
+
+  /** A process must not write without its backup or its peers because the member cannot move to it. */
+  #checkProtection(pid: number, host: HostOptions): void {
+    const { options, dataDirectory } = this.#options;
+    const missing =
+      "backupUrl" in options && !("backupUrl" in host) ? "backupUrl" : hasPeers(options) && !hasPeers(host) ? "peers or dns" : "";
+    const dropped = dutiesBeyond(host, options);
+    if (missing === "" || dropped.length === 0) return;
+    const finding = `process ${pid} hosts ${dataDirectory} without ${missing}, and this process cannot take over without its ${dropped.join(", ")}`;
+    throw new ConfigError([{ setting: "dataDir", message: `${finding}; give both the same options, or stop that process first` }]);
   }
 
   #warn(names: readonly string[], why: string): void {

@@ -47,14 +47,15 @@ export function notInEffect(wanted: HostOptions, actual: HostOptions): string[] 
     .sort();
 }
 
+/** The duties of `options` that `other` lacks, or has with another value, such as another port. */
+export function dutiesBeyond(options: HostOptions, other: HostOptions): string[] {
+  return notInEffect(options, other).filter((name) => DUTIES.includes(name));
+}
+
 /**
- * Whether a process with `options` should host in place of one with `other`. Peers count first,
- * then the backup, and then it must add a duty and drop none. This is a strict order, so the member
- * never moves back and forth.
+ * Whether a process with `options` should host in place of one with `other`: it adds a duty and
+ * drops none. This is a strict order, so the member never moves back and forth.
  */
 export function outranks(options: HostOptions, other: HostOptions): boolean {
-  if (hasPeers(options) !== hasPeers(other)) return hasPeers(options);
-  if ("backupUrl" in options !== "backupUrl" in other) return "backupUrl" in options;
-  const adds = (one: HostOptions, to: HostOptions): boolean => DUTIES.some((name) => name in one && !(name in to));
-  return adds(options, other) && !adds(other, options);
+  return dutiesBeyond(options, other).length > 0 && dutiesBeyond(other, options).length === 0;
 }

@@ -80,6 +80,14 @@ it("processes that each have what the other lacks keep their host, and warn of e
   await second.replica.close();
 });
 
+it.each(["no", "another"])("a process with a backup and %s port does not take the member from a host with a port", async (port) => {
+  const deployment = await Deployment.create();
+  const app = await joined(deployment, portOf(deployment));
+  const script = joined(deployment, { ...backupOf(deployment), ...(port === "another" && portOf(deployment, 1)) });
+  await expect(script).rejects.toThrow("without backupUrl, and this process cannot take over without its listenClientUrls");
+  expect([app.replica.isHost, (await fetch(`http://${deployment.address(0)}/health`)).ok]).toEqual([true, true]);
+});
+
 it("a script that takes over names the options that are now off", async () => {
   const deployment = await Deployment.create();
   const app = await joined(deployment, { ...backupOf(deployment), maxTxnOps: 500 });
