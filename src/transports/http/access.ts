@@ -87,7 +87,7 @@ export class AccessControl {
     if (route !== "console" && !isSameOrigin(req, host)) return { status: 403, text: foreignOriginText(origin) };
     const name = withoutPort(host);
     const isUnknown = this.#options.hostWhitelist.length === 0 && !isTls(req.socket) && mayBeRebound(req, name);
-    return isUnknown ? { status: 421, text: unknownHostText(name) } : undefined;
+    return isUnknown ? { status: 421, text: reboundHostText(name, origin) } : undefined;
   }
 
   #etcdRejection(req: IncomingMessage, route: Route, host: string): Rejection | undefined {
@@ -123,6 +123,12 @@ export function withoutPort(host: string): string {
 
 function foreignOriginText(origin: string): string {
   return `holdfast: pages of the origin ${JSON.stringify(origin)} may not use this member. Add it to --cors, or enable authentication.`;
+}
+
+/** etcd's advice, a list of host names, would also apply to probes and to local clients. */
+function reboundHostText(host: string, origin: string): string {
+  const finding = `a page has called this member under the name ${JSON.stringify(host)}, which could be DNS rebinding`;
+  return `holdfast: ${finding}. If the page is yours, such as behind a reverse proxy, add ${JSON.stringify(origin)} to --cors.`;
 }
 
 function unknownHostText(host: string): string {

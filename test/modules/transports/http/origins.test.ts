@@ -41,3 +41,12 @@ describe.each([false, true])("with a client thread: %s", (relayed) => {
     expect(opened).toBe(status === 200 ? "open" : `Unexpected server response: ${status}`);
   });
 });
+
+test("the rejection of a proxy's page advises a flag that keeps local clients working", async () => {
+  const page = { path: "/v3/kv/range", headers: REBOUND, body: "{}" };
+  await using strict = await testApp({ cors: [], hostWhitelist: [] });
+  const [, origin = ""] = /add "(.*)" to --cors/.exec((await ask(strict.port, page)).text) ?? [];
+  expect(origin).toBe(REBOUND.origin);
+  await using advised = await testApp({ ...cors(origin), hostWhitelist: [] });
+  for (const headers of [REBOUND, {}]) expect((await ask(advised.port, { ...page, headers })).status).toBe(200);
+});
