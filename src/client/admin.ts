@@ -3,11 +3,12 @@
 import * as api from "../api/index.ts";
 import { concatBytes, utf8Bytes } from "../base/bytes/bytes.ts";
 import { LIMITS_FOLDER, type PrefixLimit } from "../base/prefix-limit.ts";
-import { requireSelectionOfFolder, SELECTION_NAMES } from "./call-options.ts";
+import { SELECTION_NAMES } from "./call-options.ts";
 import { isBytes, type KeyRange, type KeySelection } from "./coding.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 import { describe, type MemberInput, memberIds, stringifiableCopy } from "./ids.ts";
+import { mayBeFolder, requireSelection } from "./missing-selection.ts";
 import { CALL_NAMES, choice, FLAG, OptionNames, type Values } from "./option-names.ts";
 import { type UsageReport, usageReportOf } from "./prefix-usage.ts";
 import type { Caller } from "./retrying-caller.ts";
@@ -303,7 +304,8 @@ export class AuthClient {
     permission: (KeyChoice & { readonly type: PermissionName }) | api.Permission,
     options?: CallOptions,
   ): Promise<void> {
-    if (!("permType" in permission)) requireSelectionOfFolder("grantPermission", permission.key, permission);
+    if (!("permType" in permission) && mayBeFolder(permission.key, permission))
+      requireSelection("grantPermission", permission.key, permission);
     const permType = "permType" in permission ? permission.permType : api.PermissionType[permission.type];
     const perm = api.Permission.create({ permType, ...this.#rangeOf("grantPermission", permission) });
     await this.#unary(api.AuthService.roleGrantPermission, { name: role, perm }, options, "write");

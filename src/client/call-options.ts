@@ -3,7 +3,6 @@ import type { CodecOption } from "./codec.ts";
 import type { KeySelection } from "./coding.ts";
 import type { CursorOptions } from "./cursor-page.ts";
 import type { CallOptions } from "./deadline.ts";
-import { InvalidUseError } from "./errors.ts";
 import { CALL_NAMES, choice, FLAG, OptionNames } from "./option-names.ts";
 import type { PageOptions } from "./pages.ts";
 import type { DeleteOptions, GetOptions, PutOptions, RangeOptions } from "./requests.ts";
@@ -62,15 +61,3 @@ export const TXN_OPTIONS = {
   delete: new OptionNames<InTxn<DeleteOptions>>({ ...DELETE, codec: true }),
   txn: new OptionNames<Record<"if" | "do" | "else", unknown>>({ if: true, do: true, else: true }),
 } as const;
-
-/** Without a selection, a call addresses one key. `prefix: false` says that this is intended. */
-export function requireSelection(call: string, key: unknown, options: KeySelection<unknown> | undefined): void {
-  if (options?.prefix !== undefined || options?.end !== undefined || options?.fromKey !== undefined) return;
-  const remedy = "pass { prefix: true } for the keys that begin with it, or { prefix: false } for that one key";
-  throw new InvalidUseError(`${call} would select only the key${typeof key === "string" ? ` ${JSON.stringify(key)}` : ""}; ${remedy}`);
-}
-
-/** For the calls that are also used on single keys, which rarely end with a slash. */
-export function requireSelectionOfFolder(call: string, key: unknown, options: KeySelection<unknown> | undefined): void {
-  if (typeof key === "string" && key.endsWith("/")) requireSelection(call, key, options);
-}

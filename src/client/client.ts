@@ -3,7 +3,7 @@
 import * as api from "../api/index.ts";
 import type { Clock } from "../base/clock.ts";
 import { AuthClient, ClusterClient, MaintenanceClient, type MemberCallOptions } from "./admin.ts";
-import { KV_OPTIONS, requireSelection, requireSelectionOfFolder } from "./call-options.ts";
+import { KV_OPTIONS } from "./call-options.ts";
 import { rethrowWithCallerStack } from "./caller-stack.ts";
 import { portableClock } from "./clock.ts";
 import { bytes, type Codec, utf8 } from "./codec.ts";
@@ -15,6 +15,7 @@ import { Endpoints } from "./endpoints.ts";
 import { type DeletedPair, deletedBelow, historyOf } from "./history.ts";
 import { type Lease, LeaseClient, type LeaseOptions } from "./lease.ts";
 import { readMany } from "./many-keys.ts";
+import { mayBeFolder, rejectFolder, requireSelection } from "./missing-selection.ts";
 import { CALL_OPTIONS } from "./option-names.ts";
 import { type PageOptions, pages } from "./pages.ts";
 import {
@@ -208,23 +209,23 @@ export class EtcdClient<V = string, K = string> {
   /** Reads a range at a single revision. For more than a few thousand keys, use {@link pages}. */
   async range(key: KeyInput<K>, options?: RangeOptions<K>): Promise<RangeResult<V, K>> {
     KV_OPTIONS.range.check("range", options);
-    requireSelectionOfFolder("range", key, options);
+    if (mayBeFolder(key, options)) requireSelection("range", key, options);
     const request = rangeRequest(this.#coding, key, options);
     return rangeResult(this.#coding, await this.#caller.unary(api.KvService.range, request, options, "read"));
   }
 
-  /** Like {@link range}, but does not transfer values. */
+  /** Like {@link range}, but does not transfer values. It needs `prefix`, `end` or `fromKey`. */
   async keys(key: KeyInput<K>, options?: RangeOptions<K>): Promise<KeysResult<K>> {
     KV_OPTIONS.range.check("keys", options);
-    requireSelectionOfFolder("keys", key, options);
+    requireSelection("keys", key, options);
     const request = { ...rangeRequest(this.#coding, key, options), keysOnly: true };
     return keysResult(this.#coding, await this.#caller.unary(api.KvService.range, request, options, "read"));
   }
 
-  /** Counts the keys in a range. */
+  /** Counts the keys in a range. It needs `prefix`, `end` or `fromKey`. */
   async count(key: KeyInput<K>, options?: RangeOptions<K>): Promise<number> {
     KV_OPTIONS.range.check("count", options);
-    requireSelectionOfFolder("count", key, options);
+    requireSelection("count", key, options);
     const request = rangeRequest(this.#coding, key, { ...options, countOnly: true });
     return (await this.#caller.unary(api.KvService.range, request, options, "read")).count;
   }
@@ -310,9 +311,10 @@ export class EtcdClient<V = string, K = string> {
 
   async delete(key: KeyInput<K>, options?: DeleteOptions<K>): Promise<DeleteResult<V, K>> {
     KV_OPTIONS.delete.check("delete", options);
-    requireSelectionOfFolder("delete", key, options);
     const request = deleteRequest(this.#coding, key, options);
-    return deleteResult(this.#coding, await this.#caller.unary(api.KvService.deleteRange, request, options, "write"));
+    const response = await this.#caller.unary(api.KvService.deleteRange, request, options, "write");
+    if (response.deleted === 0 && mayBeFolder(key, options)) await rejectFolder("delete", this.#coding, this.#caller, key, options);
+    return deleteResult(this.#coding, response);
   }
 
   /**
@@ -354,7 +356,6 @@ export class EtcdClient<V = string, K = string> {
   /** Watches a key or range for changes, starting now or at a given revision. */
   watch(key: KeyInput<K>, options?: WatchOptions<K>): Watcher<V, K> {
     KV_OPTIONS.watch.check("watch", options);
-    requireSelectionOfFolder("watch", key, options);
     return new Watcher(this.#shared.hub, this.#coding, key, options);
   }
 

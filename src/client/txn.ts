@@ -9,13 +9,14 @@
 
 import * as api from "../api/index.ts";
 import { equalBytes, utf8Text } from "../base/bytes/bytes.ts";
-import { KV_OPTIONS, requireSelectionOfFolder, TXN_OPTIONS } from "./call-options.ts";
+import { KV_OPTIONS, TXN_OPTIONS } from "./call-options.ts";
 import type { CodecOption } from "./codec.ts";
 import type { Coding, KeyInput, KeySelection, KeyValue, ValueInput } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
 import { duplicateKeyOf } from "./duplicate-key.ts";
 import { BadAnswerError, InvalidUseError } from "./errors.ts";
 import { type LeaseInput, leaseId } from "./ids.ts";
+import { mayBeFolder, rejectFolder, requireSelection } from "./missing-selection.ts";
 import { CALL_OPTIONS, checkValue, choice } from "./option-names.ts";
 import {
   type DeleteOptions,
@@ -178,7 +179,7 @@ function rangeOp<K>(key: KeyInput<K>, options?: RangeOp<K>["options"]): RangeOp<
 function rangeOp(key: unknown, options: RangeOp["options"] = {}): RangeOp {
   TXN_OPTIONS.range.check("op.range", options);
   KV_OPTIONS.sort.check("sort", options.sort);
-  requireSelectionOfFolder("op.range", key, options);
+  if (mayBeFolder(key, options)) requireSelection("op.range", key, options);
   return { op: "range", key, options };
 }
 
@@ -201,7 +202,6 @@ function deleteOp<T, K>(key: KeyInput<K>, options: DeleteOp<K>["options"] & Code
 function deleteOp<K>(key: KeyInput<K>, options?: DeleteOp<K>["options"]): DeleteOp<OwnKey<K>>;
 function deleteOp(key: unknown, options?: DeleteOp["options"]): DeleteOp {
   TXN_OPTIONS.delete.check("op.delete", options);
-  requireSelectionOfFolder("op.delete", key, options);
   return { op: "delete", key, options };
 }
 
@@ -347,7 +347,7 @@ export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter:
       return run(conditions, ...shorter, options);
     }
   };
-  return (conditions, success, failure, options) => {
+  const runWithTtls: TxnRunner<V, K> = (conditions, success, failure, options) => {
     const ttls = ttlsIn(failure, ttlsIn(success, []));
     if (ttls.length === 0) return run(conditions, success, failure, options);
     return ttlWriter.write(
@@ -356,6 +356,24 @@ export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter:
       (leaseFor, call) => run(conditions, withLeases(success, leaseFor), withLeases(failure, leaseFor), call),
     );
   };
+  return (conditions, success, failure, options) => {
+    const doubtful = folderDeletesIn(failure, coding, folderDeletesIn(success, coding, []));
+    if (doubtful.length === 0) return runWithTtls(conditions, success, failure, options);
+    // Before the commit, because a rejected transaction must have no effect.
+    const checks = doubtful.map(([own, key]) => rejectFolder("op.delete", own, caller, key, options));
+    return Promise.all(checks).then(() => runWithTtls(conditions, success, failure, options));
+  };
+}
+
+/** Appends the keys of the deletes that may lack a `prefix` option to `found`. */
+function folderDeletesIn<V, K>(ops: readonly Op<V, K>[], coding: Coding<V, K>, found: [Coding<V, K>, string][]): [Coding<V, K>, string][] {
+  for (const one of ops) {
+    if (one.op === "delete" && mayBeFolder(one.key, one.options)) found.push([coding, one.key]);
+    if (one.op !== "txn") continue;
+    folderDeletesIn(one.do as Op<V, K>[], codingOf(one, coding), found);
+    folderDeletesIn(one.else as Op<V, K>[], codingOf(one, coding), found);
+  }
+  return found;
 }
 
 /** Moves the optional operations to `dropped`. */

@@ -5,6 +5,7 @@ import { EtcdError } from "../base/errors.ts";
 import type { Coding, KeyInput, KeySelection, KeyValue } from "./coding.ts";
 import { BadAnswerError } from "./errors.ts";
 import { keptRange } from "./kept-range.ts";
+import { mayBeFolder, rejectFolder } from "./missing-selection.ts";
 import { type RawBatch, RawWatch } from "./raw-watch.ts";
 import { counter } from "./requests.ts";
 import type { WatchHub } from "./watch-hub.ts";
@@ -107,8 +108,23 @@ export class Watcher<V = string, K = string> implements AsyncIterableIterator<Wa
       bufferedEventsMax: options.bufferedEventsMax,
       signal: options.signal,
     });
-    this.ready = this.#raw.ready;
-    if (this.position === 0) hub.caller.startingWatches?.add(range, this.ready, hub.silenceMs);
+    if (this.position === 0) hub.caller.startingWatches?.add(range, this.#raw.ready, hub.silenceMs);
+    this.ready = mayBeFolder(key, options) ? this.#readyUnlessFolder(hub, key) : this.#raw.ready;
+    // Awaiting `ready` is optional. `next` also reports the error.
+    this.ready.catch(() => undefined);
+  }
+
+  async #readyUnlessFolder(hub: WatchHub, key: string): Promise<number> {
+    const revision = await this.#raw.ready;
+    try {
+      await rejectFolder("watch", this.#coding, hub.caller, key, undefined);
+    } catch (error) {
+      // A watch survives outages, so a failed read must not end it.
+      if (!EtcdError.is(error) || error.reason !== "invalid-use") return revision;
+      this.#raw.finish(error);
+      throw error;
+    }
+    return revision;
   }
 
   /** The revision of the next event expected from the server; 0 before the watch has started. */

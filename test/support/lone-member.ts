@@ -42,7 +42,7 @@ export async function run(options: LoneOptions): Promise<LoneMember> {
   await using client = connect(member.url, options.login);
   await eventually(`${member.url} serves`, async () => {
     if (member.process.ending !== undefined) return true;
-    return client.count("x", { timeoutMs: 2000 }).then(
+    return client.count("x", { prefix: false, timeoutMs: 2000 }).then(
       () => true,
       () => false,
     );

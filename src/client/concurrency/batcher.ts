@@ -6,7 +6,13 @@ import { nextIteration } from "../clock.ts";
 import { isOutage } from "./outages.ts";
 
 /** Errors that reject a request as a whole, before anything is applied. Smaller ones may pass. */
-const REASONS_TO_SPLIT: ReadonlySet<string> = new Set(["too-many-ops", "duplicate-key", "request-too-large", "message-too-large"]);
+const REASONS_TO_SPLIT: ReadonlySet<string> = new Set([
+  "too-many-ops",
+  "duplicate-key",
+  "request-too-large",
+  "message-too-large",
+  "invalid-use",
+]);
 
 export interface BatcherOptions<Item, Result> {
   /** Returns one result for each item. */

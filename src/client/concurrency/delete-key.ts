@@ -1,6 +1,6 @@
 import { type DeleteOp, op } from "../txn.ts";
 
-/** Deletes exactly one key. A recipe's key may end in a slash, which `op.delete` alone rejects. */
+/** Deletes exactly one key. A recipe's key may end in a slash, which `op.delete` alone would check. */
 export function deleteKey(key: string): DeleteOp<string> {
   return op.delete(key, { prefix: false });
 }

@@ -5,6 +5,7 @@ import { Barrier, Queue, RateLimiter, stm, WorkQueue } from "../../../src/client
 import { type EtcdClient, EtcdError, InvalidCursorError, json, op, type Page, utf8 } from "../../../src/client/index.ts";
 import { faultRun, startTestEtcd, type TestEtcd } from "../../../src/testing/index.ts";
 import { seeds } from "../../support/amounts.ts";
+import { eventually } from "../../support/waiting.ts";
 import { failureOf, faultyClient, WAYS } from "./support.ts";
 
 let etcd: TestEtcd;
@@ -221,12 +222,50 @@ test("arguments of the wrong type are rejected", async () => {
 });
 
 test("a range call that lacks the prefix option is rejected", async () => {
-  const { client } = etcd;
+  const client = etcd.client.namespace("lacks/");
+  await fill(client, ["a/1"]);
   const lacksPrefix = { reason: "invalid-use", message: expect.stringContaining("pass { prefix: true }") };
-  for (const method of ["range", "keys", "count", "delete"] as const) await expect(client[method]("a/")).rejects.toMatchObject(lacksPrefix);
+  for (const method of ["range", "delete"] as const) await expect(client[method]("a/")).rejects.toMatchObject(lacksPrefix);
+  for (const method of ["keys", "count"] as const) await expect(client[method]("user:")).rejects.toMatchObject(lacksPrefix);
   for (const method of ["pages", "entries"] as const) await expect(client[method]("a").next()).rejects.toMatchObject(lacksPrefix);
-  for (const call of [() => client.watch("a/"), () => op.range("a/"), () => op.delete("a/")])
-    expect(call).toThrow(expect.objectContaining(lacksPrefix));
+  expect(() => op.range("a/")).toThrow(expect.objectContaining(lacksPrefix));
+  await expect(client.watch("a/").ready).rejects.toMatchObject(lacksPrefix);
+  await expect(client.watch("a/").next()).rejects.toMatchObject(lacksPrefix);
+  const txn = client.txn().do(op.put("b", ""), op.txn({ do: [op.delete("a/")] }));
+  await expect(txn.commit()).rejects.toMatchObject(lacksPrefix);
+  expect(keysOf(await client.page(""))).toBe("a/1");
+});
+
+test("delete and watch accept a key that ends in a slash if it is stored, or has no keys below it", async () => {
+  const client = etcd.client.namespace("tokens/");
+  await fill(client, ["a/", "a/1", "b/", "b/1"]);
+  await using stored = client.watch("a/");
+  await using absent = client.watch("c/");
+  await Promise.all([stored.ready, absent.ready]);
+  expect([(await client.delete("a/")).deleted, (await client.delete("c/")).deleted]).toEqual([1, 0]);
+  expect((await client.txn().do(op.delete("b/"), op.delete("c/")).commit()).results).toMatchObject([{ deleted: 1 }, { deleted: 0 }]);
+  expect((await stored.next()).value?.events).toMatchObject([{ type: "delete", key: "a/" }]);
+  expect(keysOf(await client.page(""))).toBe("a/1 b/1");
+});
+
+test("a job whose finish deletes a folder without the prefix option fails alone", async () => {
+  const client = etcd.client.namespace("finish/");
+  await fill(client, ["folder/1", "token/"]);
+  const queue = new WorkQueue(client, "q", { attempts: 1, onError: () => undefined });
+  for (const id of ["folder/", "token/"]) await queue.add("", { id });
+  const both = Promise.withResolvers<void>();
+  let started = 0;
+  await using _worker = queue.work(
+    async ({ id, finish }) => {
+      if (++started === 2) both.resolve();
+      await both.promise;
+      await finish(op.delete(id));
+    },
+    { concurrency: 2 },
+  );
+  await eventually("one job is dead, and the other done", async () => (await queue.counts()).dead === 1 && !(await queue.get("token/")));
+  expect(await queue.deadLetters()).toMatchObject([{ id: "folder/", error: expect.stringContaining("prefix: true") }]);
+  expect(await client.get("token/")).toBeUndefined();
 });
 
 test("a key that ends in a slash can be selected alone, also by recipes", async () => {

@@ -28,7 +28,7 @@ describe("results", { timeout: 90_000 }, () => {
     const { cluster, maintenance } = client;
     const results = await Promise.all([
       client.range("k"),
-      client.keys("k"),
+      client.keys("k", { prefix: false }),
       client
         .txn()
         .do(op.get("k"), op.txn({ do: [op.delete("missing")] }))

@@ -47,7 +47,7 @@ test.each([
   }
   await etcd.client.put("attached", "", { lease: leases[before] as bigint });
   await etcd.advance(1000);
-  expect(await etcd.client.count("attached")).toBe(1);
+  expect(await etcd.client.count("attached", { prefix: false })).toBe(1);
 });
 
 test("rapid rewrites with a short TTL leave few leases for each key, and every lease that has a key", async () => {

@@ -53,6 +53,14 @@ export const EXCEPTIONS: readonly Exception[] = [
     ],
   },
   {
+    reason: "The changelog lists it: `count` and `keys` need a selection.",
+    failures: [
+      "modules/client/counterparts.test.ts: keys would select only the key",
+      "modules/client/ttl-leases.test.ts: count would select only the key",
+      "packaging/nest.test.ts: count would select only the key",
+    ],
+  },
+  {
     reason: "The message for an unknown option of `createClient` is now that of all other calls.",
     failures: ["modules/client/causes.test.ts: unknown client option"],
   },

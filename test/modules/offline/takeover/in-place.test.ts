@@ -35,7 +35,10 @@ async function enableUsers(url: string): Promise<void> {
 async function start(cluster: ProcessCluster, member: Member): Promise<void> {
   const process = cluster.launch(member);
   await using client = connect(member.spec.clientUrl, ROOT_USER);
-  await eventually(`${member.name} serves`, () => process.ending !== undefined || client.count("x", { timeoutMs: 2000 }).then(() => true));
+  await eventually(
+    `${member.name} serves`,
+    () => process.ending !== undefined || client.count("x", { prefix: false, timeoutMs: 2000 }).then(() => true),
+  );
   if (process.ending !== undefined) throw new Error(`${member.name} ended: ${process.output().slice(-3000)}`);
 }
 

@@ -73,7 +73,7 @@ it("keeps running under fake timers", async () => {
 });
 
 it("simulates faults", async () => {
-  const { value } = await faultRun({ seed: 1, durationMs: 500, body: (run) => run.client().count("a") });
+  const { value } = await faultRun({ seed: 1, durationMs: 500, body: (run) => run.client().count("a", { prefix: true }) });
   expect(value).toBe(0);
 });
 
