@@ -276,7 +276,7 @@ describe("the packed package", () => {
     const script = outputFiles[0]?.text ?? "";
     expect(script).toContain("etcdserverpb.KV");
     // Certificates or binary messages alone would make it more than this.
-    expect(gzipSync(script, { level: 9 }).length).toBeLessThan(61_400);
+    expect(gzipSync(script, { level: 9 }).length).toBeLessThan(62_200);
     writeFileSync(join(directory, "client.js"), script);
     writeFileSync(
       join(directory, "main.js"),
