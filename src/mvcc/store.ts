@@ -512,7 +512,8 @@ export class MvccStore {
 
   /**
    * The size of {@link retainedDeletions}, which later writes do not reset. The next compaction
-   * removes them. It is 0 if a write came first, because a compaction can then remove them at any time.
+   * removes them. It is 0 if a write came before the first call, also since a restart. A compaction
+   * can then remove them at any time.
    */
   get retainedBytes(): number {
     if (this.#retained.compacted === this.#compactRevision) return this.#retained.bytes;

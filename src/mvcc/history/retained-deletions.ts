@@ -4,14 +4,12 @@
  */
 
 import type { TreeIndex } from "../key-index/tree-index.ts";
-import { TOMBSTONE_KEY_BYTES } from "../rows/revision.ts";
-import { tombstoneBytes } from "../rows/row.ts";
-import { rowBytes } from "../usage/row-bytes.ts";
+import { deletionRowBytes } from "../usage/row-bytes.ts";
 
 export interface RetainedDeletions {
   readonly keys: number;
   readonly keyBytes: number;
-  /** About their part of the store's size in use. */
+  /** Their part of `bytesInUse`. Never more, and less than 2 % too low if keys are long. */
   readonly bytes: number;
 }
 
@@ -22,5 +20,5 @@ export function measureDeletions(index: TreeIndex): RetainedDeletions {
   const keys = index.size - index.live;
   if (keys === 0) return NO_DELETIONS;
   const keyBytes = index.keyBytes - index.liveKeyBytes;
-  return { keys, keyBytes, bytes: keys * rowBytes(TOMBSTONE_KEY_BYTES, tombstoneBytes({ length: Math.ceil(keyBytes / keys) })) };
+  return { keys, keyBytes, bytes: keys * deletionRowBytes(0) + keyBytes };
 }

@@ -311,8 +311,8 @@ export class State {
   }
 
   /**
-   * The logical size, which the quota limits. Unlike the size on disk, it is equal on all members
-   * that have finished the same compactions. See `space/held-history.ts` for `compactedBytes`.
+   * The logical size, which the quota limits. Members that have finished the same compactions differ
+   * only in `retainedBytes`. See `space/held-history.ts` for `compactedBytes`.
    */
   get sizeInUse(): number {
     return BASE_SIZE_BYTES + this.store.bytesInUse - this.store.compactedBytes - this.store.retainedBytes;

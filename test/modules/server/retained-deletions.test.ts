@@ -135,3 +135,13 @@ test("deleted keys that a compaction has kept take no quota, also after further 
   await compact();
   expect(store().bytesInUse).toBeLessThan(PERCENT);
 });
+
+test("an emptied store has the size of a new one", async () => {
+  await start();
+  const { dbSize } = await server.client.maintenance.status();
+  // The mean length of the keys is no integer.
+  await addShortKeys();
+  await server.client.delete("short/", { prefix: true });
+  await compact();
+  expect((await server.client.maintenance.status()).dbSize).toBe(dbSize);
+});
