@@ -14,9 +14,6 @@ import { Limit } from "./limit.ts";
 
 export const LIMITS_RANGE: readonly [KeyString, KeyString] = [LIMITS_FOLDER as KeyString, endOfPrefix(LIMITS_FOLDER as KeyString)];
 
-/** With more unread limits, every write waits instead of searching them. */
-const SEARCHED_MAX = 256;
-
 type LimitsParts = Parts<"shutdown" | "installer">;
 
 /** The work that is left for one store. A snapshot from the leader replaces both. */
@@ -26,6 +23,8 @@ interface Followed {
   isListed: boolean;
   /** The prefixes whose limit has changed, each with the number of its changes. */
   readonly unread: Map<KeyString, number>;
+  /** Includes the lengths of those prefixes, so that a write need not compare its key with each. */
+  readonly unreadLengths: Set<number>;
   isWorking: boolean;
 }
 
@@ -62,8 +61,8 @@ export class PrefixLimits {
 
   /** False while a limit of the key has changed and is not read yet. */
   isKnownFor(key: KeyString): boolean {
-    const { isListed, unread } = this.#followed;
-    return isListed && (unread.size === 0 || (unread.size <= SEARCHED_MAX && !unread.keys().some((prefix) => key.startsWith(prefix))));
+    const { isListed, unread, unreadLengths } = this.#followed;
+    return isListed && (unread.size === 0 || !unreadLengths.values().some((length) => unread.has(key.slice(0, length) as KeyString)));
   }
 
   /** The limit of the key's longest limited prefix. */
@@ -85,13 +84,12 @@ export class PrefixLimits {
   }
 
   #follow(store: MvccStore): Followed {
-    const unread = new Map(this.#limits.keys().map((prefix) => [prefix, 0]));
+    const isListed = store.countNow(...LIMITS_RANGE) === 0;
+    const followed: Followed = { store, isListed, unread: new Map(), unreadLengths: new Set(), isWorking: false };
+    for (const prefix of this.#limits.keys()) markUnread(followed, prefix);
     this.#byMeter = new Map();
-    store.meters.observe(LIMITS_RANGE[0], (key) => {
-      const prefix = key.slice(LIMITS_FOLDER.length) as KeyString;
-      unread.set(prefix, (unread.get(prefix) ?? 0) + 1);
-    });
-    return { store, isListed: store.countNow(...LIMITS_RANGE) === 0, unread, isWorking: false };
+    store.meters.observe(LIMITS_RANGE[0], (key) => markUnread(followed, key.slice(LIMITS_FOLDER.length) as KeyString));
+    return followed;
   }
 
   async #work(state: State, followed: Followed): Promise<void> {
@@ -127,7 +125,7 @@ export class PrefixLimits {
   async #list(followed: Followed, signal: CancelSignal): Promise<void> {
     const [key, rangeEnd] = LIMITS_RANGE.map(bytesOfKey) as [Uint8Array, Uint8Array];
     const { kvs } = await followed.store.reads.range(api.RangeRequest.create({ key, rangeEnd, keysOnly: true }), { signal });
-    for (const kv of kvs) followed.unread.getOrInsert(keyStringOf(kv.key.subarray(LIMITS_FOLDER.length)), 0);
+    for (const kv of kvs) markUnread(followed, keyStringOf(kv.key.subarray(LIMITS_FOLDER.length)));
     followed.isListed = true;
   }
 
@@ -162,4 +160,10 @@ export class PrefixLimits {
     this.#limits.set(prefix, limit);
     this.#byMeter.set(metered, limit);
   }
+}
+
+function markUnread({ unread, unreadLengths }: Followed, prefix: KeyString): void {
+  if (unread.size === 0) unreadLengths.clear();
+  unread.set(prefix, (unread.get(prefix) ?? 0) + 1);
+  unreadLengths.add(prefix.length);
 }

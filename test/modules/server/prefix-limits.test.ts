@@ -258,3 +258,19 @@ it("accepts cleanup in a prefix whose history had exceeded the ceiling before th
   await client.put("a/object", "y".repeat(100));
   await expect(client.put("a/new", "")).rejects.toMatchObject({ reason: "prefix-limit" });
 });
+
+it("delays no write outside the limits while it reads many of them", async () => {
+  await using etcd = await startTestEtcd({ config: { maxTxnOps: 300 } });
+  const { client, server } = etcd;
+  const { meters } = server.server.store;
+  const measured = Promise.withResolvers<{ bytes: number; keys: number }>();
+  vi.spyOn(meters, "sizeAt").mockReturnValueOnce(measured.promise);
+  await client
+    .txn()
+    .do(...Array.from({ length: 300 }, (_, n) => op.put(`${LIMITS_FOLDER}a/${n}/`, '{"bytes":1}')))
+    .commit();
+  const limited = outcomeOf(client.put("a/299/k", ""));
+  const unlimited = await outcomeOf(client.put("a/300/k", ""));
+  measured.resolve({ bytes: 0, keys: 0 });
+  expect([unlimited, await limited]).toEqual(["ok", "prefix-limit"]);
+}, 60_000);
