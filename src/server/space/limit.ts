@@ -11,8 +11,9 @@
  * clients do. Tombstones come on top, because deletions always pass. A put with `ignore_value`
  * counts with the size that its key has when it is admitted.
  *
- * Invariant: three prefixes that are each limited to a tenth of the quota do not fill it. They take
- * at most 90 % by the applied state, and the other members' pending writes fit into the rest.
+ * Invariant: three prefixes that are each limited to a tenth of the quota, and were no larger then,
+ * do not fill it. They take at most 90 % by the applied state, and the other members' pending writes
+ * fit into the rest.
  */
 import { bytesOfKey, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -22,8 +23,10 @@ import type { PrefixMeter } from "../../mvcc/index.ts";
 
 /** Running a job writes about four times its size. The constant part is for tiny limits. */
 const CEILING = { factor: 5, bytes: 1 << 20, keys: 1000 } as const;
-/** Cleanup stops at this share of the quota. Two large prefixes leave a tenth more for a third. */
-const CLEANUP_SHARE = { usual: 0.9, ofLarge: 0.8, largeFrom: 0.3 } as const;
+/** Cleanup stops at this share of the quota. Two runaways leave a tenth more for a third. */
+const CLEANUP_SHARE = { usual: 0.9, ofRunaway: 0.8 } as const;
+/** A runaway exceeds both this multiple of its limit and this share of the quota. */
+const RUNAWAY = { factor: 3, share: 0.3 } as const;
 /** The share of the quota that the other members together may have pending under one prefix. */
 const PENDING_SHARE = 1 / 40;
 
@@ -82,8 +85,11 @@ export class Limit {
   }
 
   ceiling(what: Dimension): number {
-    const base = what === "bytes" ? Math.max(this.bytesMax, this.#initial.bytes) : Math.max(this.keysMax, this.#initial.keys);
-    return CEILING.factor * base + (what === "bytes" ? CEILING.bytes : CEILING.keys);
+    return CEILING.factor * this.#base(what) + (what === "bytes" ? CEILING.bytes : CEILING.keys);
+  }
+
+  #base(what: Dimension): number {
+    return what === "bytes" ? Math.max(this.bytesMax, this.#initial.bytes) : Math.max(this.keysMax, this.#initial.keys);
   }
 
   /** The revision from which updates count as cleanup. `revision` is the store's. */
@@ -115,8 +121,9 @@ export class Limit {
 
   /** Cleanup beyond a limit leaves the rest of the quota to the other prefixes. */
   allowsCleanup({ bytes }: Growth, { usedBytes, quotaBytes }: StoreSpace): boolean {
-    const isLarge = this.meter.bytes + this.pending.bytes + bytes > CLEANUP_SHARE.largeFrom * quotaBytes;
-    return usedBytes + bytes < (isLarge ? CLEANUP_SHARE.ofLarge : CLEANUP_SHARE.usual) * quotaBytes;
+    const runawayBytes = Math.max(RUNAWAY.factor * this.#base("bytes"), RUNAWAY.share * quotaBytes);
+    const isRunaway = this.meter.bytes + this.pending.bytes + bytes > runawayBytes;
+    return usedBytes + bytes < (isRunaway ? CLEANUP_SHARE.ofRunaway : CLEANUP_SHARE.usual) * quotaBytes;
   }
 
   /**
