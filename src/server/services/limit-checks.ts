@@ -78,6 +78,7 @@ function reject(core: LimitsCore, write: LimitedWrite, demand: Demand, exceeded:
   const { limit } = demand;
   if (!write.isCurrent) return prepareRejection(core, write);
   if (exceeded === "bytes" && !limit.meter.isSettled && write.waitedMs < SETTLING_MS_MAX) return "wait";
+  if (exceeded === "keys" && limit.isFullOfPendingKeys(demand)) return "wait";
   limit.rejections += 1;
   if (exceeded === "bytes") core.space.prefixCompactor.onRejected(limit, bytesMax - demand.bytes);
   throw limit.errorFor(exceeded, demand);

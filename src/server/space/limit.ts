@@ -106,6 +106,11 @@ export class Limit {
       : keys > 0 && meter.keys + pending.keys + keys > this.keysMax;
   }
 
+  /** The pending puts may all create the same key, such as a lock, so this is no reason to reject. */
+  isFullOfPendingKeys(growth: Growth): boolean {
+    return this.exceedsLimit("keys", growth) && this.meter.keys + growth.keys <= this.keysMax;
+  }
+
   exceededCeiling(bytes: number, puts: number): Dimension | undefined {
     if (this.meter.keys + puts > this.ceiling("keys")) return "keys";
     return this.meter.bytes + bytes > this.ceiling("bytes") ? "bytes" : undefined;

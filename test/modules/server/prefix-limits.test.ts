@@ -241,6 +241,15 @@ it("reads only the limit that has changed", async () => {
   expect([await outcomeOf(client.put("a/2/k", "")), await outcomeOf(client.put("a/2/l", ""))]).toEqual(["ok", "prefix-limit"]);
 });
 
+it("counts a key once that many clients create concurrently", async () => {
+  await using cluster = await startCluster(["a", "b"], DEFAULT_TIMEOUTS);
+  const { client } = await cluster.leader();
+  await setLimit(client, "a/", { keys: 3 });
+  await client.put("a/other", "");
+  const create = () => outcomeOf(client.txn().if(compare.absent("a/lock")).do(op.put("a/lock", "")).commit());
+  expect(new Set(await Promise.all(Array.from({ length: 30 }, create)))).toEqual(new Set(["ok"]));
+}, 60_000);
+
 it("accepts more concurrent updates than the ceiling has keys", async () => {
   const { client } = await started();
   await setLimit(client, "a/", { keys: 1 });
