@@ -9,6 +9,7 @@ import { openBucket } from "./bucket/open-bucket.ts";
 import { TimedBucket } from "./bucket/timed-bucket.ts";
 import { ArchiveError, messageOf } from "./errors.ts";
 import type { Cipher } from "./format/object.ts";
+import { Ownership } from "./owner/ownership.ts";
 import { DEFAULT_LIMITS } from "./upload/context.ts";
 import { Uploader } from "./upload/uploader.ts";
 
@@ -33,7 +34,7 @@ export async function prepareBackup(config: BackupConfig, memoryBytes: number, s
   const limits = { ...DEFAULT_LIMITS, journalBytes: Math.min(DEFAULT_LIMITS.journalBytes, memoryBytes / 16) };
   return {
     keyProblem,
-    createBackup(member) {
+    createBackup(member, endStreams) {
       if (keyProblem !== undefined) {
         member.deps.logger.warn({ reason: keyProblem }, "an automatic restore would fail");
         member.observer.onWarning?.("HOLDFAST_BACKUP_FAILING", `an automatic restore would fail: ${keyProblem}`);
@@ -43,7 +44,10 @@ export async function prepareBackup(config: BackupConfig, memoryBytes: number, s
         member.deps.logger.warn({ advice }, "--backup-recipient has only hardware keys");
       }
       const bucket = new TimedBucket(opened, address.url, member.deps.clock);
-      return new Uploader({ member, config, limits, bucket, coding: { codec: threadedCodec, cipher } });
+      return new Uploader(
+        { member, config, limits, bucket, coding: { codec: threadedCodec, cipher } },
+        (context) => new Ownership(context, opened, endStreams),
+      );
     },
     restorer: config.restore === "off" ? undefined : { url: address.url, signal, restore: (site) => restore(config, site, signal) },
   };

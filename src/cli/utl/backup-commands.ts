@@ -2,6 +2,7 @@
 import { writeFile } from "node:fs/promises";
 import { deleteFromArchive } from "../../add-ons/continuous-backup/tools/delete.ts";
 import { generateKeys, type ListedTimeline, listArchive, verifyArchive } from "../../add-ons/continuous-backup/tools/inspect.ts";
+import { promoteTimeline } from "../../add-ons/continuous-backup/tools/promote.ts";
 import { type RestoredPoint, restoreToDirectory, restoreToFile } from "../../add-ons/continuous-backup/tools/restore.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
 import { archiveOptions, IDENTITY_FLAG, POINT_FLAGS, pointOptions, TIMELINE_FLAG, timeText } from "../backup-flags.ts";
@@ -79,7 +80,7 @@ const verify: Command<ToolIo> = {
 const REPLACE_FLAG = {
   name: "replace",
   kind: "bool",
-  help: "The restored cluster takes the old one's place in the backup, although it has other peer URLs",
+  help: "The restored cluster takes the old one's place in the backup. Pass it after a disaster, and not for a drill",
 } as const;
 
 const restore: Command<ToolIo> = {
@@ -157,6 +158,19 @@ const remove: Command<ToolIo> = {
   },
 };
 
+const promote: Command<ToolIo> = {
+  use: "promote <url> --timeline <name>",
+  short: "Makes a timeline the only current one, and its cluster the owner of the backup",
+  flags: [TIMELINE_FLAG],
+  required: ["timeline"],
+  checkArgs: exactly(1),
+  run: async (call) => {
+    const name = call.flags.string("timeline");
+    await orFail("open", () => promoteTimeline(name, archiveOptions(call, call.args[0] as string, "")));
+    call.context.stdout(`Timeline ${name} is now the only current one. Any other cluster with this backup URL stops serving.\n`);
+  },
+};
+
 const keygen: Command<ToolIo> = {
   use: "keygen <file>",
   short: "Writes a new age secret key to a file, and prints its public key for --backup-recipient",
@@ -173,5 +187,5 @@ const keygen: Command<ToolIo> = {
 export const backup: Command<ToolIo> = {
   use: "backup",
   short: "Lists, verifies and restores a continuous backup (--backup-url)",
-  commands: [remove, keygen, list, restore, verify],
+  commands: [remove, keygen, list, promote, restore, verify],
 };

@@ -155,9 +155,20 @@ export interface BackupStatus {
   readonly uploadedBytes: number;
 }
 
+/** Keeps a member from serving beside a backup that belongs to another store. */
+export interface BackupOwner {
+  /** Defined while the backup is known to be another store's. */
+  readonly rejection: string | undefined;
+  /** Defined until the first check has a result, or the member has stopped waiting for it. */
+  readonly pending: Promise<void> | undefined;
+  /** For a published member. Resolves when it may serve, and rejects if it stops before that. */
+  start(): Promise<void>;
+}
+
 /** No method throws or rejects: a failing backup never stops the member. */
 export interface ContinuousBackup {
   readonly status: BackupStatus;
+  readonly owner: BackupOwner | undefined;
   /** Called after each applied entry. The entry's rows are the newest ones in `batch`. */
   onEntry(batch: BackendBatch): void;
   /** Resolves when the archive can be expected to have `revision`, after at most a second. */

@@ -17,7 +17,7 @@ import type { Built } from "./member.ts";
 export interface AddOns {
   readonly createJoining?: ((site: StartingMember) => Joining) | undefined;
   readonly createBackup?:
-    | ((member: Built<"startup" | "shutdown" | "consensus" | "publisher" | "background">) => ContinuousBackup)
+    | ((member: Built<"startup" | "shutdown" | "consensus" | "publisher" | "background">, endStreams: () => void) => ContinuousBackup)
     | undefined;
   /** Default: a new cluster starts empty. */
   readonly restorer?: BackupRestorer | undefined;

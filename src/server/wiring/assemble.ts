@@ -1,4 +1,5 @@
 /** Builds the components of a booted member, in an order that the compiler checks. */
+import { rpcError } from "../../api/rpc-errors.ts";
 import { BytePool } from "../../base/async/byte-pool.ts";
 import { Timers } from "../../base/async/timers.ts";
 import { Scheduler } from "../../base/scheduler/scheduler.ts";
@@ -69,7 +70,9 @@ export function assemble(
     scheduler: deps.scheduler ?? new Scheduler(deps.clock, deps.defer),
     state: booted.state,
     autopilotActions: new AutopilotActions({ ...deps, onAction: (kind) => observer.onAutopilotAction?.(kind) }),
-    whyFenced: () => whole.manager?.whyFenced?.(),
+    // A superseded replica joins the backup's new owner by itself.
+    whyFenced: () =>
+      (whole.manager?.isSuperseded?.() === true ? undefined : whole.backup?.owner?.rejection) ?? whole.manager?.whyFenced?.(),
     clusterAt: (url) => runningCluster({ deps, fetchMembers }, [url]),
   };
   add(member, { startup: new Startup(assembled), shutdown: new Shutdown(assembled) });
@@ -80,7 +83,8 @@ export function assemble(
   add(member, { peers: new Peers(member) });
   add(member, { quarantine: new Quarantine(member), clusterVersion: new ClusterVersionDecider(member) });
   add(member, { background: createBackground(member, assembled) });
-  add(member, { backup: addOns.createBackup?.(member), admission: addOns.createAdmission?.(member.background.space.view) });
+  const endStreams = (): void => whole.requests.services.stop(rpcError("no-leader"));
+  add(member, { backup: addOns.createBackup?.(member, endStreams), admission: addOns.createAdmission?.(member.background.space.view) });
   add(member, { applyLoop: createApplyLoop(member, assembled) });
   add(member, { requests: createRequests(member, assembled) });
   add(member, { diagnostics: addOns.createDiagnostics?.(member), manager: joining?.manage(member) });

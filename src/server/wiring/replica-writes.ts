@@ -1,9 +1,9 @@
 /**
- * Checks that a replica may accept a write, before the proposal and again before the
- * acknowledgement. The replica may be paused or cut off in between.
+ * Checks that a replica, or a member with a backup, may accept a write: before the proposal and again
+ * before the acknowledgement. The member may be paused, cut off or fenced in between.
  */
 import { rpcError } from "../../api/rpc-errors.ts";
-import { pause } from "../../base/async/waiting.ts";
+import { pause, settlesWithin } from "../../base/async/waiting.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { RaftRequest } from "../consensus/raft-request.ts";
 import type { ServiceCore } from "../services/core.ts";
@@ -27,10 +27,23 @@ export function replicaWrites(assembled: Assembled, writes: Writes): ServiceCore
     const member = assembled();
     const propose = (): Promise<Result> =>
       writes.propose<Result>(request, context).then((result) => acknowledge(member, request, context, result));
-    const waiting = untilWritable(member, request, context);
+    const checking = untilOwnerChecked(member);
+    const waiting = checking?.then(() => untilWritable(member, request, context) ?? true) ?? untilWritable(member, request, context);
     // Every etcd client knows that nothing has happened after this error.
     return waiting === undefined ? propose() : waiting.then((mayWrite) => (mayWrite ? propose() : Promise.reject(rpcError("no-leader"))));
   };
+}
+
+/**
+ * An embedding program can send requests before the member is ready. They must not reach a store
+ * that turns out not to own its backup. Undefined if there is nothing to wait for.
+ */
+export function untilOwnerChecked(member: Pick<Member, "backup" | "deps" | "requestTimeoutMs">): Promise<void> | undefined {
+  const owner = member.backup?.owner;
+  if (owner?.pending === undefined) return undefined;
+  return settlesWithin(member.deps.clock, member.requestTimeoutMs, owner.pending).then((isChecked) => {
+    if (!isChecked || owner.rejection !== undefined) throw rpcError("no-leader");
+  });
 }
 
 /** Rejects with an error that leaves the write's outcome unknown. */

@@ -19,7 +19,7 @@ import type { State } from "../state/state.ts";
 import type { Assembled, Built } from "./member.ts";
 import { type Member, rejectsAsLearner } from "./member.ts";
 import { peerRequests } from "./peer-requests.ts";
-import { replicaWrites } from "./replica-writes.ts";
+import { replicaWrites, untilOwnerChecked } from "./replica-writes.ts";
 
 type Earlier = Built<"consensus" | "watches" | "peers" | "quarantine" | "background" | "backup" | "admission">;
 
@@ -99,8 +99,11 @@ export function createCore(
     requestTimeoutMs: member.requestTimeoutMs,
     raftStatus: () => driver.status(),
     admit: (context, options) => admit(assembled(), context, options),
-    linearizable: (signal) => reads.linearizable(signal),
-    propose: member.config.isReplica === true ? replicaWrites(assembled, writes) : (request, context) => writes.propose(request, context),
+    linearizable: (signal) => untilOwnerChecked(member)?.then(() => reads.linearizable(signal)) ?? reads.linearizable(signal),
+    propose:
+      member.config.isReplica === true || member.backup?.owner !== undefined
+        ? replicaWrites(assembled, writes)
+        : (request, context) => writes.propose(request, context),
     proposeMemberChange: (change, context) => writes.proposeMemberChange(change, context),
     requestPeer: peerRequests(member),
     activeSince: (id) => (id === member.memberId ? 0 : transport.activeSince(id)),

@@ -37,7 +37,11 @@ export class Startup {
 
   /** See `Server.notReadyReason`. */
   get notReadyReason(): string | undefined {
-    return this.#member().publisher.published ? undefined : this.obstacle;
+    const { publisher, backup } = this.#member();
+    if (!publisher.published) return this.obstacle;
+    return backup?.owner?.pending === undefined
+      ? backup?.owner?.rejection?.replace("holdfast: ", "")
+      : "checking which store owns the backup";
   }
 
   /** What keeps a member from serving, given that it cannot. */
@@ -127,7 +131,8 @@ export class Startup {
   /** Publishes the member through the log, and then resolves `ready`. */
   join(): void {
     const member = this.#member();
-    const published = member.publisher.join();
+    const [joined, owner] = [member.publisher.join(), member.backup?.owner];
+    const published = owner === undefined ? joined : joined.then(() => owner.start());
     this.#resumed ??= member.manager?.untilResumed === undefined ? published : published.then(() => member.manager?.untilResumed?.());
     this.#resumed.then(
       async () => {

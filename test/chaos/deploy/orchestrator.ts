@@ -1,6 +1,7 @@
 /** Deploys one service again and again. Each deploy begins as soon as the previous one is ready. */
 
 import type { JoinConfig } from "../../../src/embed/start.ts";
+import { backupOwner } from "./scenarios/backup-owner.ts";
 import { totalLoss } from "./scenarios/disaster.ts";
 import { crashDuringUpdate, crashLoop, loseVolumes, partition, reschedule } from "./scenarios/faults.ts";
 import { automaticRestore, failover, shortLease } from "./scenarios/generations.ts";
@@ -49,6 +50,7 @@ const SCENARIOS = {
   "restore-each": { weight: 1, run: restoreEach },
   "forced-minority": { weight: 1, run: forcedMinority },
   "total-loss": { weight: 1, run: totalLoss },
+  "backup-owner": { weight: 1, run: backupOwner },
   failover: { weight: 1, run: failover },
   // Runs only with `--only`.
   "short-lease": { weight: 0, run: shortLease },

@@ -1,7 +1,6 @@
 /** A cluster that has lost all its disks is started again beside its backup. */
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import os from "node:os";
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, it } from "vitest";
 import { restoreGenerated } from "../../../src/add-ons/offline/tools/store-tools.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { runTool } from "../../../src/cli/cobra/command.ts";
@@ -107,7 +106,7 @@ it("warns about an empty redeployment, and lets only an operator choose between 
   await empty.close();
   await expect(site.restored()).rejects.toThrow("--timeline");
   const timeline = (await rangesOf(site.url))[0]?.timeline as string;
-  await backup("restore", site.url, "--timeline", timeline, "--bump-revision", "0", "--data-dir", site.path("new"));
+  await backup("restore", site.url, "--timeline", timeline, "--bump-revision", "0", "--replace", "--data-dir", site.path("new"));
   await saved(site, "new");
   expect((await backup("list", site.url, "--latest")).stdout).toContain(`continues ${timeline}`);
   expect((await site.restored()).contents).toMatch(/^2 keys/);
@@ -116,7 +115,7 @@ it("warns about an empty redeployment, and lets only an operator choose between 
 it("does not let a stale copy of a data directory replace its newer timeline", async () => {
   await using site = new Site();
   await (await saved(site, "old")).close();
-  await backup("restore", site.url, "--data-dir", site.path("data"));
+  await backup("restore", site.url, "--replace", "--data-dir", site.path("data"));
   await (await saved(site, "data")).close();
   cpSync(site.path("data"), site.path("stale"), { recursive: true });
   await (await saved(site, "data")).close();
@@ -128,7 +127,7 @@ it("does not let a stale copy of a data directory replace its newer timeline", a
 it("does not let a drill replace what production wrote after the drill's restore", async () => {
   await using site = new Site();
   await (await saved(site, "production")).close();
-  await backup("restore", site.url, "--data-dir", site.path("drill"));
+  await backup("restore", site.url, "--replace", "--data-dir", site.path("drill"));
   for (const name of ["production", "drill"]) await (await saved(site, name)).close();
   await expect(site.restored()).rejects.toThrow("--timeline");
 });
@@ -136,7 +135,7 @@ it("does not let a drill replace what production wrote after the drill's restore
 it("does not take a drill for the successor of an idle cluster", async () => {
   await using site = new Site();
   await (await saved(site, "production")).close();
-  await backup("restore", site.url, "--data-dir", site.path("drill"));
+  await backup("restore", site.url, "--replace", "--data-dir", site.path("drill"));
   await (await saved(site, "drill")).close();
   await site.start("production");
   await eventually("a restore is ambiguous", () =>
@@ -164,7 +163,7 @@ describe.concurrent("a manual restore at other peer URLs", { timeout: 180_000 },
     await restored(site, "drill", FLAGS, ELSEWHERE);
     expect(await statesOf(site)).toEqual(["current", "current"]);
     await restored(site, "again", [...FLAGS, "--timeline", (await timelinesOf(site.url))[1]?.timeline as string], ELSEWHERE);
-    expect(await statesOf(site)).toEqual(["current", "expiring", "current"]);
+    expect(await statesOf(site)).toEqual(["current", "current", "current"]);
     const { started } = await waiting(site, "the timelines of several clusters");
     started.catch(() => undefined);
   });
@@ -189,25 +188,11 @@ describe.concurrent("a manual restore at other peer URLs", { timeout: 180_000 },
   });
 });
 
-it("takes the default peer URL for the same only on the same machine", async () => {
-  await using site = new Site();
-  const restoreAs = async (name: string): Promise<string[]> => {
-    const timeline = (await timelinesOf(site.url)).at(-1)?.timeline as string;
-    await backup("restore", site.url, "--timeline", timeline, "--data-dir", site.path(name));
-    await (await saved(site, name)).close();
-    return (await timelinesOf(site.url)).map(({ state }) => state);
-  };
-  await (await saved(site, "production")).close();
-  expect(await restoreAs("repaired")).toEqual(["expiring", "current"]);
-  using _ = vi.spyOn(os, "hostname").mockReturnValue("laptop");
-  expect(await restoreAs("drill")).toEqual(["expiring", "current", "current"]);
-});
-
 it("deletes an expired parent, but never an unrelated timeline", async () => {
   await using site = new Site();
   for (const name of ["unrelated", "parent"]) await (await saved(site, name)).close();
   const [unrelated, parent = ""] = readdirSync(site.bucket).sort();
-  await backup("restore", site.url, "--timeline", parent, "--data-dir", site.path("new"));
+  await backup("restore", site.url, "--timeline", parent, "--replace", "--data-dir", site.path("new"));
   const member = await site.start("new", { backupRetention: 1500, backupSnapshotInterval: 400 });
   await eventually("the parent is deleted", () => put(member, "key", "").then(() => !readdirSync(site.bucket).includes(parent)));
   expect((await site.restored(["--timeline", unrelated as string])).revision).toBe(2);

@@ -96,7 +96,7 @@ describe("a restore", () => {
     const [first, second] = (await writeEach(old, ["1", "2"])) as [KeyState, KeyState];
     await old.close();
     const objects = site.objects();
-    await backup("restore", site.url, "--data-dir", site.path("new"), ...toRevision(first));
+    await backup("restore", site.url, "--data-dir", site.path("new"), "--replace", ...toRevision(first));
     const restored = await site.start("new");
     expect(await stateOfMember(restored)).toMatchObject({ revision: second.revision + 1e9, contents: first.contents });
     await expect(

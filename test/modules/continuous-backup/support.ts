@@ -108,6 +108,13 @@ export class Site implements AsyncDisposable {
 
   /** The member has the name and the peer URL that a restore uses by default. */
   async start(dataDir: string, config: EtcdConfig = {}): Promise<EtcdServer> {
+    const member = await this.launch(dataDir, config);
+    await member.ready;
+    return member;
+  }
+
+  /** Does not wait until the member is ready. */
+  async launch(dataDir: string, config: EtcdConfig = {}): Promise<EtcdServer> {
     const member = await startEtcd(
       {
         dataDir: this.path(dataDir),
@@ -128,7 +135,6 @@ export class Site implements AsyncDisposable {
       },
     );
     this.#members.push(member);
-    await member.ready;
     return member;
   }
 

@@ -2,6 +2,7 @@
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { isTimeline } from "../../../src/add-ons/continuous-backup/format/names.ts";
 import { encodeObject } from "../../../src/add-ons/continuous-backup/format/object.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { runTool } from "../../../src/cli/cobra/command.ts";
@@ -16,6 +17,8 @@ import { archived, backup, Site, stateOfMember, timelinesOf } from "./support.ts
 
 const HOUR_MS = 3_600_000;
 
+const foldersOf = (site: Site): string[] => readdirSync(site.bucket).filter(isTimeline).sort();
+
 /** Writes two keys. Returns the timeline, and the flags that restore only the first key. */
 async function run(site: Site, name: string, config: EtcdConfig = {}): Promise<{ timeline: string; early: string[] }> {
   const member = await site.start(name, config);
@@ -28,7 +31,7 @@ async function run(site: Site, name: string, config: EtcdConfig = {}): Promise<{
 }
 
 async function restore(site: Site, name: string, flags: readonly string[] = []): Promise<void> {
-  const { status, stderr } = await backup("restore", site.url, "--data-dir", site.path(name), ...flags);
+  const { status, stderr } = await backup("restore", site.url, "--data-dir", site.path(name), "--replace", ...flags);
   if (status !== 0) throw new Error(stderr);
 }
 
@@ -36,7 +39,7 @@ async function restore(site: Site, name: string, flags: readonly string[] = []):
 async function outlastRetention(site: Site, name: string): Promise<void> {
   const member = await site.start(name, { backupRetention: 300, backupSnapshotInterval: 100, backupUploadInterval: 20 });
   await archived(member);
-  const snapshots = join(site.bucket, readdirSync(site.bucket).sort().at(-1) as string, "snapshots");
+  const snapshots = join(site.bucket, foldersOf(site).at(-1) as string, "snapshots");
   const markers = new Set<string>();
   await eventually("the retention has applied", async () => {
     await put(member, "tick", "");
@@ -73,7 +76,7 @@ describe("the retention", { timeout: 60_000 }, () => {
     expect((await backup("delete", site.url, "--timeline", current)).stderr).toContain("has the newest state");
     expect((await backup("delete", site.url, "--timeline", "..")).stderr).toContain("has no timeline");
     expect(await backup("delete", site.url, "--timeline", timeline)).toMatchObject({ status: 0 });
-    expect(readdirSync(site.bucket)).toEqual([current]);
+    expect(foldersOf(site)).toEqual([current]);
     expect(await backup("verify", site.url)).toMatchObject({ status: 0 });
   });
 
@@ -88,7 +91,7 @@ describe("the retention", { timeout: 60_000 }, () => {
     const d = await run(site, "d");
     expect(await statesOf(site)).toEqual(["expiring", "kept", "expiring", "current"]);
     await outlastRetention(site, "d");
-    expect(readdirSync(site.bucket).sort()).toEqual([b.timeline, d.timeline]);
+    expect(foldersOf(site)).toEqual([b.timeline, d.timeline]);
   });
 
   /** A run of a few moments, at that hour of a simulated calendar. */
@@ -119,7 +122,7 @@ describe("the retention", { timeout: 60_000 }, () => {
     const timelines = await runsAt(site, [0, 1, 12, 23, 34, 35]);
     await eventually("the first timeline is deleted", () => !readdirSync(site.bucket).includes(timelines[0] as string));
     await running.pop()?.close();
-    expect(readdirSync(site.bucket).sort()).toEqual(timelines.slice(1));
+    expect(foldersOf(site)).toEqual(timelines.slice(1));
     expect((await site.restored(["--to-time", new Date(Date.now() + 11 * HOUR_MS).toISOString()])).contents).toMatch(/^2 keys/);
   });
 
@@ -187,10 +190,12 @@ describe("a restore without --timeline", { timeout: 60_000 }, () => {
     expect(await runTool(utlTool, ["snapshot", "restore", site.path("restored.db"), "--data-dir", site.path(name)], io, io)).toBe(0);
   }
 
-  it("takes a cluster that was restored from an older snapshot file", async () => {
+  it("takes a cluster that was restored from an older snapshot file only once it is promoted", async () => {
     await using site = new Site();
     await restoreThroughFile(site, "new", (await run(site, "old")).early);
-    await run(site, "new");
+    const { timeline } = await run(site, "new");
+    await expect(site.restored()).rejects.toThrow("--timeline");
+    await backup("promote", site.url, "--timeline", timeline);
     const member = await site.start("new");
     await archived(member);
     expect((await site.restored()).contents).toBe((await stateOfMember(member)).contents);

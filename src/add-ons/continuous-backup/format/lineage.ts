@@ -2,8 +2,8 @@
  * Determines which timelines of an archive continue or replace which others.
  *
  * Invariant: a timeline is replaced only by one that continues this archive's data, and only while
- * it still ends where that successor found it. After a manual restore, the successor must also have
- * its peer URLs, or `--replace`. So neither an empty redeployment nor a drill replaces anything.
+ * it still ends where that successor found it. A manual restore also needs `--replace` or
+ * `backup promote`. So neither an empty redeployment nor a drill replaces anything.
  *
  * Invariant: the retention deletes no change that exists only in an older timeline.
  */
@@ -65,6 +65,10 @@ export function hadSnapshot(timeline: Summary): boolean {
   return timeline.snapshots.length > 0 || timeline.prunedUpTo >= 0 || !endsUnfinished(timeline);
 }
 
+export function hasData({ newest, snapshots }: Summary): boolean {
+  return newest.revision > 1 || snapshots.length > 0;
+}
+
 export function replaces(successor: Summary, { name, newest }: Summary): boolean {
   const { origin, first } = successor;
   const createdMs = creationTimeOf(successor.name);
@@ -91,13 +95,13 @@ export function currentTimelines(all: readonly Summary[]): readonly Summary[] {
 
 /**
  * The timelines among which `backup restore` cannot choose. Of unrelated ones that followed each
- * other, it takes the last, unless that may be an empty redeployment after a disaster. An operator's
- * recovery is none, and neither is a cluster that has run for longer than its retention.
+ * other, it takes the last, unless that may be a drill or an empty redeployment after a disaster. An
+ * operator's recovery is none, and neither is a cluster that has run for longer than its retention.
  */
 export function defaultTimelines(all: readonly Summary[]): readonly Summary[] {
   const current = currentTimelines(all);
   const last = current.at(-1);
-  if (last === undefined || (last.origin?.isRecovered !== true && last.prunedUpTo < 0)) return current;
+  if (last === undefined || last.origin?.isGuest === true || (last.origin?.isRecovered !== true && last.prunedUpTo < 0)) return current;
   return current.every((one) => one === last || one.newest.timeMs <= creationTimeOf(last.name)) ? [last] : current;
 }
 

@@ -35,8 +35,8 @@ export interface Header {
   readonly row?: string | undefined;
   /** A digest of the public keys. */
   readonly recipients?: string | undefined;
-  /** A digest of the cluster id, the voters' peer URLs, and with loopback URLs the machine. */
-  readonly cluster?: { readonly digest: string; readonly peerUrls: readonly string[]; readonly machine?: string | undefined } | undefined;
+  /** A digest of the cluster id, and the voters' peer URLs. */
+  readonly cluster?: { readonly digest: string; readonly peerUrls: readonly string[] } | undefined;
   /** Only in a timeline's `origin` object. */
   readonly origin?: Origin;
 }
@@ -52,6 +52,10 @@ export interface Origin {
   readonly ancestors: readonly string[];
   /** It has no parent, but began with a snapshot file or with `--force-new-cluster`. */
   readonly isRecovered?: boolean | undefined;
+  /** It comes from a manual restore without `--replace`, and began beside a current timeline. */
+  readonly isGuest?: true | undefined;
+  /** An operator has chosen it with `backup promote`. */
+  readonly isPromoted?: true | undefined;
   /** The timelines in whose place it began, each with its last sequence at that time. */
   readonly replaces: Readonly<Record<string, number>>;
 }

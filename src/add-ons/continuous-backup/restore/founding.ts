@@ -12,7 +12,7 @@ import type { BackupConfig } from "../../../config/backup-settings.ts";
 import type { FoundingSite } from "../../../server/member/add-ons.contract.ts";
 import { writeFounder } from "../../offline/index.ts";
 import { ArchiveError } from "../errors.ts";
-import { currentTimelines, endsUnfinished, readSummaries, replaces, type Summary, timelinesText } from "../format/lineage.ts";
+import { currentTimelines, endsUnfinished, hasData, readSummaries, replaces, type Summary, timelinesText } from "../format/lineage.ts";
 import { clusterDigest, type Point } from "../format/names.ts";
 import { restoredFromText } from "../format/restored-from.ts";
 import type { Archive } from "./archive.ts";
@@ -79,10 +79,6 @@ export function backupOrigin({
   return { source: "backup", origin: `the backup of ${new Date(timeMs).toISOString()}`, revision };
 }
 
-export function hasData({ newest, snapshots }: Summary): boolean {
-  return newest.revision > 1 || snapshots.length > 0;
-}
-
 /** @throws ArchiveError */
 export function requireKey({ coding }: Archive, { header }: Summary): void {
   if (header?.encrypted !== true || coding.cipher !== undefined) return;
@@ -97,7 +93,9 @@ export function quietMs({ newest }: Summary, { intervalMs }: BackupConfig, clock
 function onlyCurrent(timelines: readonly Summary[]): Summary {
   const current = currentTimelines(timelines);
   if (current.length === 1) return current[0] as Summary;
-  throw new ArchiveError(`it has the timelines of several clusters: move the folders of all but one of ${timelinesText(current)} away`);
+  throw new ArchiveError(
+    `it has the timelines of several clusters: choose one of ${timelinesText(current)} with \`holdfastutl backup promote\``,
+  );
 }
 
 const STILL_RUNS = "stop that cluster, let this member reach it, or give this cluster its own --backup-url";

@@ -3,6 +3,7 @@
 import { systemClock } from "../../../base/system/clock.ts";
 import { type BucketAddress, parseBucketUrl } from "../../../config/backup-settings.ts";
 import { threadedCodec } from "../../../storage/backend/segments/codec.ts";
+import type { ConditionalBucket } from "../bucket/bucket.ts";
 import { openBucket } from "../bucket/open-bucket.ts";
 import { patientBucket } from "../bucket/patient-bucket.ts";
 import { TimedBucket } from "../bucket/timed-bucket.ts";
@@ -28,19 +29,20 @@ export interface PointOptions extends ArchiveOptions {
 /** `timelines` is oldest first. @throws ArchiveError for a bad URL, or one without a backup */
 export async function withArchive<T>(
   options: ArchiveOptions,
-  work: (archive: Archive, timelines: readonly Summary[]) => Promise<T>,
+  work: (archive: Archive, timelines: readonly Summary[], conditional: ConditionalBucket) => Promise<T>,
 ): Promise<T> {
   const { url, identityFile, pluginUser, onProgress, onWarning } = options;
   const address = addressOf(url);
   const cipher =
     identityFile === undefined ? undefined : await (await import("../format/encryption.ts")).decryptWith(identityFile, pluginUser);
-  const bucket = patientBucket(new TimedBucket(await openBucket(address, "tool"), url, systemClock()), systemClock(), onProgress);
+  const opened = await openBucket(address, "tool");
+  const bucket = patientBucket(new TimedBucket(opened, url, systemClock()), systemClock(), onProgress);
   const abort = new AbortController();
   const { signal } = abort;
   try {
     const timelines = await readSummaries(bucket, signal);
     if (timelines.length === 0) throw new ArchiveError(`there is no backup at ${url}: compare the URL with the members' --backup-url`);
-    return await work({ url, bucket, coding: { codec: threadedCodec, cipher }, signal, onProgress, onWarning }, timelines);
+    return await work({ url, bucket, coding: { codec: threadedCodec, cipher }, signal, onProgress, onWarning }, timelines, opened);
   } finally {
     abort.abort();
     bucket.close();

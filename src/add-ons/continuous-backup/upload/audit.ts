@@ -1,4 +1,5 @@
 /** The uploader's periodic checks that a restore would reach its tail, and would choose it. */
+import { shellWord } from "../../../base/text/shell-word.ts";
 import { ArchiveError, DamagedObjectError } from "../errors.ts";
 import { currentTimelines, defaultTimelines, readSummaries, replaces, timelinesText } from "../format/lineage.ts";
 import { listTimelines } from "../format/listing.ts";
@@ -59,8 +60,9 @@ export class Audit {
     if (rivals.length === 0) return;
     throw new ArchiveError(
       `${config.address.url} also has data that this cluster has not replaced: timeline ${timelinesText(rivals)}. ` +
-        "If this cluster should have that data, restore it with `holdfastutl backup restore --timeline NAME --replace`. " +
-        "Otherwise move that folder away or run `holdfastutl backup delete`, because a restore does not choose between the two",
+        "A restore does not choose between them. To keep this cluster's data, stop any other cluster and run " +
+        `\`holdfastutl backup promote ${shellWord(config.address.url)} --timeline ${timelineOf(tail)}\`. ` +
+        "Otherwise stop this cluster, and promote the other timeline",
     );
   }
 }

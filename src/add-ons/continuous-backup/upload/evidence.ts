@@ -7,7 +7,6 @@
  * one row of its point, which a member compares with its own.
  */
 import { createHmac } from "node:crypto";
-import os from "node:os";
 import { hexId, type Revision } from "../../../base/ids.ts";
 import { rowKey, tombstoneKey } from "../../../mvcc/rows/revision.ts";
 import { entryAt, fingerprintOf, historyIdentityText, sameFingerprint } from "../../../server/history-identity/history-identity.ts";
@@ -15,8 +14,6 @@ import type { Summary } from "../format/lineage.ts";
 import { clusterDigest, historyIdentityOfTimeline, type Point, shortDigest } from "../format/names.ts";
 import type { Header } from "../format/object.ts";
 import type { UploaderParts } from "./context.ts";
-
-const LOOPBACK_URL = /:\/\/(localhost|127(\.\d+){3}|\[::1\]):/;
 
 export type Evidence = Pick<Header, "entry" | "row">;
 
@@ -42,12 +39,7 @@ export function historyIdentityDigest(member: UploaderParts): string {
 export function clusterOf({ clusterId, state }: UploaderParts): Header["cluster"] {
   const voters = state.membership.list().filter(({ isLearner }) => !isLearner);
   const peerUrls = voters.flatMap(({ peerUrls }) => peerUrls).sort();
-  return { digest: clusterDigest(clusterId), peerUrls, machine: machineOf(peerUrls) };
-}
-
-/** A loopback URL is the same on every machine, so a digest of the host name qualifies it. */
-export function machineOf(peerUrls: readonly string[]): string | undefined {
-  return peerUrls.some((url) => LOOPBACK_URL.test(url)) ? shortDigest(os.hostname()) : undefined;
+  return { digest: clusterDigest(clusterId), peerUrls };
 }
 
 /** For a point that the member has applied. */

@@ -1,20 +1,16 @@
 /** Determines the parent of a new backup timeline (see `format/lineage.ts`). */
 
-import { utf8Text } from "../../../base/bytes/bytes.ts";
 import { EMPTY_ORIGIN, entryAt, fingerprintOf, sameFingerprint } from "../../../server/history-identity/history-identity.ts";
-import { openRow } from "../../../server/state/checked-row.ts";
-import { RECOVERY_KEY, RESTORED_FROM_KEY } from "../../../server/state/meta-rows.ts";
-import { absorbs, BUMP_MARGIN, replaces, type Summary } from "../format/lineage.ts";
+import { absorbs, BUMP_MARGIN, currentTimelines, hasData, replaces, type Summary } from "../format/lineage.ts";
 import { historyIdentityOfTimeline } from "../format/names.ts";
 import type { Origin } from "../format/object.ts";
-import { parseRestoredFrom } from "../format/restored-from.ts";
+import { restoredFromOf } from "../owner/provenance.ts";
 import type { UploaderParts } from "./context.ts";
-import { historyIdentityDigest, machineOf, precedesIdentity } from "./evidence.ts";
+import { historyIdentityDigest, precedesIdentity } from "./evidence.ts";
 
 export async function originOf(member: UploaderParts, timelines: readonly Summary[]): Promise<Origin> {
-  const row = await member.state.backend.get(RESTORED_FROM_KEY);
-  const text = row === undefined ? "" : utf8Text(openRow(RESTORED_FROM_KEY, row, "restored timeline"));
-  const { timeline: restoredFrom, endedAt, wholeUpTo = -1, mustReplace } = parseRestoredFrom(text);
+  const restored = await restoredFromOf(member);
+  const { timeline: restoredFrom, endedAt, wholeUpTo = -1, mustReplace } = restored ?? {};
   const { historyIdentity } = member.consensus.guard;
   const fork = timelines.findLast(
     ({ name }) => historyIdentity !== undefined && historyIdentityOfTimeline(name) === historyIdentityDigest(member),
@@ -28,36 +24,26 @@ export async function originOf(member: UploaderParts, timelines: readonly Summar
   // A data directory that was rolled back lacks changes of its fork, which is thus never deleted.
   const former = parent ?? (fork !== undefined && member.state.store.revision >= fork.newest.revision ? fork : undefined);
   // Automatic restores and `recover` record themselves in the store.
-  const isManual = row === undefined ? (await member.state.backend.get(RECOVERY_KEY)) === undefined : endedAt !== undefined;
+  const isManual = restored === undefined ? member.state.lastRecovery === undefined : endedAt !== undefined;
+  const beganWithData = historyIdentity !== undefined && historyIdentity.origin !== EMPTY_ORIGIN;
   const mayBeDrill = isFirst && isManual && mustReplace !== true;
-  const chosen = timelines.filter((one) => !mayBeDrill || hasSamePeers(member, one));
-  const succeeded = isRestored ? chosen : timelines.filter((one) => one === former);
+  const current = currentTimelines(timelines).filter(hasData);
+  // A drill stays one when it fails over or is forced.
+  const followsGuest = !(isFirst && isManual) && former?.origin?.isGuest === true && current.some((one) => one !== former);
+  const isGuest = followsGuest || (mayBeDrill && beganWithData && current.length > 0);
+  const succeeded = mayBeDrill ? [] : timelines.filter((one) => one === former || (isRestored && !isGuest));
   const replaced = timelines.filter((one) => succeeded.some((other) => other === one || replaces(other, one)));
   // A parent that has grown since the restore belongs to a cluster that kept running.
   const isDrill = isFirst && parent !== undefined && endedAt !== undefined && parent.newest.revision > endedAt;
   const isWhole = parent !== undefined && (!isFirst || parent.newest.index <= wholeUpTo);
   const earlier = parent === undefined ? [] : timelines.filter((one) => absorbs(parent, one));
-  const beganWithData = historyIdentity !== undefined && historyIdentity.origin !== EMPTY_ORIGIN;
   return {
     parent: parent?.name,
     ancestors: [...(isWhole && parent.origin !== undefined ? [parent] : []), ...earlier].map(({ name }) => name),
-    isRecovered: beganWithData && parent === undefined && fork === undefined && (chosen.length > 0 || timelines.length === 0),
+    isRecovered: beganWithData && parent === undefined && fork === undefined && (!mayBeDrill || timelines.length === 0),
+    isGuest: isGuest || undefined,
     replaces: isDrill ? {} : Object.fromEntries(replaced.map(({ name, newest }) => [name, newest.sequence])),
   };
-}
-
-/**
- * Whether all voters run at peer URLs of the timeline's cluster. They may be fewer, because replicas
- * are restored as one, which the others join. The membership may not have this one's URLs yet.
- */
-function hasSamePeers({ config, state, memberId }: UploaderParts, { header }: Summary): boolean {
-  const others = state.confState.voters.flatMap((id) => (id === memberId ? [] : (state.membership.get(id)?.peerUrls ?? [])));
-  // The scheme changes when a cluster moves to TLS.
-  const addressOf = (url: string): string => url.replace(/^\w+:/, "");
-  const known = header?.cluster?.peerUrls.map(addressOf) ?? [];
-  const own = [...config.initialAdvertisePeerUrls, ...others];
-  const machine = header?.cluster?.machine;
-  return own.every((url) => known.includes(addressOf(url))) && (machine === undefined || machine === machineOf(own));
 }
 
 /** True after `--force-new-cluster` on a current member, and after a first history identity. */

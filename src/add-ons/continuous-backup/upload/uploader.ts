@@ -14,6 +14,7 @@ import { damageIn } from "../../../server/failures/damage.ts";
 import type { BackupStatus, ContinuousBackup } from "../../../server/member/add-ons.contract.ts";
 import type { BackendBatch } from "../../../storage/backend/index.ts";
 import { type ArchiveObject, newestOf, timelineOf } from "../format/names.ts";
+import type { Ownership } from "../owner/ownership.ts";
 import { Audit } from "./audit.ts";
 import type { UploadContext, UploaderParts } from "./context.ts";
 import { Expiry } from "./expiry.ts";
@@ -37,6 +38,7 @@ const STANDBY_MS = 10_000;
 const TAKEOVER_STEP_MS = 5000;
 
 export class Uploader implements ContinuousBackup {
+  readonly owner: Ownership | undefined;
   readonly #context: UploadContext;
   readonly #member: UploaderParts;
   readonly #clock: Clock;
@@ -76,9 +78,10 @@ export class Uploader implements ContinuousBackup {
   /** It drains, and has found the archive ahead of itself. */
   #isOvertaken = false;
 
-  constructor(context: Omit<UploadContext, "signal">) {
+  constructor(context: Omit<UploadContext, "signal">, createOwner?: (context: UploadContext) => Ownership) {
     const { member, limits } = context;
     this.#context = { ...context, signal: this.#abort.signal };
+    this.owner = createOwner?.(this.#context);
     this.#member = member;
     this.#clock = member.deps.clock;
     this.#journal = new Journal(member.state.appliedIndex, limits.journalBytes);
@@ -126,7 +129,7 @@ export class Uploader implements ContinuousBackup {
   }
 
   async flush(isFinal: boolean): Promise<void> {
-    if (!this.#isResponsible || !this.#member.publisher.published) return;
+    if (!this.#isResponsible || !this.#member.publisher.published || this.owner?.rejection !== undefined) return;
     const index = this.#journal.last?.index ?? 0;
     await this.#hurry(() => this.#hasSaved(index) || this.#failures.count("changes") > 1, FLUSH_MS);
     if (isFinal && !this.#hasSaved(index) && this.#isResponsible)
@@ -191,6 +194,7 @@ export class Uploader implements ContinuousBackup {
     this.#abort.abort(new Error("the member is stopping"));
     this.#waiters.close();
     while (this.#running.size > 0) await Promise.all(this.#running.values());
+    await this.owner?.closed();
     this.#context.bucket.close();
   }
 
@@ -258,6 +262,7 @@ export class Uploader implements ContinuousBackup {
     const { config, limits } = this.#context;
     const untilRecheckMs = (): number => this.#locatedMs + limits.recheckMs - this.#clock.monotonicMs();
     if (!this.#uploading) await this.#beginUploading();
+    else if (this.owner !== undefined) await this.owner.confirm();
     if ((untilRecheckMs() <= 0 || this.#writer.hasOutdatedName) && !(await this.#locate())) return;
     const before = this.#writer.uploadedBytes;
     try {
@@ -289,9 +294,10 @@ export class Uploader implements ContinuousBackup {
   async #beginUploading(): Promise<void> {
     this.#uploading = true;
     this.#locatedMs = Number.NEGATIVE_INFINITY;
-    if (this.#journal.covers(this.#archived?.index ?? 0, this.#member.state.appliedIndex)) return;
+    if (this.#journal.covers(this.#archived?.index ?? 0, this.#member.state.appliedIndex)) return this.owner?.confirm();
     const { copy, release } = await holdCopy(this.#member);
     try {
+      if (this.owner !== undefined) await this.owner.confirm();
       const tail = (await this.#locate()) && !this.#writer.canAppend ? this.#writer.tail : undefined;
       if (tail !== undefined && tail.index < copy.position.index && tail.revision >= copy.compactRevision)
         await this.#writer.advanceTo(copy);

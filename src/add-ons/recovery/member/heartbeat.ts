@@ -1,7 +1,8 @@
 /**
  * Renews a member's lease: from a peer that has a later heartbeat, or else by writing the record.
  *
- * Invariant: only a member whose quorum was just confirmed writes a heartbeat.
+ * Invariant: only a member whose quorum was just confirmed writes a heartbeat, and none that knows
+ * the backup to be another store's.
  *
  * Invariant: a stop never replaces the record of a later term, and only a full stop ends the lease.
  */
@@ -11,7 +12,8 @@ import { settlesWithin } from "../../../base/async/waiting.ts";
 import { hexId, type MemberId } from "../../../base/ids.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";
 import { listTimelines } from "../../continuous-backup/format/listing.ts";
-import { historyIdentityOfTimeline } from "../../continuous-backup/format/names.ts";
+import { historyIdentityOfTimeline, originPath } from "../../continuous-backup/format/names.ts";
+import { intactHeader } from "../../continuous-backup/format/object.ts";
 import { type Generation, isSameCluster, rankIn } from "../protocol/generation.ts";
 import { heartbeatStep } from "../protocol/heartbeat-step.ts";
 import { assertSafeHeartbeat } from "../protocol/invariants.ts";
@@ -249,6 +251,10 @@ export class Heartbeat {
     const own = this.#generation;
     const step = heartbeatStep({ ...view, own, leaseMs, mayFollow: await this.#mayFollow(view) });
     if (step.outcome !== "write") return step.outcome === "wait" ? step.reason : undefined;
+    const backupOwner = this.#member.backup?.owner;
+    // Of two stores that start together, only the backup's owner may begin to hold the record.
+    if (record === undefined || rankIn(own, record.generation.cluster) < 0) await backupOwner?.pending;
+    if (backupOwner?.rejection !== undefined) return backupOwner.rejection;
     if (!(await store.isSupported())) {
       this.isUnsupported = record === undefined;
       return UNSUPPORTED;
@@ -290,7 +296,12 @@ export class Heartbeat {
     const { timeline } = record;
     if (timeline === undefined || this.#access.adopt === adoptionValue(record)) return true;
     const { withArchive } = await import("../steps/backup-source.ts");
-    const names = await withArchive(this.#context, ({ bucket, signal }) => listTimelines(bucket, signal));
-    return !names.some((name) => name < timeline && own.cluster.endsWith(`-${historyIdentityOfTimeline(name)}`));
+    return withArchive(this.#context, async ({ bucket, signal }) => {
+      const isEarlier = (name: string): boolean => name < timeline && own.cluster.endsWith(`-${historyIdentityOfTimeline(name)}`);
+      const earlier = (await listTimelines(bucket, signal)).findLast(isEarlier);
+      if (earlier === undefined) return true;
+      // `backup promote` may have chosen it over the recorded one.
+      return (await intactHeader(bucket, originPath(earlier), signal))?.origin?.replaces[timeline] !== undefined;
+    });
   }
 }

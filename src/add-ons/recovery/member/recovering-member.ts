@@ -87,6 +87,8 @@ export class RecoveringMember implements MemberRecovery {
     const { whyClosed, heartbeat } = this.#fence;
     // It gets its lease when it has caught up.
     if (this.#view.hasLeader && !this.#member.publisher.published) return undefined;
+    const foreign = this.isSuperseded ? undefined : this.#member.backup?.owner?.rejection;
+    if (this.#view.hasLeader && foreign !== undefined) return foreign.replace("holdfast: ", "");
     const parts = this.#view.hasLeader ? [whyClosed, whyClosed && heartbeat?.problem] : [this.isSuperseded && whyClosed, this.progress];
     return parts.filter(Boolean).join("; ").replace("holdfast: ", "") || undefined;
   }

@@ -5,7 +5,7 @@
 import { pause } from "../../../base/async/waiting.ts";
 import { writeRecoverySnapshot } from "../../../server/directory/transitions.ts";
 import { ArchiveError } from "../../continuous-backup/errors.ts";
-import { BUMP_MARGIN } from "../../continuous-backup/format/lineage.ts";
+import { BUMP_MARGIN, currentTimelines } from "../../continuous-backup/format/lineage.ts";
 import { quietMs } from "../../continuous-backup/restore/founding.ts";
 import type { Verdict } from "../../joining/recovery.contract.ts";
 import { currentGeneration, newestSurvivor, restorerIn, type Survivor, whyNotRecover } from "../protocol/recovery-step.ts";
@@ -66,6 +66,11 @@ export function newestIn({ timelines, candidates: [timeline], point }: BackupVie
   return { timelines, timeline, target: point === undefined || point.id === timeline?.newest.id ? {} : { revision: point.revision } };
 }
 
+/** The recorded cluster was restored by hand, and may be a drill. Only its survivors continue it. */
+function isUndecided({ timelines, candidates: [own] }: BackupView): boolean {
+  return own?.origin?.isGuest === true && currentTimelines(timelines).some((one) => one !== own);
+}
+
 async function choose(context: RecoveryContext, access: RecordAccess, moreUrls: readonly string[]): Promise<Chosen | Verdict> {
   const view = await readRecord(context, access);
   const { record, staleMs, foreign } = view;
@@ -75,7 +80,8 @@ async function choose(context: RecoveryContext, access: RecordAccess, moreUrls: 
   if (reason !== undefined) return { outcome: "wait", reason };
   const current = currentGeneration(record.generation, survey);
   const backup = await viewBackup(context, current, record);
-  if (backup.candidates.length > 1) return { outcome: "no-record" };
+  if (backup.candidates.length > 1 || (isUndecided(backup) && survey.replicas.every(({ data }) => data === undefined)))
+    return { outcome: "no-record" };
   const survivor = newestSurvivor(current, survey, backup.point);
   const { instance, name } = survivor ?? restorerIn(survey) ?? context.local.status();
   if (instance === context.client.instance) return { view, survey, current, backup, survivor };

@@ -5,11 +5,11 @@ import type { DiskFile } from "../../../base/disk.ts";
 import type { Revision } from "../../../base/ids.ts";
 import { recoveryDirectory } from "../../../server/config/directories.ts";
 import { ArchiveError } from "../../continuous-backup/errors.ts";
-import { currentTimelines, hadSnapshot, readSummaries, type Summary } from "../../continuous-backup/format/lineage.ts";
+import { currentTimelines, hadSnapshot, hasData, readSummaries, replaces, type Summary } from "../../continuous-backup/format/lineage.ts";
 import { creationTimeOf, historyIdentityOfTimeline, type Point } from "../../continuous-backup/format/names.ts";
 import { restoredFromText } from "../../continuous-backup/format/restored-from.ts";
 import type { Archive } from "../../continuous-backup/restore/archive.ts";
-import { hasData, lastRestorable, requireKey } from "../../continuous-backup/restore/founding.ts";
+import { lastRestorable, requireKey } from "../../continuous-backup/restore/founding.ts";
 import { withMemberArchive } from "../../continuous-backup/restore/member-archive.ts";
 import type { Target } from "../../continuous-backup/restore/plan.ts";
 import type { Replayed } from "../../continuous-backup/restore/replay.ts";
@@ -68,7 +68,8 @@ function isOfCluster({ name, header }: Summary, cluster: string): boolean {
 
 /**
  * The timeline of the latest of `clusters` that has one. An unrelated timeline counts too if it
- * began after the last heartbeat, or if the recorded cluster began beside it, as a drill would.
+ * began after the last heartbeat, or if the recorded cluster began beside it, as a drill would, or
+ * if an operator has chosen it instead.
  */
 function candidatesIn(timelines: readonly Summary[], clusters: readonly string[], record: ClusterRecord | undefined): readonly Summary[] {
   const related = clusters.map((cluster) => timelines.filter((one) => isOfCluster(one, cluster)));
@@ -77,8 +78,10 @@ function candidatesIn(timelines: readonly Summary[], clusters: readonly string[]
   const current = currentTimelines(timelines).filter(hasData);
   if (own === undefined) return current;
   const beganMs = Math.min(...related.flat().map(({ name }) => creationTimeOf(name)));
-  const isRival = ({ name, newest }: Summary): boolean =>
-    creationTimeOf(name) > (record?.timeMs ?? own.newest.timeMs) || (creationTimeOf(name) < beganMs && newest.timeMs > beganMs);
+  const isRival = (one: Summary): boolean =>
+    creationTimeOf(one.name) > (record?.timeMs ?? own.newest.timeMs) ||
+    (creationTimeOf(one.name) < beganMs && one.newest.timeMs > beganMs) ||
+    (one.origin?.isPromoted === true && replaces(one, own));
   return [own, ...current.filter((one) => !related.flat().includes(one) && one.newest.revision > 1 && isRival(one))];
 }
 

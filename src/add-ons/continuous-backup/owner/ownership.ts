@@ -1,0 +1,167 @@
+/**
+ * Applies the rule of `claim-step.ts` on one member: it claims the backup URL, and fences the member
+ * while the URL belongs to another store.
+ *
+ * Invariant: a member uploads only after a check has shown that its store is the owner or a guest.
+ *
+ * Invariant: a failing bucket delays a start only briefly, and never stops a member that serves. The
+ * member keeps checking, and stops serving as soon as it has read another store's claim.
+ */
+import { InvariantError } from "../../../base/assert.ts";
+import { pauseUnlessAborted } from "../../../base/async/waiting.ts";
+import { damageIn } from "../../../server/failures/damage.ts";
+import type { BackupOwner } from "../../../server/member/add-ons.contract.ts";
+import type { ConditionalBucket } from "../bucket/bucket.ts";
+import { ArchiveError, BucketError, messageOf } from "../errors.ts";
+import { readSummaries, type Summary, timelinesText } from "../format/lineage.ts";
+import type { UploadContext } from "../upload/context.ts";
+import { claimStep, isEntitled } from "./claim-step.ts";
+import { ClaimStore } from "./claim-store.ts";
+import { provenanceOf } from "./provenance.ts";
+
+// Clients and probes get this text, so it omits the URL. `doctor` recognizes it.
+const ADVICE =
+  "This store's data is unchanged. To restore the backup or join its cluster, move the data directory away. " +
+  "To keep this store, give it its own backup URL, or take the URL over with --backup-restore off (backupRestore) for one start";
+
+/** How long a start waits for a bucket that does not respond, and how often it tries one that fails. */
+const START_MS = 5000;
+const START_ATTEMPTS = 3;
+const START_RETRY_MS = 100;
+/** Between the checks of a member that is rejected, or has no result yet. */
+const RETRY_MS = 3000;
+const SWAP_ATTEMPTS = 3;
+
+type Context = Pick<UploadContext, "member" | "config" | "limits" | "bucket" | "signal">;
+
+export class Ownership implements BackupOwner {
+  rejection: string | undefined;
+  readonly #context: Context;
+  readonly #claims: ClaimStore;
+  readonly #endStreams: () => void;
+  readonly #tried = Promise.withResolvers<void>();
+  readonly #served = Promise.withResolvers<void>();
+  #hasTried = false;
+  #isAdmitted = false;
+  #mustTake: boolean;
+  /** The current check has read a claim that will probably reject this store. */
+  #isSuspect = false;
+  #seen: { readonly version: string | undefined; readonly sinceMs: number } | undefined;
+  #checking: Promise<void> | undefined;
+  #running: Promise<void> | undefined;
+
+  constructor(context: Context, conditional: ConditionalBucket, endStreams: () => void) {
+    const { member, config, signal } = context;
+    this.#context = context;
+    this.#claims = new ClaimStore(conditional, { ...member.deps, url: config.address.url, signal });
+    this.#endStreams = endStreams;
+    // A store in memory is `off` without an operator's word.
+    this.#mustTake = config.restore === "off" && !member.config.inMemory;
+    if (config.restore === "off") this.#endWait();
+  }
+
+  get pending(): Promise<void> | undefined {
+    return this.#hasTried ? undefined : this.#tried.promise;
+  }
+
+  start(): Promise<void> {
+    this.#running ??= this.#run();
+    return this.#served.promise;
+  }
+
+  /** Resolves after the context's signal, when it no longer reads the store. */
+  async closed(): Promise<void> {
+    await Promise.allSettled([this.#running, this.#checking]);
+  }
+
+  /** Resolves if the member may upload. @throws why it may not */
+  async confirm(): Promise<void> {
+    if (!this.#isAdmitted) await this.#check();
+    if (this.rejection !== undefined) throw new ArchiveError(this.rejection);
+  }
+
+  async #run(): Promise<void> {
+    const { member, limits, signal } = this.#context;
+    const { clock, logger } = member.deps;
+    const deadline = clock.timer(START_MS, () => this.#isSuspect || this.#endWait());
+    const startedMs = clock.monotonicMs();
+    for (let attempt = 1; !signal.aborted; attempt += 1) {
+      try {
+        await this.#check();
+      } catch (error) {
+        if (signal.aborted || member.shutdown.stopped !== undefined) break;
+        if (error instanceof InvariantError || damageIn(error) !== undefined) member.shutdown.onError(error);
+        else if (!this.#hasTried && (attempt >= START_ATTEMPTS || clock.monotonicMs() - startedMs >= START_MS)) {
+          logger.warn({ error: messageOf(error) }, "cannot check which store owns the backup; serving meanwhile");
+          this.#endWait();
+        }
+      }
+      await pauseUnlessAborted(clock, this.#isAdmitted ? limits.recheckMs : this.#hasTried ? RETRY_MS : START_RETRY_MS, signal);
+    }
+    deadline.cancel();
+    this.#tried.resolve();
+    this.#served.reject(member.shutdown.stopped ?? signal.reason);
+  }
+
+  #check(): Promise<void> {
+    this.#checking ??= this.#decide().finally(() => {
+      this.#checking = undefined;
+      this.#isSuspect = false;
+    });
+    return this.#checking;
+  }
+
+  async #decide(): Promise<void> {
+    const { member, bucket, signal, config } = this.#context;
+    const { clock, logger } = member.deps;
+    for (let attempt = 0; attempt < SWAP_ATTEMPTS; attempt += 1) {
+      const view = await this.#claims.read();
+      const { claim, version } = view;
+      const store = await provenanceOf(this.#context);
+      if (claim?.history === store.history) return this.#admit();
+      if (this.#seen === undefined || this.#seen.version !== version) this.#seen = { version, sinceMs: clock.monotonicMs() };
+      const staleMs = clock.monotonicMs() - this.#seen.sinceMs;
+      // A recovered cluster does not wait for the listings, and a stranger waits however slow they are.
+      if (isEntitled(store, claim)) this.#endWait();
+      else this.#isSuspect = claim !== undefined && store.restoredFrom === undefined;
+      const step = claimStep({ store, claim, staleMs, timelines: await readSummaries(bucket, signal), mustTake: this.#mustTake });
+      if (step.outcome === "reject") return this.#reject(step.owners);
+      // A claim would outlast a store in memory.
+      if (step.outcome === "guest" || member.config.inMemory) return this.#admit();
+      const result = await this.#claims.swap(view, step.claim);
+      if (result === "written") logger.info({ url: config.address.url }, "this store now owns the backup");
+      if (result !== "conflict") return this.#admit();
+    }
+    throw new BucketError(`cannot claim ${config.address.url}, because other processes keep writing its owner`);
+  }
+
+  #admit(): void {
+    const wasRejected = this.rejection !== undefined;
+    this.rejection = undefined;
+    this.#isAdmitted = true;
+    this.#mustTake = false;
+    this.#endWait();
+    if (wasRejected) this.#context.member.observer.onWaiting?.(undefined);
+  }
+
+  #reject(owners: readonly Summary[]): void {
+    const { member, config } = this.#context;
+    const whose = owners.length === 0 ? "which has no timeline yet" : `with timeline ${owners.map(({ name }) => name).join(", ")}`;
+    const reason = `the backup belongs to another store, ${whose}. ${ADVICE}`;
+    const before = this.rejection;
+    this.rejection = `holdfast: ${reason}`;
+    this.#isAdmitted = false;
+    this.#endWait();
+    this.#endStreams();
+    if (before === this.rejection) return;
+    member.deps.logger.error({ url: config.address.url, timelines: timelinesText(owners), reason }, "this member does not serve");
+    member.observer.onWarning?.("HOLDFAST_BACKUP_FAILING", `this member does not serve, because ${reason}`);
+    member.observer.onWaiting?.(reason);
+  }
+
+  #endWait(): void {
+    this.#hasTried = true;
+    this.#tried.resolve();
+    if (this.rejection === undefined) this.#served.resolve();
+  }
+}

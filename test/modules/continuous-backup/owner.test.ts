@@ -1,0 +1,189 @@
+/** A backup URL belongs to one store. */
+import { cpSync, existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { describe, expect, it, vi } from "vitest";
+import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
+import type { EtcdConfig } from "../../../src/config/index.ts";
+import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
+import { get, put } from "../../support/cluster.ts";
+import { archived, backup, Site, timelinesOf } from "./support.ts";
+
+const AUTO = { backupRestore: "auto" } as const;
+const UNSET = { backupRestore: undefined } as const;
+const FOREIGN = "the backup belongs to another store";
+
+async function saved(site: Site, name: string, config: EtcdConfig = UNSET): Promise<EtcdServer> {
+  const member = await site.start(name, config);
+  await put(member, name, "saved");
+  await archived(member);
+  return member;
+}
+
+/** Returns the name of its timeline. */
+async function run(site: Site, name: string, config?: EtcdConfig): Promise<string> {
+  await (await saved(site, name, config)).close();
+  return (await timelinesOf(site.url)).at(-1)?.timeline as string;
+}
+
+async function runScript(site: Site): Promise<void> {
+  const script = await site.start("script", { backupUrl: "" });
+  await put(script, "script", "saved");
+  await script.close();
+}
+
+async function rejected(site: Site, name: string, timeline: string): Promise<EtcdServer> {
+  const objects = site.objects();
+  site.reports.length = 0;
+  const member = await site.launch(name, AUTO);
+  // These begin before the check has a result.
+  await Promise.all([put(member, "key", ""), get(member, name)].map((request) => expect(request).rejects.toThrow("no leader")));
+  await site.reported(`${FOREIGN}, with timeline ${timeline}`);
+  expect([member.status, site.objects()]).toEqual(["starting", objects]);
+  return member;
+}
+
+const statesOf = async ({ url }: Site): Promise<string[]> => (await timelinesOf(url)).map(({ state }) => state);
+const removeClaim = (site: Site): void => rmSync(`${site.bucket}/owner`, { recursive: true });
+
+describe("a store that was founded without the backup", { timeout: 60_000 }, () => {
+  it.for(["a claim", "no claim, as after 0.9.0"])("neither serves nor uploads beside a backup with %s", async (kind) => {
+    await using site = new Site();
+    const timeline = await run(site, "production");
+    if (kind !== "a claim") removeClaim(site);
+    await runScript(site);
+    await (await rejected(site, "script", timeline)).close();
+    expect(await get(await site.start("production", UNSET), "production")).toBe("saved");
+  });
+
+  it("takes the URL over with `off`, keeps it without, and thereby rejects the former owner", async () => {
+    await using site = new Site();
+    await run(site, "production");
+    await runScript(site);
+    const timeline = await run(site, "script", { backupRestore: "off" });
+    await run(site, "script");
+    await rejected(site, "production", timeline);
+  });
+
+  it("serves while the bucket is down, and stops when it reads the claim", async () => {
+    await using site = new Site();
+    await run(site, "production");
+    await runScript(site);
+    const objects = site.objects();
+    renameSync(site.bucket, site.path("away"));
+    writeFileSync(site.bucket, "");
+    const member = await site.start("script", AUTO);
+    expect(await get(member, "script")).toBe("saved");
+    rmSync(site.bucket);
+    renameSync(site.path("away"), site.bucket);
+    await site.reported(FOREIGN);
+    await expect(get(member, "script")).rejects.toThrow("no leader");
+    await member.close();
+    expect(site.objects()).toEqual(objects);
+  });
+
+  it("serves although the bucket never responds", async () => {
+    await using site = new Site();
+    await runScript(site);
+    using _ = vi.spyOn(FileBucket.prototype, "read").mockReturnValue(new Promise(() => undefined));
+    expect(await get(await site.start("script", AUTO), "script")).toBe("saved");
+  });
+
+  it("backs up to a bucket without conditional writes", async () => {
+    await using site = new Site();
+    using _ = vi.spyOn(FileBucket.prototype, "swap").mockResolvedValue("unsupported");
+    await run(site, "production");
+    await run(site, "production");
+    expect([existsSync(`${site.bucket}/owner`), await statesOf(site)]).toEqual([false, ["current"]]);
+  });
+
+  it("takes nothing over in memory", async () => {
+    await using site = new Site();
+    await run(site, "production");
+    await run(site, "memory", { ...UNSET, inMemory: true, dataDir: undefined });
+    expect(await get(await site.start("production", UNSET), "production")).toBe("saved");
+  });
+});
+
+describe("the backup changes hands", { timeout: 60_000 }, () => {
+  it("by an automatic restore, after which the old data directory does not serve", async () => {
+    await using site = new Site();
+    await run(site, "old");
+    await rejected(site, "old", await run(site, "new", AUTO));
+  });
+
+  it("by --replace, but only once", async () => {
+    await using site = new Site();
+    await run(site, "old");
+    for (const name of ["first", "second"]) {
+      await backup("restore", site.url, "--data-dir", site.path(name), "--replace");
+      await run(site, name);
+    }
+    await rejected(site, "first", (await timelinesOf(site.url))[2]?.timeline as string);
+  });
+
+  it("to a forced member, without a further step", async () => {
+    await using site = new Site();
+    await run(site, "data");
+    await run(site, "data", { ...UNSET, forceNewCluster: true });
+    await run(site, "data");
+    expect(await statesOf(site)).toEqual(["expiring", "current"]);
+  });
+
+  it("to a cluster that 0.9.0 has restored without a claim", async () => {
+    await using site = new Site();
+    await run(site, "old");
+    cpSync(`${site.bucket}/owner`, site.path("claim"), { recursive: true });
+    await run(site, "new", AUTO);
+    removeClaim(site);
+    renameSync(site.path("claim"), `${site.bucket}/owner`);
+    await run(site, "new");
+    expect(await statesOf(site)).toEqual(["expiring", "current"]);
+  });
+});
+
+describe("a restore by hand without --replace", { timeout: 60_000 }, () => {
+  async function restoreBeside(site: Site): Promise<readonly [production: string, drill: string]> {
+    const production = await run(site, "production");
+    await backup("restore", site.url, "--data-dir", site.path("drill"));
+    const drill = await saved(site, "drill");
+    await site.reported("backup promote");
+    await drill.close();
+    expect(await statesOf(site)).toEqual(["current", "current"]);
+    return [production, (await timelinesOf(site.url))[1]?.timeline as string];
+  }
+
+  it("leaves the owner serving, and stays a guest when it is forced", async () => {
+    await using site = new Site();
+    await restoreBeside(site);
+    await run(site, "drill", { ...UNSET, forceNewCluster: true });
+    await run(site, "production");
+    expect(await statesOf(site)).toEqual(["current", "expiring", "current"]);
+  });
+
+  it.for([
+    ["production", "drill"],
+    ["drill", "production"],
+  ] as const)("lets an automatic restore wait until `backup promote` chooses %s", async ([winner, loser]) => {
+    await using site = new Site();
+    const [production, drill] = await restoreBeside(site);
+    const starting = site.start("new", AUTO);
+    await site.reported("the timelines of several clusters");
+    expect(site.reports.at(-1)).toMatch(new RegExp(`${production}.*${drill}`));
+    expect(await backup("promote", site.url, "--timeline", { production, drill }[winner])).toMatchObject({ status: 0 });
+    const member = await starting;
+    expect(await get(member, "drill")).toBe(winner === "drill" ? "saved" : undefined);
+    await archived(member);
+    await member.close();
+    await rejected(site, loser, (await timelinesOf(site.url))[2]?.timeline as string);
+    expect(await backup("verify", site.url)).toMatchObject({ status: 0 });
+  });
+
+  it("is undone by `backup promote` even with --replace, which lets the waiting owner serve", async () => {
+    await using site = new Site();
+    const production = await run(site, "production");
+    await backup("restore", site.url, "--data-dir", site.path("drill"), "--replace");
+    const member = await rejected(site, "production", await run(site, "drill"));
+    await backup("promote", site.url, "--timeline", production);
+    await member.ready;
+    expect(await statesOf(site)).toEqual(["current", "kept"]);
+  });
+});
