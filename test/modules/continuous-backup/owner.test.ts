@@ -137,6 +137,7 @@ describe("the backup changes hands", { timeout: 60_000 }, () => {
     renameSync(site.path("claim"), `${site.bucket}/owner`);
     await run(site, "new");
     expect(await statesOf(site)).toEqual(["expiring", "current"]);
+    await rejected(site, "old", (await timelinesOf(site.url))[1]?.timeline as string);
   });
 });
 

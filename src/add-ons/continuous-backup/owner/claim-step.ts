@@ -11,7 +11,7 @@
  * guest displaces no owner. It inherits the claim once the archive has no other current timeline.
  */
 import { type Claim, nextClaim } from "../format/claim.ts";
-import { BUMP_MARGIN, currentTimelines, hasData, type Summary } from "../format/lineage.ts";
+import { BUMP_MARGIN, currentTimelines, hasData, replaces, type Summary } from "../format/lineage.ts";
 import { historyIdentityOfTimeline } from "../format/names.ts";
 import type { Provenance } from "./provenance.ts";
 
@@ -45,7 +45,12 @@ export function claimStep({ store, claim, staleMs, timelines, mustTake }: ClaimF
   const reject: ClaimStep = { outcome: "reject", owners: others };
   if (mustTake) return take;
   if (claim?.former.includes(store.history) === true) return store.isTolerant ? { outcome: "guest" } : reject;
-  if (others.length === 0 && (claim === undefined || current.length > 0)) return { outcome: "claim", claim: nextClaim(claim, store, []) };
+  if (others.length === 0 && (claim === undefined || current.length > 0)) {
+    // A recovery by an earlier release has not recorded which stores lost the URL.
+    const isRecovered = !store.isManual && (store.restoredFrom !== undefined || store.replaces.length > 0);
+    const replaced = isRecovered ? timelines.filter((one) => current.some((own) => replaces(own, one))) : [];
+    return { outcome: "claim", claim: nextClaim(claim, store, replaced.map(historyOf)) };
+  }
   // Its provenance counted when it began that timeline.
   if (timelines.some((one) => historyOf(one) === store.history)) return { outcome: "guest" };
   const source = timelines.findLast(
@@ -71,6 +76,6 @@ export function isEntitled(store: Provenance, claim: Claim | undefined): boolean
   return store.isManual || (claim !== undefined && succeeds(store, claim.history, claim.cluster));
 }
 
-function succeeds({ replaces }: Provenance, history: string, cluster: string | undefined): boolean {
-  return replaces.some((one) => one === cluster || one.endsWith(`-${history}`));
+function succeeds(store: Provenance, history: string, cluster: string | undefined): boolean {
+  return store.replaces.some((one) => one === cluster || one.endsWith(`-${history}`));
 }
