@@ -160,6 +160,17 @@ describe("a restore by hand without --replace", { timeout: 60_000 }, () => {
     expect(await statesOf(site)).toEqual(["current", "expiring", "current"]);
   });
 
+  it.for(["http://localhost:2380", "http://localhost:12380"])("is a guest if its first start, at %s, is forced", async (peerUrl) => {
+    await using site = new Site();
+    await run(site, "production");
+    const member = ["--initial-advertise-peer-urls", peerUrl, "--initial-cluster", `default=${peerUrl}`];
+    await backup("restore", site.url, "--data-dir", site.path("drill"), ...member);
+    const drill = await site.launch("drill", { ...UNSET, forceNewCluster: true });
+    await site.reported("backup promote");
+    expect(await get(drill, "production")).toBe("saved");
+    await expect(site.restored()).rejects.toThrow("--timeline");
+  });
+
   it.for([
     ["production", "drill"],
     ["drill", "production"],

@@ -36,7 +36,7 @@ it.for<readonly [string, string, Partial<Provenance>, Partial<ClaimFacts>]>([
   ["--replace for another backup", "guest", { restoredFrom: "elsewhere", isManual: true, mustReplace: true }, {}],
   ["a former owner that was restored by hand", "reject", { history: "former", isManual: true }, {}],
   ["a forced member of the owner", "guest", { isRenamed: true, cluster: "c1" }, {}],
-  ["a forced member of another cluster", "reject", { isRenamed: true }, {}],
+  ["a store from etcd with another cluster ID", "reject", { isRenamed: true }, {}],
   ["an upgraded store beside another timeline", "guest", {}, { claim: undefined, timelines: [OWNER, timelineOf("own")] }],
   ["a guest with the only timeline", "claim", { history: "guest" }, { timelines: [GUEST] }],
 ])("%s: %s", ([, outcome, provenance, facts]) => {

@@ -14,7 +14,7 @@ export interface Provenance extends Omit<Claim, "former"> {
   readonly restoredFrom: string | undefined;
   /** The clusters that recoveries have replaced with it, named as in the cluster record. */
   readonly replaces: readonly string[];
-  /** An operator has restored it from a backup or a snapshot file. */
+  /** An operator has restored it from a backup or a snapshot file, or has just forced it. */
   readonly isManual: boolean;
   readonly mustReplace: boolean;
   /** It may have had another history identity: it was forced, or comes from etcd. */
@@ -38,7 +38,7 @@ export async function provenanceOf({ member, config }: Pick<UploadContext, "memb
     revision: state.store.revision,
     restoredFrom: isRestored ? restored?.timeline : undefined,
     replaces,
-    isManual: isRestored && !isAutomatic && replaces.length === 0,
+    isManual: member.config.forceNewCluster || (isRestored && !isAutomatic && replaces.length === 0),
     mustReplace: restored?.mustReplace === true,
     isRenamed,
     isTolerant: config.restore === "off",

@@ -2,7 +2,7 @@
 
 import { EMPTY_ORIGIN, entryAt, fingerprintOf, sameFingerprint } from "../../../server/history-identity/history-identity.ts";
 import { absorbs, BUMP_MARGIN, currentTimelines, hasData, replaces, type Summary } from "../format/lineage.ts";
-import { historyIdentityOfTimeline } from "../format/names.ts";
+import { clusterDigest, historyIdentityOfTimeline } from "../format/names.ts";
 import type { Origin } from "../format/object.ts";
 import { restoredFromOf } from "../owner/provenance.ts";
 import type { UploaderParts } from "./context.ts";
@@ -30,7 +30,11 @@ export async function originOf(member: UploaderParts, timelines: readonly Summar
   const current = currentTimelines(timelines).filter(hasData);
   // A drill stays one when it fails over or is forced.
   const followsGuest = !(isFirst && isManual) && former?.origin?.isGuest === true && current.some((one) => one !== former);
-  const isGuest = followsGuest || (mayBeDrill && beganWithData && current.length > 0);
+  // A restore whose first start is forced has not replaced its source, or has another cluster ID.
+  const isForeign = ({ name, header }: Summary): boolean =>
+    name === restoredFrom || header?.cluster?.digest !== clusterDigest(member.clusterId);
+  const isForcedCopy = member.config.forceNewCluster && former === undefined && current.every(isForeign);
+  const isGuest = followsGuest || (((mayBeDrill && beganWithData) || isForcedCopy) && current.length > 0);
   const succeeded = mayBeDrill ? [] : timelines.filter((one) => one === former || (isRestored && !isGuest));
   const replaced = timelines.filter((one) => succeeded.some((other) => other === one || replaces(other, one)));
   // A parent that has grown since the restore belongs to a cluster that kept running.
