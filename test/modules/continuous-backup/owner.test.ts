@@ -95,6 +95,16 @@ describe("a store that was founded without the backup", { timeout: 60_000 }, () 
     expect([existsSync(`${site.bucket}/owner`), await statesOf(site)]).toEqual([false, ["current"]]);
   });
 
+  it("names the claim to delete if the owner's timelines are gone", async () => {
+    await using site = new Site();
+    await runScript(site);
+    rmSync(`${site.bucket}/${await run(site, "script")}`, { recursive: true });
+    const member = await site.launch("new", AUTO);
+    await site.reported('delete "owner"');
+    removeClaim(site);
+    await member.ready;
+  });
+
   it("takes nothing over in memory", async () => {
     await using site = new Site();
     await run(site, "production");

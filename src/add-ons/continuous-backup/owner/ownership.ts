@@ -13,6 +13,7 @@ import { damageIn } from "../../../server/failures/damage.ts";
 import type { BackupOwner } from "../../../server/member/add-ons.contract.ts";
 import type { ConditionalBucket } from "../bucket/bucket.ts";
 import { ArchiveError, BucketError, messageOf } from "../errors.ts";
+import { CLAIM_PATH } from "../format/claim.ts";
 import { readSummaries, type Summary, timelinesText } from "../format/lineage.ts";
 import type { UploadContext } from "../upload/context.ts";
 import { claimStep, isEntitled } from "./claim-step.ts";
@@ -23,6 +24,7 @@ import { provenanceOf } from "./provenance.ts";
 const ADVICE =
   "This store's data is unchanged. To restore the backup or join its cluster, move the data directory away. " +
   "To keep this store, give it its own backup URL, or take the URL over with --backup-restore off (backupRestore) for one start";
+const NO_TIMELINE = `which has no timeline. If that store no longer exists, delete "${CLAIM_PATH}" in the backup`;
 
 /** How long a start waits for a bucket that does not respond, and how often it tries one that fails. */
 const START_MS = 5000;
@@ -146,7 +148,7 @@ export class Ownership implements BackupOwner {
 
   #reject(owners: readonly Summary[]): void {
     const { member, config } = this.#context;
-    const whose = owners.length === 0 ? "which has no timeline yet" : `with timeline ${owners.map(({ name }) => name).join(", ")}`;
+    const whose = owners.length === 0 ? NO_TIMELINE : `with timeline ${owners.map(({ name }) => name).join(", ")}`;
     const reason = `the backup belongs to another store, ${whose}. ${ADVICE}`;
     const before = this.rejection;
     this.rejection = `holdfast: ${reason}`;

@@ -37,7 +37,7 @@ export async function recoverAutomatically(context: RecoveryContext, access: Rec
   const record = first.view?.record;
   // An empty cluster would supersede volumes that may still return. A bump alone shows no data.
   if (first.survivor === undefined && timeline === undefined && (record?.revision ?? 0) % BUMP_MARGIN > 1) {
-    const advice = "correct the URL, or to start empty, delete cluster-record there and empty the data directories";
+    const advice = "correct the URL, or to start empty, delete cluster-record and owner there and empty the data directories";
     throw new ArchiveError(`it has no data, but the cluster had reached revision ${record?.revision}; ${advice}`);
   }
   // A cluster that keeps no record uploads without a heartbeat.
