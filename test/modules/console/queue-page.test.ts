@@ -119,7 +119,7 @@ describe("a queue's page", { timeout: 300_000 }, () => {
     await kill(queue, "newest", MARKUP);
     await use("?view=broken", async (page) => {
       await follow(page, "newest");
-      await page.sees(openJob(page).getByText(/at .*queue-page\.test\.ts:\d+/));
+      await page.sees(openJob(page).getByText(/at .*queue-page\.test\.ts(\?vitest=\d+)?:\d+/));
       await unlock(page);
       await confirm(page, "Discard all");
       await page.sees("Discarded 151 jobs.");
