@@ -33,7 +33,7 @@ async function provide(): Promise<void> {
     else if (word === "leave") {
       provider.close().then(() => {
         client.close();
-        process.disconnect();
+        process.disconnect?.();
       }, console.error);
     }
   });
