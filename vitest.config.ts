@@ -23,7 +23,7 @@ const LESS_INLINING = ["--max-inlined-bytecode-size=60", "--max-inlined-bytecode
 const EXPECTED_WARNINGS = process.env.HOLDFAST_TESTS ? [] : ["--disable-warning=HoldfastWarning"];
 
 /** These files take longest. */
-const SLOWEST = /\/test\/modules\/(offline\/takeover\/|peer\/etcd-|console\/page\.)/;
+const SLOWEST = /\/test\/(modules\/(offline\/takeover\/|peer\/etcd-|console\/page\.)|suites\/recipes\/|chaos\/|released\/)/;
 
 /**
  * A fresh clone has no recorded durations, so vitest starts the largest files first. A small, slow
