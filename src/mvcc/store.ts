@@ -227,7 +227,10 @@ export class MvccStore {
     return this.#bytesInUse;
   }
 
-  /** Divides the uncompacted part of `bytesInUse`, as of now, without retained deletions. @throws the slicer's reason */
+  /**
+   * Divides the uncompacted part of `bytesInUse`, as of now, without retained deletions.
+   * @throws the slicer's reason
+   */
   async usage(query: UsageQuery, slicer: Slicer): Promise<UsageReport> {
     const unpin = this.pin(this.#compactRevision);
     try {

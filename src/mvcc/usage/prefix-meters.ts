@@ -81,7 +81,10 @@ export class PrefixMeters {
     return this.#meters;
   }
 
-  /** The prefix must have no meter. Call this and `remove` only between requests, and while `settleNext` does not run. */
+  /**
+   * The prefix must have no meter. Call this and `remove` only between requests, and while
+   * `settleNext` does not run.
+   */
   add(prefix: KeyString): PrefixMeter {
     const meter = new Meter(prefix, this.#store);
     meter.keys = this.#parts.index.count(prefix, endOfPrefix(prefix));
