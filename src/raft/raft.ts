@@ -20,6 +20,16 @@
  * Appends and ReadIndex heartbeats are created in `flush`, just before `RawNode` collects the
  * output. All proposals and acknowledgements since the last collection therefore share the same
  * messages.
+ *
+ * Invariants:
+ * - A term has at most one leader, and a leader has every committed entry.
+ * - A member counts, acknowledges or applies an entry only when it is durable in its own log. An
+ *   append that completes late does not count for entries that were replaced meanwhile.
+ * - A follower commits only entries that are known to equal the leader's.
+ * - A leader or candidate acts on a configuration that is at most one change older than the newest
+ *   one in its log. Quorums of two consecutive configurations always intersect.
+ * - A read sees every entry that any member had applied when the read began. A follower or a
+ *   learner can apply an entry, and acknowledge it to a client, long before the leader applies it.
  */
 import { assert } from "../base/assert.ts";
 import { type LogIndex, type MemberId, NO_MEMBER, type Term } from "../base/ids.ts";

@@ -4,10 +4,19 @@
  * docs/internals/adr/0015-autopilot.md.
  *
  * The steps for replicas come first (votes.ts, roster.ts). Invariants of the others:
- * - No step raises the quorum size. A standby is promoted only while the number of voters is even,
- *   so a replacement removes the dead voter first.
- * - A member is removed only after it has been dead for the whole threshold.
- * - Without a quorum of working voters there is no step.
+ * - No step raises the quorum size or removes a working voter. A majority of 2k voters is k + 1,
+ *   and so is a majority of 2k + 1. After a promotion, every former quorum is therefore still one,
+ *   even if the standby has just died unnoticed.
+ * - A step fits the configuration that it is applied to. The decision is made again at every
+ *   attempt to append, and a former leader never forwards it.
+ * - Without a quorum of working voters there is no step, because the entry could commit much later,
+ *   when its reason is gone.
+ * - Without `--autopilot-min-voters`, a voter is removed only from an odd number, and only when its
+ *   successor is present.
+ * - A removal needs one uninterrupted outage as long as the threshold, observed by one leader. The
+ *   leader counts rounds instead of reading its clock, so its own pauses do not count.
+ * - Leadership goes only to a strictly higher priority with a healthy disk, so transfers form no
+ *   cycle. The transfer for a slow disk always wins.
  */
 import type { MemberId } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";

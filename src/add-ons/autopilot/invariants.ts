@@ -1,7 +1,7 @@
 /**
- * The invariants of ADRs 15 and 17 that a leader asserts before it acts. They compare a decision
- * with the observation that it was made on, so they hold whatever the members have reported. They
- * share no code with the decisions.
+ * The invariants of decide.ts and votes.ts that a leader asserts before it acts. They compare a
+ * decision with the observation that it was made on, so they hold whatever the members have
+ * reported. They share no code with the decisions.
  */
 import { assert } from "../../base/assert.ts";
 import type { Observation, ObservedMember, Policy, Step } from "../joining/leader/observation.ts";

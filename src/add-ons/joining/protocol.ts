@@ -1,6 +1,9 @@
 /**
  * The messages of the join protocol (docs/internals/adr/0017-joining.md). A process repeats one
  * request, and the leader responds with what it may do. Ids are hexadecimal.
+ *
+ * Invariant: a replica without data joins only a cluster of its own service. An address is only a
+ * place to send a request.
  */
 import { EtcdError } from "../../base/errors.ts";
 import type { LogIndex, Term } from "../../base/ids.ts";

@@ -1,6 +1,10 @@
 /**
  * Ends deadline leases by the wall clock. The leader counts them down like other leases, and
  * shortens the countdown whenever it may have missed time: after its election or a suspension.
+ *
+ * Invariant: a keep-alive is acknowledged only after its deadline is applied. etcd does not do
+ * that, so the stored deadlines are dropped when an etcd member starts. A key can then expire late,
+ * but not early.
  */
 import type { Clock } from "../../base/clock.ts";
 import type { LeaseId } from "../../base/ids.ts";

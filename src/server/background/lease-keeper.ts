@@ -2,6 +2,10 @@
  * The leader's work on leases: keep-alives, expiry through the log, and checkpoints of the
  * remaining times. The rules and their reasons are in
  * docs/internals/adr/0007-leases-and-slow-disks.md.
+ *
+ * Invariant: an expiry takes effect only in the term of the leader that proposed it, so the next
+ * leader applies it before it starts to count, or never. It therefore needs no confirmation by a
+ * quorum.
  */
 
 import * as api from "../../api/index.ts";

@@ -6,6 +6,10 @@
  * expire later than its TTL says, never earlier. Some time after every sign of progress is not a
  * stall, so a grace period also ends on a member that is permanently slow.
  * See docs/internals/adr/0007-leases-and-slow-disks.md.
+ *
+ * Invariant: a lease expires no earlier than its TTL, and no later than its TTL plus one grace
+ * period, however often the leader stalls. The grace period begins when the leader finds the TTL
+ * over. It lasts five election timeouts, and at least until one was free of stalls.
  */
 import type { Clock } from "../../base/clock.ts";
 

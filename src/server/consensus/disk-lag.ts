@@ -4,6 +4,9 @@
  *
  * The comparison is relative on purpose. When all disks are equally slow no member lags, and
  * leadership stays where it is. See docs/internals/adr/0007-leases-and-slow-disks.md.
+ *
+ * While the queued appends fit into one group commit, an entry waits for at most two fsyncs on the
+ * leader and at least one on a follower, so equal disks differ by a factor of two at most.
  */
 
 /** Positions in one sequence of work, such as log indexes. */

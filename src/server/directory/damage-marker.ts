@@ -3,6 +3,9 @@
  * member stops and restarts in process. The marker reports the damage to that start, and to all
  * later ones (docs/internals/adr/0008-store-integrity.md). The start rebuilds the store from the
  * log, has the other members heal it, or fails with advice.
+ *
+ * Invariant: a response is made only from rows that are exactly those written. A member that finds
+ * anything else stops serving, and does not serve from that store again.
  */
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";

@@ -5,6 +5,25 @@
  * - It waits until Raft has every entry up to the leader's fence, and ends the quarantine.
  *
  * Until then the member neither votes nor serves.
+ *
+ * Invariant: whatever the member has forgotten is harmless once the leader of term T has committed
+ * the fence F without it:
+ *
+ * - A vote in a term greater than T. Each voter that acknowledged F was then in term T, and had not
+ *   voted in a later term. Those voters are a majority without the member. Any majority that
+ *   includes the forgotten vote also includes one of them. That voter votes only for a log that has
+ *   F, and with it every entry committed before F.
+ * - A vote in a term up to T. Term T already has its leader. A leader of an earlier term can commit
+ *   nothing more, because a majority is in term T.
+ * - Acknowledgements. Those that the leader counted before it appended F were true when they were
+ *   sent. The entries that they committed precede F in the leader's log. A delayed acknowledgement
+ *   has an index below F and is ignored. None went to a leader of a later term: its majority would
+ *   have kept F from being committed.
+ * - Entries that few other members have. If such an entry was committed, a majority had it. A
+ *   majority elected the leader of T, so that leader has the entry.
+ *
+ * A crash during healing is safe too. The marker stays until the member is healed. A start that
+ * finds it enters quarantine, whatever else is on disk, and repeats the request.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";

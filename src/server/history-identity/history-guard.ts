@@ -5,6 +5,17 @@
  * Invariant: raft gets no message from a member that is known to have another history, and none
  * that shows that this member has lost acknowledged state. The guard never changes stored data. It
  * drops the message, has the member healed, or stops it.
+ *
+ * Invariant: a majority stops a member only after three election timeouts in which it has had no
+ * committed entries to apply, and no leader that states its history. Until then, the voters that it
+ * knows may be those of an earlier time.
+ *
+ * An undecided difference (compare.ts) is normal while a cluster forms, because a failed leader can
+ * leave an uncommitted first request behind. Two rules make it safe. A settled member accepts only
+ * responses and forwarded requests from such a peer, which lacks a committed entry and so cannot
+ * lead. An unsettled member rejects every message from which Raft would conclude that the logs
+ * agree up to the earlier of the two first requests. Before that index both logs hold only entries
+ * without effect.
  */
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";

@@ -1,6 +1,10 @@
 /**
  * Decides whether a member's own data proves that it is the only voter, so that no other member can
  * lead (docs/internals/adr/0006-history-identity.md#the-only-voter).
+ *
+ * Invariant: the only voter follows no leader, except a former voter in its own term, which may
+ * have just given up its vote. A member is not yet the only voter while it heals, has applied only
+ * founding entries, or has a configuration change to apply.
  */
 import type { LogIndex, MemberId } from "../../base/ids.ts";
 import type { LogView, Message, RawNode } from "../../raft/index.ts";

@@ -7,6 +7,10 @@
  * - A leader makes one up only when every member has stated in the leader's term that it has none.
  *   A member that stated so can get one only from this leader or a later one, and a later leader
  *   needs the same statement from this one.
+ *
+ * So one history never gets two identities, unless every member that holds the first is removed or
+ * loses its `identity` file. A majority of another history therefore does not stop a member in the
+ * grace period after it has applied its own removal.
  */
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";

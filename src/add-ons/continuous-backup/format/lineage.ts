@@ -6,6 +6,9 @@
  * `backup promote`. So neither an empty redeployment nor a drill replaces anything.
  *
  * Invariant: the retention deletes no change that exists only in an older timeline.
+ *
+ * An idle cluster that finds itself replaced adds an empty object, so that its timeline no longer
+ * ends where the successor found it.
  */
 import type { Revision, Term } from "../../../base/ids.ts";
 import type { Bucket } from "../bucket/bucket.ts";

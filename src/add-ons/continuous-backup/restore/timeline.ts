@@ -3,6 +3,9 @@
  *
  * Its points form a tree. A point is restorable if it has a snapshot, or if a `changes` object
  * leads to it from a restorable parent. A restore follows parents only, so it never mixes two branches.
+ *
+ * Invariant: a restore yields a state that the cluster had, or nothing. Each object has a SHA-256
+ * and contains its own name, and the revisions must have no hole.
  */
 
 import { listChangesFolders, listObjects, listSnapshots } from "../format/listing.ts";

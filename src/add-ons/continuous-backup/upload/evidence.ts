@@ -5,6 +5,9 @@
  * re-founded clusters. It is not enough: a data directory that was copied or rolled back keeps its
  * identity, and a cluster with etcd members has none. So each object also records the log entry and
  * one row of its point, which a member compares with its own.
+ *
+ * Invariant: a member continues only its own history. It compares after a ReadIndex. A match
+ * continues the timeline, and a difference starts a new one. Without evidence it leaves a gap.
  */
 import { createHmac } from "node:crypto";
 import { hexId, type Revision } from "../../../base/ids.ts";

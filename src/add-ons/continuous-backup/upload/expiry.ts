@@ -1,4 +1,9 @@
-/** Decides when to prune and which snapshots have expired, without trusting one reading of a clock. */
+/**
+ * Decides when to prune and which snapshots have expired, without trusting one reading of a clock.
+ *
+ * Age counts only if two readings of the clock agree, and the longest pause counts only in part.
+ * Just after a start, the second reading is the time of the last snapshot of an earlier process.
+ */
 import type { Clock } from "../../../base/clock.ts";
 import type { BackupConfig } from "../../../config/backup-settings.ts";
 import type { Point } from "../format/names.ts";

@@ -4,6 +4,18 @@
  * The leader uploads. The other members check the bucket now and then, and take over if the archive
  * stops growing: the leader may be etcd, or lack the setting or the credentials. Nothing here is
  * awaited by a write, and it is safe for several members to upload at the same time.
+ *
+ * Invariant: a healthy bucket has no gap across leader changes, restarts and compactions, within
+ * the limits that the ADR lists. A client's compaction waits until its revision is archived or a
+ * second old.
+ *
+ * Invariant: the bucket cannot hurt the cluster. Without failover, no write waits for it, and
+ * nothing is spooled to disk. The journal drops its oldest entries. Every request has a deadline. A
+ * snapshot that delays a compaction is aborted after 15 minutes, or as soon as the quota or the
+ * memory is 90 % full. A hung mount cannot fill the WAL's thread pool.
+ *
+ * Invariant: a reported revision is restorable. It has a complete snapshot, and the periodic check
+ * withdraws it when it finds damage.
  */
 
 import { InvariantError } from "../../../base/assert.ts";

@@ -1,5 +1,5 @@
 /**
- * The founding invariants of ADR 17, which a replica asserts before it stores a step or acts on it.
+ * The invariants of applicant-step.ts, which a replica asserts before it stores or acts on a step.
  * They hold whatever the other processes have responded.
  */
 import { assert } from "../../../base/assert.ts";

@@ -4,6 +4,13 @@
  *
  * Invariant: a process with data is admitted only if the cluster has the same history and has
  * committed at least as much.
+ *
+ * Invariant: a returning member never gives up the only copy of data. It keeps its data until it is
+ * admitted, and its addition is a committed entry, so a quorum holds that data. Even then the data
+ * is only moved aside, and is deleted after the next admission.
+ *
+ * Invariant: a standby acknowledges nothing from an earlier incarnation. It gets a new id, and
+ * starts in quarantine.
  */
 
 import type { MemberChange } from "../../../api/member-change.ts";

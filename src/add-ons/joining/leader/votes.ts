@@ -12,6 +12,22 @@
  *
  * Invariant: the leader gives itself no consent while most voters are unreachable, unless they were
  * closing.
+ *
+ * A replica is up if it has caught up, has reported to the leader in the leader's term, and has not
+ * been allowed to stop. It accepts a consent only in the term in which it was given, and reports
+ * from then on that it is stopping. A leader therefore never counts on a replica that an earlier
+ * leader has released. The leader gives no consent while a change is under way.
+ *
+ * A member without a connection may still be serving. A new leader, for example, may still be
+ * dialling its former address. The leader therefore concludes that all replicas are closing only
+ * when each such member has reported so, or has been unreachable for two rounds. That can delay a
+ * full stop by three election timeouts. With `shrinkOnClose: false`, this applies only to a learner
+ * that it could promote.
+ *
+ * Unreachable voters may have another leader, so this leader must not end the cluster's lease.
+ * Unless they reconnect, it steps down and closes without consent, and a restore waits for the
+ * lease. A voter that closed may have restarted behind a partition. The leader cannot know that,
+ * and ends the lease unless failover is on. The majority's next heartbeat renews it.
  */
 import { describe, keepsVoters, type Observation, type ObservedMember, type Policy, type Step, takesVotes } from "./observation.ts";
 

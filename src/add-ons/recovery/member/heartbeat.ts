@@ -5,6 +5,19 @@
  * the backup to be another store's.
  *
  * Invariant: a stop never replaces the record of a later term, and only a full stop ends the lease.
+ *
+ * A leader that has lost its quorum cannot know whether it closes last, so it keeps the lease. It
+ * records a stop only if it has changes that it has not seen in the backup. If no survivor has
+ * them, a recovery then waits, even if another member has uploaded them. That stop names the term
+ * that the leader led, and never replaces the record of a later term. A majority that still serves
+ * removes it with its next heartbeat. That heartbeat may fail, so the newest survivor's note that
+ * it closed earlier causes a wait even if that survivor has those changes. Only a `saved` stop
+ * overrides the note. A follower or a restarted leader that closes without a quorum records no such
+ * stop, because it cannot know that it has all writes.
+ *
+ * A member without a quorum records a `saved` stop only if all others have stopped since they last
+ * started, none had applied more than it has, and the backup has all that it has applied. Members
+ * acknowledge only applied writes, so the backup then has them all.
  */
 
 import type { RecoveryState } from "../../../api/diagnostics.contract.ts";

@@ -2,6 +2,12 @@
  * Tracks which members are known to hold no lease. A member says so at the end of a graceful
  * shutdown, in the body of a probe. It can get another lease only after it has published itself
  * again.
+ *
+ * The last member marks the record as released if all others have said so since they last started,
+ * and the backup has every committed write. It ignores a notice from a later term, or from before
+ * the peer's last start. A stopped member passes no lease on. Replicas without data then restore
+ * immediately. A member that restarts has no lease, so its heartbeat and their claim compete in one
+ * compare-and-swap.
  */
 import { pause } from "../../../base/async/waiting.ts";
 import { utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";

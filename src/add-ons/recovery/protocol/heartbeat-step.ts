@@ -2,7 +2,7 @@
  * Decides whether a member with a quorum writes a heartbeat to the cluster record, waits, or has
  * been superseded. It is a pure function.
  *
- * Invariants (docs/internals/adr/0019-generations.md):
+ * Its part of the invariants in invariants.ts:
  * - A replaced cluster never writes the record, and no cluster yields to one that it has replaced.
  * - A version of the record promises at least the rest of the lease of the version before it.
  */

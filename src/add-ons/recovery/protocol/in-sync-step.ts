@@ -3,9 +3,25 @@
  * are pure functions.
  *
  * Invariants (docs/internals/adr/0020-in-sync-replicas.md):
- * - Every replica that the record lists, or that a write in flight may list, is awaited.
- * - A replica is listed only when it has the entry that made it awaited.
- * - A new replica is ready only after it has written to the bucket.
+ * 1. Every replica that the record lists is awaited, and so is every replica in a write that may
+ *    still take effect. A replica is listed only when it has the entry that made it awaited.
+ * 2. The acknowledged writes that a listed replica lacks span at most 3 s. A failover takes the
+ *    newest state, so it loses no more if a listed replica responds.
+ * 3. A failover without a listed witness waits for the volumes or for replacements.
+ * 4. A failover never overlaps a cluster that serves on promises. A restore by empty replicas, also
+ *    beside unlisted survivors, and an operator's command have only the guarantee of `auto`.
+ * 5. No member holds a lease on a released record.
+ * 6. A record that only some members read does not say that failover is active.
+ * 7. Every recovery is reported. Its time, source and loss are a row of the new store.
+ * 8. With promises, unlisted survivors recover exactly if the empty replicas could restore, apart
+ *    from the waits for the lease and for the last writes.
+ * 9. A new replica is ready only after it has written to the bucket, and while its latest read of
+ *    the probe has succeeded. It repeats that read every second.
+ *
+ * An entry unlists a replica after about a second of lag or when its connection ends. It stays
+ * awaited until a heartbeat has written that entry's list, even if it is no longer a member. A
+ * heartbeat reads the record, then reads the list linearizably, and then swaps. So no list replaces
+ * a later one. A member that applies its log too slowly repeats the record's list.
  */
 import type { LogIndex } from "../../../base/ids.ts";
 import type { InSyncChange, InSyncList } from "../../../server/state/in-sync-list.ts";

@@ -1,7 +1,27 @@
 /**
- * The invariants of ADR 19 that a replica can assert by itself, with their numbers. They compare
- * its own decision with what it had read, so they hold whatever the bucket and the peers have
- * responded.
+ * The invariants of generations (docs/internals/adr/0019-generations.md). A replica asserts its
+ * part of 1 to 6. The assertions compare its own decision with what it had read, so they hold
+ * whatever the bucket and the peers have responded.
+ *
+ * 1. One successor. Each version of the record is replaced at most once, and a replaced cluster
+ *    never writes it again.
+ * 2. With failover, two generations never serve concurrently. A member accepts a request, and
+ *    acknowledges a write, only within a lease. Each version promises at least the rest of the
+ *    previous one's lease. The next generation starts only after the lease of the version that it
+ *    replaced. in-sync-step.ts covers `pauseWithoutBucket: false`.
+ * 3. A cluster that has a quorum and reaches its bucket is never replaced, except by an operator's
+ *    return to a snapshot or a point in time. One member that reaches the bucket is enough. A
+ *    quorum that has only just returned is safe from its first heartbeat on.
+ * 4. A stale heartbeat is never sufficient. The cluster's credentials may have expired. A
+ *    responding quorum vetoes a recovery. So does a process that is starting, or a member that is
+ *    no replica. A proxy's status is no such response. A restore also needs `bootstrap`, and more
+ *    than half of the recorded size or of the founders.
+ * 5. A recovery takes the newest reachable state, by generation and then log position. A survivor's
+ *    uncommitted entries count, because the leader may have acknowledged them.
+ * 6. Revisions and terms rise, by a billion and a million past the greatest known ones.
+ * 7. A superseded member never serves its data again, and never deletes it.
+ *
+ * Invariants 1 to 3 assume that only members change the record.
  */
 import { assert } from "../../../base/assert.ts";
 import type { LogIndex, Revision, Term } from "../../../base/ids.ts";
@@ -64,7 +84,7 @@ export function assertFoundedAsClaimed(founded: Founded, claimed: Founded): void
   });
 }
 
-/** Invariants 1 and 2 of ADR 20. */
+/** Invariants 1 and 2 of in-sync-step.ts. */
 export function assertSafeListChange(list: InSyncList | undefined, { listed, awaited }: InSyncChange, recordedIndex: LogIndex): void {
   const facts = { list: JSON.stringify(list), listed: listed.join(), awaited: awaited?.join(), recordedIndex };
   const mayBeRecorded = (recordedIndex < (list?.index ?? 0) ? list?.awaited : list?.listed) ?? [];

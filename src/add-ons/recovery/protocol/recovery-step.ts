@@ -2,13 +2,21 @@
  * Whether replicas without a quorum may found the next generation, and from which data. These are
  * pure functions. The compare-and-swap on the record then lets at most one replica do it.
  *
- * Invariants (docs/internals/adr/0019-generations.md):
+ * Its part of the invariants in invariants.ts and in-sync-step.ts:
  * - Only a record that has not changed for its whole lease is replaced.
  * - A responding quorum vetoes a recovery, whatever the record says.
  * - Without failover, only an operator recovers while data of the current generation survives.
  * - If members rely on promises, a failover needs an in-sync replica that has withdrawn its own.
  *   Other survivors recover only if the replicas without data could restore by themselves.
  * - The source is the newest state, by generation and then by log position.
+ *
+ * A listed survivor withdraws when the record has been stale for its lease since it lost its
+ * leader, and when that time and the time since its last promise or its start are both at least
+ * 10 s. It notes the record's version on disk, and then promises nothing until it holds a lease
+ * again. The same holds if that write fails or the file is damaged. A failover needs a listed
+ * survivor that has withdrawn for the version that the claim replaces. An expired promise is not
+ * enough: the survivor could promise again while a claim is on its way, and the claiming replica
+ * may be another one.
  */
 import type { LogIndex, Revision, Term } from "../../../base/ids.ts";
 import { type Generation, isSameCluster, latestOf, rankIn } from "./generation.ts";

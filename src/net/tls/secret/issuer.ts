@@ -6,6 +6,8 @@
  *
  * Invariant: no CA certifies another CA's key. A secret that was dropped from the list therefore
  * gains nothing from the certificates that were sent while it was listed.
+ *
+ * Invariant: no CA certifies another CA's key, which would outlast the rotation of a leaked secret.
  */
 
 import type { KeyObject } from "node:crypto";

@@ -1,4 +1,4 @@
-/** The invariants of ADR 19, judged from the clients' results, the bucket and the members' logs. */
+/** Checks recovery/protocol/invariants.ts by the clients' results, the bucket and the logs. */
 import type { ResponseHeader } from "../../../../src/client/index.ts";
 import type { Server } from "../../../../src/server/index.ts";
 import type { Volume } from "../system/container.ts";

@@ -1,5 +1,5 @@
 /**
- * Replicas that run the real functions of src/add-ons/recovery/protocol, checked against ADR 19.
+ * Replicas that run the real src/add-ons/recovery/protocol, checked against its invariants.ts.
  *
  * Time passes in ticks, and a quorum sends one heartbeat per tick. A tick waits for all steps of
  * the protocol, unless a fault delays them. A repair may come at any time, or never.

@@ -1,5 +1,5 @@
 /**
- * A cluster with a list of in-sync replicas, checked against invariants 1 to 4, 8 and 9 of ADR 20.
+ * A cluster with in-sync replicas, checked against invariants 1 to 4, 8 and 9 of in-sync-step.ts.
  *
  * Time may pass between any two steps. Log positions and times are relative, so the states are
  * finite without a budget of faults. The model allows more than the product: a survivor knows the

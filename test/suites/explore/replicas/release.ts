@@ -1,5 +1,5 @@
 /**
- * A full stop of three members, checked against invariant 5 of ADR 20. Member 0 has led, and has
+ * Three members stop, checked against invariant 5 of in-sync-step.ts. Member 0 has led, and has
  * recorded a `saved` stop. The others may restart at any time. It mirrors stopped-peers.ts.
  *
  * A member that has stopped serving responds to no probe, so it passes no lease on.
