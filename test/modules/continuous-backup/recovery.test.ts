@@ -247,7 +247,7 @@ it("restores into the systemd unit's directory with the commands of the manual",
   await (await saved(site, "old")).close();
   await site.restored();
   const dataDir = /ETCD_DATA_DIR=(\S+)/.exec(readFileSync("deploy/systemd/holdfast.service", "utf8"))?.[1];
-  for (const page of ["continuous-backup", "backup-and-restore"]) {
+  for (const page of ["continuous-backup", "failures"]) {
     const text = readFileSync(`docs/operations/${page}.md`, "utf8").replaceAll("\\\n", "");
     const words = (/holdfastutl (\w+ restore .* --initial-cluster .*)/.exec(text)?.[1] ?? "").split(/ +/);
     words[2] = words[0] === "backup" ? site.url : site.path("restored.db");

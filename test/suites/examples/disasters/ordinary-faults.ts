@@ -1,4 +1,4 @@
-/** Faults that destroy no disk, in each mode. docs/reference/recovery.md has their results. */
+/** Faults that destroy no disk, in each mode. docs/operations/failover.md has their results. */
 import assert from "node:assert/strict";
 import { sleep } from "../../../support/waiting.ts";
 import type { Deployment } from "./deployment.ts";
