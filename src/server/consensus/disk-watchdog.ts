@@ -4,6 +4,15 @@
  * because heartbeats do not touch the disk. See docs/internals/adr/0007-leases-and-slow-disks.md.
  *
  * Safety never depends on this file: a leadership transfer is always allowed.
+ *
+ * Limits:
+ * - Followers up to 0.8.0 skip the compared reads, so their disks always look faster.
+ * - A disk is compared only while there are writes, and two voters never transfer leadership.
+ * - etcd members do not report their applied index. Unless the other holdfast voters are a quorum,
+ *   a leader transfers only for a slow WAL. With a slow store, it stays ready, and rejects writes
+ *   while too many entries or bytes are unapplied.
+ * - Writes that were forwarded during a transfer time out if it fails, or if the cluster has or had
+ *   etcd members.
  */
 import * as api from "../../api/index.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";

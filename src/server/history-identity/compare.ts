@@ -1,6 +1,10 @@
 /**
  * Decides whether two logs belong to one history. Raft takes two entries with the same index and
  * term for the same entry, and everything before them for equal. That holds only within a history.
+ *
+ * Two known identities are different histories if their origins differ, or if their first requests
+ * differ and are both settled or of one term. Until a restored member has followed a leader, a peer
+ * without an identity counts as another history, unless it has started empty.
  */
 import type { LogIndex, Term } from "../../base/ids.ts";
 import type { Entry, LogView, Message } from "../../raft/index.ts";

@@ -16,6 +16,10 @@
  * lead. An unsettled member rejects every message from which Raft would conclude that the logs
  * agree up to the earlier of the two first requests. Before that index both logs hold only entries
  * without effect.
+ *
+ * A restored member stops when a leader of another history has sent it heartbeats for 10 s, because
+ * the founders that it knows may have been replaced. On a report of its removal by a peer without a
+ * history, a member exits only after three election timeouts without a leader.
  */
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";

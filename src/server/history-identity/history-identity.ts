@@ -1,6 +1,10 @@
 /**
- * The identity of a history, and the stamp in which a member states it to its peers. Rules and
+ * The identity of a history, and the stamp in which a member states it to its peers. The
  * reasons: docs/internals/adr/0006-history-identity.md. Format: docs/internals/peer-protocol.md.
+ *
+ * A history is identified by its origin, a digest of the state that the log starts from, and by its
+ * first request: index, term and the random request id. The identity is settled once that request
+ * is committed, and until then a member does not compact its log.
  */
 import type { LogIndex, Term } from "../../base/ids.ts";
 import type { Entry, LogView } from "../../raft/index.ts";

@@ -1,10 +1,15 @@
 /**
  * Decides whether a member's own data proves that it is the only voter, so that no other member can
- * lead (docs/internals/adr/0006-history-identity.md#the-only-voter).
+ * lead (docs/internals/adr/0006-history-identity.md).
  *
  * Invariant: the only voter follows no leader, except a former voter in its own term, which may
  * have just given up its vote. A member is not yet the only voter while it heals, has applied only
  * founding entries, or has a configuration change to apply.
+ *
+ * It stops at a leader's message of another history, or of its own term or a later one. It stores
+ * the finding, because it would otherwise serve again after each restart. Only
+ * `--force-new-cluster` overrides that. With an empty log, it listens for 1.5 s before its first
+ * election, unless its peer URL is on loopback.
  */
 import type { LogIndex, MemberId } from "../../base/ids.ts";
 import type { LogView, Message, RawNode } from "../../raft/index.ts";

@@ -1,4 +1,16 @@
-/** Finds the point of the archive from which this member continues. */
+/**
+ * Finds the point of the archive from which this member continues.
+ *
+ * A member that begins to upload lists the bucket for the newest point, and continues in the first
+ * way that is possible:
+ * 1. From its journal.
+ * 2. With a bridge: the missing revisions from its store, then all leases and users. This needs a
+ *    store that is not compacted past the point.
+ * 3. With a gap and a new snapshot.
+ *
+ * With automatic restore, a replica that has lost its leader, or closes last, uploads what it has
+ * applied.
+ */
 import { ArchiveError, DamagedObjectError } from "../errors.ts";
 import { listLastObjects, listObjects, listSnapshots, listTimelines } from "../format/listing.ts";
 import { type ArchiveObject, changesFolder, compareAge, historyIdentityOfTimeline, newestOf, timelineOf } from "../format/names.ts";

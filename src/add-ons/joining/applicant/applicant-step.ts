@@ -10,6 +10,22 @@
  *    nothing.
  *
  * So two clusters can arise only from founders that have no data directory in common.
+ *
+ * The steps of founding:
+ * 1. Voters contact every listed address at which they have no connected member, once a second.
+ * 2. A replica records the first cluster of its service that responds or makes contact. It never
+ *    founds after that, and joins no other cluster.
+ * 3. Otherwise it listens for 1.5 s. Every address that it knows must then respond as an empty
+ *    replica of its service. An address counts for 10 s after it has left DNS.
+ * 4. The first founder restores the continuous backup, if it is set to. It does so before any
+ *    pledge, so that its loss during a long restore blocks no other replica. The result is void
+ *    until step 6.
+ * 5. It records an attempt. The others record a pledge to it.
+ * 6. With all pledges, it creates a cluster as its only member, with a random suffix on the token.
+ *
+ * A replica that was restored as a single-node cluster is a founder with data, and comes first. The
+ * leader admits another one only if the cluster began with the same backup. Any other single-node
+ * directory serves in a service for the first time only if no other cluster of it responds.
  */
 import { type Decision, type Founder, fromMembers, type JoinResponse, mostDecisive, type Responses } from "../protocol.ts";
 import { type ReplicaRecord, SOME_CLUSTER } from "../replica-record.ts";

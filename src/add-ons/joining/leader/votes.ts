@@ -28,6 +28,11 @@
  * Unless they reconnect, it steps down and closes without consent, and a restore waits for the
  * lease. A voter that closed may have restarted behind a partition. The leader cannot know that,
  * and ends the lease unless failover is on. The majority's next heartbeat renews it.
+ *
+ * A closing voter's successor is promoted first, but an absent voter is demoted first. A new
+ * replica is ready only when the leader has no vote left for it. One replica with
+ * `shrinkOnClose: false` is enough for that setting to apply, so the result does not depend on
+ * which replica leads.
  */
 import { describe, keepsVoters, type Observation, type ObservedMember, type Policy, type Step, takesVotes } from "./observation.ts";
 

@@ -1,6 +1,10 @@
 /**
  * Responds to join requests on behalf of a member that does not speak the protocol: etcd, or a
  * member without autopilot. It uses the member API, as an operator would.
+ *
+ * Such members state no service, so only a list of peers can name their cluster. A replica takes
+ * the leadership and the votes from such a member, which closes without notice. Among etcd members
+ * no vote is handed over.
  */
 import { readFileSync } from "node:fs";
 import { type ClusterId, hexId, type MemberId } from "../../../base/ids.ts";

@@ -1,6 +1,9 @@
 /**
  * Decides whether all members are set up for failover, so that the cluster record may mark it as
  * active. It is a pure function.
+ *
+ * The record says `failover` only while all members report that they enforce the lease. A survivor
+ * also checks the format level, which a member that ignores the lease lowers before it serves.
  */
 import { IN_SYNC_LIST } from "../../../server/state/format-level.ts";
 import type { ClusterRecord } from "../protocol/record.ts";

@@ -5,6 +5,11 @@
  * lease. Without failover, or on the promises of the in-sync replicas, it also serves after it has
  * tried the bucket and its peers in vain, since its start and since its last long pause. An attempt
  * that ends with an overdue heartbeat is in vain too: the bucket is too slow to keep the lease valid.
+ *
+ * A member compares its generation with the record and with its peers at a start, after a pause of
+ * 7 s, and when a request names a successor. It serves nothing during that check. A superseded
+ * member records its successor, ignores Raft messages, and applies to the new cluster. Until it is
+ * admitted, it remains a survivor.
  */
 import { pause, settlesWithin } from "../../../base/async/waiting.ts";
 import { NEW_MEMBER } from "../../../server/directory/heal-marker.ts";

@@ -1,6 +1,11 @@
 /**
  * Renews a member's permit to acknowledge writes, which bounds the loss of a failover. The leader
  * derives it from the in-sync replicas' progress, and a follower requests it from the leader.
+ *
+ * Four times a second, the leader notes the time and then confirms its commit index. When all
+ * awaited replicas have that index, they have every write that was acknowledged before that time.
+ * Followers copy the age of the latest such time. Each member proposes and acknowledges a client's
+ * write only while that age is below 3 s.
  */
 import { pause } from "../../../base/async/waiting.ts";
 import { hexId } from "../../../base/ids.ts";

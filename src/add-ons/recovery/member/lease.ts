@@ -1,4 +1,10 @@
-/** A member's lease on the cluster record. The clock assumption is in ADR 19. */
+/**
+ * A member's lease on the cluster record.
+ *
+ * The rates of clocks may differ by up to 5 %, which a member takes off its lease. A member counts
+ * the greater of the elapsed monotonic and wall time, because a suspended machine may stop its
+ * monotonic clock.
+ */
 
 import type { LogIndex } from "../../../base/ids.ts";
 import { type MemberBase, realWallMs } from "../../../server/member/parts.ts";

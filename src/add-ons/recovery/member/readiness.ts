@@ -1,6 +1,11 @@
 /**
  * Determines why a starting replica with failover is not ready yet, such as an unwritable bucket.
  * `startObstacle` decides from the facts that are collected here.
+ *
+ * Writes wait for a stopped replica until a heartbeat has recorded that. So a deploy must not stop
+ * one unless a member that stays can write the record. A replica whose directory has never read the
+ * record therefore waits for the bucket. A replica with data has to serve in an outage, so it waits
+ * in fewer cases.
  */
 import { hexId } from "../../../base/ids.ts";
 import type { ServingMember } from "../../../server/wiring/add-ons.ts";

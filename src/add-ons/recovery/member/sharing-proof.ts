@@ -3,6 +3,9 @@
  * directory may be local to each machine. A record has a random ID, which each member reads for
  * itself and reports. If a member's record lacks a heartbeat that the member knows of, it is
  * another record, and the member gives it a new ID.
+ *
+ * Each member reads it after any member's start and once a minute. Failover is inactive while a
+ * member reports another ID, or has failed to read any. Members still need their lease then.
  */
 import type { LogIndex } from "../../../base/ids.ts";
 import { isSameCluster } from "../protocol/generation.ts";

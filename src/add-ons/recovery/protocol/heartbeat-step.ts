@@ -5,6 +5,11 @@
  * Its part of the invariants in invariants.ts:
  * - A replaced cluster never writes the record, and no cluster yields to one that it has replaced.
  * - A version of the record promises at least the rest of the lease of the version before it.
+ *
+ * A quorum overwrites a missing, damaged or rolled-back record, unless it names a successor. A
+ * cluster from an offline restore or `--force-new-cluster` takes over a stale record of its
+ * service, unless its own timeline is the older one and was not promoted. It does not supersede the
+ * previous holder, because it may be a drill. With failover, only the holder serves.
  */
 import { type Generation, isSameCluster, mergeGenerations, replaces } from "./generation.ts";
 import { adoptionOption, type ClusterRecord } from "./record.ts";

@@ -22,6 +22,11 @@
  * awaited until a heartbeat has written that entry's list, even if it is no longer a member. A
  * heartbeat reads the record, then reads the list linearizably, and then swaps. So no list replaces
  * a later one. A member that applies its log too slowly repeats the record's list.
+ *
+ * With `pauseWithoutBucket: false`, a member also serves while all awaited replicas have promised
+ * within the last 10 s. A replica promises in each response to a probe while it has a leader. The
+ * 10 s are a constant, because members may have different leases, and a restart may change one. A
+ * record with promises has `inSync` but not `failover`.
  */
 import type { LogIndex } from "../../../base/ids.ts";
 import type { InSyncChange, InSyncList } from "../../../server/state/in-sync-list.ts";

@@ -17,6 +17,14 @@
  * survivor that has withdrawn for the version that the claim replaces. An expired promise is not
  * enough: the survivor could promise again while a claim is on its way, and the claiming replica
  * may be another one.
+ *
+ * The last replica to close writes into the record whether its upload succeeded. It cannot if the
+ * bucket is down, so with failover the other replicas note on their disks that they closed earlier.
+ * If the record or such a note shows that the last writes may be missing, a recovery waits for
+ * `--recovery-volume-timeout`. A quorum that returns with its data does not wait.
+ *
+ * Without a listed survivor, the listed replicas may be serving on their promises. Empty replicas
+ * restore beside them all the same, so an unlisted survivor must not block that restore.
  */
 import type { LogIndex, Revision, Term } from "../../../base/ids.ts";
 import { type Generation, isSameCluster, latestOf, rankIn } from "./generation.ts";

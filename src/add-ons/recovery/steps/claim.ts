@@ -4,6 +4,20 @@
  *
  * Invariant: the claim is written to disk only after the compare-and-swap has succeeded, and after
  * the lease of the replaced record has ended if its members rely on it.
+ *
+ * The steps of a recovery:
+ * 1. Read the record until one version has lasted for its lease. Time counts only between
+ *    successful reads, so an outage of the bucket makes no heartbeat stale.
+ * 2. Survey the configured addresses, the known members and those in the record.
+ * 3. Choose the newest state among the survivors and the backup. Download the backup if it is
+ *    newer, then survey and choose again.
+ * 4. Claim the next generation by a compare-and-swap on the version from step 1. Nothing has
+ *    changed before this, so a failed download harms no cluster.
+ * 5. Note the claim on disk and restart. The start applies a survivor's whole log, copies the state
+ *    to a new single-node cluster, and keeps the old data. The other replicas join.
+ *
+ * A claim counts as a heartbeat, and its owner renews it while it makes progress. If the owner
+ * dies, the next recovery replaces it.
  */
 
 import type { LastRecovery } from "../../../api/diagnostics.contract.ts";
