@@ -5,6 +5,12 @@
  * Each read sees one fixed revision. The index keeps history until it is compacted, and a compaction
  * waits for the reads that still need it. A response's header has only `revision`: the current one
  * when the read began.
+ *
+ * A range inside a write takes no route: it runs in `range.ts` when the write is applied. A
+ * descending page finds its first key by rank, so it examines only its own keys. The encoded routes
+ * compute the response's length from the index and the row tables.
+ * `server/services/range-transfer.ts` reads a cursor's next piece when the client has taken the
+ * last.
  */
 import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "../../api/index.ts";
 import type { Slicer } from "../../base/async/slicer.ts";
