@@ -17,6 +17,13 @@
  *   leader counts rounds instead of reading its clock, so its own pauses do not count.
  * - Leadership goes only to a strictly higher priority with a healthy disk, so transfers form no
  *   cycle. The transfer for a slow disk always wins.
+ *
+ * The steps, in the order of preference:
+ * 1. Promote a ready standby if the number of voters is even.
+ * 2. Remove a dead voter if it can be replaced, or if more than `--autopilot-min-voters` voters
+ *    exist.
+ * 3. Add a waiting process as a learner, or remove a dead learner that is in its way.
+ * 4. Transfer leadership to a voter with a higher priority.
  */
 import type { MemberId } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";

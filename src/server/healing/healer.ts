@@ -1,8 +1,14 @@
 /**
  * Brings a member out of quarantine (docs/internals/adr/0004-healing.md):
- * - It requests that the leader forget what this member acknowledged before the data loss.
- * - It passes the response to Raft.
- * - It waits until Raft has every entry up to the leader's fence, and ends the quarantine.
+ * 1. The member requests that the leader reset its progress. The leader of term T appends a no-op
+ *    entry F, the fence, and discards what it knew of the member's log. It counts the member in no
+ *    quorum until the other voters alone have committed F. It rejects the request if they are not a
+ *    quorum.
+ * 2. The response carries T and F. The member enters term T, in which it can vote for no other
+ *    member. It accepts messages only from that leader in that term: appends, heartbeats, and a
+ *    snapshot at or after F. If the leader changes, the member repeats step 1.
+ * 3. The member is healed once everything up to F is applied and durable. It durably removes the
+ *    marker and becomes an ordinary member.
  *
  * Until then the member neither votes nor serves.
  *

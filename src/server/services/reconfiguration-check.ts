@@ -9,6 +9,10 @@
  * new configuration. A healing member does not vote, and needs a quorum of the others to finish
  * (docs/internals/adr/0004-healing.md). A configuration that depends on it may never elect a leader
  * again.
+ *
+ * A silent voter may be healing. If the voters that respond would be no quorum after a removal, the
+ * member repeats the check once it has reached a quorum. With `--strict-reconfig-check` it rejects
+ * the removal if they are still too few.
  */
 import * as api from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
