@@ -8,8 +8,8 @@
  *
  * Invariant: a heartbeat commits only entries that are known to be the leader's.
  *
- * Such a member is healed. It stops with advice instead if the other voters are no quorum, if they
- * all run etcd, or if it was just restored, because healing would undo the restore.
+ * A member that has lost entries is healed. It stops with advice instead if the other voters are no
+ * quorum, if they all run etcd, or if it was just restored, because healing would undo the restore.
  */
 import type { LogIndex, Term } from "../../base/ids.ts";
 import type { LogView, Message } from "../../raft/index.ts";

@@ -1,6 +1,7 @@
 /**
  * How the leader changes the list of in-sync replicas, and when a starting replica is ready. These
- * are pure functions.
+ * are pure functions. The list has two sets: heartbeats write the listed replicas into the record,
+ * and writes wait for the awaited ones.
  *
  * Invariants (docs/internals/adr/0020-in-sync-replicas.md):
  * 1. Every replica that the record lists is awaited, and so is every replica in a write that may
