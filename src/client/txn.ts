@@ -41,6 +41,7 @@ import {
 } from "./results.ts";
 import type { Caller } from "./retrying-caller.ts";
 import { checkOneLease, type TtlWriter, ttlsIn, withLeases } from "./time-to-live.ts";
+import { type Veto, vetoesIn, withVetoes } from "./txn-veto.ts";
 
 export type Relation = "=" | "!=" | ">" | "<";
 const RELATIONS = choice(["=", "!=", ">", "<"]);
@@ -152,6 +153,11 @@ export interface TxnOp<S extends readonly unknown[] = readonly unknown[], F exte
    * @internal
    */
   readonly origin?: { readonly coding: Coding<unknown, unknown>; readonly caller: Caller };
+  /**
+   * Its `else` branch enforces this: see txn-veto.ts.
+   * @internal
+   */
+  readonly veto?: Veto | undefined;
 }
 export type Op<V = unknown, K = unknown> = GetOp<K> | RangeOp<K> | PutOp<V, K> | DeleteOp<K> | TxnOp;
 
@@ -331,7 +337,7 @@ export type TxnRunner<V, K> = (
 
 /** Returns the function that runs a client's transactions. */
 export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter: TtlWriter): TxnRunner<V, K> {
-  const run: TxnRunner<V, K> = async (conditions, success, failure, options) => {
+  const send: TxnRunner<V, K> = async (conditions, success, failure, options) => {
     const request = txnRequest(coding, caller, conditions, success, failure);
     const kind = success.every(reads) && failure.every(reads) ? "read" : "write";
     try {
@@ -340,13 +346,15 @@ export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter:
       const duplicate = api.isRpcError(error, "duplicate-key") ? duplicateKeyOf(request) : undefined;
       if (duplicate !== undefined)
         throw Object.assign(api.rpcError("duplicate-key"), { message: `${(error as Error).message}: ${coding.nameOf(duplicate)}` });
-      if (!api.isRpcError(error, "too-many-ops")) throw error;
+      // A veto needs more operations than the optional ones, so it is left out first.
+      if (!api.isRpcError(error, "too-many-ops") || vetoesIn(success).length + vetoesIn(failure).length > 0) throw error;
       const dropped: Op[] = [];
       const shorter = [required(success, dropped), required(failure, dropped)] as const;
       if (dropped.length === 0) throw error;
-      return run(conditions, ...shorter, options);
+      return send(conditions, ...shorter, options);
     }
   };
+  const run = withVetoes(send);
   const runWithTtls: TxnRunner<V, K> = (conditions, success, failure, options) => {
     const ttls = ttlsIn(failure, ttlsIn(success, []));
     if (ttls.length === 0) return run(conditions, success, failure, options);

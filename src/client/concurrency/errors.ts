@@ -70,7 +70,7 @@ export class QueueFullError extends RpcError {
   }
 }
 
-/** `add` has added nothing, and the job that has the ID will not run in its place. */
+/** `add` or `addOp` has added nothing, and the job that has the ID will not run in its place. */
 export class JobExistsError extends ClientError {
   constructor(message: string) {
     super("job-exists", GrpcCode.AlreadyExists, message);

@@ -1,6 +1,6 @@
 /** Jobs by their IDs: lookups that do not scan the queue, and duplicates that a caller can detect. */
 import { describe, expect, it } from "vitest";
-import { WorkQueue } from "../../../src/client/concurrency/index.ts";
+import { stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, op } from "../../../src/client/index.ts";
 import { startTestEtcd, type TestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
@@ -173,5 +173,44 @@ describe("add with an ID that is in use", { timeout: 60_000 }, () => {
     const outcomes = [...(await inside.promise), await add("q")];
     outside.resolve();
     expect(outcomes).toEqual(["a", "job-exists", "a"]);
+  });
+});
+
+describe("addOp with an ID that is in use", { timeout: 60_000 }, () => {
+  const reasonOf = (commit: Promise<unknown>): Promise<string> => commit.then(() => "committed").catch((error) => error.reason);
+
+  it.each([{}, { key: "k" }, { key: "k", ordered: true }])("rejects the whole transaction beside a dead job with %j", async (kind) => {
+    await using etcd = await startTestEtcd();
+    const { client } = etcd;
+    const queue = new WorkQueue(client, "q", { ...quiet, attempts: 1 });
+    await queue.add("first", { id: "dead", ...kind });
+    const worker = queue.work(() => Promise.reject(new Error("down")));
+    await eventually("the job is dead", async () => (await queue.get("dead"))?.state === "dead");
+    await worker.close();
+    await queue.add("first", { id: "waiting" });
+    const [dead, waiting] = [queue.addOp("second", { id: "dead" }), queue.addOp("second", { id: "waiting" })];
+    const order = client.namespace("shop/").txn().do(op.put("order", ""), waiting);
+    // These leave no operations for a check within the transaction.
+    const many = Array.from({ length: 123 }, (_, n) => op.put(`key-${n}`, ""));
+    await expect(order.do(dead).commit()).rejects.toThrow('the job with the ID "dead" is dead');
+    expect(await reasonOf(order.do(dead, ...many).commit())).toBe("job-exists");
+    expect(await reasonOf(stm(client, (tx) => tx.do(op.put("shop/order", new Uint8Array()), dead)))).toBe("job-exists");
+    expect(await client.count("shop/", { prefix: true })).toBe(0);
+    expect(await reasonOf(order.else(dead).commit())).toBe("committed");
+    await queue.discard("dead");
+    await order.do(dead).commit();
+    expect([(await queue.get("dead"))?.value, (await queue.get("waiting"))?.value]).toEqual(["second", "first"]);
+  });
+
+  it("rejects in the handler of that job, except in its finish", async () => {
+    await using etcd = await startTestEtcd();
+    const queue = new WorkQueue(etcd.client, "q", quiet);
+    await queue.add("first", { id: "a" });
+    const outcomes = Promise.withResolvers<string[]>();
+    await using _worker = queue.work(async ({ id, finish }) => {
+      const successor = queue.addOp("second", { id, delayMs: 600_000 });
+      outcomes.resolve([await reasonOf(etcd.client.txn().do(successor).commit()), await reasonOf(finish(successor))]);
+    });
+    expect([await outcomes.promise, (await queue.get("a"))?.value]).toEqual([["job-exists", "committed"], "second"]);
   });
 });

@@ -6,7 +6,8 @@ import { type ValueInput, verbatim } from "../../coding.ts";
 import { type CallOptions, Deadline } from "../../deadline.ts";
 import { InvalidUseError } from "../../errors.ts";
 import { CALL_NAMES, CALL_OPTIONS, OptionNames, WAIT_NAMES } from "../../option-names.ts";
-import { type Op, op } from "../../txn.ts";
+import { compare, type Op, op } from "../../txn.ts";
+import { vetoed } from "../../txn-veto.ts";
 import { JobExistsError, QueueFullError } from "../errors.ts";
 import { callback, integer, milliseconds, oneOf, prefixOf } from "../recipe-input.ts";
 import { encodeRecord, type RecordClient } from "../records.ts";
@@ -108,10 +109,14 @@ export class WorkQueue<V = string, K = string> {
     const job = this.#job(this.#client.encodeValue(value), options);
     const isOwn = id !== undefined && isInHandlerOf(this.#records, this.#layout.jobs + job.id);
     if (await this.#add(job, id === undefined ? "skip" : isOwn ? "any" : "dead", options)) return id ?? job.id;
+    throw this.#existsError(job.id, isOwn);
+  }
+
+  #existsError(id: string, isOwn: boolean): JobExistsError {
     const why = isOwn
       ? "is the one that this handler runs; to add a successor, call job.finish(queue.addOp(value, { id: job.id }))"
       : "is dead; discard or retry it first";
-    throw new JobExistsError(`queue ${this.name}: nothing was added, because the job with the ID ${JSON.stringify(id)} ${why}`);
+    return new JobExistsError(`queue ${this.name}: nothing was added, because the job with the ID ${JSON.stringify(decodeId(id))} ${why}`);
   }
 
   /**
@@ -128,16 +133,22 @@ export class WorkQueue<V = string, K = string> {
    * Returns an operation that adds a job, for `txn().do()` or `finish()`. The job is then added
    * atomically with other writes. The transaction may have another namespace, if its client and the
    * queue's are derived from one client. In `finish`, the new job may have the ID of the finished
-   * one. It adds nothing if an unfinished or dead job has the ID.
+   * one. It adds nothing if an unfinished job has the ID. Where {@link add} throws `JobExistsError`,
+   * the whole transaction is rejected with that error.
    */
   addOp(value: ValueInput<V>, options: JobOptions = {}): Op<never, never> {
     JOB_OPTIONS.check("addOp", options);
     // The caller may commit the operation more than once.
-    const { operation } = this.#producer.job(verbatim(copyBytes(this.#client.encodeValue(value))), jobInput(options), true);
+    const { id, operation } = this.#producer.job(verbatim(copyBytes(this.#client.encodeValue(value))), jobInput(options), true);
     // The hint must not make the caller's transaction too long. Without it, the claim clears an abort.
     const [payload, ready, hint] = operation.do as Op[];
     const { coding, caller } = this.#records;
-    return { ...operation, do: [payload, ready, { ...hint, isOptional: true }], origin: { coding, caller } };
+    const addition = { ...operation, do: [payload, ready, { ...hint, isOptional: true }], origin: { coding, caller } };
+    const key = this.#layout.jobs + id;
+    const isOwn = isInHandlerOf(this.#records, key);
+    const unless = isOwn ? [compare.absent(key)] : this.#layout.isNotDead(id);
+    // An encoded ID has no slash.
+    return vetoed(addition, `${key}/`, { unless, error: () => this.#existsError(id, isOwn) });
   }
 
   /**
