@@ -143,9 +143,10 @@ export function resolveBackup(
   }
 }
 
-/** Whether the backup would be lost together with the data directory, which is an absolute path. */
-export function isBackupInside({ address }: BackupConfig, dataDirectory: string): boolean {
-  return address.kind === "file" && `${absolutePath(address.directory)}/`.startsWith(dataDirectory.replace(/\/?$/, "/"));
+/** Defined if a backup in `directory` would be lost together with the data directory. */
+export function backupInsideProblem(directory: string, dataDirectory: string): string | undefined {
+  if (!`${absolutePath(directory)}/`.startsWith(absolutePath(dataDirectory).replace(/\/?$/, "/"))) return undefined;
+  return `--backup-url is inside the data directory ${dataDirectory}, and would be lost with it; put it on another disk`;
 }
 
 const S3_PARAMETERS = ["endpoint", "region", "force-path-style"];

@@ -30,7 +30,7 @@ import {
   toListenUrl,
 } from "./addresses.ts";
 import { resolveAutopilot } from "./autopilot-rules.ts";
-import { type BackupConfig, isBackupInside, resolveBackup } from "./backup-settings.ts";
+import { type BackupConfig, backupInsideProblem, resolveBackup } from "./backup-settings.ts";
 import { ConfigError, type ConfigProblem } from "./config-error.ts";
 import type { Discovery } from "./discovery.ts";
 import { type FeatureGates, resolveFeatureGates } from "./feature-gates.ts";
@@ -304,8 +304,8 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   const dataDirectoryName = values["data-dir"] === "" ? `${values.name}.etcd` : values["data-dir"];
   if (values["data-dir"] === "" && !inMemory) warn("'data-dir' was empty; using default", { "data-dir": dataDirectoryName });
   const dataDirectory = absolutePath(workingDirectory, dataDirectoryName);
-  if (backup !== undefined && !inMemory && isBackupInside(backup, dataDirectory))
-    problem("backup-url", `--backup-url is inside the data directory ${dataDirectory}, and would be lost with it; put it on another disk`);
+  const inside = backup?.address.kind === "file" && !inMemory ? backupInsideProblem(backup.address.directory, dataDirectory) : undefined;
+  if (inside !== undefined) problem("backup-url", inside);
   noteSettings(values, given, notices);
   const memory = memoryBudget(values["memory-limit-bytes"] || memoryBytes());
 

@@ -12,6 +12,7 @@ import { metricsObserver } from "../../observability/metrics/index.ts";
 import { holdsMember, Server, type ServerOptions, type Takeover } from "../../server/index.ts";
 import { DirectoryLostError } from "../../storage/backend/index.ts";
 import { discoverCluster } from "../discovery/index.ts";
+import { checkBackupLocation } from "./backup-location.ts";
 import type { EmbedContext } from "./context.ts";
 import { serverDependencies } from "./dependencies.ts";
 import { peerExposure } from "./exposure.ts";
@@ -50,6 +51,7 @@ export class InstanceStarter {
     if (this.#hasStarted && !(await holdsMember(config, { disk, logger }))) {
       throw new DirectoryLostError(config.dataDirectory, "the member's data was removed while it was running");
     }
+    if (!this.#hasStarted) await checkBackupLocation(context);
     const { join } = options;
     const backupOptions =
       backup &&
