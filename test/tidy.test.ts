@@ -174,6 +174,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
   "continuous-backup": {
     base: "all",
     api: "all",
+    wal: "entry",
     backend: "all",
     mvcc: "all",
     lease: "all",

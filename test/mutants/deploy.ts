@@ -141,7 +141,13 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-ignores-backup-owner",
     breaks: "a store does not serve beside the backup of another",
-    edits: [{ file: "src/add-ons/continuous-backup/owner/ownership.ts", from: "this.#reject(step.owners)", to: "this.#admit()" }],
+    edits: [
+      {
+        file: "src/add-ons/continuous-backup/owner/ownership.ts",
+        from: 'if (step.outcome === "reject") {',
+        to: 'if (step.outcome === "reject") {\nreturn this.#admit();',
+      },
+    ],
   },
   {
     name: "deploy-overwrites-claim",

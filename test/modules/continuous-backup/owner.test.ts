@@ -30,12 +30,23 @@ async function runScript(site: Site): Promise<void> {
   await script.close();
 }
 
+/** Returns the function that ends the outage. */
+function failBucket(site: Site): () => void {
+  renameSync(site.bucket, site.path("away"));
+  writeFileSync(site.bucket, "");
+  return () => {
+    rmSync(site.bucket);
+    renameSync(site.path("away"), site.bucket);
+  };
+}
+
 async function rejected(site: Site, name: string, timeline: string): Promise<EtcdServer> {
   const objects = site.objects();
   site.reports.length = 0;
   const member = await site.launch(name, AUTO);
   // These begin before the check has a result.
-  await Promise.all([put(member, "key", ""), get(member, name)].map((request) => expect(request).rejects.toThrow("no leader")));
+  const requests = [put(member, "key", ""), get(member, name)];
+  await Promise.all(requests.map((request) => expect(request).rejects.toThrow("no leader")));
   await site.reported(`${FOREIGN}, with timeline ${timeline}`);
   expect([member.status, site.objects()]).toEqual(["starting", objects]);
   return member;
@@ -68,12 +79,10 @@ describe("a store that was founded without the backup", { timeout: 60_000 }, () 
     await run(site, "production");
     await runScript(site);
     const objects = site.objects();
-    renameSync(site.bucket, site.path("away"));
-    writeFileSync(site.bucket, "");
+    const repair = failBucket(site);
     const member = await site.start("script", AUTO);
     expect(await get(member, "script")).toBe("saved");
-    rmSync(site.bucket);
-    renameSync(site.path("away"), site.bucket);
+    repair();
     await site.reported(FOREIGN);
     await expect(get(member, "script")).rejects.toThrow("no leader");
     await member.close();
@@ -110,6 +119,45 @@ describe("a store that was founded without the backup", { timeout: 60_000 }, () 
     await run(site, "production");
     await run(site, "memory", { ...UNSET, inMemory: true, dataDir: undefined });
     expect(await get(await site.start("production", UNSET), "production")).toBe("saved");
+  });
+});
+
+describe("a rejected store that restarts while the bucket is down", { timeout: 60_000 }, () => {
+  async function rejectOld(site: Site): Promise<readonly [own: string, other: string]> {
+    const timelines = [await run(site, "old"), await run(site, "new", AUTO)] as const;
+    await (await rejected(site, "old", timelines[1])).close();
+    return timelines;
+  }
+
+  it("stays rejected, until it reads that `backup promote` has chosen it", async () => {
+    await using site = new Site();
+    const [own, other] = await rejectOld(site);
+    const repair = failBucket(site);
+    site.reports.length = 0;
+    const member = await site.launch("old", AUTO);
+    await expect(get(member, "old")).rejects.toThrow("no leader");
+    await site.reported(`${FOREIGN}, with timeline ${other}`);
+    repair();
+    await backup("promote", site.url, "--timeline", own);
+    await member.ready;
+    await member.close();
+    failBucket(site);
+    expect(await get(await site.start("old", AUTO), "old")).toBe("saved");
+  });
+
+  it("serves with `off`, and at the starts after that", async () => {
+    await using site = new Site();
+    await rejectOld(site);
+    failBucket(site);
+    await (await site.start("old", { backupRestore: "off" })).close();
+    expect(await get(await site.start("old", AUTO), "old")).toBe("saved");
+  });
+
+  it("serves with another URL", async () => {
+    await using site = new Site();
+    await rejectOld(site);
+    failBucket(site);
+    expect(await get(await site.start("old", { ...AUTO, backupUrl: `${site.url}/own` }), "old")).toBe("saved");
   });
 });
 

@@ -6,6 +6,8 @@
  *
  * Invariant: a failing bucket delays a start only briefly, and never stops a member that serves. The
  * member keeps checking, and stops serving as soon as it has read another store's claim.
+ *
+ * Invariant: a rejection outlasts a restart. Only a later check or `--backup-restore off` ends it.
  */
 import { InvariantError } from "../../../base/assert.ts";
 import { pauseUnlessAborted } from "../../../base/async/waiting.ts";
@@ -14,11 +16,12 @@ import type { BackupOwner } from "../../../server/member/add-ons.contract.ts";
 import type { ConditionalBucket } from "../bucket/bucket.ts";
 import { ArchiveError, BucketError, messageOf } from "../errors.ts";
 import { CLAIM_PATH } from "../format/claim.ts";
-import { readSummaries, type Summary, timelinesText } from "../format/lineage.ts";
+import { readSummaries, timelinesText } from "../format/lineage.ts";
 import type { UploadContext } from "../upload/context.ts";
 import { claimStep, isEntitled } from "./claim-step.ts";
 import { ClaimStore } from "./claim-store.ts";
 import { provenanceOf } from "./provenance.ts";
+import { readRejection, writeRejection } from "./rejection-file.ts";
 
 // Clients and probes get this text, so it omits the URL. `doctor` recognizes it.
 const ADVICE =
@@ -49,6 +52,8 @@ export class Ownership implements BackupOwner {
   /** The current check has read a claim that will probably reject this store. */
   #isSuspect = false;
   #seen: { readonly version: string | undefined; readonly sinceMs: number } | undefined;
+  /** The owners in the rejection file, as JSON, once this process has written or removed it. */
+  #saved: string | undefined;
   #checking: Promise<void> | undefined;
   #running: Promise<void> | undefined;
 
@@ -85,7 +90,14 @@ export class Ownership implements BackupOwner {
   async #run(): Promise<void> {
     const { member, limits, signal } = this.#context;
     const { clock, logger } = member.deps;
-    const deadline = clock.timer(START_MS, () => this.#isSuspect || this.#endWait());
+    if (this.#mustTake) await this.#save(undefined);
+    const owners = await readRejection(this.#context);
+    const stopWaiting = (): void => {
+      if (this.#hasTried) return;
+      if (owners === undefined) this.#endWait();
+      else this.#reject(owners, { note: "the bucket is unavailable, so this is the result of the last check" });
+    };
+    const deadline = clock.timer(START_MS, () => this.#isSuspect || stopWaiting());
     const startedMs = clock.monotonicMs();
     for (let attempt = 1; !signal.aborted; attempt += 1) {
       try {
@@ -94,8 +106,8 @@ export class Ownership implements BackupOwner {
         if (signal.aborted || member.shutdown.stopped !== undefined) break;
         if (error instanceof InvariantError || damageIn(error) !== undefined) member.shutdown.onError(error);
         else if (!this.#hasTried && (attempt >= START_ATTEMPTS || clock.monotonicMs() - startedMs >= START_MS)) {
-          logger.warn({ error: messageOf(error) }, "cannot check which store owns the backup; serving meanwhile");
-          this.#endWait();
+          logger.warn({ error: messageOf(error) }, `cannot check which store owns the backup${owners ? "" : "; serving meanwhile"}`);
+          stopWaiting();
         }
       }
       await pauseUnlessAborted(clock, this.#isAdmitted ? limits.recheckMs : this.#hasTried ? RETRY_MS : START_RETRY_MS, signal);
@@ -127,7 +139,11 @@ export class Ownership implements BackupOwner {
       if (isEntitled(store, claim)) this.#endWait();
       else this.#isSuspect = claim !== undefined && store.restoredFrom === undefined;
       const step = claimStep({ store, claim, staleMs, timelines: await readSummaries(bucket, signal), mustTake: this.#mustTake });
-      if (step.outcome === "reject") return this.#reject(step.owners);
+      if (step.outcome === "reject") {
+        const owners = step.owners.map(({ name }) => name);
+        this.#reject(owners, { timelines: timelinesText(step.owners) });
+        return this.#save(owners);
+      }
       // A claim would outlast a store in memory.
       if (step.outcome === "guest" || member.config.inMemory) return this.#admit();
       const result = await this.#claims.swap(view, step.claim);
@@ -137,7 +153,14 @@ export class Ownership implements BackupOwner {
     throw new BucketError(`cannot claim ${config.address.url}, because other processes keep writing its owner`);
   }
 
-  #admit(): void {
+  /** The next check repeats a write that has failed. */
+  async #save(owners: readonly string[] | undefined): Promise<void> {
+    const text = JSON.stringify(owners ?? null);
+    if (text !== this.#saved) this.#saved = (await writeRejection(this.#context, owners)) ? text : undefined;
+  }
+
+  async #admit(): Promise<void> {
+    await this.#save(undefined);
     const wasRejected = this.rejection !== undefined;
     this.rejection = undefined;
     this.#isAdmitted = true;
@@ -146,9 +169,9 @@ export class Ownership implements BackupOwner {
     if (wasRejected) this.#context.member.observer.onWaiting?.(undefined);
   }
 
-  #reject(owners: readonly Summary[]): void {
+  #reject(owners: readonly string[], details: Readonly<Record<string, string>>): void {
     const { member, config } = this.#context;
-    const whose = owners.length === 0 ? NO_TIMELINE : `with timeline ${owners.map(({ name }) => name).join(", ")}`;
+    const whose = owners.length === 0 ? NO_TIMELINE : `with timeline ${owners.join(", ")}`;
     const reason = `the backup belongs to another store, ${whose}. ${ADVICE}`;
     const before = this.rejection;
     this.rejection = `holdfast: ${reason}`;
@@ -156,7 +179,7 @@ export class Ownership implements BackupOwner {
     this.#endWait();
     this.#endStreams();
     if (before === this.rejection) return;
-    member.deps.logger.error({ url: config.address.url, timelines: timelinesText(owners), reason }, "this member does not serve");
+    member.deps.logger.error({ url: config.address.url, ...details, reason }, "this member does not serve");
     member.observer.onWarning?.("HOLDFAST_BACKUP_FAILING", `this member does not serve, because ${reason}`);
     member.observer.onWaiting?.(reason);
   }
