@@ -161,6 +161,8 @@ export interface BackupOwner {
   readonly rejection: string | undefined;
   /** Defined until the first check has a result, or the member has stopped waiting for it. */
   readonly pending: Promise<void> | undefined;
+  /** The same for serializable reads and watches. It also ends for a member without a quorum. */
+  readonly pendingForReads: Promise<void> | undefined;
   /** For a published member. Resolves when it may serve, and rejects if it stops before that. */
   start(): Promise<void>;
 }

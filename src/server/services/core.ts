@@ -88,6 +88,8 @@ export interface ServiceCore {
   readonly diskProblem: string | undefined;
   /** Resolves when a local read is linearizable. Undefined if it already is. */
   linearizable(signal: Ending | undefined): Promise<void> | undefined;
+  /** Resolves when the local state may be read without ReadIndex. Undefined if it already may. */
+  serializable(): Promise<void> | undefined;
   /**
    * Replicates the request in the caller's name. Rejects with invalid-auth-token before it is
    * proposed.

@@ -30,6 +30,7 @@ export type KvCore = Pick<
   | "backup"
   | "admit"
   | "linearizable"
+  | "serializable"
   | "propose"
   | "deadline"
   | "reading"
@@ -53,10 +54,8 @@ export function createKvService(core: KvCore): KvService {
     try {
       core.admit(context, { learnerMay: request.serializable });
       checkRange(request);
-      if (!request.serializable) {
-        const barrier = core.linearizable(endingOf(context));
-        if (barrier !== undefined) await barrier;
-      }
+      const barrier = request.serializable ? core.serializable() : core.linearizable(endingOf(context));
+      if (barrier !== undefined) await barrier;
       const expiring = overdue.beforeRead(request, request.serializable, context);
       if (expiring !== undefined) await expiring;
       const checking = readerOf(request, context);
@@ -92,10 +91,8 @@ export function createKvService(core: KvCore): KvService {
     core.admit(context);
     checkRange(request);
     checkRangeStream(request);
-    if (!request.serializable) {
-      const barrier = core.linearizable(endingOf(context));
-      if (barrier !== undefined) await barrier;
-    }
+    const barrier = request.serializable ? core.serializable() : core.linearizable(endingOf(context));
+    if (barrier !== undefined) await barrier;
     await overdue.beforeRead(request, request.serializable, context);
     yield* streamRange(core, responses, request, context, await readerOf(request, context));
   }
@@ -195,10 +192,8 @@ export function createKvService(core: KvCore): KvService {
 
   async function readTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
     const serializable = isSerializable(request);
-    if (!serializable) {
-      const barrier = core.linearizable(endingOf(context));
-      if (barrier !== undefined) await barrier;
-    }
+    const barrier = serializable ? core.serializable() : core.linearizable(endingOf(context));
+    if (barrier !== undefined) await barrier;
     const expiring = overdue.beforeRead(request, serializable, context);
     if (expiring !== undefined) await expiring;
     return readTxnHere(request, context, request);

@@ -10,7 +10,7 @@ import type { CallContext } from "../calls/services.contract.ts";
 import type { Limit } from "../space/limit.ts";
 import type { ServiceCore } from "./core.ts";
 
-type UsageCore = Pick<ServiceCore, "access" | "admit" | "clock" | "linearizable" | "reading" | "scheduler" | "space">;
+type UsageCore = Pick<ServiceCore, "access" | "admit" | "clock" | "linearizable" | "reading" | "scheduler" | "serializable" | "space">;
 
 const LIMIT = { usual: 20, most: 1000 } as const;
 const SETTLING = { pollMs: 10, mostMs: 3000 } as const;
@@ -19,7 +19,7 @@ const SETTLING = { pollMs: 10, mostMs: 3000 } as const;
 export async function measureUsage(core: UsageCore, request: api.UsageRequest, context: CallContext): Promise<api.UsageResponse> {
   const { access } = core;
   core.admit(context, { learnerMay: request.serializable });
-  if (!request.serializable) await core.linearizable(endingOf(context));
+  await (request.serializable ? core.serializable() : core.linearizable(endingOf(context)));
   const caller = await access.identify(context);
   const permissions = access.userPermissions(caller);
   const mayReadAll = (prefix: KeyString): boolean => permissions.readDenial(prefix, endOfPrefix(prefix)) === undefined;

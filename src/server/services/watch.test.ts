@@ -14,6 +14,7 @@ async function watching(): Promise<{ harness: HubHarness; session: WatchSession;
     hub: harness.hub,
     access: { enabled: false, subscriptions: new Set() },
     admit: () => undefined,
+    serializable: () => undefined,
     header: (revision: number) => ResponseHeader.create({ memberId: 7n, revision }),
   } as unknown as WatchCore;
   const service = createWatchService(core, () => 0);

@@ -14,7 +14,7 @@ import type { Subscriber } from "./subscriptions.ts";
 /** The parts of the member that this service uses. */
 export type WatchCore = Pick<
   ServiceCore,
-  "config" | "clock" | "hub" | "pool" | "scheduler" | "access" | "leader" | "admit" | "header" | "byEtcdRules"
+  "config" | "clock" | "hub" | "pool" | "scheduler" | "access" | "leader" | "admit" | "serializable" | "header" | "byEtcdRules"
 >;
 
 /**
@@ -65,7 +65,7 @@ class Session implements WatchSession, Subscriber {
   #wantsProgress = false;
   /** The user that the stream's credentials have named. */
   #username: string | undefined;
-  /** Requests queued, in order, while an earlier one waits for a token lookup. */
+  /** Requests queued, in order, during a token lookup or the start of the member. */
   #held: api.WatchRequest[] | undefined;
 
   readonly #onEnd: (session: Session) => void;
@@ -90,6 +90,8 @@ class Session implements WatchSession, Subscriber {
     addAbortListener(context.signal, this.#onAbort);
     if (context.signal?.aborted === true) this.end(abortError(context.signal));
     if (context.requireLeader === true) this.#armLeaderCheck();
+    const barrier = core.serializable();
+    if (barrier !== undefined) void this.#holdUntil(barrier, () => undefined);
   }
 
   send(request: api.WatchRequest): void {
@@ -131,7 +133,7 @@ class Session implements WatchSession, Subscriber {
       this.#reject(error);
       return;
     }
-    if (caller instanceof Promise) void this.#createLater(ownCreateRequest(request), caller);
+    if (caller instanceof Promise) this.#createLater(ownCreateRequest(request), caller);
     else this.#createAs(request, caller);
   }
 
@@ -148,15 +150,20 @@ class Session implements WatchSession, Subscriber {
     this.#stream.create(request);
   }
 
-  async #createLater(request: api.WatchCreateRequest, caller: Promise<Identity>): Promise<void> {
+  #createLater(request: api.WatchCreateRequest, caller: Promise<Identity>): void {
+    const lookup = caller.catch((error: unknown) => asEtcdError(error));
+    void this.#holdUntil(lookup, (known) => (EtcdError.is(known) ? this.#reject(known) : this.#createAs(request, known)));
+  }
+
+  /** Queues requests until `first` has run. A rejection of `waiting` ends the stream. */
+  async #holdUntil<T>(waiting: Promise<T>, first: (result: T) => void): Promise<void> {
     this.#held = [];
     try {
-      const known = await caller.catch((error: unknown) => asEtcdError(error));
+      const result = await waiting;
       const held = this.#held;
       this.#held = undefined;
       if (this.#reader.ended) return;
-      if (EtcdError.is(known)) this.#reject(known);
-      else this.#createAs(request, known);
+      first(result);
       for (const one of held) this.send(one);
     } catch (error) {
       this.end(EtcdError.is(error) ? error : rpcError("server-stopped", { cause: error }));

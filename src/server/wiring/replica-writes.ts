@@ -38,11 +38,15 @@ export function replicaWrites(assembled: Assembled, writes: Writes): ServiceCore
  * An embedding program can send requests before the member is ready. They must not reach a store
  * that turns out not to own its backup. Undefined if there is nothing to wait for.
  */
-export function untilOwnerChecked(member: Pick<Member, "backup" | "deps" | "requestTimeoutMs">): Promise<void> | undefined {
+export function untilOwnerChecked(
+  member: Pick<Member, "backup" | "deps" | "requestTimeoutMs">,
+  wait: "pending" | "pendingForReads" = "pending",
+): Promise<void> | undefined {
   const owner = member.backup?.owner;
-  if (owner?.pending === undefined) return undefined;
-  return settlesWithin(member.deps.clock, member.requestTimeoutMs, owner.pending).then((isChecked) => {
-    if (!isChecked || owner.rejection !== undefined) throw rpcError("no-leader");
+  const pending = owner?.[wait];
+  if (pending === undefined) return undefined;
+  return settlesWithin(member.deps.clock, member.requestTimeoutMs, pending).then((isChecked) => {
+    if (!isChecked || owner?.rejection !== undefined) throw rpcError("no-leader");
   });
 }
 

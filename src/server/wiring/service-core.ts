@@ -100,6 +100,7 @@ export function createCore(
     raftStatus: () => driver.status(),
     admit: (context, options) => admit(assembled(), context, options),
     linearizable: (signal) => untilOwnerChecked(member)?.then(() => reads.linearizable(signal)) ?? reads.linearizable(signal),
+    serializable: () => untilOwnerChecked(member, "pendingForReads"),
     propose:
       member.config.isReplica === true || member.backup?.owner !== undefined
         ? replicaWrites(assembled, writes)

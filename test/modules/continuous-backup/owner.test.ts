@@ -2,9 +2,10 @@
 import { cpSync, existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { describe, expect, it, vi } from "vitest";
 import { FileBucket } from "../../../src/add-ons/continuous-backup/bucket/file-bucket.ts";
+import * as api from "../../../src/api/index.ts";
 import type { EtcdConfig } from "../../../src/config/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
-import { get, put } from "../../support/cluster.ts";
+import { get, put, startCluster, text } from "../../support/cluster.ts";
 import { archived, backup, Site, timelinesOf } from "./support.ts";
 
 const AUTO = { backupRestore: "auto" } as const;
@@ -30,6 +31,12 @@ async function runScript(site: Site): Promise<void> {
   await script.close();
 }
 
+function firstWatchResponse({ services }: EtcdServer): Promise<unknown> {
+  const session = services.watch.watch({});
+  session.send(api.WatchRequest.create({ createRequest: api.WatchCreateRequest.create({ key: text("script"), startRevision: 1 }) }));
+  return session.next();
+}
+
 /** Returns the function that ends the outage. */
 function failBucket(site: Site): () => void {
   renameSync(site.bucket, site.path("away"));
@@ -45,7 +52,7 @@ async function rejected(site: Site, name: string, timeline: string): Promise<Etc
   site.reports.length = 0;
   const member = await site.launch(name, AUTO);
   // These begin before the check has a result.
-  const requests = [put(member, "key", ""), get(member, name)];
+  const requests = [put(member, "key", ""), get(member, name), get(member, name, { serializable: true }), firstWatchResponse(member)];
   await Promise.all(requests.map((request) => expect(request).rejects.toThrow("no leader")));
   await site.reported(`${FOREIGN}, with timeline ${timeline}`);
   expect([member.status, site.objects()]).toEqual(["starting", objects]);
@@ -158,6 +165,16 @@ describe("a rejected store that restarts while the bucket is down", { timeout: 6
     await rejectOld(site);
     failBucket(site);
     expect(await get(await site.start("old", { ...AUTO, backupUrl: `${site.url}/own` }), "old")).toBe("saved");
+  });
+});
+
+describe("the check of the claim", { timeout: 60_000 }, () => {
+  it("lets a member that restarts without a quorum serve serializable reads", async () => {
+    await using site = new Site();
+    await using cluster = await startCluster(["a", "b"], { backupUrl: site.url });
+    await put(cluster.member("a"), "key", "saved");
+    for (const name of cluster.names) await cluster.stop(name);
+    expect(await get(await cluster.start("a"), "key", { serializable: true })).toBe("saved");
   });
 });
 

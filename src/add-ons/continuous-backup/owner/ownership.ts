@@ -11,6 +11,7 @@
  */
 import { InvariantError } from "../../../base/assert.ts";
 import { pauseUnlessAborted } from "../../../base/async/waiting.ts";
+import { NO_MEMBER } from "../../../base/ids.ts";
 import { damageIn } from "../../../server/failures/damage.ts";
 import type { BackupOwner } from "../../../server/member/add-ons.contract.ts";
 import type { ConditionalBucket } from "../bucket/bucket.ts";
@@ -46,7 +47,9 @@ export class Ownership implements BackupOwner {
   readonly #endStreams: () => void;
   readonly #tried = Promise.withResolvers<void>();
   readonly #served = Promise.withResolvers<void>();
+  readonly #readable = Promise.withResolvers<void>();
   #hasTried = false;
+  #isReadable = false;
   #isAdmitted = false;
   #mustTake: boolean;
   /** The current check has read a claim that will probably reject this store. */
@@ -65,10 +68,15 @@ export class Ownership implements BackupOwner {
     // A store in memory is `off` without an operator's word.
     this.#mustTake = config.restore === "off" && !member.config.inMemory;
     if (config.restore === "off") this.#endWait();
+    else void this.#allowReadsWithoutQuorum();
   }
 
   get pending(): Promise<void> | undefined {
     return this.#hasTried ? undefined : this.#tried.promise;
+  }
+
+  get pendingForReads(): Promise<void> | undefined {
+    return this.#isReadable ? undefined : this.#readable.promise;
   }
 
   start(): Promise<void> {
@@ -85,6 +93,20 @@ export class Ownership implements BackupOwner {
   async confirm(): Promise<void> {
     if (!this.#isAdmitted) await this.#check();
     if (this.rejection !== undefined) throw new ArchiveError(this.rejection);
+  }
+
+  /** The check needs a quorum. Without one, serializable reads wait as long as for a failing bucket. */
+  async #allowReadsWithoutQuorum(): Promise<void> {
+    const { member, signal } = this.#context;
+    const isWaiting = (): boolean => this.#running === undefined && !signal.aborted;
+    do await pauseUnlessAborted(member.deps.clock, START_MS, signal);
+    while (isWaiting() && member.consensus.leadership.leader !== NO_MEMBER);
+    if (isWaiting() && (await readRejection(this.#context)) === undefined) this.#allowReads();
+  }
+
+  #allowReads(): void {
+    this.#isReadable = true;
+    this.#readable.resolve();
   }
 
   async #run(): Promise<void> {
@@ -186,6 +208,7 @@ export class Ownership implements BackupOwner {
 
   #endWait(): void {
     this.#hasTried = true;
+    this.#allowReads();
     this.#tried.resolve();
     if (this.rejection === undefined) this.#served.resolve();
   }
