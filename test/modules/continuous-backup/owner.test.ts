@@ -6,6 +6,7 @@ import * as api from "../../../src/api/index.ts";
 import type { EtcdConfig } from "../../../src/config/index.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
 import { get, put, startCluster, text } from "../../support/cluster.ts";
+import { eventually } from "../../support/waiting.ts";
 import { archived, backup, Site, timelinesOf } from "./support.ts";
 
 const AUTO = { backupRestore: "auto" } as const;
@@ -175,6 +176,15 @@ describe("the check of the claim", { timeout: 60_000 }, () => {
     await put(cluster.member("a"), "key", "saved");
     for (const name of cluster.names) await cluster.stop(name);
     expect(await get(await cluster.start("a"), "key", { serializable: true })).toBe("saved");
+  });
+
+  it("names the object that the bucket denies", async () => {
+    await using site = new Site();
+    await runScript(site);
+    using _ = vi.spyOn(FileBucket.prototype, "read").mockRejectedValue(new Error("Access Denied"));
+    const { server } = await site.start("script", AUTO);
+    const { message } = await eventually("an upload fails", () => server.backupStatus?.lastError);
+    expect(message).toBe(`cannot read the object "owner" in ${site.url}: Access Denied`);
   });
 });
 

@@ -31,7 +31,7 @@ export class ClaimStore {
 
   /** @throws BucketError */
   async read(): Promise<ClaimView> {
-    const stored = await this.#request("read", (signal) => this.#bucket.read(CLAIM_PATH, signal));
+    const stored = await this.#read(CLAIM_PATH);
     return { claim: stored && parseClaim(stored.text), version: stored?.version };
   }
 
@@ -45,17 +45,21 @@ export class ClaimStore {
     if ((await this.read()).version !== version) return result;
     // The bucket may need ETags in another form, which the probe turns on.
     const isSupported = await probeSwaps(this.#bucket, {
-      read: async () => (await this.#request("read", (signal) => this.#bucket.read(PROBE_PATH, signal)))?.version,
+      read: async () => (await this.#read(PROBE_PATH))?.version,
       swap: (expected) => this.#swap(PROBE_PATH, this.#site.random.bits64().toString(16), expected),
     });
     return isSupported ? result : "unsupported";
   }
 
-  #swap(path: string, text: string, expected: string | undefined): ReturnType<ConditionalBucket["swap"]> {
-    return this.#request("write to", (signal) => this.#bucket.swap(path, text, expected, signal));
+  #read(path: string): ReturnType<ConditionalBucket["read"]> {
+    return this.#request("read", path, (signal) => this.#bucket.read(path, signal));
   }
 
-  async #request<T>(action: string, send: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  #swap(path: string, text: string, expected: string | undefined): ReturnType<ConditionalBucket["swap"]> {
+    return this.#request("write", path, (signal) => this.#bucket.swap(path, text, expected, signal));
+  }
+
+  async #request<T>(action: string, path: string, send: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clock, signal, url } = this.#site;
     const deadline = new Deadline<Error>(clock, TIMEOUT_MS, signal, {
       expired: () => new Error(`no response within ${TIMEOUT_MS / 1000} s`),
@@ -65,7 +69,7 @@ export class ClaimStore {
       signal.throwIfAborted();
       return await unlessAborted(send(deadline.signal), deadline.signal);
     } catch (error) {
-      throw new BucketError(`cannot ${action} ${url}: ${messageOf(error)}`, { cause: error });
+      throw new BucketError(`cannot ${action} the object "${path}" in ${url}: ${messageOf(error)}`, { cause: error });
     } finally {
       deadline.done();
     }
