@@ -186,6 +186,15 @@ describe("the check of the claim", { timeout: 60_000 }, () => {
     const { message } = await eventually("an upload fails", () => server.backupStatus?.lastError);
     expect(message).toBe(`cannot read the object "owner" in ${site.url}: Access Denied`);
   });
+
+  it("is repeated while the first upload fails, because the claim can be lost meanwhile", { timeout: 30_000 }, async () => {
+    await using site = new Site();
+    using _ = vi.spyOn(FileBucket.prototype, "put").mockRejectedValue(new Error("Slow Down"));
+    const first = await site.start("first", AUTO);
+    await site.start("second", { backupRestore: "off" });
+    await site.reported(FOREIGN);
+    await expect(put(first, "key", "")).rejects.toThrow("no leader");
+  });
 });
 
 describe("the backup changes hands", { timeout: 60_000 }, () => {

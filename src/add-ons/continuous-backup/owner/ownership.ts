@@ -90,8 +90,8 @@ export class Ownership implements BackupOwner {
   }
 
   /** Resolves if the member may upload. @throws why it may not */
-  async confirm(): Promise<void> {
-    if (!this.#isAdmitted) await this.#check();
+  async confirm(mustReread = false): Promise<void> {
+    if (mustReread || !this.#isAdmitted) await this.#check();
     if (this.rejection !== undefined) throw new ArchiveError(this.rejection);
   }
 

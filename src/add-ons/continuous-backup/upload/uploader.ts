@@ -274,7 +274,8 @@ export class Uploader implements ContinuousBackup {
     const { config, limits } = this.#context;
     const untilRecheckMs = (): number => this.#locatedMs + limits.recheckMs - this.#clock.monotonicMs();
     if (!this.#uploading) await this.#beginUploading();
-    else if (this.owner !== undefined) await this.owner.confirm();
+    // Until its first snapshot, an owner that fails to upload can lose the claim as abandoned.
+    else if (this.owner !== undefined) await this.owner.confirm(this.#writer.snapshot === undefined && this.#failures.any);
     if ((untilRecheckMs() <= 0 || this.#writer.hasOutdatedName) && !(await this.#locate())) return;
     const before = this.#writer.uploadedBytes;
     try {
