@@ -39,6 +39,7 @@ class SlowestFirst extends BaseSequencer {
 // The projects do not extend the root: they would inherit `maxWorkers` and ignore `--maxWorkers`.
 const COMMON = {
   pool: "forks",
+  setupFiles: ["test/support/full-poison.ts"],
   // Only a test that hangs should time out, even on a busy machine.
   testTimeout: 90_000,
   hookTimeout: 90_000,

@@ -1,5 +1,5 @@
-import { expect, test } from "vitest";
-import { BufferPool, POISON } from "./buffer-pool.ts";
+import { expect, onTestFinished, test } from "vitest";
+import { BufferPool, POISON, setFullPoison } from "./buffer-pool.ts";
 
 const MIB = 1 << 20;
 
@@ -11,10 +11,20 @@ test("a released buffer is overwritten, and is then lent again", () => {
   expect(pool.take(8100).bytes.buffer).toBe(first.bytes.buffer);
 });
 
-test("no 512 bytes of a long buffer survive its release", () => {
-  const lent = new BufferPool(MIB).copy(new Uint8Array(100_000));
+function released(length: number): Buffer {
+  const lent = new BufferPool(MIB).copy(new Uint8Array(length));
   lent.release();
-  expect(Buffer.from(lent.bytes).includes(Buffer.alloc(512))).toBe(false);
+  return Buffer.from(lent.bytes);
+}
+
+test("in tests, no byte of a long buffer survives its release", () => {
+  expect(new Set(released(65_536))).toEqual(new Set([POISON]));
+});
+
+test("in production, no 512 bytes of a long buffer survive its release", () => {
+  setFullPoison(false);
+  onTestFinished(() => setFullPoison(true));
+  expect(released(100_000).includes(Buffer.alloc(512))).toBe(false);
 });
 
 test("a second release neither touches the next owner's bytes nor lends them twice", () => {
@@ -41,10 +51,10 @@ test("a buffer has the requested length, and keeps at most a quarter more alive"
 function reused(pool: BufferPool, count: number, length: number): number {
   const loans = Array.from({ length: count }, () => pool.take(length));
   for (const lent of loans) lent.release();
-  const released = new Set(loans.map(({ bytes }) => bytes.buffer));
+  const memories = new Set(loans.map(({ bytes }) => bytes.buffer));
   const again = Array.from({ length: count }, () => pool.take(length));
   for (const lent of again) lent.release();
-  return again.filter(({ bytes }) => released.has(bytes.buffer)).length;
+  return again.filter(({ bytes }) => memories.has(bytes.buffer)).length;
 }
 
 test("a pool keeps no more than its limit, and follows a change of the load", () => {

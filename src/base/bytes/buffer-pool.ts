@@ -6,8 +6,8 @@
  * 1. A buffer has one owner from `take` until `release`. No view of it is used afterwards.
  * 2. Releasing is optional. An owner that cannot prove 1, as after an error, leaves its buffer to
  *    the garbage collector.
- * 3. A released buffer is poisoned immediately, in production too. A breach of 1 therefore fails the
- *    first test that reaches it.
+ * 3. A released buffer is poisoned immediately. Tests and the simulator overwrite every byte, so a
+ *    breach of 1 fails the first test that reaches it. Production skips most of a long buffer.
  */
 import { allocateBytes } from "./bytes.ts";
 
@@ -97,8 +97,15 @@ export class BufferPool {
   }
 }
 
+let isFullPoison = false;
+
+/** Makes this thread poison every byte of long buffers too. */
+export function setFullPoison(on: boolean): void {
+  isFullPoison = on;
+}
+
 function poison(bytes: Uint8Array): void {
-  if (bytes.length <= FULL_POISON_BYTES_MAX) bytes.fill(POISON);
+  if (isFullPoison || bytes.length <= FULL_POISON_BYTES_MAX) bytes.fill(POISON);
   else for (let at = 0; at < bytes.length; at += POISON_STRIDE) bytes[at] = POISON;
 }
 

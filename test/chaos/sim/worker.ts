@@ -3,10 +3,13 @@
  * and both cores work.
  */
 import { fileURLToPath } from "node:url";
+import { setFullPoison } from "../../../src/base/bytes/buffer-pool.ts";
 import { type Part, runPart } from "./parts.ts";
 import type { Plan } from "./plan.ts";
 import { type RunReport, runPlan } from "./run.ts";
 import { shrink } from "./shrink.ts";
+
+setFullPoison(true);
 
 export type Task =
   | { readonly kind: "run"; readonly plan: Plan; readonly verify: boolean }
