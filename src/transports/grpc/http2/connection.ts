@@ -26,7 +26,6 @@ import { HpackDecoder } from "./hpack.ts";
 import { PingRule } from "./ping-rule.ts";
 import { RequestFields } from "./request-fields.ts";
 import { Sender, type SenderOwner } from "./sender.ts";
-import type { SlabPool } from "./slab-pool.ts";
 import { Stream, type StreamHost } from "./stream.ts";
 
 /** The connection's receive window, shared by all streams. */
@@ -57,7 +56,6 @@ export interface ConnectionOptions {
   readonly limits: TransportLimits;
   readonly budget: ReceiveBudget;
   readonly scheduler: Scheduler;
-  readonly slabs: SlabPool;
   /** Called before received bytes are parsed. It may drain the connection. */
   readonly beforeRead: () => void;
   readonly onBug: (error: unknown) => void;
@@ -128,7 +126,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink {
     this.nowMs = clock.monotonicMs();
     this.#lastReadMs = this.nowMs;
     this.#awaitingSince = this.nowMs;
-    this.#sender = new Sender(socket, options.slabs, clock, this);
+    this.#sender = new Sender(socket, clock, this);
     this.#frames = new FrameReader(this);
     this.#rateLimiter = new FrameRateLimiter(this.nowMs);
     this.#pings = peer.pingsFreely === true ? undefined : new PingRule(limits.keepaliveMinTimeMs);

@@ -10,7 +10,6 @@ import { closeConnections, type GracePeriod } from "../../calls/grace-period.ts"
 import type { GrpcTransport, PeerIdentity, TransportOptions } from "../transport.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
 import { HeldConnection } from "./held-connection.ts";
-import { SlabPool } from "./slab-pool.ts";
 
 /** The maximum interval between timeout checks. */
 const SWEEP_MS = 1000;
@@ -59,7 +58,6 @@ export function createHttp2Transport(options: TransportOptions): GrpcTransport {
     limits,
     budget: options.budget,
     scheduler: options.scheduler ?? systemScheduler(clock),
-    slabs: new SlabPool(),
     beforeRead: followService,
     onBug: options.onBug,
     onClosed: (connection) => {

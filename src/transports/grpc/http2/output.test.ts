@@ -8,7 +8,6 @@ import { expect, it, onTestFinished } from "vitest";
 import { type Random, seededRandom } from "../../../base/random.ts";
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, FrameType } from "./frame.ts";
 import { Output } from "./output.ts";
-import { SlabPool } from "./slab-pool.ts";
 
 const TURNS = 100;
 
@@ -47,7 +46,6 @@ it("connections that share output buffers send intact data, even if some disconn
   const path = join(directory, "socket");
   const server = createServer().listen(path);
   await once(server, "listening");
-  const pool = new SlabPool();
   let waited = 0;
   const run = async ([near, far]: [Socket, Socket], n: number): Promise<void> => {
     const received: Buffer[] = [];
@@ -58,7 +56,7 @@ it("connections that share output buffers send intact data, even if some disconn
       far.pause();
       setImmediate(() => far.resume());
     });
-    const output = new Output(near, pool, () => {
+    const output = new Output(near, () => {
       if (near.writableLength > 0) waited += 1;
     });
     const sent = await send(output, seededRandom(n));
@@ -83,7 +81,7 @@ it("a stream that is no socket may keep what it is given", async () => {
       done();
     },
   });
-  const sent = await send(new Output(stream, new SlabPool(), () => undefined), seededRandom(1));
+  const sent = await send(new Output(stream, () => undefined), seededRandom(1));
   expect(Buffer.concat(kept).equals(sent)).toBe(true);
 });
 
@@ -95,7 +93,7 @@ it("a response produced in a microtask shares one write with the frames of its e
       done();
     },
   });
-  const output = new Output(socket, new SlabPool(), () => undefined);
+  const output = new Output(socket, () => undefined);
   // As when a socket is read: not from within a promise.
   setImmediate(() => {
     output.frame(FrameType.WINDOW_UPDATE, 0, 0, new Uint8Array(4));

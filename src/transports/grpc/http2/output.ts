@@ -1,11 +1,13 @@
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { soon } from "../../../base/async/waiting.ts";
+import { type LentBuffer, transitBuffers } from "../../../base/bytes/buffer-pool.ts";
 import { allocateBytes } from "../../../base/bytes/bytes.ts";
 import { FRAME_HEADER_BYTES } from "./frame.ts";
-import type { SlabPool } from "./slab-pool.ts";
 
 const SLAB_BYTES = 16_384;
+/** Holds seven of the largest frames. */
+const LARGE_SLAB_BYTES = 128 * 1024;
 /** Up to this size a loop copies faster than `set`. */
 const SHORT_BYTES = 16;
 /** Frames from this length on are laid out in memory that all connections share. */
@@ -18,7 +20,7 @@ const BUFFERED_BYTES_MAX = 256 * 1024;
 
 /** A full slab from the pool, and the number of the last write that uses it. */
 interface Leaving {
-  readonly slab: Uint8Array;
+  readonly slab: LentBuffer;
   readonly write: number;
 }
 
@@ -30,7 +32,6 @@ interface Leaving {
  */
 export class Output {
   readonly #socket: Duplex;
-  readonly #pool: SlabPool;
   readonly #flushed: () => void;
   /**
    * True while write callbacks arrive in order and mean that the memory is free. Permanently false
@@ -42,6 +43,8 @@ export class Output {
   #at = 0;
   /** This connection's own slab, for small frames. It is not always the current slab. */
   #own: Uint8Array | undefined;
+  /** The current slab, if it is from the pool. */
+  #lent: LentBuffer | undefined;
   #full: Uint8Array[] = [];
   #fullBytes = 0;
   readonly #leaving: Leaving[] = [];
@@ -51,9 +54,8 @@ export class Output {
   #scheduled = false;
 
   /** `flushed` is called after each flush. */
-  constructor(socket: Duplex, pool: SlabPool, flushed: () => void) {
+  constructor(socket: Duplex, flushed: () => void) {
     this.#socket = socket;
-    this.#pool = pool;
     this.#flushed = flushed;
     this.#reuses = socket instanceof Socket;
   }
@@ -156,6 +158,7 @@ export class Output {
     if (this.#at !== this.#from || this.#full.length > 0) return;
     this.#slab = undefined;
     this.#own = undefined;
+    this.#lent = undefined;
   }
 
   #write(part: Uint8Array): void {
@@ -174,12 +177,12 @@ export class Output {
   #reclaim(): void {
     if (!this.#reuses) return;
     const leaving = this.#leaving;
-    while (leaving.length > 0 && (leaving[0] as Leaving).write <= this.#written) this.#pool.give((leaving.shift() as Leaving).slab);
+    while (leaving.length > 0 && (leaving[0] as Leaving).write <= this.#written) (leaving.shift() as Leaving).slab.release();
     if (this.#written < this.#writes || this.#at > this.#from || this.#full.length > 0) return;
     this.#from = 0;
     this.#at = 0;
-    if (this.#slab === this.#own) return;
-    if (this.#slab !== undefined) this.#pool.give(this.#slab);
+    this.#lent?.release();
+    this.#lent = undefined;
     this.#slab = this.#own;
   }
 
@@ -192,8 +195,9 @@ export class Output {
       this.#fullBytes += this.#at - this.#from;
       isLarge = true;
     }
-    if (this.#reuses && slab !== undefined && slab !== this.#own) this.#leaving.push({ slab, write: this.#writes + this.#full.length });
-    const next = isLarge ? this.#pool.take() : allocateBytes(SLAB_BYTES);
+    if (this.#reuses && this.#lent !== undefined) this.#leaving.push({ slab: this.#lent, write: this.#writes + this.#full.length });
+    this.#lent = isLarge ? transitBuffers.take(LARGE_SLAB_BYTES) : undefined;
+    const next = this.#lent?.bytes ?? allocateBytes(SLAB_BYTES);
     if (!isLarge) this.#own = next;
     this.#slab = next;
     this.#from = 0;

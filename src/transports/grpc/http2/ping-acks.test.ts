@@ -3,7 +3,6 @@ import { expect, test } from "vitest";
 import { ManualClock } from "../../../../test/support/manual-clock.ts";
 import { Output } from "./output.ts";
 import { PingAcks } from "./ping-acks.ts";
-import { SlabPool } from "./slab-pool.ts";
 
 const PROBE = "02041010090e0707";
 const OTHER = "0000000000000001";
@@ -12,7 +11,7 @@ const ACK = "000008060100000000";
 function connection() {
   const socket = new PassThrough({ encoding: "hex" });
   const clock = new ManualClock();
-  const output = new Output(socket, new SlabPool(), () => undefined);
+  const output = new Output(socket, () => undefined);
   const pings = new PingAcks(output, clock);
   const ping = (payload: string): void => pings.ack(Buffer.from(payload, "hex"));
   /** What goes along with the next write. */

@@ -4,12 +4,11 @@ import { systemClock } from "../../../base/system/clock.ts";
 import { nextTurn } from "../../../base/system/next-turn.ts";
 import { FRAME_BYTES_MAX } from "./frame.ts";
 import { Sender } from "./sender.ts";
-import { SlabPool } from "./slab-pool.ts";
 import type { Stream } from "./stream.ts";
 
 test("a client that reads instantly does not get a large response within one event-loop iteration", async () => {
   const socket = new Duplex({ read: () => undefined, writev: (_chunks, done) => done() });
-  const sender = new Sender(socket, new SlabPool(), systemClock(), { relieved: () => undefined });
+  const sender = new Sender(socket, systemClock(), { relieved: () => undefined });
   let frames = 0;
   const stream = {
     get sendable() {

@@ -9,7 +9,6 @@ import { FRAME_BYTES_MAX, FrameFlag, FrameType, Setting, WINDOW_BYTES_DEFAULT, W
 import { Output } from "./output.ts";
 import { PingAcks } from "./ping-acks.ts";
 import { ResponseHeaders } from "./response-headers.ts";
-import type { SlabPool } from "./slab-pool.ts";
 import type { Stream } from "./stream.ts";
 
 /**
@@ -57,9 +56,9 @@ export class Sender {
   #pumpScheduled = false;
   #closed = false;
 
-  constructor(socket: Duplex, slabs: SlabPool, clock: Clock, owner: SenderOwner) {
+  constructor(socket: Duplex, clock: Clock, owner: SenderOwner) {
     this.#owner = owner;
-    this.#output = new Output(socket, slabs, () => this.#afterFlush());
+    this.#output = new Output(socket, () => this.#afterFlush());
     this.#pings = new PingAcks(this.#output, clock);
     // After a synchronous write, Node emits this in the same iteration. A client that reads fast
     // would then get a whole large response while all others wait.
