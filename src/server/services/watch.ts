@@ -2,6 +2,7 @@ import type * as api from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { type Identity, type Permissions, requireRange } from "../../auth/index.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { Ticker } from "../../base/async/ticker.ts";
 import { copyBytes } from "../../base/bytes/bytes.ts";
 import type { Timer } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -22,6 +23,8 @@ export type WatchCore = Pick<
  * ends.
  */
 const LEADERLESS_CHECKS = 3;
+/** The most streams that send their progress notifications together. */
+const PROGRESS_GROUP_MAX = 64;
 /** Maximum number of requests queued during a token lookup. */
 const HELD_MAX = 1024;
 /** The CPU time for reading one event. Watchers share those reads, so it is not measured. */
@@ -35,10 +38,11 @@ export function createWatchService(
   progressJitter: () => number,
 ): WatchService & Record<"stop" | "endOnDisk", (error: EtcdError) => void> {
   const sessions = new Set<Session>();
+  const timers = new StreamTimers(core, progressJitter);
   return {
     watch(context: CallContext): WatchSession {
       core.admit(context);
-      const session = new Session(core, context, progressJitter(), (ended) => sessions.delete(ended));
+      const session = new Session(core, context, timers, (ended) => sessions.delete(ended));
       sessions.add(session);
       return session;
     },
@@ -52,17 +56,43 @@ export function createWatchService(
   };
 }
 
+/** Streams share their timers, because an idle Kubernetes API server has one for each resource. */
+class StreamTimers {
+  readonly leaderChecks: Ticker;
+  readonly #core: WatchCore;
+  /** Returns a number in [0, 1). */
+  readonly #jitter: () => number;
+  #newestGroup: Ticker | undefined;
+
+  constructor(core: WatchCore, jitter: () => number) {
+    this.leaderChecks = new Ticker(core.clock, core.config.electionMs);
+    this.#core = core;
+    this.#jitter = jitter;
+  }
+
+  /**
+   * Streams that start at about the same time form a group. Each group adds up to 10 % jitter to the
+   * interval, so that thousands of streams do not all report together.
+   */
+  progressGroup(): Ticker {
+    const intervalMs = this.#core.config.watchProgressNotifyMs;
+    const group = this.#newestGroup;
+    if (group !== undefined && group.size < PROGRESS_GROUP_MAX && group.delayMs >= intervalMs) return group;
+    this.#newestGroup = new Ticker(this.#core.clock, intervalMs * (1 + this.#jitter() / 10));
+    return this.#newestGroup;
+  }
+}
+
 class Session implements WatchSession, Subscriber {
   readonly #core: WatchCore;
   readonly #context: CallContext;
   readonly #stream: WatchStream;
-  readonly #progressMs: number;
+  readonly #timers: StreamTimers;
   readonly #beganDuringMigration: boolean;
   #progressTimer: Timer | undefined;
   #leaderTimer: Timer | undefined;
   #leaderless = 0;
   readonly #reader: WatchReader;
-  #wantsProgress = false;
   /** The user that the stream's credentials have named. */
   #username: string | undefined;
   /** Requests queued, in order, during a token lookup or the start of the member. */
@@ -70,11 +100,11 @@ class Session implements WatchSession, Subscriber {
 
   readonly #onEnd: (session: Session) => void;
 
-  /** `jitter` is in [0, 1). */
-  constructor(core: WatchCore, context: CallContext, jitter: number, onEnd: (session: Session) => void) {
+  constructor(core: WatchCore, context: CallContext, timers: StreamTimers, onEnd: (session: Session) => void) {
     this.#onEnd = onEnd;
     this.#core = core;
     this.#context = context;
+    this.#timers = timers;
     this.#beganDuringMigration = core.byEtcdRules;
     const takesParts = context.form === "pieces";
     // Any other caller is a client on this machine, which collects a revision's events as objects.
@@ -84,12 +114,10 @@ class Session implements WatchSession, Subscriber {
     this.#stream = core.hub.openStream(() => this.#reader.wake(), { takesParts, objectBytesMax, pool: core.pool, onHistoryRead });
     // Responses within the process are cheap, so only encoded ones are throttled.
     this.#reader = new WatchReader(this.#stream, (revision) => core.header(revision), context.form === undefined ? undefined : core.clock);
-    // Add up to 10 % jitter, fixed per stream, so that streams do not all report together.
-    this.#progressMs = core.config.watchProgressNotifyMs * (1 + jitter / 10);
     core.access.subscriptions.add(this);
     addAbortListener(context.signal, this.#onAbort);
+    if (context.requireLeader === true) this.#leaderTimer = timers.leaderChecks.add(() => this.#checkLeader());
     if (context.signal?.aborted === true) this.end(abortError(context.signal));
-    if (context.requireLeader === true) this.#armLeaderCheck();
     const barrier = core.serializable();
     if (barrier !== undefined) void this.#holdUntil(barrier, () => undefined);
   }
@@ -198,21 +226,12 @@ class Session implements WatchSession, Subscriber {
   readonly #onAbort = (): void => this.end(rpcError("watch-canceled"));
 
   #armProgress(): void {
-    if (this.#wantsProgress) return;
-    this.#wantsProgress = true;
-    const tick = (): void => {
-      this.#stream.notifyProgress();
-      this.#progressTimer = this.#core.clock.timer(this.#progressMs, tick);
-    };
-    this.#progressTimer = this.#core.clock.timer(this.#progressMs, tick);
+    this.#progressTimer ??= this.#timers.progressGroup().add(() => this.#stream.notifyProgress());
   }
 
-  #armLeaderCheck(): void {
-    this.#leaderTimer = this.#core.clock.timer(this.#core.config.electionMs, () => {
-      this.#leaderless = this.#core.leader === NO_MEMBER ? this.#leaderless + 1 : 0;
-      if (this.#leaderless >= LEADERLESS_CHECKS) this.end(rpcError("no-leader"));
-      else this.#armLeaderCheck();
-    });
+  #checkLeader(): void {
+    this.#leaderless = this.#core.leader === NO_MEMBER ? this.#leaderless + 1 : 0;
+    if (this.#leaderless >= LEADERLESS_CHECKS) this.end(rpcError("no-leader"));
   }
 
   end(how: EtcdError | "closed"): void {
