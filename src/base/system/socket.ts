@@ -3,7 +3,8 @@
  * than the system call, because each read allocates and frees 64 KiB. Anything that is not a Node
  * socket with the expected internals is used as an ordinary stream.
  *
- * On Node 24, the private APIs give a sequential gRPC client about 5 % more reads.
+ * On Node 26, the private APIs save about a tenth of the CPU time of 8 KB puts, and of a sequential
+ * gRPC client's puts.
  */
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
