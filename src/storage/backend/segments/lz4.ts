@@ -61,9 +61,14 @@ function createLz4(): Lz4 {
   const historyView = new DataView(history.buffer);
   const packed = new Uint8Array(PACKED_BYTES_MAX + SPARE_BYTES);
   const packedView = new DataView(packed.buffer);
-  /** The last position in `history` of each hash: within the dictionary, and with the piece. */
-  const dictionaryPositions = new Uint16Array(1 << HASH_BITS);
-  const positions = new Uint16Array(1 << HASH_BITS);
+  /**
+   * The last position in `history` of each hash: within the dictionary, and with the piece. They
+   * share a buffer, because the allocator would put two of them 16 bytes apart modulo the page size.
+   * AMD processors then copy between them fifteen times slower.
+   */
+  const tables = new Uint16Array(2 << HASH_BITS);
+  const dictionaryPositions = tables.subarray(0, 1 << HASH_BITS);
+  const positions = tables.subarray(1 << HASH_BITS);
 
   /** The dictionaries that `history` and `dictionaryPositions` hold. */
   let loaded: Uint8Array | undefined;
