@@ -25,16 +25,12 @@ test("a member collects often only without a lasting load, and if it is small or
   expect([often(1500, 100, 8000), often(0, 300, 8000), often(1500, 300, 512)]).toEqual([false, false, false]);
 });
 
-test("buffers count with the heap only under a fixed allowance, and with memory to spare", () => {
-  const counts = (percent: number, residentMb: number, memoryMb: number): boolean =>
-    countsBuffersWithHeap(percent, residentMb * 1e6, memoryMb * 1e6);
-  expect([counts(200, 300, 8000), counts(60, 500, 1100)]).toEqual([true, true]);
-  expect([counts(0, 300, 8000), counts(10, 100, 8000), counts(200, 100, 512), counts(200, 600, 1100)]).toEqual([
-    false,
-    false,
-    false,
-    false,
-  ]);
+test("buffers count with the heap only under a heavy load, with a fixed allowance and memory to spare", () => {
+  const counts = (cpuShare: number, percent: number, residentMb: number, memoryMb: number): boolean =>
+    countsBuffersWithHeap(cpuShare, percent, residentMb * 1e6, memoryMb * 1e6);
+  expect([counts(0.9, 200, 300, 8000), counts(0.5, 60, 500, 1100)]).toEqual([true, true]);
+  expect([counts(0.3, 200, 300, 8000), counts(0.9, 0, 300, 8000), counts(0.9, 10, 100, 8000)]).toEqual([false, false, false]);
+  expect([counts(0.9, 200, 100, 512), counts(0.9, 200, 600, 1100)]).toEqual([false, false]);
 });
 
 test("a burst grows only a small young generation, and a lasting load grows any", () => {

@@ -9,7 +9,7 @@
  *   it counts off-heap memory, which holds all keys and values. With a small heap, 8 KB writes
  *   would cause ten a second. A fixed allowance makes those collections rare.
  * - V8 also runs one for every 64 MB of new buffers, even if they are still in use. Counted together
- *   with the heap, they may grow by the allowance plus 30 %, which halves a fill's collections.
+ *   with the heap, they may grow by the allowance plus 30 %, which saves a third of those collections.
  */
 
 import { lateBuiltin } from "../base/system/builtin.ts";
@@ -29,6 +29,7 @@ const LOOK_MS = 500;
 const SMALL_PROCESS_BYTES_MAX = 256 * 1024 * 1024;
 /** A member that uses less of a CPU can afford frequent collections, and stays smaller with them. */
 const QUIET = { cpuShare: 0.15, loopShare: 0.5, busyMsMax: 1500, percent: 10 };
+const HEAVY_CPU_SHARE = 0.5;
 /** A young generation of more than `bytes` is enough, until a member has been busy for `busyMs`. */
 const YOUNG = { bytes: 3 * 1024 * 1024, busyMs: 15_000 };
 /**
@@ -64,11 +65,11 @@ export function collectsOften(busyMs: number, residentBytes: number, memory: num
 }
 
 /**
- * It costs up to 100 MB, so it needs free memory. It also needs the fixed allowance, without which
- * V8 would let unused buffers grow to several times a large heap.
+ * It costs up to 100 MB, so it needs a heavy load and free memory. It also needs the fixed allowance,
+ * without which V8 would let unused buffers grow to several times a large heap.
  */
-export function countsBuffersWithHeap(percent: number, residentBytes: number, memory: number): boolean {
-  return percent >= PERCENT_MIN && memory >= ROOM_BYTES_MAX * ROOM_SHARE && residentBytes <= memory / 2;
+export function countsBuffersWithHeap(cpuShare: number, percent: number, residentBytes: number, memory: number): boolean {
+  return cpuShare >= HEAVY_CPU_SHARE && percent >= PERCENT_MIN && memory >= ROOM_BYTES_MAX * ROOM_SHARE && residentBytes <= memory / 2;
 }
 
 type V8 = typeof import("node:v8");
@@ -95,7 +96,8 @@ export function tuneCollections(): void {
   setInterval(() => {
     const { user, system } = process.cpuUsage(cpu);
     cpu = process.cpuUsage();
-    const isQuiet = isQuietLoad((user + system) / 1000 / LOOK_MS, performance.eventLoopUtilization(loop).utilization);
+    const cpuShare = (user + system) / 1000 / LOOK_MS;
+    const isQuiet = isQuietLoad(cpuShare, performance.eventLoopUtilization(loop).utilization);
     loop = performance.eventLoopUtilization();
     busyMs = isQuiet ? 0 : busyMs + LOOK_MS;
     const usedBytes = v8.getHeapStatistics().used_heap_size;
@@ -104,7 +106,7 @@ export function tuneCollections(): void {
     const percentMax = collectsOften(busyMs, residentBytes, memory) ? QUIET.percent : Number.POSITIVE_INFINITY;
     const percent = Math.min(percentMax, growingPercent(usedBytes, memory));
     setOldPercent(percent);
-    setCountsBuffers(countsBuffersWithHeap(percent, residentBytes, memory));
+    setCountsBuffers(countsBuffersWithHeap(cpuShare, percent, residentBytes, memory));
     sinceBusyMs = isQuiet ? sinceBusyMs + LOOK_MS : 0;
     if (!isQuiet) return;
     quietMs += LOOK_MS;
