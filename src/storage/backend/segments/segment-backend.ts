@@ -12,7 +12,8 @@
  *    which is not before the last checkpoint.
  * 2. The catalog reflects only batches that are durable, and names only files that are durable.
  *    Replaying batches that it already reflects leads to the same state.
- * 3. A file is deleted only when a durable catalog does not name it.
+ * 3. A file is deleted only when a durable catalog does not name it. On macOS that takes an
+ *    `F_FULLFSYNC` after LevelDB's own fsync.
  * 4. No byte is returned, or copied into another segment, unless it has matched its checksum.
  * 5. Opening the store changes no segment. Repairs wait for the first write, so that a member which
  *    rejects its data leaves it as it was.
@@ -21,6 +22,7 @@
  * 7. An LZ4 block is written only after a durable catalog says format 3. The first write or
  *    reclaim makes it say so, and the active segment has no live Brotli block from then on.
  * 8. When `defragment` resolves, no file holds a row that was deleted or replaced before the call.
+ * 9. LevelDB is read only at a start, and written only just after its files have been verified.
  */
 import { assert } from "../../../base/assert.ts";
 import { Serializer } from "../../../base/async/serializer.ts";
