@@ -1,5 +1,6 @@
 /**
- * Decides whether a client's write is proposed. These checks run in order:
+ * Decides whether a client's write is proposed. The caller must be permitted to write its keys
+ * (`write-permissions.ts`). Then these checks run in order:
  *
  * 1. A change of a limit needs the root role and a valid value (`limit-checks.ts`).
  * 2. Each limited prefix must have space for it (`limit-checks.ts`).
@@ -20,6 +21,7 @@ import type { Demand } from "../space/limit-demand.ts";
 import { costOf, type WriteRequest } from "../space/write-cost.ts";
 import type { ServiceCore } from "./core.ts";
 import { checkLimitChange, checkLimits, type LimitedWrite, type LimitsCore } from "./limit-checks.ts";
+import { checkWriter } from "./write-permissions.ts";
 
 export type AdmissionCore = LimitsCore & Pick<ServiceCore, "admission" | "clock" | "requestTimeoutMs">;
 
@@ -101,7 +103,7 @@ export class Admission {
       mayChangeLimits: false,
       isCurrent: false,
     };
-    const verdict = this.#judge(write);
+    const verdict = checkWriter(this.#core, request, context) ?? this.#judge(write);
     return verdict === undefined ? this.#proceed(write, execute) : this.#runLater(write, verdict, execute);
   }
 

@@ -17,6 +17,7 @@ import { type OverdueCore, OverdueKeys } from "./overdue-keys.ts";
 import { plainDeletion, plainTxn } from "./plain-key-values.ts";
 import { checkRangeStream, streamRange } from "./range-stream.ts";
 import { type ResponsesCore, ScheduledResponses } from "./scheduled-responses.ts";
+import { isReadOnly } from "./write-permissions.ts";
 
 /** The parts of the member that this service uses. */
 export type KvCore = Pick<
@@ -227,14 +228,6 @@ export function createKvService(core: KvCore): KvService {
   }
 
   return { range, rangeStream, put: admitted(put), deleteRange: admitted(deleteRange), txn: admitted(txn), compact };
-}
-
-function isReadOnly(request: api.TxnRequest): boolean {
-  return request.success.every(isRange) && request.failure.every(isRange);
-}
-
-function isRange(op: api.RequestOp): boolean {
-  return op.requestRange !== undefined;
 }
 
 /** True also for a txn without operations: as in etcd, comparisons alone are served locally. */

@@ -11,7 +11,6 @@ import { type KeyString, utf8Text } from "../../base/bytes/bytes.ts";
 import { overlapOf } from "../../base/bytes/range-end.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { LIMIT_FORM, LIMITS_FOLDER, parseLimit } from "../../base/prefix-limit.ts";
-import { checkPut, checkTxn as checkTxnFields } from "../../mvcc/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { Verdict } from "../member/add-ons.contract.ts";
 import type { Dimension } from "../space/limit.ts";
@@ -20,6 +19,7 @@ import { LIMITS_RANGE } from "../space/prefix-limits.ts";
 import { branchesOf, type WriteRequest } from "../space/write-cost.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, requireCurrentRoot } from "./current-state.ts";
+import { checkFields } from "./write-permissions.ts";
 
 export type LimitsCore = Pick<
   ServiceCore,
@@ -85,10 +85,9 @@ function reject(core: LimitsCore, write: LimitedWrite, demand: Demand, exceeded:
 }
 
 async function prepareRejection(core: LimitsCore, write: LimitedWrite): Promise<undefined> {
-  const { access, config, scheduler } = core;
+  const { access, scheduler } = core;
   const { request, context } = write;
-  if ("success" in request) checkTxnFields(request, config.maxTxnOps, core.byEtcdRules);
-  else if ("value" in request) checkPut(request);
+  checkFields(core, request);
   await awaitCurrentState(core, context);
   write.isCurrent = true;
   if (!access.enabled) return;
