@@ -41,7 +41,7 @@ export interface ServicesDependencies {
 export function createServices(core: ServiceCore, deps: ServicesDependencies): ServerServices {
   const kv = createKvService(core);
   const watch = createWatchService(core, () => deps.progressJitter());
-  const lease = createLeaseService(core);
+  const lease = createLeaseService(core, deps.auth.random);
   const coordination = createCoordination({ kv, watch, lease, access: core.access });
   let defragmenting = false;
   return {

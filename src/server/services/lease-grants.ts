@@ -2,10 +2,11 @@
 import { deadlineLeaseId, deadlineOf, FIXED_DEADLINE_FROM_SECONDS, isDeadlineRequest, isRpcError } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { LeaseId } from "../../base/ids.ts";
+import type { Random } from "../../base/random.ts";
 import { LEASE_TTL_SECONDS_MAX } from "../../lease/index.ts";
 import type { ServiceCore } from "./core.ts";
 
-type GrantCore = Pick<ServiceCore, "ids" | "quorumClock" | "state">;
+type GrantCore = Pick<ServiceCore, "access" | "ids" | "quorumClock" | "state">;
 
 /** `deadlineMs` is the deadline to store beside the ID, or 0. */
 type Grant<T> = (id: bigint, deadlineMs: number) => Promise<T>;
@@ -17,8 +18,13 @@ const SPREAD_MS = 256n;
  * Calls `grant` for a request. The kinds of IDs are listed in docs/internals/formats.md.
  * @throws reserved-lease-id, for an ID that holds a deadline, unless the cluster stores deadlines
  */
-export async function withLeaseTerms<T>(core: GrantCore, { id, ttl }: { id: bigint; ttl: number }, grant: Grant<T>): Promise<T> {
-  if (id === 0n) return grant(generatedId(core), 0);
+export async function withLeaseTerms<T>(
+  core: GrantCore,
+  random: Random,
+  { id, ttl }: { id: bigint; ttl: number },
+  grant: Grant<T>,
+): Promise<T> {
+  if (id === 0n) return grant(generatedId(core, random), 0);
   const holdsDeadline = deadlineOf(id) !== undefined;
   if (!(holdsDeadline || isDeadlineRequest(id)) || ttl > LEASE_TTL_SECONDS_MAX) return grant(id, 0);
   const deadlineMs = await core.quorumClock.deadlineAfter(ttl);
@@ -38,10 +44,13 @@ export async function withLeaseTerms<T>(core: GrantCore, { id, ttl }: { id: bigi
       if (!isRpcError(error, "lease-exists")) throw error;
     }
   }
-  return grant(generatedId(core), storedMs);
+  return grant(generatedId(core, random), storedMs);
 }
 
-function generatedId({ ids }: GrantCore): bigint {
+function generatedId({ access, ids }: GrantCore, random: Random): bigint {
+  // Any user who knows its ID can revoke a lease without keys, or take the ID before the grant.
+  // These IDs are below the reserved range.
+  if (access.enabled) return (1n << 61n) | BigInt.asUintN(61, random.bits64());
   const generated = ids.nextPositive() || ids.nextPositive();
   // Without its highest bit, an ID is outside the reserved range.
   return deadlineOf(generated) === undefined ? generated : BigInt.asUintN(62, generated);

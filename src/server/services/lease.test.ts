@@ -3,6 +3,7 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import { Permissions } from "../../auth/index.ts";
 import type { Slicer } from "../../base/async/slicer.ts";
 import type { LeaseId } from "../../base/ids.ts";
+import { seededRandom } from "../../base/random.ts";
 import type { ServiceCore } from "./core.ts";
 import { createLeaseService, requireAllLeases } from "./lease.ts";
 
@@ -29,7 +30,7 @@ function laggingMember() {
 }
 
 it("a member that has not applied a lease's grant catches up before it checks a keep-alive", async () => {
-  const renewed = createLeaseService(laggingMember().core).leaseKeepAlive({ id: 7n }, {});
+  const renewed = createLeaseService(laggingMember().core, seededRandom(1)).leaseKeepAlive({ id: 7n }, {});
   await expect(renewed).rejects.toMatchObject({ reason: "permission-denied" });
 });
 
@@ -43,7 +44,7 @@ it("a leader retries a keep-alive that a leader change has interrupted", async (
     deadline: () => ({ signal, done: () => undefined }),
     leases: { renew: async () => (failures.length > 0 ? Promise.reject(failures.pop()) : 60) },
   } as unknown as ServiceCore;
-  expect(await createLeaseService(core).leaseKeepAlive({ id: 7n }, {})).toMatchObject({ ttl: 60 });
+  expect(await createLeaseService(core, seededRandom(1)).leaseKeepAlive({ id: 7n }, {})).toMatchObject({ ttl: 60 });
 });
 
 it("C7: a list of leases is rejected if permissions change while it is checked", async () => {

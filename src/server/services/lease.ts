@@ -6,6 +6,7 @@ import type { Slicer } from "../../base/async/slicer.ts";
 import { inSlices, mapInSteps, STEP_ITEMS, type Steps } from "../../base/async/steps.ts";
 import { bytesOfKey, EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { type LeaseId, NO_MEMBER } from "../../base/ids.ts";
+import type { Random } from "../../base/random.ts";
 import { type Lessor, minimumTtlSeconds } from "../../lease/index.ts";
 import type { CallContext, LeaseService } from "../calls/services.contract.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
@@ -40,7 +41,7 @@ export type LeaseCore = Pick<
 const GRANT_COST_BYTES = 64;
 
 /** The Lease service (docs/reference/semantics.md, "Leases"). */
-export function createLeaseService(core: LeaseCore): LeaseService {
+export function createLeaseService(core: LeaseCore, random: Random): LeaseService {
   const { electionMs, heartbeatMs } = core.config;
   /**
    * The TTL is raised to this minimum before replication, because members with different timeouts
@@ -54,7 +55,7 @@ export function createLeaseService(core: LeaseCore): LeaseService {
     if (space !== undefined) await space;
     await core.access.requireUser(context);
     const ttl = Math.max(request.ttl, ttlMin);
-    const { response, revision } = await withLeaseTerms(core, { id: request.id, ttl }, (id, deadlineMs) => {
+    const { response, revision } = await withLeaseTerms(core, random, { id: request.id, ttl }, (id, deadlineMs) => {
       const grant = raftRequest("lease-grant", api.LeaseGrantRequest.create({ id, ttl }), { deadlineMs });
       return core.propose<Applied<{ id: LeaseId; ttl: number }>>(grant, context);
     });
