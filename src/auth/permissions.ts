@@ -56,7 +56,16 @@ export class Permissions {
   }
 
   requireReadKey(key: KeyString): void {
-    if (!this.unlimited && !this.#read.has(key)) throw rpcError(this.#refusal);
+    if (!this.mayReadKey(key)) throw rpcError(this.#refusal);
+  }
+
+  mayReadKey(key: KeyString): boolean {
+    return this.unlimited || this.#read.has(key);
+  }
+
+  /** For a call that hides keys instead of failing. @throws user-empty, auth-old-revision */
+  requireCurrentUser(): void {
+    if (this.#refusal !== "permission-denied") throw rpcError(this.#refusal);
   }
 
   requireWriteKey(key: KeyString): void {

@@ -117,9 +117,7 @@ export class Lessor implements LessorInterface {
   }
 
   #attachKeysOfMissing(id: LeaseId): void {
-    const keys = this.#missing.get(id)?.keys;
-    if (keys === undefined) return;
-    for (const key of typeof keys === "string" ? [keys] : keys.allKeys()) this.attach(key, id);
+    for (const key of this.orphanedKeys(id)) this.attach(key, id);
     this.#missing.delete(id);
   }
 
@@ -149,6 +147,12 @@ export class Lessor implements LessorInterface {
     if (keys === undefined) return NO_KEYS;
     const all = typeof keys === "string" ? [keys] : keys.keys();
     return this.#isGone === undefined ? all : without(all, this.#isGone);
+  }
+
+  /** The keys that name this missing lease, and that a grant would attach. */
+  orphanedKeys(id: LeaseId): readonly KeyString[] {
+    const keys = this.#missing.get(id)?.keys;
+    return keys === undefined ? NO_KEYS : typeof keys === "string" ? [keys] : keys.allKeys();
   }
 
   /** Throws lease-not-found. */

@@ -1,9 +1,11 @@
 import { expect, it } from "vitest";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { Permissions } from "../../auth/index.ts";
+import { Permissions, pointInterval } from "../../auth/index.ts";
 import type { Slicer } from "../../base/async/slicer.ts";
+import type { KeyString } from "../../base/bytes/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import { seededRandom } from "../../base/random.ts";
+import { Lessor } from "../../lease/index.ts";
 import type { ServiceCore } from "./core.ts";
 import { createLeaseService, requireAllLeases } from "./lease.ts";
 
@@ -54,4 +56,26 @@ it("C7: a list of leases is rejected if permissions change while it is checked",
   const checking = check();
   access.revision += 1;
   await expect(checking).rejects.toMatchObject({ reason: "auth-old-revision" });
+});
+
+it("a user grants a missing lease only if it may delete the keys that name it", async () => {
+  const [own, foreign] = ["own", "foreign"] as [KeyString, KeyString];
+  const lessor = new Lessor({ minTtlSeconds: 1 });
+  lessor.restore(
+    [],
+    new Map([
+      [own, 1n as LeaseId],
+      [foreign, 2n as LeaseId],
+    ]),
+  );
+  const core = {
+    ...laggingMember().core,
+    access: { requireUser: async () => ({}), leasePermissions: () => Permissions.of([], [pointInterval(own)]) },
+    state: { lessor },
+    space: { admit: () => undefined },
+    propose: async () => ({ response: { id: 1n, ttl: 60 } }),
+  } as unknown as ServiceCore;
+  const { leaseGrant } = createLeaseService(core, seededRandom(1));
+  await expect(leaseGrant({ id: 1n, ttl: 60 }, {})).resolves.toMatchObject({ id: 1n });
+  await expect(leaseGrant({ id: 2n, ttl: 60 }, {})).rejects.toMatchObject({ reason: "permission-denied" });
 });

@@ -14,6 +14,7 @@ import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import { forwardToLeader, type LeaderCall, mayRetryOnNextLeader, onLeader } from "./forward-to-leader.ts";
 import { withLeaseTerms } from "./lease-grants.ts";
+import { requireGrantable, requireTimeToLive } from "./lease-permissions.ts";
 
 /** The parts of the member that this service uses. */
 export type LeaseCore = Pick<
@@ -33,6 +34,7 @@ export type LeaseCore = Pick<
   | "requestPeer"
   | "deadline"
   | "caughtUp"
+  | "linearizable"
   | "header"
   | "space"
   | "scheduler"
@@ -53,7 +55,8 @@ export function createLeaseService(core: LeaseCore, random: Random): LeaseServic
     core.admit(context);
     const space = core.space.admit(GRANT_COST_BYTES, context);
     if (space !== undefined) await space;
-    await core.access.requireUser(context);
+    const caller = await core.access.requireUser(context);
+    if (caller !== undefined && request.id !== 0n) await requireGrantable(core, caller, request.id as LeaseId, context);
     const ttl = Math.max(request.ttl, ttlMin);
     const { response, revision } = await withLeaseTerms(core, random, { id: request.id, ttl }, (id, deadlineMs) => {
       const grant = raftRequest("lease-grant", api.LeaseGrantRequest.create({ id, ttl }), { deadlineMs });
@@ -111,6 +114,7 @@ export function createLeaseService(core: LeaseCore, random: Random): LeaseServic
     const permissions = core.access.leasePermissions(caller);
     const id = request.id as LeaseId;
     if (request.keys) await inSlices(checkLeaseRead(permissions, id, core.state.lessor), core.scheduler.slicer(context));
+    else if (!permissions.unlimited) await requireTimeToLive(core, permissions, id, context);
     const response = await onLeader(core, LEASE_TIME_TO_LIVE, request, context);
     if (core.access.enabled && core.access.revision !== revision) throw rpcError("auth-old-revision");
     // The leader may know of more keys than this member did (test/failure-catalogue.md:

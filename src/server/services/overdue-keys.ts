@@ -22,7 +22,7 @@ import type { ServiceCore } from "./core.ts";
 import { onLeader } from "./forward-to-leader.ts";
 import { LEASE_TIME_TO_LIVE, type LeaseCore } from "./lease.ts";
 
-export type OverdueCore = LeaseCore & Pick<ServiceCore, "linearizable" | "realWallMs" | "requestTimeoutMs">;
+export type OverdueCore = LeaseCore & Pick<ServiceCore, "realWallMs" | "requestTimeoutMs">;
 
 type KeyRequest = api.RangeRequest | api.PutRequest | api.DeleteRangeRequest | api.TxnRequest;
 

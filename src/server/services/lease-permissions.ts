@@ -1,0 +1,56 @@
+/**
+ * Decides which leases a user may see or grant. A lease has no owner, so its keys decide. These
+ * checks run only on the member that receives the call.
+ */
+import { deadlineOf } from "../../api/index.ts";
+import { rpcError } from "../../api/rpc-errors.ts";
+import type { Identity, Permissions } from "../../auth/index.ts";
+import { inSlices, STEP_ITEMS, type Steps } from "../../base/async/steps.ts";
+import type { KeyString } from "../../base/bytes/bytes.ts";
+import type { LeaseId } from "../../base/ids.ts";
+import type { CallContext } from "../calls/services.contract.ts";
+import type { ServiceCore } from "./core.ts";
+import { awaitCurrentState, type CurrentStateCore } from "./current-state.ts";
+
+type PermissionsCore = CurrentStateCore & Pick<ServiceCore, "scheduler" | "state">;
+
+/** The lease would delete the keys that already name its ID, so the caller must be able to. */
+export async function requireGrantable(
+  core: PermissionsCore,
+  caller: Identity | undefined,
+  id: LeaseId,
+  context: CallContext,
+): Promise<void> {
+  const permissions = core.access.leasePermissions(caller);
+  if (permissions.unlimited) return;
+  const isForbidden = (key: KeyString): boolean => !permissions.mayWriteKey(key);
+  if (await inSlices(someKey(core.state.lessor.orphanedKeys(id), isForbidden), core.scheduler.slicer(context))) deny(permissions);
+}
+
+/**
+ * The TTL of a lease with keys needs a permission for one of them. An ID that holds its deadline is
+ * exempt: it already shows the TTL, and clients look up such shared leases while their keys change.
+ */
+export async function requireTimeToLive(core: PermissionsCore, permissions: Permissions, id: LeaseId, context: CallContext): Promise<void> {
+  if (deadlineOf(id) !== undefined) return;
+  const isOwn = (key: KeyString): boolean => permissions.mayReadKey(key) || permissions.mayWriteKey(key);
+  const hasOwnKey = (): Promise<boolean> => inSlices(someKey(core.state.lessor.attachedKeys(id), isOwn), core.scheduler.slicer(context));
+  if (await hasOwnKey()) return;
+  await awaitCurrentState(core, context);
+  if (!(await hasOwnKey()) && core.state.lessor.keyCountOf(id) > 0) deny(permissions);
+}
+
+function deny(permissions: Permissions): never {
+  permissions.requireCurrentUser();
+  throw rpcError("permission-denied");
+}
+
+function* someKey(keys: Iterable<KeyString>, test: (key: KeyString) => boolean): Steps<boolean> {
+  let visited = 0;
+  for (const key of keys) {
+    if (test(key)) return true;
+    visited += 1;
+    if (visited % STEP_ITEMS === 0) yield;
+  }
+  return false;
+}
