@@ -5,9 +5,12 @@
 import { deadlineOf } from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import type { Identity, Permissions } from "../../auth/index.ts";
+import type { Slicer } from "../../base/async/slicer.ts";
 import { inSlices, STEP_ITEMS, type Steps } from "../../base/async/steps.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
+import { OPEN_END } from "../../base/bytes/range-end.ts";
 import type { LeaseId } from "../../base/ids.ts";
+import type { Lessor } from "../../lease/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, type CurrentStateCore } from "./current-state.ts";
@@ -38,6 +41,40 @@ export async function requireTimeToLive(core: PermissionsCore, permissions: Perm
   if (await hasOwnKey()) return;
   await awaitCurrentState(core, context);
   if (!(await hasOwnKey()) && core.state.lessor.keyCountOf(id) > 0) deny(permissions);
+}
+
+/**
+ * Those of `ids` whose keys the caller may all read. A lease without keys may be another user's
+ * session, so only a user who may read every key sees it.
+ */
+export async function listableLeases<Ids extends Iterable<LeaseId>>(
+  core: PermissionsCore,
+  caller: Identity | undefined,
+  ids: Ids,
+  slicer: Slicer,
+): Promise<Ids | LeaseId[]> {
+  const permissions = core.access.leasePermissions(caller);
+  if (permissions.readDenial("\0" as KeyString, OPEN_END) === undefined) return ids;
+  permissions.requireCurrentUser();
+  const { revision } = core.access;
+  const readable = await inSlices(readableLeases(permissions, ids, core.state.lessor), slicer);
+  if (core.access.revision !== revision) throw rpcError("auth-old-revision");
+  return readable;
+}
+
+function* readableLeases(permissions: Permissions, ids: Iterable<LeaseId>, lessor: Lessor): Steps<LeaseId[]> {
+  const isHidden = (key: KeyString): boolean => !permissions.mayReadKey(key);
+  const readable: LeaseId[] = [];
+  let visited = 0;
+  for (const id of ids) {
+    const count = lessor.keyCountOf(id);
+    if (count > 0 && !(yield* someKey(lessor.attachedKeys(id), isHidden))) readable.push(id);
+    visited += 1 + count;
+    if (visited < STEP_ITEMS) continue;
+    visited = 0;
+    yield;
+  }
+  return readable;
 }
 
 function deny(permissions: Permissions): never {

@@ -7,7 +7,8 @@ import type { LeaseId } from "../../base/ids.ts";
 import { seededRandom } from "../../base/random.ts";
 import { Lessor } from "../../lease/index.ts";
 import type { ServiceCore } from "./core.ts";
-import { createLeaseService, requireAllLeases } from "./lease.ts";
+import { createLeaseService } from "./lease.ts";
+import { listableLeases } from "./lease-permissions.ts";
 
 const SLICER = { due: false } as Slicer;
 
@@ -51,7 +52,7 @@ it("a leader retries a keep-alive that a leader change has interrupted", async (
 
 it("C7: a list of leases is rejected if permissions change while it is checked", async () => {
   const { core, access } = laggingMember();
-  const check = () => requireAllLeases(core, undefined, [7n as LeaseId], SLICER);
+  const check = () => listableLeases(core, undefined, [7n as LeaseId], SLICER);
   await check();
   const checking = check();
   access.revision += 1;

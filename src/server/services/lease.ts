@@ -1,20 +1,19 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { checkLeaseRead, checkLeaseWrite, type Identity, type Permissions, requireRange } from "../../auth/index.ts";
+import { checkLeaseRead, checkLeaseWrite, type Permissions, requireRange } from "../../auth/index.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
-import type { Slicer } from "../../base/async/slicer.ts";
 import { inSlices, mapInSteps, STEP_ITEMS, type Steps } from "../../base/async/steps.ts";
 import { bytesOfKey, EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { type LeaseId, NO_MEMBER } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
-import { type Lessor, minimumTtlSeconds } from "../../lease/index.ts";
+import { minimumTtlSeconds } from "../../lease/index.ts";
 import type { CallContext, LeaseService } from "../calls/services.contract.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import { forwardToLeader, type LeaderCall, mayRetryOnNextLeader, onLeader } from "./forward-to-leader.ts";
 import { withLeaseTerms } from "./lease-grants.ts";
-import { requireGrantable, requireTimeToLive } from "./lease-permissions.ts";
+import { listableLeases, requireGrantable, requireTimeToLive } from "./lease-permissions.ts";
 
 /** The parts of the member that this service uses. */
 export type LeaseCore = Pick<
@@ -129,8 +128,7 @@ export function createLeaseService(core: LeaseCore, random: Random): LeaseServic
     const caller = await core.access.requireUser(context);
     const leases = await core.scheduler.scan(context, core.state.lessor.size, async () => {
       const slicer = core.scheduler.slicer(context);
-      const ids = await inSlices(core.state.lessor.idsInSteps(), slicer);
-      await requireAllLeases(core, caller, ids, slicer);
+      const ids = await listableLeases(core, caller, await inSlices(core.state.lessor.idsInSteps(), slicer), slicer);
       return inSlices(
         mapInSteps(ids, (id) => api.LeaseStatus.create({ id })),
         slicer,
@@ -140,31 +138,6 @@ export function createLeaseService(core: LeaseCore, random: Random): LeaseServic
   }
 
   return { leaseGrant, leaseRevoke, leaseKeepAlive, leaseTimeToLive, leaseLeases };
-}
-
-/** Listing leases reveals their keys, so the caller must be able to read every attached key. */
-export async function requireAllLeases(
-  core: LeaseCore,
-  caller: Identity | undefined,
-  ids: Iterable<LeaseId>,
-  slicer: Slicer,
-): Promise<void> {
-  const permissions = core.access.leasePermissions(caller);
-  if (permissions.unlimited) return;
-  const { revision } = core.access;
-  await inSlices(checkLeases(permissions, ids, core.state.lessor), slicer);
-  if (core.access.revision !== revision) throw rpcError("auth-old-revision");
-}
-
-function* checkLeases(permissions: Permissions, ids: Iterable<LeaseId>, lessor: Lessor): Steps<void> {
-  let visited = 0;
-  for (const id of ids) {
-    yield* checkLeaseRead(permissions, id, lessor);
-    visited += 1 + lessor.keyCountOf(id);
-    if (visited < STEP_ITEMS) continue;
-    visited = 0;
-    yield;
-  }
 }
 
 function* checkKeys(permissions: Permissions, keys: readonly Uint8Array[]): Steps<void> {

@@ -378,8 +378,9 @@ describe("all four pages", { timeout: 300_000 }, () => {
       await page.page.locator("input[type=password]").fill("pw");
       await page.press("Enter");
       await page.sees("The holder is unknown");
-      await page.sees("None among the keys that your roles allow you to read.");
-      await page.sees("Listing the leases needs read permission");
+      const none = page.page.getByText("None among the keys that your roles allow you to read.");
+      // For the locks and for the leases.
+      for (const list of [0, 1]) await page.sees(none.nth(list));
       for (const [place, visible] of Object.entries({ jobs: "mails", storage: "team/" })) {
         await page.go(`#/${place}/`);
         await page.sees(page.page.getByRole("link", { name: visible, exact: true }));

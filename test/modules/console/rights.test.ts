@@ -114,17 +114,16 @@ test("members need a user, and storage needs permission for the keys", async () 
   expect(await refusal(request("storage", { prefix: b64("config/") }, anna))).toBe("answered");
 });
 
-test("listing leases requires read permission for all attached keys", async () => {
+test("a lease is listed for those who may read all of its keys", async () => {
   const { lease, kv } = etcd.server.services;
   const { id } = await lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 900 }), root);
   const hang = (key: string): Promise<unknown> => kv.put(api.PutRequest.create({ key: utf8Bytes(key), lease: id }), root);
   await hang("config/leased");
-  expect([await refusal(request("leases", {})), await refusal(request("leases", {}, anna))]).toEqual(["user-empty", "answered"]);
+  expect(await refusal(request("leases", {}))).toBe("user-empty");
+  expect(await request("leases", {}, anna)).toMatchObject({ count: 1, restricted: true });
   await hang("secret/leased");
-  expect([await refusal(request("leases", {}, anna)), await refusal(request("leases", {}, root))]).toEqual([
-    "permission-denied",
-    "answered",
-  ]);
+  expect(await request("leases", {}, anna)).toMatchObject({ count: 0, leases: [] });
+  expect(await request("leases", {}, root)).toMatchObject({ count: 1, restricted: false });
 });
 
 test("a limited user sees its own locks and queues, and no others", async () => {

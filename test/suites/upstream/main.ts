@@ -42,7 +42,10 @@ const SUITES: Readonly<Record<string, Suite>> = {
   kubernetes: { minutes: 8, excluded: {}, skips: [], prepare: prepareKubernetes },
   etcd: {
     minutes: 30,
-    excluded: { TestAuthority: "it reads the debug log of Go's HTTP/2 library in the server's output" },
+    excluded: {
+      TestAuthority: "it reads the debug log of Go's HTTP/2 library in the server's output",
+      TestAuthLeaseLeases: "it expects another user's lease to fail the list of leases, which holdfast filters",
+    },
     skips: [
       { tests: /^Test(Downgrade|MoveLeader|Snapshot)With\w+Auth$/, reason: "etcd has not written this test yet" },
       { tests: /^TestVerifyHashKV\w+\/.*NoTLS$/, reason: "it compares members, and this cluster has one" },

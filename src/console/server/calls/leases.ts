@@ -3,9 +3,9 @@
  * one lease.
  */
 import { endingOf } from "../../../base/async/abort-listeners.ts";
-import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../../base/bytes/bytes.ts";
+import type { KeyString } from "../../../base/bytes/bytes.ts";
 import type { LeaseId } from "../../../base/ids.ts";
-import { requireAllLeases } from "../../../server/services/lease.ts";
+import { listableLeases } from "../../../server/services/lease-permissions.ts";
 import type { LeaseRow, LeasesResponse } from "../../ui/contract.ts";
 import { CallBudget } from "./call-budget.ts";
 import type { ConsoleHandler } from "./console-core.ts";
@@ -23,11 +23,12 @@ export const leases: ConsoleHandler = async (core, request, context): Promise<Le
   member.admit(context, { learnerMay: true });
   const caller = await member.access.requireUser(context);
   const { lessor, store } = member.state;
-  await requireAllLeases(member, caller, lessor.unorderedIds(), member.state.slicer(endingOf(context)));
+  const all = lessor.unorderedIds();
+  const listable = await listableLeases(member, caller, all, member.state.slicer(endingOf(context)));
   // The extra ID is the start of the next page.
   const lowest = new LowestIds(limit + 1);
   let [rank, count] = [0, 0];
-  await new CallBudget(core, endingOf(context)).each(lessor.unorderedIds(), (id) => {
+  await new CallBudget(core, endingOf(context)).each(listable, (id) => {
     count += 1;
     if (from !== undefined && id < from) rank += 1;
     else lowest.add(id);
@@ -41,7 +42,7 @@ export const leases: ConsoleHandler = async (core, request, context): Promise<Le
       if (grantedTtl === undefined) return [];
       const [key] = lessor.attachedKeys(id);
       // The key may have been attached after the permission check above.
-      if (key !== undefined) member.access.leasePermissions(caller).requireRead(bytesOfKey(key), EMPTY_BYTES);
+      if (key !== undefined && !member.access.leasePermissions(caller).mayReadKey(key)) return [];
       const known = {
         ...(left === undefined ? {} : { left }),
         ...(key === undefined ? {} : { key: encoded(key.slice(0, KEY_BYTES) as KeyString) }),
@@ -56,6 +57,7 @@ export const leases: ConsoleHandler = async (core, request, context): Promise<Le
     count,
     rank,
     leases: rows.flat(),
+    restricted: listable !== all,
     ...(next === undefined ? {} : { next: nextPage(store.revision, String(next) as KeyString) }),
   };
 };

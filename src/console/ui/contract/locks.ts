@@ -56,13 +56,15 @@ export interface LeasesRequest {
   readonly from?: Next;
 }
 
-/** Leases in ID order. Needs the same permission as listing leases through `/v3/`. */
+/** Leases in ID order. They are the same that `/v3/` lists for the caller. */
 export interface LeasesResponse extends Page {
   /** The total across all pages. */
   readonly count: number;
   /** The number of leases before this page. */
   readonly rank: number;
   readonly leases: readonly LeaseRow[];
+  /** The caller may not read all keys, so there may be more leases. */
+  readonly restricted: boolean;
 }
 
 export interface LeaseRow {

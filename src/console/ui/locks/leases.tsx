@@ -19,16 +19,11 @@ export function Leases() {
   const cursors = useCursors();
   const leases = useResponse("leases", { limit: SHOWN, ...cursors.page }, { every: EVERY_MS, changed: about.value?.revision });
   const { value } = leases;
-  const isDenied = leases.error?.reason === "permission-denied";
   return (
     <section aria-label={texts.leases}>
       <h3>{texts.leases}</h3>
-      {isDenied ? (
-        <p class="muted">{texts.leasesDenied}</p>
-      ) : (
-        <ListState of={leases} count={value?.count ?? 0} empty={texts.whatALeaseIs} />
-      )}
-      {value !== undefined && !isDenied && value.count > 0 && (
+      <ListState of={leases} count={value?.count ?? 0} restricted={value?.restricted === true} empty={texts.whatALeaseIs} />
+      {value !== undefined && value.count > 0 && (
         <div class="scrolls">
           <table>
             <thead>

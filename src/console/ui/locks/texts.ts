@@ -28,7 +28,6 @@ export const texts = {
   recentOnly: "Only the most recent requests are shown.",
   noTimesYet: "No history is available for this lock.",
   leases: "Leases",
-  leasesDenied: "Listing the leases needs read permission for the keys of all of them.",
   leasesShown: (before: number, shown: number, all: number) =>
     shown === 0 ? `End of list (${count(all)} in total)` : `${count(before + 1)} to ${count(before + shown)} of ${count(all)}`,
   otherKeys: (all: number) => (all === 0 ? "none" : `and ${count(all - 1)} more`),
