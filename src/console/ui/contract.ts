@@ -114,9 +114,9 @@ export interface AboutResponse extends AtRevision {
   readonly leader?: { readonly id: Int64; readonly name: string };
   /** The oldest readable revision; "-1" if the store was never compacted. */
   readonly compactRevision: Int64;
-  /** The number of schedules whose last run failed. Absent if there are none. */
+  /** The number of readable schedules whose last run failed. Absent if there are none. */
   readonly failingSchedules?: number;
-  /** The namespace of the first of them. Only for root. */
+  /** The namespace of the first of them. */
   readonly failingIn?: Bytes;
   /** Only while there is no leader: the members that this one is not connected to. */
   readonly unreachable?: readonly string[];

@@ -6,6 +6,7 @@
 import { AlarmType } from "../../../api/index.ts";
 import { SERVER_VERSION } from "../../../api/versions.ts";
 import type { KeyString } from "../../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../../base/bytes/range-end.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import { hexId, NO_MEMBER } from "../../../base/ids.ts";
 import type { CallContext } from "../../../server/calls/services.contract.ts";
@@ -21,8 +22,12 @@ const ALARMS: Readonly<Record<number, "NOSPACE" | "CORRUPT">> = { [AlarmType.NOS
 export const about: ConsoleHandler = async (core, request, context) => {
   new Fields(request).end();
   const { member } = core;
-  const failing = (await core.jobs.read(CENSUS_MS)).filter(({ isFailing }) => isFailing);
+  const folders = await core.jobs.read(CENSUS_MS);
   const auth = await identityOf(core, context);
+  const permissions = member.access.userPermissions(
+    auth.user === undefined ? undefined : { username: auth.user, revision: member.access.revision },
+  );
+  const failing = folders.filter(({ isFailing, prefix }) => isFailing && permissions.readDenial(prefix, endOfPrefix(prefix)) === undefined);
   const { membership, store, alarms, clusterVersion } = member.state;
   const leader = member.leader === NO_MEMBER ? undefined : membership.get(member.leader);
   const own = membership.get(member.memberId);
@@ -40,7 +45,7 @@ export const about: ConsoleHandler = async (core, request, context) => {
     alarms: alarms.list().map(({ memberId, alarm }) => ({ member: String(memberId), alarm: ALARMS[alarm] ?? "UNKNOWN" })),
     limits: { txnOps: member.config.maxTxnOps, requestBytes: member.config.maxRequestBytes },
     ...(failing.length === 0 ? {} : { failingSchedules: failing.length }),
-    ...(first !== undefined && auth.isRoot && { failingIn: encoded(first.slice(0, first.indexOf("holdfast/schedules/")) as KeyString) }),
+    ...(first !== undefined && { failingIn: encoded(first.slice(0, first.indexOf("holdfast/schedules/")) as KeyString) }),
     ...(leader === undefined && { unreachable: down.map(({ id, name }) => name || hexId(id)) }),
     ...(own?.clientUrls.length === 0 && { withoutClientUrl: auth.isRoot ? { dataDir: member.config.dataDirectory } : {} }),
     now: member.clock.wallMs(),
