@@ -189,6 +189,12 @@ it.each<[string, Change[], Change[], boolean]>([
   expect(splitBrain(new Map(Object.entries({ a: cluster(first), b: cluster(second) })))).toHaveLength(Number(isSplit));
 });
 
+it("shows only root the prefix for which autopilot has compacted", () => {
+  const actions = [{ atMs: NOW, kind: "compact", summary: "compacted", reason: 'history filled the limit of the prefix "secret/"' }];
+  const { autopilot } = diagnose(restricted(cluster([{ vitals: { autopilot: { actions } } }, {}, {}])));
+  expect(autopilot?.actions).toMatchObject([{ summary: "compacted", reason: "only root can see the reason" }]);
+});
+
 it("reports the worst lag and the current error of the backup", () => {
   const withBackup = (...states: Partial<BackupState>[]): ClusterReport =>
     cluster(states.map((state, at) => ({ vitals: { backup: { ...BACKUP, uploading: at === 0, ...state } } })));

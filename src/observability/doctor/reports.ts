@@ -24,8 +24,14 @@ export function restricted(report: ClusterReport): ClusterReport {
   return { ...report, members, usage: undefined, limits: undefined, isRestricted: true };
 }
 
-function restrictedVitals({ traffic: _, backup, recovery, ...rest }: Vitals): Vitals {
-  const vitals = { ...rest, recovery: recovery && { ...recovery, problem: recovery.problem && "only root can see the reason" } };
+function restrictedVitals({ traffic: _, autopilot, backup, recovery, ...rest }: Vitals): Vitals {
+  const reason = "only root can see the reason";
+  const vitals = {
+    ...rest,
+    // The reason for a compaction can name a limited prefix.
+    autopilot: autopilot && { actions: autopilot.actions.map((one) => (one.kind === "compact" ? { ...one, reason } : one)) },
+    recovery: recovery && { ...recovery, problem: recovery.problem && reason },
+  };
   if (backup === undefined) return vitals;
   const lastError = backup.lastError && { atMs: backup.lastError.atMs, message: "only root can see the error" };
   return { ...vitals, backup: { ...backup, url: undefined, lastError } };
