@@ -143,6 +143,7 @@ const FROM_CI = [
   "test/modules/server/start-checks.test.ts",
   "test/modules/server/store-format.test.ts",
   "test/modules/server/successor.test.ts",
+  "test/modules/server/tenants.test.ts",
   "test/modules/server/erasure.test.ts",
   "test/modules/tls/client-port.test.ts",
   "test/modules/tls/peers.test.ts",
