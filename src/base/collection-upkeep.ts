@@ -10,7 +10,7 @@
  *    version of one may contradict them. A program fills an index again if it is not registered.
  */
 
-const INDEX = String.raw`[\w-]+\.[1-9]\d*(?:\.unique)?`;
+const INDEX = String.raw`[\w-]+\.[1-9]\d*(?:\.unique)?(?:\.multi)?`;
 const INDEX_ID = new RegExp(`^${INDEX}$`);
 const IN_INDEX = new RegExp(`^${INDEX}/(?:entries|pending|skipped|duplicates)/`);
 const GUARD = /^unique\/[\w-]+\/guard$/;

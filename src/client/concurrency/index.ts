@@ -13,6 +13,7 @@ export type {
   IndexDefinitions,
   IndexKey,
   KeyParts,
+  MultiKeyIndexDefinition,
   RecordPage,
   RecordPageOptions,
   RecordSelection,

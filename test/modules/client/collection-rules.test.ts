@@ -1,11 +1,10 @@
 /** The rules that `collection/layout.ts` states, on the inputs that have broken them. */
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it } from "vitest";
 import { z } from "zod";
 import { type ReadKeys, type Upkeep, upkeepOf } from "../../../src/base/collection-upkeep.ts";
 import { Collection, DuplicateError, type IndexDefinitions, type RecordPageOptions, stm } from "../../../src/client/concurrency/index.ts";
-import { type EtcdClient, json, keyPath, localClient } from "../../../src/client/index.ts";
-import { startEtcd } from "../../../src/index.ts";
-import { startTestEtcd } from "../../../src/testing/index.ts";
+import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
+import { started, withRole } from "./collection-setup.ts";
 
 interface User {
   readonly id: number;
@@ -23,38 +22,8 @@ const open = <const Indexes extends IndexDefinitions<User>>(client: EtcdClient, 
 const plainPut = (client: EtcdClient, one: User) => client.put(`users/records/${keyPath(one.id)}`, JSON.stringify(one));
 const invalidUse = { reason: "invalid-use" };
 
-async function started(): Promise<EtcdClient> {
-  const etcd = await startTestEtcd();
-  onTestFinished(() => etcd.close());
-  return etcd.client;
-}
-
 async function fill(users: { put(one: User): Promise<void> }, count: number): Promise<void> {
   await Promise.all(Array.from({ length: count }, (_, id) => users.put(user(id))));
-}
-
-/** Returns the clients of root, and of a user with these permissions on prefixes. */
-async function withRole(permissions: Readonly<Record<string, "READ" | "READWRITE">>): Promise<[root: EtcdClient, tenant: EtcdClient]> {
-  const server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [], bcryptCost: 4 });
-  onTestFinished(() => server.close());
-  await server.ready;
-  const { auth } = server.client;
-  await auth.addRole("tenant");
-  for (const [key, type] of Object.entries(permissions)) await auth.grantPermission("tenant", { type, key, prefix: true });
-  for (const name of ["root", "tenant"]) {
-    await auth.addUser(name, "secret");
-    await auth.grantRole(name, name);
-  }
-  await auth.enable();
-  const login = (username: string): EtcdClient => {
-    const client = localClient({
-      members: [{ name: "a", services: () => server.services }],
-      credentials: { username, password: "secret" },
-    });
-    onTestFinished(() => client.close());
-    return client;
-  };
-  return [login("root"), login("tenant")];
 }
 
 describe("a selection", { timeout: 60_000 }, () => {

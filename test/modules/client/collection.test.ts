@@ -1,10 +1,10 @@
 /** Collections. `test/suites/recipes/collections.test.ts` compares them with a model, under faults. */
-import { describe, expect, expectTypeOf, it, onTestFinished } from "vitest";
+import { describe, expect, expectTypeOf, it } from "vitest";
 import { z } from "zod";
 import { Collection, Counter, DuplicateError, stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
-import { startTestEtcd } from "../../../src/testing/index.ts";
 import { eventually } from "../../support/waiting.ts";
+import { started } from "./collection-setup.ts";
 
 const schema = z.object({ id: z.number(), email: z.string().optional(), team: z.string(), score: z.number().default(0) });
 type User = z.infer<typeof schema>;
@@ -18,12 +18,6 @@ const newUsers = (client: EtcdClient) =>
     id: ({ id }) => id,
     indexes: { email: { unique: true, key: ({ email }) => email }, team: { key: ({ team, score }) => [team, score] } },
   });
-
-async function started(): Promise<EtcdClient> {
-  const etcd = await startTestEtcd();
-  onTestFinished(() => etcd.close());
-  return etcd.client;
-}
 
 async function filled(client: EtcdClient, count: number): Promise<void> {
   const users = oldUsers(client);

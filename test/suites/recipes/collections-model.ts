@@ -33,7 +33,7 @@ type Part = number | string;
 
 export function select(items: readonly Item[], indexes: IndexDefinitions<Item>, { index, parts = [], from }: RecordSelection): Item[] {
   const placed = items.flatMap((item) => {
-    const key = [(index === undefined ? item.id : indexes[index]?.key(item)) ?? []].flat() as Part[];
+    const key = [(index === undefined ? item.id : indexes[index]?.key?.(item)) ?? []].flat() as Part[];
     const isInside =
       key.length > 0 &&
       parts.every((part, at) => key[at] === part) &&

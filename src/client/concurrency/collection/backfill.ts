@@ -13,7 +13,7 @@ import type { AnyTransaction } from "../stm-scope.ts";
 import { Batches } from "./batches.ts";
 import { endOf, type Index } from "./layout.ts";
 import { RecordWrites } from "./record-writes.ts";
-import { cannotWrite, DUPLICATES_MAX, type Stored } from "./stored.ts";
+import { cannotWrite, DUPLICATES_MAX, isPlaced, type Stored } from "./stored.ts";
 import { duplicateIn } from "./unique-keys.ts";
 import type { Verifier } from "./verifier.ts";
 
@@ -159,7 +159,7 @@ export class Backfill<T> {
     const { ids, more } = await this.#idsAfter(writes, index.skipped, after, size);
     for (const id of ids) {
       const { stored } = await writes.current(id);
-      if (stored !== undefined && typeof this.#stored.placeOf(index, id, stored) === "object") {
+      if (stored !== undefined && !isPlaced(this.#stored.placeOf(index, id, stored))) {
         this.#stored.warn(index, "it lacks records that the schema rejects; a page of the whole index lists them");
         continue;
       }

@@ -44,6 +44,11 @@ export function isWithin({ key: from, rangeEnd, countOnly }: RangeRequest, key: 
   return !countOnly && compareBytes(key, from) >= 0 && compareBytes(key, rangeEnd) < 0;
 }
 
+/** The order of the store, which differs from that of JavaScript's strings. */
+export function compareKeys(a: string, b: string): number {
+  return compareBytes(utf8Bytes(a), utf8Bytes(b));
+}
+
 /**
  * An argument that is accidentally absent or empty must not widen a bulk call.
  * @throws InvalidUseError
@@ -94,6 +99,15 @@ export class KeyRange {
    */
   get exactKey(): string | undefined {
     return this.#parts.length === 0 || this.#bounds.length > 0 ? undefined : this.#folder + keyPath(...this.#parts);
+  }
+
+  has(key: string): boolean {
+    return key === this.exactKey || isWithin(this.request, utf8Bytes(key));
+  }
+
+  /** The least of a record's entries in the range. A result has the record only there. */
+  firstOf(entries: readonly string[]): string | undefined {
+    return entries.filter((entry) => this.has(entry)).sort(compareKeys)[0];
   }
 
   /** A key that was found proves the types of the parts, and of each bound's first part. */

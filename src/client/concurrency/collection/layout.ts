@@ -21,10 +21,13 @@
  *
  * Invariants of the keys:
  * 1. For each registered index, a record that the backfill has passed owns exactly one of: its right
- *    entry, a `pending` key, a `skipped` key, or nothing if the index leaves it out.
+ *    entries, a `pending` key, a `skipped` key, or nothing if the index leaves it out.
  * 2. A write replaces the record and all that it owns in one transaction, on one lease. It needs
  *    neither the old record nor the functions of other programs' indexes, so no entry is ever stale.
  * 3. That transaction fails if an index was registered since it read `indexes/`.
+ * 4. A record owns few enough keys for one transaction to delete them.
+ * 5. An index with `keys` has another `<index>` than one with `key`. A program that does not declare
+ *    it, such as 0.9.0, therefore replaces all of a record's entries with a `pending` key.
  */
 import { type Codec, codecIn, json } from "../../codec.ts";
 import { InvalidUseError } from "../../errors.ts";
@@ -32,7 +35,7 @@ import { type KeyPart, keyPath } from "../../key-path.ts";
 import { checkValue, FLAG, OptionNames, shown, type Values } from "../../option-names.ts";
 import { isStandardSchema } from "../../schema.ts";
 import { decodeRecord } from "../records.ts";
-import type { CollectionOptions, IndexDefinition, IndexDefinitions, KeyParts } from "./types.ts";
+import type { CollectionOptions, IndexDefinition, IndexDefinitions, KeyParts, MultiKeyIndexDefinition } from "./types.ts";
 
 const NAME: Values = {
   expected: 'a text of letters, digits, "_" and "-"',
@@ -41,9 +44,16 @@ const NAME: Values = {
 const FUNCTION: Values = { expected: "a function", includes: (value) => typeof value === "function" };
 const VERSION: Values = { expected: "a positive integer", includes: (value) => Number.isSafeInteger(value) && (value as number) > 0 };
 const OPTIONS = new OptionNames<CollectionOptions<unknown, unknown, unknown>>({ schema: true, codec: true, id: true, indexes: true });
-const INDEX_OPTIONS = new OptionNames<IndexDefinition<unknown>>({ key: true, unique: FLAG, version: VERSION });
+const INDEX_OPTIONS = new OptionNames<IndexDefinition<unknown>>({ key: true, keys: true, unique: FLAG, version: VERSION });
 /** No key part contains it, and it sorts before every part. */
 const END_OF_PARTS = "!";
+/** A write can replace so many entries within the default limit of 128 operations. */
+export const ENTRIES_MAX = 60;
+
+export function tooManyEntries(owner: string, count: number): InvalidUseError {
+  const limit = `one transaction can replace at most ${ENTRIES_MAX}`;
+  return new InvalidUseError(`a record has ${count} keys in ${owner}, but ${limit}; store a long list as records of its own`);
+}
 
 export function listOf(parts: KeyParts): readonly KeyPart[] {
   return Array.isArray(parts) ? parts : [parts as KeyPart];
@@ -67,6 +77,7 @@ export function partsIn(path: string): KeyParts {
 export class Index<T> {
   readonly name: string;
   readonly isUnique: boolean;
+  readonly isMultiKey: boolean;
   /** Its name in keys. Another version is another index. */
   readonly id: string;
   readonly registration: string;
@@ -78,16 +89,18 @@ export class Index<T> {
   /** These two belong to all unique versions of the index, and outlast them. */
   readonly completed: string;
   readonly guard: string;
-  readonly #definition: IndexDefinition<T>;
+  readonly #definition: IndexDefinition<T> | MultiKeyIndexDefinition<T>;
 
-  constructor(layout: Layout<T>, name: string, definition: IndexDefinition<T>) {
+  constructor(layout: Layout<T>, name: string, definition: IndexDefinition<T> | MultiKeyIndexDefinition<T>) {
     checkValue("an index's name", name, NAME);
     INDEX_OPTIONS.check(`the index ${name}`, definition);
-    checkValue(`the key of the index ${name}`, definition?.key, FUNCTION);
+    checkValue(`the key of the index ${name}`, definition?.key ?? definition?.keys, FUNCTION);
+    this.isMultiKey = definition.keys !== undefined;
+    if (this.isMultiKey && definition.key !== undefined) throw new InvalidUseError(`the index ${name} needs either key or keys, not both`);
     this.#definition = definition;
     this.name = name;
     this.isUnique = definition.unique === true;
-    this.id = `${name}.${definition.version ?? 1}${this.isUnique ? ".unique" : ""}`;
+    this.id = `${name}.${definition.version ?? 1}${this.isUnique ? ".unique" : ""}${this.isMultiKey ? ".multi" : ""}`;
     this.registration = layout.registrations + this.id;
     this.folder = `${layout.indexFolders}${this.id}/`;
     this.entries = `${this.folder}entries/`;
@@ -108,10 +121,24 @@ export class Index<T> {
     }
   }
 
-  /** Undefined if the index leaves the record out. */
-  entryOf(record: T, id: string): string | undefined {
-    const parts = this.#definition.key(record) ?? undefined;
-    return parts === undefined ? undefined : this.entriesWith(parts) + id;
+  /** Empty if the index leaves the record out. */
+  keysOf(record: T): readonly KeyParts[] {
+    const definition = this.#definition;
+    if (definition.keys === undefined) {
+      const key = definition.key(record) ?? undefined;
+      return key === undefined ? [] : [key];
+    }
+    const keys = definition.keys(record) ?? [];
+    if (!Array.isArray(keys)) throw new InvalidUseError(`keys of the index ${this.name} must return an array`);
+    return keys;
+  }
+
+  entriesOf(record: T, id: string): string[] {
+    const entries = this.keysOf(record).map((key) => this.entriesWith(key) + id);
+    if (entries.length < 2) return entries;
+    const distinct = [...new Set(entries)];
+    if (distinct.length > ENTRIES_MAX) throw tooManyEntries(`the index ${this.name}`, distinct.length);
+    return distinct;
   }
 
   /** Splits an entry into the prefix that {@link entriesWith} returns, and the record's ID. */
@@ -130,8 +157,8 @@ export class Layout<T> {
   readonly registrations: string;
   readonly indexFolders: string;
   readonly indexes: readonly Index<T>[];
-  /** The functions of the ID and of each index, by their names in errors. */
-  readonly keyFunctions: ReadonlyMap<string, (record: T) => unknown>;
+  /** The functions that give the keys of the ID and of each index, by their names in errors. */
+  readonly keyFunctions: ReadonlyMap<string, (record: T) => readonly KeyParts[]>;
   readonly #idOf: (record: T) => KeyParts;
 
   /** @throws InvalidUseError */
@@ -151,10 +178,8 @@ export class Layout<T> {
     this.registrations = `${name}/indexes/`;
     this.indexFolders = `${name}/index/`;
     this.indexes = Object.entries(indexes).map(([indexName, definition]) => new Index(this, indexName, definition));
-    const keys = Object.entries(indexes).map(
-      ([indexName, one]) => [`the key of the index ${indexName}`, (record: T) => one.key(record)] as const,
-    );
-    this.keyFunctions = new Map<string, (record: T) => unknown>([["the ID", options.id], ...keys]);
+    const keys = this.indexes.map((index) => [`the key of the index ${index.name}`, (record: T) => index.keysOf(record)] as const);
+    this.keyFunctions = new Map([["the ID", (record: T): readonly KeyParts[] => [options.id(record)]], ...keys]);
   }
 
   idOf(record: T): string {
@@ -172,7 +197,7 @@ export class Layout<T> {
   /** The `completed` key of a registered index. Undefined unless it is unique. */
   completedOf(registration: string): string | undefined {
     const [indexName = "", , unique] = registration.slice(this.registrations.length).split(".");
-    return unique && this.uniqueKeyOf(indexName, "completed");
+    return unique === "unique" ? this.uniqueKeyOf(indexName, "completed") : undefined;
   }
 
   /** Decodes the value of an `owned` key. */

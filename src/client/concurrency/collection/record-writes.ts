@@ -15,9 +15,9 @@ import type { WriteOptions } from "../stm.ts";
 import type { StoredEntry } from "../stm-attempt.ts";
 import { type AnyTransaction, StmScope } from "../stm-scope.ts";
 import { rejectChangedKeys } from "./changed-keys.ts";
-import type { Index } from "./layout.ts";
+import { ENTRIES_MAX, type Index, tooManyEntries } from "./layout.ts";
 import type { Services } from "./services.ts";
-import type { Stored } from "./stored.ts";
+import { isPlaced, type Stored } from "./stored.ts";
 import { UniqueKeys } from "./unique-keys.ts";
 
 /** The stored records that a transaction has returned. Each attempt has its own byte arrays. */
@@ -76,7 +76,9 @@ export class RecordWrites<T> {
     rejectChangedKeys(layout, value, record);
     const id = layout.idOf(record);
     if (id !== (expectedId ?? id)) throw new InvalidUseError("an update must not change a record's ID; delete it and put another");
-    const entries = layout.indexes.map((index) => index.entryOf(record, id));
+    const entries = layout.indexes.map((index) => index.entriesOf(record, id));
+    const all = entries.flat();
+    if (all.length > ENTRIES_MAX) throw tooManyEntries(`the indexes of ${layout.name}`, all.length);
     this.#registered ??= this.scope.keys(layout.registrations);
     const [current, registered] = await Promise.all([this.current(id), this.#registered]);
     if (options?.keepLease === true && current.stored === undefined) throw rpcError("key-not-found");
@@ -87,10 +89,11 @@ export class RecordWrites<T> {
     // Another program may have dropped it, or the first write may have failed to register it.
     for (const index of layout.indexes) if (!registered.includes(index.registration)) backfill.start(index);
 
-    const unique = layout.indexes
-      .map((index, at) => ({ index, entry: entries[at] ?? "" }))
-      .filter(({ index, entry }) => index.isUnique && entry);
-    const claimed = unique.filter(({ index, entry }) => !current.stored || this.#stored.placeOf(index, id, current.stored) !== entry);
+    const unique = layout.indexes.flatMap((index, at) => (index.isUnique ? (entries[at] ?? []).map((entry) => ({ index, entry })) : []));
+    const claimed = unique.filter(({ index, entry }) => {
+      const before = current.stored === undefined ? [] : this.#stored.placeOf(index, id, current.stored);
+      return !isPlaced(before) || !before.includes(entry);
+    });
     if (claimed.length > 0) await Promise.all(claimed.map(({ index, entry }) => this.unique.claim(index, entry, registered)));
 
     const unknown = registered.filter((key) => !layout.indexes.some(({ registration }) => registration === key));
@@ -104,7 +107,7 @@ export class RecordWrites<T> {
     // A claim rewrites the pending marks, so that it conflicts with one in another version of the
     // index.
     const unchanged = hasSameLease ? kept.filter((key) => claimed.length === 0 || !pending.includes(key)) : [];
-    this.#own(id, { ...current, lifetime }, [...entries.filter((entry) => entry !== undefined), ...pending], unchanged);
+    this.#own(id, { ...current, lifetime }, [...all, ...pending], unchanged);
     // The record had this key before, but no entry, so this write does the work of the backfill.
     for (const one of unique) if (!claimed.includes(one) && !kept.includes(one.entry)) await this.#markIfDuplicate(one.index, one.entry);
     return record;
@@ -120,12 +123,16 @@ export class RecordWrites<T> {
   /** Gives a stored record its place in one index. Returns true if it is a duplicate there. */
   async reindex(index: Index<T>, id: string): Promise<boolean> {
     const current = await this.current(id);
-    let place = current.stored && this.#stored.placeOf(index, id, current.stored);
+    const place = current.stored === undefined ? [] : this.#stored.placeOf(index, id, current.stored);
     // A program with a wider schema may have placed it.
-    if (typeof place === "object") place = current.owned.find((key) => key.startsWith(index.entries)) ?? place;
+    const entries = isPlaced(place) ? place : current.owned.filter((key) => key.startsWith(index.entries));
     const others = current.stored === undefined ? [] : current.owned.filter((key) => !key.startsWith(index.folder));
-    this.#own(id, current, place === undefined ? others : [...others, typeof place === "string" ? place : index.skipped + id], others);
-    return index.isUnique && typeof place === "string" && this.#markIfDuplicate(index, place);
+    const keys = [...others, ...(isPlaced(place) || entries.length > 0 ? entries : [index.skipped + id])];
+    if (keys.length > 2 * ENTRIES_MAX) throw tooManyEntries(`the indexes of ${this.#stored.layout.name}`, keys.length);
+    this.#own(id, current, keys, others);
+    let isDuplicate = false;
+    if (index.isUnique) for (const entry of entries) isDuplicate = (await this.#markIfDuplicate(index, entry)) || isDuplicate;
+    return isDuplicate;
   }
 
   async #markIfDuplicate(index: Index<T>, entry: string): Promise<boolean> {

@@ -7,6 +7,8 @@
  * 2. A read by index returns only records that match it. Each is compared with its entry.
  * 3. A read needs no write. It registers no index of an empty collection, and scans the records if
  *    the backfill cannot write.
+ * 4. A record with several keys in the range appears once, at the least of them. That depends only
+ *    on the record, so it holds across pages.
  */
 import { isRpcError, type RangeRequest, rpcError, SortOrder } from "../../../api/index.ts";
 import { compareBytes, utf8Bytes } from "../../../base/bytes/bytes.ts";
@@ -16,13 +18,16 @@ import type { WaitOptions } from "../session.ts";
 import { isWithin, KeyRange } from "./key-range.ts";
 import type { Index } from "./layout.ts";
 import type { Services } from "./services.ts";
-import { despiteCompaction, PENDING_MAX, type ReadOptions, waitingIds } from "./stored.ts";
+import { despiteCompaction, isPlaced, PENDING_MAX, type ReadOptions, waitingIds } from "./stored.ts";
 import type { RecordPageOptions, RecordSelection, UndecodableRecord } from "./types.ts";
 
 const SKIPPED_MAX = 10;
 const PASSES_MAX = 3;
 
-/** It has neither `record` nor `undecodable` if a plain put or delete has left its entry behind. */
+/**
+ * It has neither `record` nor `undecodable` if a plain put or delete has left its entry behind, or
+ * if the record appears at another entry.
+ */
 export interface Found<T> {
   /** The key that a cursor refers to: the entry, or the record's own. */
   readonly key: Uint8Array;
@@ -90,8 +95,8 @@ export class Selection<T> {
 
   /** Whether a record that was found is still in the range. An undecodable one keeps its place. */
   stillHas(id: string, stored: Uint8Array): boolean {
-    const place = this.index && (this.#services.stored.placeOf(this.index, id, stored) ?? "");
-    return typeof place !== "string" || isWithin(this.#range.request, utf8Bytes(place));
+    const place = this.index && this.#services.stored.placeOf(this.index, id, stored);
+    return place === undefined || !isPlaced(place) || place.some((entry) => this.#range.has(entry));
   }
 
   /** Reads an index at `revision` if that is still possible. */
@@ -223,10 +228,12 @@ export class Selection<T> {
       if (value === undefined) return { key, id };
       try {
         const record = stored.decode(id, value);
-        if (index.entryOf(record, id) !== text && !computed.includes(text)) differing.push(text);
+        const own = index.entriesOf(record, id);
+        if (!own.includes(text) && !computed.includes(text)) differing.push(text);
+        else if (own.length > 1 && this.#range.firstOf(own) !== text) return { key, id };
         return { key, id, record };
       } catch (error) {
-        return { key, id, undecodable: stored.undecodable(id, error) };
+        return ids.indexOf(id) < at ? { key, id } : { key, id, undecodable: stored.undecodable(id, error) };
       }
     });
     if (differing.length === 0) return found;

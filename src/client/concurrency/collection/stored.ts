@@ -21,6 +21,13 @@ const RESTARTS_MAX = 3;
 
 export type ReadOptions = CallOptions & { readonly revision: number };
 
+/** A record's entries in one index, or why it cannot have any. */
+export type Place = string[] | UndecodableRecord;
+
+export function isPlaced(place: Place): place is string[] {
+  return Array.isArray(place);
+}
+
 interface Marks {
   readonly kvs: readonly { readonly key: string }[];
 }
@@ -89,10 +96,9 @@ export class Stored<T> {
     warnOnce("HOLDFAST_INDEX", `index ${index.name} of the collection ${this.layout.name}: ${problem}`);
   }
 
-  /** The record's entry, undefined if the index leaves it out, or why it has no place. */
-  placeOf(index: Index<T>, id: string, stored: Uint8Array): string | undefined | UndecodableRecord {
+  placeOf(index: Index<T>, id: string, stored: Uint8Array): Place {
     try {
-      return index.entryOf(this.decode(id, stored), id);
+      return index.entriesOf(this.decode(id, stored), id);
     } catch (error) {
       return this.undecodable(id, error);
     }
@@ -150,7 +156,7 @@ export class Stored<T> {
   /** Computes what the backfill would store for the records with these IDs. */
   async places(index: Index<T>, ids: readonly string[], options: ReadOptions): Promise<(string | UndecodableRecord)[]> {
     const values = ids.length === 0 ? [] : await this.values(ids, options);
-    return values.flatMap((stored, at) => (stored && this.placeOf(index, ids[at] as string, stored)) ?? []);
+    return values.flatMap<string | UndecodableRecord>((stored, at) => (stored && this.placeOf(index, ids[at] as string, stored)) ?? []);
   }
 
   /** Like {@link places} for all records, at one revision. It keeps only the wanted entries. */
@@ -163,7 +169,7 @@ export class Stored<T> {
       revision ||= page.revision;
       for (const { key, value } of page.kvs) {
         const place = this.placeOf(index, key.slice(records.length), value);
-        if (typeof place === "string" ? isWanted(place) : place !== undefined) places.push(place as string | UndecodableRecord);
+        places.push(...(isPlaced(place) ? place.filter(isWanted) : [place]));
       }
       after = page.more ? page.kvs.at(-1)?.key : undefined;
     }

@@ -11,13 +11,21 @@ export type KeyParts = KeyPart | readonly [KeyPart] | readonly KeyPart[];
 export interface IndexDefinition<T> {
   /** The record's place in the index. It must depend only on the record. Undefined or null leaves it out. */
   key(record: T): KeyParts | undefined | null;
+  readonly keys?: undefined;
   /** No two records may have the same key. Default false. */
   readonly unique?: boolean | undefined;
-  /** Increase it whenever `key` changes. Default 1. */
+  /** Increase it whenever the function changes. Default 1. */
   readonly version?: number | undefined;
 }
 
-export type IndexDefinitions<T> = Readonly<Record<string, IndexDefinition<T>>>;
+/** An index in which a record has several keys, such as its labels. */
+export interface MultiKeyIndexDefinition<T> extends Pick<IndexDefinition<T>, "unique" | "version"> {
+  /** They must depend only on the record. A record can have 60 keys in all its indexes together. */
+  keys(record: T): readonly KeyParts[] | undefined | null;
+  readonly key?: undefined;
+}
+
+export type IndexDefinitions<T> = Readonly<Record<string, IndexDefinition<T> | MultiKeyIndexDefinition<T>>>;
 
 export interface CollectionOptions<T, Id, Indexes> {
   /** Validates each record, which is stored as JSON. Pass either this or `codec`. */
@@ -34,7 +42,11 @@ export type UniqueIndex<Indexes> = {
   [Name in keyof Indexes]: Indexes[Name] extends { readonly unique: true } ? Name : never;
 }[keyof Indexes] &
   string;
-export type IndexKey<Index> = Index extends { key(record: never): infer Key } ? NonNullable<Key> : never;
+export type IndexKey<Index> = Index extends { key(record: never): infer Key }
+  ? NonNullable<Key>
+  : Index extends { keys(record: never): readonly (infer Key)[] | undefined | null }
+    ? Key
+    : never;
 
 /** A range of an index, or of the IDs. */
 export interface RecordSelection<Name extends string = string> extends WaitOptions {

@@ -22,7 +22,7 @@ import { DuplicateError } from "../errors.ts";
 import type { StmScope } from "../stm-scope.ts";
 import { endOf, type Index, partsIn } from "./layout.ts";
 import type { Services } from "./services.ts";
-import { cannotWrite, DUPLICATES_MAX, type KeyState, PENDING_MAX, type Stored } from "./stored.ts";
+import { cannotWrite, DUPLICATES_MAX, isPlaced, type KeyState, PENDING_MAX, type Stored } from "./stored.ts";
 
 /** Each pending record takes one of the transaction's 128 comparisons. */
 const LOOKUP_PENDING_MAX = 16;
@@ -121,7 +121,7 @@ export class UniqueKeys<T> {
       const { keys } = await client.keys(theirs, { ...options, prefix: true, limit: DUPLICATES_MAX });
       const ids = keys.map(({ key }) => key.slice(theirs.length));
       const values = ids.length === 0 ? [] : await stored.values(ids, options);
-      return ids.filter((id, at) => values[at] && typeof stored.placeOf(index, id, values[at]) === "object").map((id) => same + id);
+      return ids.filter((id, at) => values[at] && !isPlaced(stored.placeOf(index, id, values[at]))).map((id) => same + id);
     });
   }
 
@@ -192,9 +192,9 @@ export class UniqueKeys<T> {
       const { stored: value } = await this.#scope.read(stored.layout.records + id);
       if (value === undefined) continue;
       const place = stored.placeOf(index, id, value);
-      if (place === entry) holders.push(entry);
+      if (isPlaced(place) && place.includes(entry)) holders.push(entry);
       // An undecodable record keeps its place.
-      else if (entries.includes(entry)) (typeof place === "object" ? holders : differing).push(entry);
+      else if (entries.includes(entry)) (isPlaced(place) ? differing : holders).push(entry);
     }
     if (differing.length === 0) return holders;
     const stale = await this.#scope.attempt.peek((options) => verifier.staleAmong(index, differing, options));

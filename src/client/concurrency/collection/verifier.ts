@@ -14,7 +14,7 @@ import { op } from "../../txn.ts";
 import { IndexMismatchError } from "../errors.ts";
 import type { WaitOptions } from "../session.ts";
 import { endOf, type Index, partsIn } from "./layout.ts";
-import { despiteCompaction, type ReadOptions, type Stored } from "./stored.ts";
+import { despiteCompaction, isPlaced, type Place, type ReadOptions, type Stored } from "./stored.ts";
 
 const SAMPLE_SIZE = 32;
 /**
@@ -35,9 +35,13 @@ interface StoredRecord {
 
 interface Difference {
   readonly id: string;
-  /** The entry that the record owns. */
-  readonly entry: string | undefined;
+  /** The entries that the record owns. */
+  readonly entries: readonly string[];
   readonly reason: "changed-function" | "plain-put" | "generated-key";
+}
+
+function isSame(place: Place, entries: readonly string[]): boolean {
+  return isPlaced(place) && place.length === entries.length && place.every((entry) => entries.includes(entry));
 }
 
 export class Verifier<T> {
@@ -87,11 +91,11 @@ export class Verifier<T> {
   async staleAmong(index: Index<T>, entries: readonly string[], options: ReadOptions): Promise<string[]> {
     const { client, layout } = this.#stored;
     const keys = entries.map((entry) => layout.records + index.split(entry)[1]);
-    const records = (await client.getMany(keys, options)).filter((kv) => kv !== undefined);
+    const records = (await client.getMany([...new Set(keys)], options)).filter((kv) => kv !== undefined);
     const differences = await this.#compare(index, records, options);
     const wrong = differences.filter(({ reason }) => reason !== "generated-key");
     this.#report(index, wrong, Number.POSITIVE_INFINITY);
-    return entries.filter((entry) => !differences.some((one) => one.entry === entry && one.reason === "generated-key"));
+    return entries.filter((entry) => !differences.some((one) => one.entries.includes(entry) && one.reason === "generated-key"));
   }
 
   async #sample(index: Index<T>): Promise<void> {
@@ -137,24 +141,21 @@ export class Verifier<T> {
       ids.map((id) => layout.owned + id),
       options,
     );
-    const held = owned.map((kv) => layout.ownedKeys(kv?.value).find((key) => key.startsWith(index.folder)));
-    const kvs = await client.getMany(
-      held.filter((key) => key !== undefined),
-      options,
-    );
+    const held = owned.map((kv) => layout.ownedKeys(kv?.value).filter((key) => key.startsWith(index.folder)));
+    const kvs = await client.getMany(held.flat(), options);
     const revisions = new Map(kvs.flatMap((kv) => (kv === undefined ? [] : [[kv.key, kv.modRevision] as const])));
     const differing = records.flatMap(({ value, modRevision }, at) => {
-      const [id, key] = [ids[at] as string, held[at]];
-      const entry = revisions.has(key as string) ? key : undefined;
+      const id = ids[at] as string;
+      const entries = held[at]?.filter((key) => revisions.has(key)) ?? [];
       const place = stored.placeOf(index, id, value);
       // Reads place a record with a mark themselves, and an undecodable one keeps its place.
-      if (place === entry || typeof place === "object" || entry?.startsWith(index.entries) === false) return [];
-      return { id, entry, value, place, isFromThisValue: (revisions.get(entry as string) ?? 0) >= modRevision };
+      if (!isPlaced(place) || isSame(place, entries) || entries.some((key) => !key.startsWith(index.entries))) return [];
+      return { id, entries, value, place, isFromThisValue: entries.some((key) => (revisions.get(key) as number) >= modRevision) };
     });
     if (differing.length > 0) await pause(client.clock, TICK_MS, options.signal);
-    return differing.map(({ id, entry, value, place, isFromThisValue }) => {
-      if (entry !== undefined && stored.placeOf(index, id, value) !== place) return { id, entry, reason: "generated-key" };
-      return { id, entry, reason: isFromThisValue ? "changed-function" : "plain-put" };
+    return differing.map(({ id, entries, value, place, isFromThisValue }) => {
+      if (entries.length > 0 && !isSame(stored.placeOf(index, id, value), place)) return { id, entries, reason: "generated-key" };
+      return { id, entries, reason: isFromThisValue ? "changed-function" : "plain-put" };
     });
   }
 

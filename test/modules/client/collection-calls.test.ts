@@ -1,0 +1,117 @@
+/** The calls of a collection beyond single records and pages. */
+import { describe, expect, expectTypeOf, it } from "vitest";
+import { z } from "zod";
+import { Collection, DuplicateError, stm } from "../../../src/client/concurrency/index.ts";
+import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
+import { started } from "./collection-setup.ts";
+
+const schema = z.object({
+  id: z.number(),
+  room: z.string(),
+  at: z.number(),
+  labels: z.array(z.string()),
+  codes: z.array(z.string()).optional(),
+});
+type Booking = z.infer<typeof schema>;
+
+const booking = (id: number, more: Partial<Booking> = {}): Booking => ({ id, room: "a", at: id, labels: [], ...more });
+const idsOf = (records: readonly Booking[]): number[] => records.map(({ id }) => id);
+const texts = (count: number, stem = "t"): string[] => Array.from({ length: count }, (_, n) => stem + n);
+const withoutIndexes = (client: EtcdClient) => new Collection(client, "bookings", { schema, id: ({ id }) => id });
+const open = (client: EtcdClient) =>
+  new Collection(client, "bookings", {
+    schema,
+    id: ({ id }) => id,
+    indexes: {
+      time: { key: ({ room, at }) => [room, at] },
+      label: { keys: ({ labels, at }) => labels.map((label) => [label, at]) },
+      code: { unique: true, keys: ({ codes }) => codes },
+    },
+  });
+const invalidUse = (text: string) => ({ reason: "invalid-use", message: expect.stringContaining(text) });
+
+/** The collection is in a namespace, and its indexes are complete. */
+async function filled(...records: Booking[]) {
+  const root = await started();
+  const client = root.namespace("tenant/");
+  const bookings = open(client);
+  await bookings.indexed();
+  for (const record of records) await bookings.put(record);
+  return { root, client, bookings, old: withoutIndexes(client) };
+}
+
+describe("an index with several keys for a record", { timeout: 60_000 }, () => {
+  it("finds a record by each key, and has it once in a range, also across pages", async () => {
+    const { bookings, old } = await filled(booking(1, { labels: ["z", "b", "b"] }), booking(2, { labels: ["b"] }), booking(3));
+    await old.put(booking(4, { labels: ["a", "z"] }));
+    const pages = async (selection: { parts?: [string]; descending?: boolean }): Promise<number[]> => {
+      const ids: number[] = [];
+      for (let cursor: string | undefined = ""; cursor !== undefined;) {
+        const page: { records: readonly Booking[]; next: string | undefined } = await bookings.page({
+          index: "label",
+          limit: 1,
+          cursor,
+          ...(selection as object),
+        });
+        ids.push(...idsOf(page.records));
+        cursor = page.next;
+      }
+      return ids;
+    };
+    expect([await pages({ parts: ["z"] }), await pages({}), await pages({ descending: true })]).toEqual([
+      [1, 4],
+      [4, 1, 2],
+      [2, 1, 4],
+    ]);
+    expect((await bookings.updateAll({ index: "label" }, (one) => ({ ...one, labels: [...one.labels.slice(1), "c"] }))).count).toBe(3);
+    expect([await pages({ parts: ["z"] }), await pages({ parts: ["c"] })]).toEqual([[4], [1, 2, 4]]);
+    await bookings.indexed();
+    // @ts-expect-error the second part is a number
+    await expect(bookings.page({ index: "label", parts: ["c"], from: "1" })).rejects.toMatchObject(invalidUse("a string as part 2"));
+  });
+
+  it("keeps each key of a unique index unique", async () => {
+    const { bookings, old } = await filled(booking(1, { codes: ["a", "b", "a"] }));
+    await expect(bookings.put(booking(2, { codes: ["c", "b"] }))).rejects.toMatchObject({ duplicates: [{ key: "b", ids: [1, 2] }] });
+    await bookings.update(1, (one) => ({ ...one, codes: ["a", "c"] }));
+    await bookings.put(booking(2, { codes: ["b"] }));
+    expect([(await bookings.getBy("code", "b"))?.id, (await bookings.getBy("code", "c"))?.id]).toEqual([2, 1]);
+    await old.put(booking(3, { codes: ["d", "c"] }));
+    await expect(bookings.put(booking(4, { codes: ["d"] }))).rejects.toThrow(DuplicateError);
+    await expect(bookings.indexed()).rejects.toMatchObject({ duplicates: [{ key: "c", ids: [1, 3] }] });
+    expectTypeOf(bookings.getBy<"code">)
+      .parameter(1)
+      .toEqualTypeOf<string>();
+  });
+
+  it("is separate from an index of the same name with one key", async () => {
+    const { client, bookings } = await filled(booking(1, { labels: ["a", "b"] }));
+    const indexes = { label: { key: ({ labels }: Booking) => labels } };
+    await new Collection(client, "bookings", { schema, id: ({ id }) => id, indexes }).put(booking(2, { labels: ["a", "b"] }));
+    expect(idsOf((await bookings.page({ index: "label", parts: ["b"] })).records)).toEqual([1, 2]);
+  });
+
+  it("notices a function that returns fewer keys without a new version", async () => {
+    const { client } = await filled(booking(1, { labels: ["a", "b"] }));
+    const indexes = { label: { keys: ({ at }: Booking) => [["a", at]] } };
+    const changed = new Collection(client, "bookings", { schema, id: ({ id }) => id, indexes });
+    await expect(changed.page({ index: "label" })).rejects.toMatchObject({ reason: "index-mismatch" });
+  });
+
+  it("accepts only as many keys as any program can replace", async () => {
+    const { client, bookings, old } = await filled(booking(1, { codes: texts(59) }));
+    await bookings.put(booking(1, { at: 2, codes: texts(59, "other") }));
+    await expect(bookings.put(booking(2, { labels: texts(30), codes: texts(30) }))).rejects.toMatchObject(invalidUse("61 keys"));
+    await old.put(booking(1, { labels: texts(200) }));
+    await bookings.indexed();
+    expect((await bookings.page({ index: "label" })).undecodable).toMatchObject([{ id: 1, error: invalidUse("200 keys") }]);
+    await old.delete(1);
+    expect(await client.count("bookings/index/", { prefix: true })).toBe(0);
+  });
+
+  it("rejects a text in place of the keys", async () => {
+    const indexes = { label: { keys: (text: string) => text as never } };
+    const words = new Collection(await started(), "words", { codec: json<string>(), id: (text) => text, indexes });
+    await expect(words.put("ab")).rejects.toMatchObject(invalidUse("must return an array"));
+  });
+});
