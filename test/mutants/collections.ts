@@ -39,7 +39,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: "whole-id-selects-nothing",
     breaks: "the parts of an ID select its record",
-    edits: [{ file: `${FOLDER}/selection.ts`, from: "exactKey === undefined ||", to: "true ||" }],
+    edits: [{ file: `${FOLDER}/selection.ts`, from: "compareBytes(request.key, stem) === 0", to: "false" }],
   },
   {
     name: "every-backfill-suspends-uniqueness",

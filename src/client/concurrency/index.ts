@@ -16,6 +16,7 @@ export type {
   MultiKeyIndexDefinition,
   RecordPage,
   RecordPageOptions,
+  RecordRangeOptions,
   RecordSelection,
   UndecodableRecord,
   UniqueIndex,

@@ -12,6 +12,7 @@ import type { EtcdClient } from "../client.ts";
 import { bytes, type Codec } from "../codec.ts";
 import type { Coding, KeyInput, KeyRange, KeySelection, ValueInput } from "../coding.ts";
 import { InvalidUseError } from "../errors.ts";
+import { readMany } from "../many-keys.ts";
 import { OptionNames } from "../option-names.ts";
 import type { RangeOptions } from "../requests.ts";
 import type { RangeResult } from "../results.ts";
@@ -24,7 +25,7 @@ import type { Footprint } from "./stm-locks.ts";
 const GET_OPTIONS = new OptionNames<{ codec: unknown }>({ codec: true });
 const RANGE_OPTIONS = new OptionNames<KeySelection & { codec: unknown }>({ ...SELECTION_NAMES, codec: true });
 /** The server's limit on comparisons is usually much lower, but only a commit can find it. */
-const RANGE_KEYS_MAX = 10_000;
+export const RANGE_KEYS_MAX = 10_000;
 const REMEDY = "read fewer keys, or keep a count in one key";
 
 /** The property of a transaction through which recipes reach its attempt. */
@@ -38,6 +39,11 @@ export interface StoredEntry {
   readonly stored: Uint8Array | undefined;
   /** A put with these options ends together with the key. */
   readonly lifetime: WriteOptions;
+}
+
+interface PeekOptions {
+  readonly signal: AbortSignal;
+  readonly revision: number;
 }
 
 interface Entry<V, K> {
@@ -90,8 +96,8 @@ export class Attempt<V, K> {
   readonly #reads = new Map<KeyString, Read<V, K>>();
   readonly #writes = new Map<KeyString, Write<V, K>>();
   readonly #ranges: ReadRange<K>[] = [];
-  /** The starts of the ranges that are compared without being read. */
-  readonly #unread = new Set<KeyString>();
+  /** The bounds of the ranges that are compared without being read. */
+  readonly #unread = new Set<string>();
   readonly #extraOps: Op<never, never>[] = [];
   /** The revision of the first read, for the isolation levels that read at one revision. */
   #revision = 0;
@@ -199,8 +205,24 @@ export class Attempt<V, K> {
     return { stored: read.stored, lifetime: { lease: read.lease } };
   }
 
+  /** Reads many keys with few requests, so that `stored` needs none. */
+  async preload(keys: readonly KeyInput<K>[]): Promise<void> {
+    this.#throwIfOver();
+    const named = keys.map((key) => ({ key, name: keyStringOf(this.#client.encodeKey(key)) }));
+    const missing = named.filter(({ name }) => !this.#reads.has(name) && !this.#writes.has(name));
+    const first = this.#revision === 0 ? missing.shift() : undefined;
+    if (first !== undefined) await this.#read(first.name, first.key);
+    const { coding, caller } = this.#client;
+    const wanted = missing.map(({ key }) => key);
+    const kvs = await this.peek((options) => readMany(coding, caller, wanted, options, (kv) => coding.pairOrNone(kv)));
+    for (const [at, { key, name }] of missing.entries()) {
+      const kv = kvs[at];
+      if (!this.#reads.has(name)) this.#reads.set(name, { key, stored: kv?.value, modRevision: kv?.modRevision ?? 0, lease: kv?.lease });
+    }
+  }
+
   /** Reads at the revision of the earlier reads, but adds no conflict check. */
-  async peek<Result>(read: (options: { signal: AbortSignal; revision: number }) => Promise<Result>): Promise<Result> {
+  async peek<Result>(read: (options: PeekOptions) => Promise<Result>): Promise<Result> {
     try {
       return await read({ signal: this.signal, revision: this.#revision });
     } catch (error) {
@@ -247,11 +269,15 @@ export class Attempt<V, K> {
     return [...names].sort();
   }
 
-  /** Makes a put into the range after `revision` a conflict, without reading the range. */
-  requireNoPuts(key: KeyInput<K>, end: KeyInput<K>, revision: number): void {
+  /**
+   * Makes a put into the range after `revision` a conflict, without reading the range. `length` is
+   * the number of keys that the caller has read for it.
+   */
+  requireNoPuts(key: KeyInput<K>, end: KeyInput<K>, revision: number, length = 0): void {
     this.#throwIfOver();
-    const name = keyStringOf(this.#client.encodeKey(key));
-    if (!this.#unread.has(name)) this.#ranges.push({ key, selection: { end }, revision, length: 0 });
+    const [from, to] = [keyStringOf(this.#client.encodeKey(key)), keyStringOf(this.#client.encodeKey(end))];
+    const name = `${from.length} ${from}${to}`;
+    if (!this.#unread.has(name)) this.#ranges.push({ key, selection: { end }, revision, length });
     this.#unread.add(name);
   }
 
@@ -272,13 +298,19 @@ export class Attempt<V, K> {
     return read;
   }
 
-  /** The first read pins the revision, and concurrent ones wait for it. `revision` is the one read. */
-  async #readRange(key: KeyInput<K>, options: RangeOptions<K>): Promise<RangeResult<Uint8Array, K | Uint8Array>> {
-    const read = (revision: number) => this.#client.range(key, { ...options, signal: this.signal, revision });
-    if (!this.#atOneRevision) return read(0);
+  #readRange(key: KeyInput<K>, options: RangeOptions<K>): Promise<RangeResult<Uint8Array, K | Uint8Array>> {
+    return this.pinned(({ signal, revision }) => this.#client.range(key, { ...options, signal, revision }));
+  }
+
+  /**
+   * Like `peek`, but it may be the first read. That pins the revision, and concurrent ones wait for
+   * it. The result's `revision` is the one read.
+   */
+  async pinned<Result extends { readonly revision: number }>(read: (options: PeekOptions) => Promise<Result>): Promise<Result> {
+    if (!this.#atOneRevision) return this.peek(read);
     if (this.#revision === 0 && this.#first !== undefined) await this.#first;
-    if (this.#revision > 0) return { ...(await this.peek(({ revision }) => read(revision))), revision: this.#revision };
-    const reading = read(0);
+    if (this.#revision > 0) return { ...(await this.peek(read)), revision: this.#revision };
+    const reading = read({ signal: this.signal, revision: 0 });
     this.#first = reading;
     const result = await reading;
     this.#revision = result.revision;

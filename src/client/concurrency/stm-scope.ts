@@ -43,6 +43,10 @@ export class StmScope {
     return this.attempt.stored(this.#key(key));
   }
 
+  preload(keys: readonly string[]): Promise<void> {
+    return this.attempt.preload(keys.map((key) => this.#key(key)));
+  }
+
   /** The transaction runs again if they change. */
   async keys(prefix: string): Promise<string[]> {
     const entries = await this.attempt.storedRange(this.#key(prefix), {});
@@ -61,8 +65,8 @@ export class StmScope {
   }
 
   /** The transaction runs again if a key from `key` up to `end` is put after `revision`. */
-  requireNoPuts(key: string, end: string, revision: number): void {
-    this.attempt.requireNoPuts(this.#key(key), this.#key(end), revision);
+  requireNoPuts(key: string, end: string, revision: number, length?: number): void {
+    this.attempt.requireNoPuts(this.#key(key), this.#key(end), revision, length);
   }
 
   put(key: string, value: Uint8Array, lifetime?: WriteOptions): void {

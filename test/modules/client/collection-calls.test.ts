@@ -115,3 +115,90 @@ describe("an index with several keys for a record", { timeout: 60_000 }, () => {
     await expect(words.put("ab")).rejects.toMatchObject(invalidUse("must return an array"));
   });
 });
+
+describe("a range in a transaction", { timeout: 60_000 }, () => {
+  type Setup = Awaited<ReturnType<typeof filled>>;
+  const morning = { index: "time", parts: ["a"], from: 10, before: 20 } as const;
+  const expire = async ({ client }: Setup, id: number) =>
+    client.leases.revoke((await client.get(`bookings/records/${keyPath(id)}`))?.lease ?? 0n);
+
+  /** Returns the IDs that each attempt has read. */
+  async function attempts(setup: Setup, selection: object, disturb: (setup: Setup) => Promise<unknown>): Promise<number[][]> {
+    const seen: number[][] = [];
+    await stm(setup.root, async (tx) => {
+      seen.push(idsOf(await setup.bookings.in(tx).range(selection as typeof morning)));
+      tx.put("result", "");
+      if (seen.length === 1) await disturb(setup);
+    });
+    return seen;
+  }
+
+  it.each<[string, (setup: Setup) => Promise<unknown>, number[] | undefined]>([
+    ["enters", ({ bookings }) => bookings.put(booking(15)), [12, 15]],
+    ["enters through a program without the index", ({ old }) => old.put(booking(11)), [11, 12]],
+    ["changes", ({ bookings }) => bookings.update(12, (one) => ({ ...one, labels: ["x"] })), [12]],
+    ["is deleted", ({ bookings }) => bookings.delete(12), []],
+    ["expires", (setup) => expire(setup, 12), []],
+    ["enters after the index was dropped", ({ old }) => old.dropOtherIndexes().then(() => old.put(booking(11))), [11, 12]],
+    ["is written outside of it", ({ bookings }) => bookings.put(booking(20)), undefined],
+  ])("conflicts only if it must, when a record %s", async (_, disturb, after) => {
+    for (const selection of [morning, { from: 10, before: 20 }]) {
+      const setup = await filled(booking(9));
+      await setup.bookings.put(booking(12), { ttlSeconds: 1000 });
+      expect(await attempts(setup, selection, disturb)).toEqual(after === undefined ? [[12]] : [[12], after]);
+    }
+  });
+
+  it("conflicts if it was empty, even before the first record of the collection", async () => {
+    const client = await started();
+    const unused = { root: client, client, bookings: open(client), old: withoutIndexes(client) };
+    for (const setup of [unused, await filled()])
+      expect(await attempts(setup, morning, ({ old }) => old.put(booking(10)))).toEqual([[], [10]]);
+  });
+
+  it("compares two ranges with the same start", async () => {
+    const { client, bookings } = await filled();
+    let runs = 0;
+    await stm(client, async (tx) => {
+      for (const before of [11, 20]) await bookings.in(tx).range({ ...morning, before });
+      tx.put("result", "");
+      if (runs++ === 0) await bookings.put(booking(15));
+    });
+    expect(runs).toBe(2);
+  });
+
+  it("ends at its limit", async () => {
+    const setup = await filled(booking(12), booking(14), booking(16));
+    const last = { ...morning, descending: true, limit: 1 };
+    expect(await attempts(setup, last, ({ bookings }) => bookings.put(booking(15)))).toEqual([[16]]);
+    expect(await attempts(setup, last, ({ bookings }) => bookings.put(booking(17)))).toEqual([[16], [17]]);
+    expect(await attempts(setup, { ...morning, limit: 2 }, ({ bookings }) => bookings.put(booking(13)))).toEqual([
+      [12, 14],
+      [12, 13],
+    ]);
+  });
+
+  it("sees the transaction's own writes, and each record once", async () => {
+    const { client, bookings } = await filled(booking(11, { labels: ["a", "b"] }), booking(12), booking(13, { labels: ["c"] }));
+    const { value } = await stm(client, async (tx) => {
+      const inside = bookings.in(tx);
+      await Promise.all([inside.delete(12), inside.update(11, (one) => ({ ...one, at: 30 })), inside.put(booking(19))]);
+      return Promise.all([
+        inside.range(morning),
+        inside.range({ ...morning, limit: 1 }),
+        inside.range({ index: "label", limit: 2 }),
+        inside.range({ parts: [19] }),
+      ]);
+    });
+    expect(value.map(idsOf)).toEqual([[13, 19], [13], [11, 13], [19]]);
+  });
+
+  it("fails clearly for too many records, an undecodable one and a bound of another type", async () => {
+    const setup = await filled(...Array.from({ length: 130 }, (_, id) => booking(id)));
+    const read = (selection: object) => attempts(setup, selection, async () => undefined);
+    await expect(read({ index: "time" })).rejects.toMatchObject(invalidUse("--max-txn-ops"));
+    await expect(read({ ...morning, from: "10", before: "20" })).rejects.toMatchObject(invalidUse("a string as part 2"));
+    await setup.client.put(`bookings/records/${keyPath(12)}`, "{");
+    await expect(read(morning)).rejects.toMatchObject({ reason: "undecodable" });
+  });
+});

@@ -71,7 +71,7 @@ export class Backfill<T> {
     try {
       const isDone = this.run(index).then(() => true);
       while (!(await Promise.race([isDone, deadline.pause(POLL_MS)])))
-        if ((await stored.waiting(index, pendingMax, { signal: deadline.signal, revision: 0 })) !== undefined) break;
+        if ((await stored.waiting(index, pendingMax, { signal: deadline.signal, revision: 0 })).ids !== undefined) break;
       return true;
     } catch (cause) {
       if (cannotWrite(cause)) return false;

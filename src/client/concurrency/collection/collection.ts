@@ -13,7 +13,7 @@ import { stm, type WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
 import { Backfill } from "./backfill.ts";
 import { type BulkWrite, writeSelection } from "./bulk.ts";
-import { requireExplicit } from "./key-range.ts";
+import { RANGE_NAMES, requireExplicit } from "./key-range.ts";
 import { Layout, listOf } from "./layout.ts";
 import { Selection } from "./selection.ts";
 import type { Services } from "./services.ts";
@@ -36,7 +36,7 @@ import type {
 import { duplicateIn } from "./unique-keys.ts";
 import { Verifier } from "./verifier.ts";
 
-const SELECTION_NAMES = { index: true, parts: true, from: true, before: true, ...CALL_NAMES } as const;
+const SELECTION_NAMES = { ...RANGE_NAMES, ...CALL_NAMES } as const;
 const SELECTION_OPTIONS = new OptionNames<RecordSelection>(SELECTION_NAMES);
 const PAGE_OPTIONS = new OptionNames<RecordPageOptions>({ ...SELECTION_NAMES, limit: true, descending: FLAG, cursor: true });
 const WRITE_OPTIONS = new OptionNames<WriteOptions & WaitOptions>({ ...WRITE_NAMES, ...CALL_NAMES });

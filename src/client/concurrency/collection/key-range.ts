@@ -17,6 +17,8 @@ import { endOf, listOf } from "./layout.ts";
 import type { Stored } from "./stored.ts";
 import type { KeyParts, RecordSelection } from "./types.ts";
 
+export const RANGE_NAMES = { index: true, parts: true, from: true, before: true } as const;
+
 /** The encodings of each type's parts lie between these texts. Strings come last. */
 const TYPES = [
   { name: "date", from: "#0", end: "#A" },
@@ -70,16 +72,18 @@ export class KeyRange {
   /** It has neither parts nor bounds. */
   readonly isWhole: boolean;
   readonly #folder: string;
+  readonly #isOfIds: boolean;
   readonly #parts: readonly KeyPart[];
   readonly #bounds: readonly (readonly KeyPart[])[];
 
   /** @throws InvalidUseError */
-  constructor(folder: string, { parts = [], from, before }: RecordSelection) {
+  constructor(folder: string, { parts = [], from, before }: RecordSelection, isOfIds = false) {
     if (!Array.isArray(parts)) throw new InvalidUseError("parts must be an array, such as [tenant]");
     const stem = folder + keyPath.prefix(...parts);
     this.stem = utf8Bytes(stem);
     this.request = RangeRequest.create({ key: this.stem, rangeEnd: prefixEnd(this.stem) });
     this.#folder = folder;
+    this.#isOfIds = isOfIds;
     this.#parts = parts;
     this.#bounds = [from, before].filter((bound): bound is KeyParts => bound !== undefined).map(listOf);
     this.isWhole = parts.length + this.#bounds.length === 0;
@@ -94,11 +98,30 @@ export class KeyRange {
   }
 
   /**
-   * The key that consists of just the parts, if it is selected. No other key lies between it and
+   * The ID that consists of just the parts, if it is selected. No other key lies between it and
    * the stem.
    */
   get exactKey(): string | undefined {
-    return this.#parts.length === 0 || this.#bounds.length > 0 ? undefined : this.#folder + keyPath(...this.#parts);
+    return this.#parts.length === 0 || this.#bounds.length > 0 || !this.#isOfIds ? undefined : this.#folder + keyPath(...this.#parts);
+  }
+
+  /** Its bounds exclude each other. */
+  get isEmpty(): boolean {
+    return this.request.countOnly;
+  }
+
+  get end(): string {
+    return utf8Text(this.request.rangeEnd);
+  }
+
+  /** Calls `read` with the first key. A role may cover only the keys below the stem. */
+  async fromStart<Result>(read: (start: string) => Promise<Result>): Promise<Result> {
+    try {
+      return await read(this.exactKey ?? utf8Text(this.request.key));
+    } catch (error) {
+      if (this.exactKey === undefined || !isRpcError(error, "permission-denied")) throw error;
+      return read(utf8Text(this.stem));
+    }
   }
 
   has(key: string): boolean {
@@ -111,7 +134,7 @@ export class KeyRange {
   }
 
   /** A key that was found proves the types of the parts, and of each bound's first part. */
-  isProvenBy(found: readonly unknown[]): boolean {
+  #isProvenBy(found: readonly unknown[]): boolean {
     return this.isWhole || (found.length > 0 && this.#bounds.every((bound) => bound.length === 1));
   }
 
@@ -120,6 +143,7 @@ export class KeyRange {
    * @throws InvalidUseError
    */
   async requireTypes<T>({ client, provenTypes }: Stored<T>, found: readonly { key: Uint8Array }[], options: WaitOptions): Promise<void> {
+    if (this.#isProvenBy(found)) return;
     const paths = (this.#bounds.length === 0 ? [[]] : this.#bounds).map((bound) => [...this.#parts, ...bound]);
     for (const path of paths)
       for (const [at, type] of path.map(typeOf).entries()) {

@@ -19,6 +19,7 @@ import { ENTRIES_MAX, type Index, tooManyEntries } from "./layout.ts";
 import type { Services } from "./services.ts";
 import { isPlaced, type Stored } from "./stored.ts";
 import { UniqueKeys } from "./unique-keys.ts";
+import { Unlisted } from "./unlisted.ts";
 
 /** The stored records that a transaction has returned. Each attempt has its own byte arrays. */
 export const returned = new WeakSet<Uint8Array>();
@@ -29,6 +30,7 @@ interface Current extends StoredEntry {
 
 export class RecordWrites<T> {
   readonly scope: StmScope;
+  readonly unlisted: Unlisted<T>;
   readonly unique: UniqueKeys<T>;
   readonly #services: Services<T>;
   readonly #stored: Stored<T>;
@@ -40,7 +42,8 @@ export class RecordWrites<T> {
    */
   constructor(services: Services<T>, transaction: AnyTransaction, timeoutMs?: number) {
     this.scope = new StmScope(transaction, services.stored.client);
-    this.unique = new UniqueKeys(services, this.scope, timeoutMs);
+    this.unlisted = new Unlisted(services, this.scope, timeoutMs);
+    this.unique = new UniqueKeys(services, this.scope, this.unlisted);
     this.#services = services;
     this.#stored = services.stored;
   }

@@ -10,7 +10,7 @@
  * 4. A record with several keys in the range appears once, at the least of them. That depends only
  *    on the record, so it holds across pages.
  */
-import { isRpcError, type RangeRequest, rpcError, SortOrder } from "../../../api/index.ts";
+import { type RangeRequest, rpcError, SortOrder } from "../../../api/index.ts";
 import { compareBytes, utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { type CursorPage, readCursorPage } from "../../cursor-page.ts";
 import { op } from "../../txn.ts";
@@ -70,22 +70,22 @@ const NONE_UNPLACED: Unplaced = { count: 0, first: [] };
 
 export class Selection<T> {
   readonly index: Index<T> | undefined;
+  readonly range: KeyRange;
   readonly #services: Services<T>;
-  readonly #range: KeyRange;
   /** False for a lookup, which has no bounds and reports no unplaced records. */
   readonly #isRange: boolean;
 
   private constructor(services: Services<T>, index: Index<T> | undefined, range: KeyRange, isRange: boolean) {
     this.index = index;
     this.#services = services;
-    this.#range = range;
+    this.range = range;
     this.#isRange = isRange;
   }
 
   static of<T>(services: Services<T>, selection: RecordSelection): Selection<T> {
     const { layout } = services.stored;
     const index = selection.index === undefined ? undefined : layout.index(selection.index);
-    return new Selection(services, index, new KeyRange(index?.entries ?? layout.records, selection), true);
+    return new Selection(services, index, new KeyRange(index?.entries ?? layout.records, selection, index === undefined), true);
   }
 
   /** `same` is the prefix of one key's entries. */
@@ -96,7 +96,7 @@ export class Selection<T> {
   /** Whether a record that was found is still in the range. An undecodable one keeps its place. */
   stillHas(id: string, stored: Uint8Array): boolean {
     const place = this.index && this.#services.stored.placeOf(this.index, id, stored);
-    return place === undefined || !isPlaced(place) || place.some((entry) => this.#range.has(entry));
+    return place === undefined || !isPlaced(place) || place.some((entry) => this.range.has(entry));
   }
 
   /** Reads an index at `revision` if that is still possible. */
@@ -109,14 +109,14 @@ export class Selection<T> {
       next,
       previous,
       revision: readAt,
-    } = await readCursorPage({ ...this.#range.request }, this.#range.stem, options, async (request) => {
+    } = await readCursorPage({ ...this.range.request }, this.range.stem, options, async (request) => {
       const batch = await (index === undefined
         ? this.#readIds(request, call)
         : despiteCompaction((isFirst) => this.#readIndex(index, request, call, isFirst ? revision : 0)));
       unplaced = batch.unplaced;
       return batch;
     });
-    if (this.#isRange && !this.#range.isProvenBy(kvs)) await this.#range.requireTypes(this.#services.stored, kvs, call);
+    if (this.#isRange) await this.range.requireTypes(this.#services.stored, kvs, call);
     return { kvs, next, previous, revision: readAt, unplaced };
   }
 
@@ -141,12 +141,9 @@ export class Selection<T> {
 
   async #readIds(request: RangeRequest, options: WaitOptions): Promise<Batch<T>> {
     const { stored, backfill } = this.#services;
-    const { stem, exactKey } = this.#range;
+    const { stem, exactKey } = this.range;
     const read = (from: string | Uint8Array) => stored.client.range(from, { ...options, ...rangeOptionsOf(request, 0) });
-    const { kvs, more, revision } = await (exactKey === undefined || compareBytes(request.key, stem) !== 0
-      ? read(request.key)
-      : // A role may cover only the keys below the stem.
-        read(exactKey).catch((error) => (isRpcError(error, "permission-denied") ? read(stem) : Promise.reject(error))));
+    const { kvs, more, revision } = await (compareBytes(request.key, stem) === 0 ? this.range.fromStart(read) : read(request.key));
     if (kvs.length > 0) backfill.resume();
     const found = kvs.map((kv): Found<T> => {
       // A cursor cannot refer to a key before the stem, so the stem stands for the exact key.
@@ -173,7 +170,7 @@ export class Selection<T> {
     }
     const at = { signal: options.signal, timeoutMs: options.timeoutMs, revision };
     const kvs = await this.#records(index, entries.slice(0, request.limit), added, at);
-    const first = this.#range.isWhole ? places.filter((place) => typeof place !== "string").slice(0, SKIPPED_MAX) : [];
+    const first = this.range.isWhole ? places.filter((place) => typeof place !== "string").slice(0, SKIPPED_MAX) : [];
     return { kvs, more: candidates.more || entries.length > kvs.length, revision, unplaced: { count: candidates.unplacedCount, first } };
   }
 
@@ -197,7 +194,7 @@ export class Selection<T> {
     if (!verifier.isSampled(index)) await verifier.sample(index, options);
 
     const revision = pinned || read.revision;
-    const reported = this.#range.isWhole ? (skipped?.kvs ?? []).map(({ key }) => key.slice(index.skipped.length)) : [];
+    const reported = this.range.isWhole ? (skipped?.kvs ?? []).map(({ key }) => key.slice(index.skipped.length)) : [];
     const placesOf = (some: readonly string[]) => stored.places(index, some, { ...options, revision });
     const waiting = ids.length === 0 ? [] : await placesOf(ids);
     const places = reported.length === 0 ? waiting : [...waiting, ...(await placesOf(reported.filter((id) => !ids.includes(id))))];
@@ -230,7 +227,7 @@ export class Selection<T> {
         const record = stored.decode(id, value);
         const own = index.entriesOf(record, id);
         if (!own.includes(text) && !computed.includes(text)) differing.push(text);
-        else if (own.length > 1 && this.#range.firstOf(own) !== text) return { key, id };
+        else if (own.length > 1 && this.range.firstOf(own) !== text) return { key, id };
         return { key, id, record };
       } catch (error) {
         return ids.indexOf(id) < at ? { key, id } : { key, id, undecodable: stored.undecodable(id, error) };

@@ -113,10 +113,11 @@ export class Stored<T> {
     ] as const;
   }
 
-  /** Returns {@link waitingIds}. */
-  async waiting(index: Index<T>, max: number, { revision, ...options }: ReadOptions): Promise<string[] | undefined> {
+  /** See {@link waitingIds}. */
+  async waiting(index: Index<T>, max: number, { revision, ...options }: ReadOptions): Promise<Pick<KeyState, "ids" | "revision">> {
     const txn = this.client.txn().do(...this.waitingOps(index, max, revision));
-    return waitingIds(index, (await txn.commit(options)).results, max);
+    const read = await txn.commit(options);
+    return { ids: waitingIds(index, read.results, max), revision: revision || read.revision };
   }
 
   /** `same` is the prefix of the key's entries. */

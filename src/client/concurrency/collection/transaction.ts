@@ -1,25 +1,30 @@
 /** A collection inside one `stm` attempt. */
 import { InvalidUseError } from "../../errors.ts";
 import { keyPath } from "../../key-path.ts";
-import { OptionNames } from "../../option-names.ts";
+import { FLAG, OptionNames } from "../../option-names.ts";
 import { checkOneLease } from "../../time-to-live.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
+import { RANGE_NAMES } from "./key-range.ts";
 import { listOf } from "./layout.ts";
+import { idsInRange } from "./range-reads.ts";
 import { RecordWrites, returned } from "./record-writes.ts";
 import type { Services } from "./services.ts";
 import type { Stored } from "./stored.ts";
-import type { KeyParts } from "./types.ts";
+import type { KeyParts, RecordRangeOptions } from "./types.ts";
 
 export const WRITE_NAMES = { lease: true, ttlSeconds: true, keepLease: true } as const;
 const WRITE_OPTIONS = new OptionNames<WriteOptions>(WRITE_NAMES);
+const RANGE_OPTIONS = new OptionNames<RecordRangeOptions>({ ...RANGE_NAMES, limit: true, descending: FLAG });
 
 export class RecordTransaction<T> {
+  readonly #services: Services<T>;
   readonly #stored: Stored<T>;
   readonly #writes: RecordWrites<T>;
 
   /** `timeoutMs` limits a wait for a backfill. */
   constructor(services: Services<T>, transaction: AnyTransaction, timeoutMs?: number) {
+    this.#services = services;
     this.#stored = services.stored;
     this.#writes = new RecordWrites(services, transaction, timeoutMs);
   }
@@ -33,6 +38,14 @@ export class RecordTransaction<T> {
       const index = this.#stored.layout.index(name, true);
       const id = await this.#writes.unique.find(index, index.entriesWith(key));
       return id === undefined ? undefined : this.#get(id);
+    });
+  }
+
+  range(selection: RecordRangeOptions = {}): Promise<T[]> {
+    return this.#writes.scope.inOrder(async () => {
+      RANGE_OPTIONS.check("range", selection);
+      const ids = await idsInRange(this.#services, this.#writes, selection);
+      return Promise.all(ids.map((id) => this.#get(id) as Promise<T>));
     });
   }
 

@@ -65,14 +65,15 @@ export interface RecordSelection<Name extends string = string> extends WaitOptio
  * what a property may also be. With `parts` of an unknown length, the types are only checked at run
  * time.
  */
-export type CheckedSelection<Given, Id, Indexes, Absent> = Given & NoInfer<Expected<Given, Id, Indexes, Absent>>;
+export type CheckedSelection<Given, Id, Indexes, Absent, Options = RecordPageOptions> = Given &
+  NoInfer<Expected<Given, Id, Indexes, Absent, Options>>;
 
-type Expected<Given, Id, Indexes, Absent> = {
+type Expected<Given, Id, Indexes, Absent, Options> = {
   readonly [Name in keyof Given]: Name extends "parts" | "from" | "before"
     ? Absent | ExpectedKey<Name, PartList<SelectedKey<Option<Given, "index">, Id, Indexes>>, GivenParts<Given>>
     : Name extends "index"
       ? Absent | string
-      : Name extends keyof RecordPageOptions
+      : Name extends keyof Options
         ? unknown
         : never;
 };
@@ -108,6 +109,13 @@ export interface RecordPageOptions<Name extends string = string> extends RecordS
   readonly descending?: boolean | undefined;
   /** The `next` or `previous` of another page with the same `index` and `parts`. */
   readonly cursor?: string | null | undefined;
+}
+
+export interface RecordRangeOptions<Name extends string = string> extends Omit<RecordSelection<Name>, keyof WaitOptions> {
+  /** Reads only the first records. A change after the last of them is no conflict. Default: all. */
+  readonly limit?: number | undefined;
+  /** Default false. */
+  readonly descending?: boolean | undefined;
 }
 
 /** A stored record that the schema or an index function rejects. */
@@ -148,6 +156,14 @@ export interface CollectionTransaction<T, Id, Indexes> {
   get(id: Id): Promise<T | undefined>;
   /** @throws DuplicateError if a program without the index has given the key to several records */
   getBy<Name extends UniqueIndex<Indexes>>(index: Name, key: IndexKey<Indexes[Name]>): Promise<T | undefined>;
+  /**
+   * Returns the records of a selection in order, with the transaction's own writes. The transaction
+   * runs again if a record enters, leaves or changes there. Each takes one of its 128 conflict checks.
+   * @throws UndecodableError, IndexMismatchError, IndexNotReadyError
+   */
+  range<const Given extends RecordRangeOptions<keyof Indexes & string>>(
+    selection: CheckedSelection<Given, Id, Indexes, undefined, RecordRangeOptions>,
+  ): Promise<T[]>;
   /** Creates or replaces a record. Without options it has no TTL. @throws DuplicateError */
   put(record: T, options?: WriteOptions): Promise<void>;
   /**

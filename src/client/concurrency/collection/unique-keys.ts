@@ -23,10 +23,9 @@ import type { StmScope } from "../stm-scope.ts";
 import { endOf, type Index, partsIn } from "./layout.ts";
 import type { Services } from "./services.ts";
 import { cannotWrite, DUPLICATES_MAX, isPlaced, type KeyState, PENDING_MAX, type Stored } from "./stored.ts";
+import type { Unlisted } from "./unlisted.ts";
 
-/** Each pending record takes one of the transaction's 128 comparisons. */
-const LOOKUP_PENDING_MAX = 16;
-/** A write compares none of them. It accepts more than it waits for, so that one wait suffices. */
+/** A write compares no pending record. It accepts more than it waits for, so that one wait suffices. */
 const WRITE_PENDING_MAX = 8 * PENDING_MAX;
 const GUARD_TTL_SECONDS = 10;
 
@@ -47,31 +46,19 @@ export function duplicateIn<T>({ layout }: Stored<T>, index: Index<T>, groups: r
 export class UniqueKeys<T> {
   readonly #services: Services<T>;
   readonly #scope: StmScope;
-  readonly #timeoutMs: number | undefined;
+  readonly #unlisted: Unlisted<T>;
 
-  /** `timeoutMs` limits a wait for the backfill. */
-  constructor(services: Services<T>, scope: StmScope, timeoutMs: number | undefined) {
+  constructor(services: Services<T>, scope: StmScope, unlisted: Unlisted<T>) {
     this.#services = services;
     this.#scope = scope;
-    this.#timeoutMs = timeoutMs;
+    this.#unlisted = unlisted;
   }
 
   /** Returns the ID of the record with the key. @throws DuplicateError */
   async find(index: Index<T>, same: string): Promise<string | undefined> {
-    const { stored, backfill, verifier } = this.#services;
-    const scope = this.#scope;
-    const registration = await scope.read(index.registration);
-    const { ids, revision } = await scope.attempt.peek((options) => stored.stateOf(index, same, LOOKUP_PENDING_MAX, options));
-    let others: readonly string[];
-    if (registration.stored === undefined || ids === undefined) others = await this.#withoutEntries(index, same, LOOKUP_PENDING_MAX);
-    else {
-      if (ids.length > 0) backfill.start(index);
-      await verifier.sample(index, { signal: scope.attempt.signal });
-      this.#requireNoNewMarks(index, revision);
-      others = ids.map((id) => same + id);
-    }
-    const holders = await this.#holders(index, await scope.keys(same), others);
-    if (holders.length > 1) throw duplicateIn(stored, index, [holders]);
+    const others = (await this.#unlisted.ids(index, (entry) => entry.startsWith(same))).map((id) => same + id);
+    const holders = await this.#holders(index, await this.#scope.keys(same), others);
+    if (holders.length > 1) throw duplicateIn(this.#services.stored, index, [holders]);
     return holders[0] && index.split(holders[0])[1];
   }
 
@@ -90,7 +77,7 @@ export class UniqueKeys<T> {
     if (ids?.length !== 0) backfill.start(index);
     let others: readonly string[] = [];
     if (!isFilling || (await this.#wasComplete(index, registered))) {
-      if (ids === undefined) others = await this.#withoutEntries(index, same, PENDING_MAX);
+      if (ids === undefined) others = await this.#unlisted.ofIncomplete(index, (one) => one.startsWith(same), PENDING_MAX);
       else if (!verifier.isSampled(index)) await verifier.sample(index, { signal: scope.attempt.signal });
       await this.#excludeRivals(index, state);
       if (ids !== undefined && ids.length > 0) {
@@ -149,7 +136,7 @@ export class UniqueKeys<T> {
       return;
     }
     if (attempt.isRetry && ids?.length !== 0 && (await this.#createGuard(index))) throw attempt.restart();
-    this.#requireNoNewMarks(index, revision);
+    this.#unlisted.requireNoNewMarks(index, revision);
   }
 
   /** False if there is no space for it. */
@@ -163,24 +150,6 @@ export class UniqueKeys<T> {
         () => true,
         (error) => (cannotWrite(error) ? false : Promise.reject(error)),
       );
-  }
-
-  #requireNoNewMarks(index: Index<T>, revision: number): void {
-    this.#scope.requireNoPuts(index.pending, endOf(index.skipped), revision);
-  }
-
-  /**
-   * Waits for the backfill and runs the transaction again. If the backfill cannot write, it scans
-   * the records.
-   */
-  async #withoutEntries(index: Index<T>, same: string, pendingMax: number): Promise<string[]> {
-    const { stored, backfill } = this.#services;
-    const { attempt } = this.#scope;
-    // This also makes a put of any record a conflict.
-    if ((await this.#scope.firstKeys(stored.layout.records, 1)).length === 0) return [];
-    if (await backfill.wait(index, pendingMax, { signal: attempt.signal, timeoutMs: this.#timeoutMs })) throw attempt.restart();
-    const { places } = await attempt.peek((options) => stored.scan(index, (entry) => entry.startsWith(same), options));
-    return places.filter((place) => typeof place === "string");
   }
 
   /** Returns those of the stored and the possible entries that match their records. */
