@@ -4,6 +4,7 @@
  */
 export { Barrier } from "./barrier.ts";
 export { Collection } from "./collection/collection.ts";
+export type { RecordWatcher } from "./collection/record-watcher.ts";
 export type {
   BulkResult,
   CheckedSelection,
@@ -14,10 +15,13 @@ export type {
   IndexKey,
   KeyParts,
   MultiKeyIndexDefinition,
+  RecordBatch,
+  RecordChange,
   RecordPage,
   RecordPageOptions,
   RecordRangeOptions,
   RecordSelection,
+  RecordWatchOptions,
   UndecodableRecord,
   UniqueIndex,
 } from "./collection/types.ts";

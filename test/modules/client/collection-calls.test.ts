@@ -1,9 +1,9 @@
 /** The calls of a collection beyond single records and pages. */
 import { describe, expect, expectTypeOf, it } from "vitest";
 import { z } from "zod";
-import { Collection, DuplicateError, stm } from "../../../src/client/concurrency/index.ts";
+import { Collection, DuplicateError, type RecordBatch, stm } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
-import { started } from "./collection-setup.ts";
+import { started, withRole } from "./collection-setup.ts";
 
 const schema = z.object({
   id: z.number(),
@@ -200,5 +200,78 @@ describe("a range in a transaction", { timeout: 60_000 }, () => {
     await expect(read({ ...morning, from: "10", before: "20" })).rejects.toMatchObject(invalidUse("a string as part 2"));
     await setup.client.put(`bookings/records/${keyPath(12)}`, "{");
     await expect(read(morning)).rejects.toMatchObject({ reason: "undecodable" });
+  });
+});
+
+describe("a watch of a selection", { timeout: 60_000 }, () => {
+  async function take(watcher: AsyncIterable<RecordBatch<Booking>>, count: number): Promise<string[]> {
+    const seen: string[] = [];
+    for await (const { changes } of watcher) {
+      seen.push(...changes.map(({ type, id, record }) => `${type} ${id} ${record.room}${record.at}`));
+      if (seen.length >= count) break;
+    }
+    return seen;
+  }
+
+  it("continues a page with the records that enter, change and leave, and with no others", async () => {
+    const { client, bookings, old } = await filled(booking(1), booking(2));
+    const selection = { index: "time", parts: ["a"] } as const;
+    const { revision } = await bookings.page(selection);
+    await bookings.put(booking(3, { room: "secret" }));
+    await old.update(1, (one) => ({ ...one, at: 5 }));
+    await bookings.update(1, (one) => ({ ...one, room: "secret" }));
+    await client.touch(`bookings/records/${keyPath(2)}`);
+    await bookings.update(3, (one) => ({ ...one, room: "a" }), { ttlSeconds: 1000 });
+    await client.leases.revoke((await client.get(`bookings/records/${keyPath(3)}`))?.lease ?? 0n);
+    await client.put(`bookings/records/${keyPath(2)}`, "{");
+    await bookings.put(booking(2));
+    expect(await take(bookings.watch({ ...selection, fromRevision: revision + 1 }), 6)).toEqual([
+      "change 1 a5",
+      "leave 1 a5",
+      "enter 3 a3",
+      "leave 3 a3",
+      "leave 2 a2",
+      "enter 2 a2",
+    ]);
+  });
+
+  it("reports a record with several keys once, and starts before later writes", async () => {
+    const { bookings } = await filled();
+    const watchers = [bookings.watch({ index: "label", from: "m" }), bookings.watch({ parts: [1] })] as const;
+    await bookings.put(booking(10));
+    for (const labels of [["x", "y"], ["y"], ["a"]]) await bookings.put(booking(1, { labels }));
+    expect(await take(watchers[0], 3)).toEqual(["enter 1 a1", "change 1 a1", "leave 1 a1"]);
+    expect(await take(watchers[1], 3)).toEqual(["enter 1 a1", "change 1 a1", "change 1 a1"]);
+  });
+
+  it.each([0, 1])("fails if a compaction has removed a change or the value before it (%i)", async (later) => {
+    const { client, bookings } = await filled(booking(1));
+    await bookings.put(booking(1, { room: "b" }));
+    const fromRevision = await client.revision();
+    await bookings.put(booking(2));
+    await client.compact(fromRevision + later, { physical: true });
+    await expect(take(bookings.watch({ index: "time", parts: ["a"], fromRevision }), 1)).rejects.toMatchObject({ name: "CompactedError" });
+  });
+
+  it("rejects a part of another type, and ends when it is closed", async () => {
+    const { bookings } = await filled(booking(1));
+    // @ts-expect-error a number for a room
+    await expect(take(bookings.watch({ index: "time", parts: [1] }), 1)).rejects.toMatchObject(invalidUse("a number as part 1"));
+    for (const isReady of [false, true]) {
+      const watcher = bookings.watch();
+      const taken = take(watcher, 1);
+      if (isReady) await watcher.ready;
+      watcher.close();
+      expect(await taken).toEqual([]);
+    }
+  });
+
+  it("works with a role that covers only its IDs", async () => {
+    const [root, reader] = await withRole({ [`bookings/records/${keyPath.prefix("a")}`]: "READ" });
+    const byRoom = (client: EtcdClient) => new Collection(client, "bookings", { schema, id: ({ room, id }) => [room, id] });
+    const watcher = byRoom(reader).watch({ parts: ["a"] });
+    await watcher.ready;
+    await byRoom(root).put(booking(1));
+    expect(await take(watcher, 1)).toEqual(["enter a,1 a1"]);
   });
 });

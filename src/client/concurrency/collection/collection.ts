@@ -15,6 +15,7 @@ import { Backfill } from "./backfill.ts";
 import { type BulkWrite, writeSelection } from "./bulk.ts";
 import { RANGE_NAMES, requireExplicit } from "./key-range.ts";
 import { Layout, listOf } from "./layout.ts";
+import { RecordWatcher } from "./record-watcher.ts";
 import { Selection } from "./selection.ts";
 import type { Services } from "./services.ts";
 import { DUPLICATES_MAX, Stored } from "./stored.ts";
@@ -30,6 +31,7 @@ import type {
   RecordPage,
   RecordPageOptions,
   RecordSelection,
+  RecordWatchOptions,
   UndecodableRecord,
   UniqueIndex,
 } from "./types.ts";
@@ -39,6 +41,7 @@ import { Verifier } from "./verifier.ts";
 const SELECTION_NAMES = { ...RANGE_NAMES, ...CALL_NAMES } as const;
 const SELECTION_OPTIONS = new OptionNames<RecordSelection>(SELECTION_NAMES);
 const PAGE_OPTIONS = new OptionNames<RecordPageOptions>({ ...SELECTION_NAMES, limit: true, descending: FLAG, cursor: true });
+const WATCH_OPTIONS = new OptionNames<RecordWatchOptions>({ ...RANGE_NAMES, fromRevision: true, progress: FLAG, signal: true });
 const WRITE_OPTIONS = new OptionNames<WriteOptions & WaitOptions>({ ...WRITE_NAMES, ...CALL_NAMES });
 
 /**
@@ -105,6 +108,19 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
       if (one.undecodable !== undefined) undecodable.push(one.undecodable);
     }
     return { records, undecodable, ...place };
+  }
+
+  /**
+   * Yields the records that enter, change in and leave a selection. To continue a page, pass its
+   * `revision + 1` as `fromRevision`.
+   * @throws InvalidUseError
+   */
+  watch<const Given extends RecordWatchOptions<keyof Indexes & string>>(
+    selection?: CheckedSelection<Given, Id, Indexes, undefined, RecordWatchOptions>,
+  ): RecordWatcher<T> {
+    const options: RecordWatchOptions = selection === undefined ? {} : selection;
+    WATCH_OPTIONS.check("watch", options);
+    return new RecordWatcher(this.#stored, Selection.of(this.#services, options), options);
   }
 
   /**

@@ -135,6 +135,29 @@ export interface RecordPage<T> {
   readonly revision: number;
 }
 
+export interface RecordWatchOptions<Name extends string = string> extends Omit<RecordSelection<Name>, "timeoutMs"> {
+  /** The first revision to deliver: that of a page or a batch, plus one. Default: from now on. */
+  readonly fromRevision?: number | undefined;
+  /** Also yields batches without changes, whose `revision` is a later point to resume from. */
+  readonly progress?: boolean | undefined;
+}
+
+export interface RecordChange<T> {
+  /** A record also leaves when it is deleted, expires or becomes undecodable. */
+  readonly type: "enter" | "change" | "leave";
+  readonly id: KeyParts;
+  /** For "leave", its last value in the selection. */
+  readonly record: T;
+  readonly revision: number;
+}
+
+export interface RecordBatch<T> {
+  /** In ascending revision order. All changes of a transaction are in the same batch. */
+  readonly changes: readonly RecordChange<T>[];
+  /** All changes up to this revision have been delivered. */
+  readonly revision: number;
+}
+
 export interface BulkResult {
   /** The records that were deleted or written. */
   readonly count: number;
