@@ -275,3 +275,38 @@ describe("a watch of a selection", { timeout: 60_000 }, () => {
     expect(await take(watcher, 1)).toEqual(["enter a,1 a1"]);
   });
 });
+
+describe("a count", { timeout: 60_000 }, () => {
+  it("has each record of the selection once, also one without entries", async () => {
+    const { root, bookings, old } = await filled(
+      booking(1, { labels: ["x", "y"] }),
+      booking(2, { at: 1, labels: ["x"] }),
+      booking(3, { room: "b" }),
+    );
+    await old.put(booking(4, { labels: ["y", "z"] }));
+    const counts = (one: typeof bookings) =>
+      Promise.all([
+        one.count(),
+        one.count({ parts: [2] }),
+        one.count({ from: 3, before: 1 }),
+        one.count({ index: "time", parts: ["a"] }),
+        one.count({ index: "time", parts: ["a"], from: 2 }),
+        one.count({ index: "label" }),
+        one.count({ index: "label", parts: ["x"] }),
+        one.count({ index: "label", parts: ["y"] }),
+      ]);
+    const expected = [4, 1, 0, 3, 1, 3, 2, 2];
+    expect(await counts(bookings)).toEqual(expected);
+    await old.dropOtherIndexes();
+    expect(await counts(bookings)).toEqual(expected);
+    expect(await counts(open(root))).toEqual(expected.map(() => 0));
+    // @ts-expect-error a string for a time
+    await expect(bookings.count({ index: "time", parts: ["a"], from: "2" })).rejects.toMatchObject(invalidUse("a string as part 2"));
+  });
+
+  it("has a record once that has both an entry and a mark, as after the console has deleted its folder", async () => {
+    const { client, bookings } = await filled(booking(1));
+    await client.put(`bookings/index/time.1/pending/${keyPath(1)}`, "");
+    expect(await bookings.count({ index: "time" })).toBe(1);
+  });
+});

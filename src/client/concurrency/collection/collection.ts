@@ -111,6 +111,18 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   }
 
   /**
+   * Counts the records of a selection by their keys. An index sees a plain put only after `rebuild`.
+   * @throws IndexNotReadyError, IndexMismatchError
+   */
+  async count<const Given extends RecordSelection<keyof Indexes & string>>(
+    selection?: CheckedSelection<Given, Id, Indexes, undefined, RecordSelection>,
+  ): Promise<number> {
+    const options: RecordSelection = selection === undefined ? {} : selection;
+    SELECTION_OPTIONS.check("count", options);
+    return Selection.of(this.#services, options).count({ signal: options.signal, timeoutMs: options.timeoutMs });
+  }
+
+  /**
    * Yields the records that enter, change in and leave a selection. To continue a page, pass its
    * `revision + 1` as `fromRevision`.
    * @throws InvalidUseError

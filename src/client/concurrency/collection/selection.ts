@@ -9,6 +9,8 @@
  *    the backfill cannot write.
  * 4. A record with several keys in the range appears once, at the least of them. That depends only
  *    on the record, so it holds across pages.
+ * 5. A count is the number of records that have an entry in the range, or will get one. It reads
+ *    only those that have none yet.
  */
 import { type RangeRequest, rpcError, SortOrder } from "../../../api/index.ts";
 import { compareBytes, utf8Bytes } from "../../../base/bytes/bytes.ts";
@@ -16,7 +18,7 @@ import { type CursorPage, readCursorPage } from "../../cursor-page.ts";
 import { op } from "../../txn.ts";
 import type { WaitOptions } from "../session.ts";
 import { isWithin, KeyRange } from "./key-range.ts";
-import type { Index } from "./layout.ts";
+import { endOf, type Index } from "./layout.ts";
 import type { Services } from "./services.ts";
 import { despiteCompaction, isPlaced, PENDING_MAX, type ReadOptions, waitingIds } from "./stored.ts";
 import type { RecordPageOptions, RecordSelection, UndecodableRecord } from "./types.ts";
@@ -58,10 +60,18 @@ interface Entry {
 /** The first entries of a range, and the places of the records that have none. */
 interface Candidates {
   readonly entries: readonly string[];
+  /** Of all entries in the range. */
+  readonly count: number;
   readonly more: boolean;
   readonly places: readonly (string | UndecodableRecord)[];
   readonly unplacedCount: number;
   readonly revision: number;
+}
+
+interface Counted {
+  readonly count: number;
+  /** Some of the keys, which prove the types of the selection. */
+  readonly found: readonly string[];
 }
 
 export type SelectedPage<T> = CursorPage<Found<T>> & Pick<Batch<T>, "unplaced">;
@@ -139,6 +149,40 @@ export class Selection<T> {
     throw rpcError("compacted");
   }
 
+  async count(options: WaitOptions): Promise<number> {
+    const { index, range } = this;
+    if (range.isEmpty) return 0;
+    const { count, found } = await (index === undefined
+      ? this.#countIds(options)
+      : despiteCompaction(() => this.#countIndex(index, options)));
+    await range.requireTypes(this.#services.stored, found.map(entryOf), options);
+    return count;
+  }
+
+  async #countIds(options: WaitOptions): Promise<Counted> {
+    const { client } = this.#services.stored;
+    const { count, keys } = await this.range.fromStart((start) => client.keys(start, { ...options, end: this.range.end, limit: 1 }));
+    return { count, found: keys.map(({ key }) => key) };
+  }
+
+  async #countIndex(index: Index<T>, options: WaitOptions): Promise<Counted> {
+    const { entries, count, places, revision } = await this.#candidates(index, { ...this.range.request, limit: 1 }, options, 0);
+    const added = places.filter((place): place is string => typeof place === "string" && this.range.has(place));
+    const { client } = this.#services.stored;
+    // A mark can outlast its record, which may then be created again with an entry.
+    const listed = count === 0 ? [] : await client.getMany(added, { ...options, revision });
+    const ids = new Set(added.filter((_, at) => listed[at] === undefined).map((entry) => index.split(entry)[1]));
+    const [first, found] = [entries[0], [...entries, ...added]];
+    if (!index.isMultiKey || first === undefined) return { count: count + ids.size, found };
+
+    const rest = { ...options, end: this.range.end, revision };
+    // The entries of one key belong to different records.
+    const sameKey = await client.count(first, { ...rest, end: endOf(index.split(first)[0]) });
+    if (sameKey === count) return { count: count + ids.size, found };
+    for await (const { kvs } of client.pages(first, rest)) for (const { key } of kvs) ids.add(index.split(key)[1]);
+    return { count: ids.size, found };
+  }
+
   async #readIds(request: RangeRequest, options: WaitOptions): Promise<Batch<T>> {
     const { stored, backfill } = this.#services;
     const { stem, exactKey } = this.range;
@@ -158,9 +202,7 @@ export class Selection<T> {
   }
 
   async #readIndex(index: Index<T>, request: RangeRequest, options: WaitOptions, pinned: number): Promise<Batch<T>> {
-    let candidates = await this.#fromEntries(index, request, options, pinned);
-    while (candidates === undefined)
-      candidates = (await this.#withoutEntries(index, request, options)) ?? (await this.#fromEntries(index, request, options, 0));
+    const candidates = await this.#candidates(index, request, options, pinned);
     const { places, revision } = candidates;
     const added = places.filter((place): place is string => typeof place === "string" && isWithin(request, utf8Bytes(place)));
     let entries = candidates.entries.map(entryOf);
@@ -172,6 +214,13 @@ export class Selection<T> {
     const kvs = await this.#records(index, entries.slice(0, request.limit), added, at);
     const first = this.range.isWhole ? places.filter((place) => typeof place !== "string").slice(0, SKIPPED_MAX) : [];
     return { kvs, more: candidates.more || entries.length > kvs.length, revision, unplaced: { count: candidates.unplacedCount, first } };
+  }
+
+  async #candidates(index: Index<T>, request: RangeRequest, options: WaitOptions, pinned: number): Promise<Candidates> {
+    let candidates = await this.#fromEntries(index, request, options, pinned);
+    while (candidates === undefined)
+      candidates = (await this.#withoutEntries(index, request, options)) ?? (await this.#fromEntries(index, request, options, 0));
+    return candidates;
   }
 
   /** Undefined if the index is incomplete. */
@@ -199,7 +248,7 @@ export class Selection<T> {
     const waiting = ids.length === 0 ? [] : await placesOf(ids);
     const places = reported.length === 0 ? waiting : [...waiting, ...(await placesOf(reported.filter((id) => !ids.includes(id))))];
     const unplacedCount = (skipped?.count ?? 0) - (untried?.kvs.length ?? 0) + waiting.filter((place) => typeof place !== "string").length;
-    return { entries: entries.kvs.map(({ key }) => key), more: entries.more, places, unplacedCount, revision };
+    return { entries: entries.kvs.map(({ key }) => key), count: entries.count, more: entries.more, places, unplacedCount, revision };
   }
 
   /** For an incomplete index. Undefined once the backfill has caught up. */
@@ -211,7 +260,14 @@ export class Selection<T> {
       if (await backfill.wait(index, PENDING_MAX, options)) return undefined;
       ({ places, revision } = await stored.scan(index, (entry) => isWithin(request, utf8Bytes(entry)), { ...options, revision: 0 }));
     }
-    return { entries: [], more: false, places, unplacedCount: places.filter((place) => typeof place !== "string").length, revision };
+    return {
+      entries: [],
+      count: 0,
+      more: false,
+      places,
+      unplacedCount: places.filter((place) => typeof place !== "string").length,
+      revision,
+    };
   }
 
   /** `computed` are the entries that this read has derived from their records. */
