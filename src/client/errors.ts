@@ -22,6 +22,7 @@ export type ClientErrorReason =
   | "lock-lost"
   | "job-lost"
   | "job-exists"
+  | "record-exists"
   | "wrong-clock"
   | "lock-busy"
   | "election-lost"

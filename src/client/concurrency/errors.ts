@@ -90,6 +90,17 @@ export class ScheduleClockError extends ClientError {
   }
 }
 
+/** `create` has written nothing, because a record has the ID. */
+export class RecordExistsError extends ClientError {
+  readonly id: KeyParts;
+
+  constructor({ collection, id }: { collection: string; id: KeyParts }) {
+    super("record-exists", GrpcCode.AlreadyExists, `the collection ${collection} already has a record with this ID; put replaces it`);
+    this.name = "RecordExistsError";
+    this.id = id;
+  }
+}
+
 /** Records that share a key of a unique index. */
 export interface Duplicate {
   readonly key: KeyParts;

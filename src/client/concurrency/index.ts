@@ -6,6 +6,7 @@ export { Barrier } from "./barrier.ts";
 export { Collection } from "./collection/collection.ts";
 export type { RecordWatcher } from "./collection/record-watcher.ts";
 export type {
+  BackfillProgress,
   BulkResult,
   CheckedSelection,
   CollectionOptions,
@@ -44,6 +45,7 @@ export {
   JobLostError,
   LockLostError,
   QueueFullError,
+  RecordExistsError,
   ScheduleClockError,
   StmConflictError,
   TooManyClientsError,

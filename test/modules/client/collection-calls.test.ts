@@ -1,8 +1,9 @@
 /** The calls of a collection beyond single records and pages. */
 import { describe, expect, expectTypeOf, it } from "vitest";
 import { z } from "zod";
-import { Collection, DuplicateError, type RecordBatch, stm } from "../../../src/client/concurrency/index.ts";
+import { Collection, DuplicateError, type RecordBatch, RecordExistsError, stm } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
+import { eventually } from "../../support/waiting.ts";
 import { started, withRole } from "./collection-setup.ts";
 
 const schema = z.object({
@@ -308,5 +309,80 @@ describe("a count", { timeout: 60_000 }, () => {
     const { client, bookings } = await filled(booking(1));
     await client.put(`bookings/index/time.1/pending/${keyPath(1)}`, "");
     expect(await bookings.count({ index: "time" })).toBe(1);
+  });
+});
+
+describe("a collection", { timeout: 60_000 }, () => {
+  const many = (count: number): Booking[] =>
+    Array.from({ length: count }, (_, id) => booking(id, { labels: ["x", "y"], codes: [`c${id}`] }));
+
+  it("creates a record only once", async () => {
+    const { client, bookings } = await filled();
+    const results = await Promise.allSettled([1, 2].map((at) => bookings.create(booking(1, { at, codes: ["c"] }))));
+    expect(results.filter(({ status }) => status === "rejected")).toMatchObject([{ reason: { reason: "record-exists", id: 1 } }]);
+    const twice = stm(client, (tx) => Promise.all([2, 2].map((id) => bookings.in(tx).create(booking(id)))));
+    await expect(twice).rejects.toThrow(RecordExistsError);
+    expect(await bookings.count()).toBe(1);
+  });
+
+  it("moves all keys of a touched record to a new lease, and then writes nothing", async () => {
+    const { client, bookings, old } = await filled();
+    await bookings.put(booking(1, { labels: ["x", "y"] }), { ttlSeconds: 100 });
+    for (const [one, ttlSeconds] of [
+      [bookings, 1000],
+      [old, 5000],
+    ] as const) {
+      const before = await client.revision();
+      expect(await Promise.all([1, 1, 1, 2].map((id) => one.touch(id, { ttlSeconds })))).toEqual([true, true, true, false]);
+      await one.touch(1, { ttlSeconds });
+      const { kvs, revision } = await client.range("bookings/", { prefix: true });
+      const leases = kvs.filter(({ key }) => key.endsWith(keyPath(1))).map(({ lease }) => lease);
+      expect([revision, leases]).toEqual([before + 1, Array(5).fill(leases[0])]);
+      expect((await client.leases.timeToLive(leases[0] as bigint))?.ttlSeconds).toBeGreaterThanOrEqual(ttlSeconds);
+    }
+    expect(await bookings.count({ index: "label", parts: ["y"] })).toBe(1);
+    await expect(bookings.touch(1, undefined as never)).rejects.toMatchObject(invalidUse("ttlSeconds"));
+  });
+
+  it("iterates over each record once, although it moves and the history is compacted", async () => {
+    const { client, bookings } = await filled();
+    await bookings.putAll(many(250));
+    const seen: number[] = [];
+    for await (const { id } of bookings.records({ index: "label" })) {
+      if (seen.push(id) > 1) continue;
+      await bookings.put(booking(0, { at: 999, labels: ["x"] }));
+      await bookings.put(booking(249, { at: -1, labels: ["x"] }));
+      await client.compact(await client.revision());
+    }
+    expect(seen).toEqual(idsOf(many(250)));
+    expect(idsOf(await Array.fromAsync(bookings.records({ before: 120, descending: true })))).toEqual(idsOf(many(120)).reverse());
+    await client.put(`bookings/records/${keyPath(5)}`, "{");
+    await expect(Array.fromAsync(bookings.records())).rejects.toMatchObject({ reason: "undecodable" });
+  });
+
+  it("imports records in order, and leaves a prefix of them after a duplicate", async () => {
+    const { bookings } = await filled();
+    async function* reused(): AsyncGenerator<Booking> {
+      const one = booking(0);
+      for (const next of [...many(100), booking(99), booking(100, { codes: ["c99"] })]) yield Object.assign(one, { codes: [] }, next);
+    }
+    expect([await bookings.putAll(reused()), await bookings.count(), (await bookings.getBy("code", "c99"))?.id]).toEqual([102, 101, 100]);
+    await bookings.deleteAll({});
+    await expect(bookings.putAll([...many(200), booking(200, { codes: ["c199"] })])).rejects.toThrow(DuplicateError);
+    const { records } = await bookings.page({ limit: 1000 });
+    expect([records.length > 100, records]).toEqual([true, many(records.length)]);
+    await expect(bookings.putAll(booking(1) as never)).rejects.toMatchObject(invalidUse("needs an array"));
+  });
+
+  it("reports the progress of a backfill", async () => {
+    const client = await started();
+    const [bookings, old] = [open(client), withoutIndexes(client)];
+    await old.putAll(many(10));
+    await client.put("bookings/indexes/time.1", "");
+    await client.put("bookings/index/time.1/pending/", keyPath(3));
+    for (const id of [1, 8]) await old.put(booking(id));
+    expect(await bookings.backfillProgress("time")).toEqual({ total: 10, remaining: 7 });
+    expect(await bookings.backfillProgress("label")).toEqual({ total: 10, remaining: 10 });
+    await eventually(async () => expect(await bookings.backfillProgress("label")).toEqual({ total: 10, remaining: 0 }));
   });
 });

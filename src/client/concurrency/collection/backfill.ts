@@ -13,7 +13,8 @@ import type { AnyTransaction } from "../stm-scope.ts";
 import { Batches } from "./batches.ts";
 import { endOf, type Index } from "./layout.ts";
 import { RecordWrites } from "./record-writes.ts";
-import { cannotWrite, DUPLICATES_MAX, isPlaced, type Stored } from "./stored.ts";
+import { cannotWrite, DUPLICATES_MAX, despiteCompaction, isPlaced, type Stored } from "./stored.ts";
+import type { BackfillProgress } from "./types.ts";
 import { duplicateIn } from "./unique-keys.ts";
 import type { Verifier } from "./verifier.ts";
 
@@ -81,6 +82,29 @@ export class Backfill<T> {
     } finally {
       deadline.done();
     }
+  }
+
+  /** It reads the stored progress, so every program reports the same. */
+  async progress(index: Index<T>, options: WaitOptions | undefined): Promise<BackfillProgress> {
+    const { client, layout } = this.#stored;
+    const counted = { prefix: true, countOnly: true } as const;
+    const progress = await despiteCompaction(async (): Promise<BackfillProgress> => {
+      const { results, revision } = await client
+        .txn()
+        .do(op.get(index.registration), op.get(index.pending), op.range(layout.records, counted), op.range(index.pending, counted))
+        .commit(options);
+      const [registration, cursor, records, marks] = results;
+      const total = records?.count ?? 0;
+      if (registration === undefined) return { total, remaining: total };
+      if (cursor === undefined) return { total, remaining: marks?.count ?? 0 };
+      // A record after the cursor counts once, even if it has a mark.
+      const after = (folder: string) => client.count(`${folder}${utf8Text(cursor.value)}\0`, { ...options, end: endOf(folder), revision });
+      const [unpassed, marksAhead] = await Promise.all([after(layout.records), after(index.pending)]);
+      return { total, remaining: unpassed + (marks?.count ?? 1) - 1 - marksAhead };
+    });
+    if (progress.remaining > 0) this.start(index);
+    // The mark of a record outlasts a plain delete.
+    return { total: progress.total, remaining: Math.min(progress.remaining, progress.total) };
   }
 
   /** Empties the index, and registers it for a backfill from the start. */

@@ -20,6 +20,11 @@ export class Batches {
     this.#signal = signal;
   }
 
+  /** Of the next batch. */
+  get size(): number {
+    return this.#size;
+  }
+
   /** `batch` handles at most `size` records. */
   async next<Result>(batch: (transaction: AnyTransaction, size: number) => Promise<Result>): Promise<Result> {
     for (;;) {

@@ -1,13 +1,17 @@
 /**
- * Writes the records of a selection in batches.
+ * Writes many records in batches.
  *
- * Invariant: each record that is in the selection throughout the call is passed to `write`, or is
- * counted in the result's `skipped`. No record is written twice, or after it has left the
- * selection.
+ * Invariants:
+ * 1. Each record that is in a selection throughout the call is passed to `write`, or is counted in
+ *    the result's `skipped`. No record is written twice, or after it has left the selection.
+ * 2. An import is a sequence of puts. Its batches commit in order, so a failure leaves a prefix.
  */
+import { unlessAborted } from "../../deadline.ts";
 import type { WaitOptions } from "../session.ts";
+import type { WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
 import { Batches } from "./batches.ts";
+import { type Prepared, prepare } from "./prepared.ts";
 import { RecordWrites } from "./record-writes.ts";
 import type { Selection } from "./selection.ts";
 import type { Services } from "./services.ts";
@@ -54,4 +58,37 @@ export async function writeSelection<T>(
     unplaced = page.unplaced.count;
   }
   return { count, skipped: rejected + unplaced, undecodable: [...undecodable.values()] };
+}
+
+/** Returns the number of records. It holds one batch of them at a time. */
+export async function putAll<T>(
+  services: Services<T>,
+  records: Iterable<T> | AsyncIterable<T>,
+  lifetime: WriteOptions,
+  options: WaitOptions,
+): Promise<number> {
+  const batches = new Batches(services.stored.client, options.signal);
+  const waiting: Prepared<T>[] = [];
+  let count = 0;
+  const writeBatch = async (transaction: AnyTransaction, size: number): Promise<number> => {
+    const writes = new RecordWrites(services, transaction, options.timeoutMs);
+    const batch = waiting.slice(0, size);
+    await Promise.all(batch.map(({ id }) => writes.current(id)));
+    for (const one of batch) await writes.put(one, lifetime);
+    return batch.length;
+  };
+  const flush = async (): Promise<void> => {
+    count += waiting.splice(0, await batches.next(writeBatch)).length;
+  };
+  const run = async (): Promise<void> => {
+    for await (const record of records) {
+      options.signal?.throwIfAborted();
+      // The source may reuse the object for its next record.
+      if (waiting.push(prepare(services.stored, record)) >= batches.size) await flush();
+    }
+    while (waiting.length > 0) await flush();
+  };
+  // The source may stall.
+  await unlessAborted(run(), options.signal);
+  return count;
 }

@@ -3,24 +3,28 @@ import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../../client.ts";
 import { bytes } from "../../codec.ts";
 import { Deadline } from "../../deadline.ts";
-import { isDeadlineExceeded } from "../../errors.ts";
+import { InvalidUseError, isDeadlineExceeded } from "../../errors.ts";
 import { keyPath } from "../../key-path.ts";
 import { CALL_NAMES, FLAG, OptionNames, WAIT_OPTIONS } from "../../option-names.ts";
+import { unchangedIfInTime, withHeadroom } from "../../sliding-ttl.ts";
+import { checkOneLease } from "../../time-to-live.ts";
 import { op } from "../../txn.ts";
 import { IndexNotReadyError } from "../errors.ts";
 import type { WaitOptions } from "../session.ts";
 import { stm, type WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
 import { Backfill } from "./backfill.ts";
-import { type BulkWrite, writeSelection } from "./bulk.ts";
+import { type BulkWrite, putAll, writeSelection } from "./bulk.ts";
 import { RANGE_NAMES, requireExplicit } from "./key-range.ts";
 import { Layout, listOf } from "./layout.ts";
 import { RecordWatcher } from "./record-watcher.ts";
+import { RecordWrites } from "./record-writes.ts";
 import { Selection } from "./selection.ts";
 import type { Services } from "./services.ts";
 import { DUPLICATES_MAX, Stored } from "./stored.ts";
 import { RecordTransaction, WRITE_NAMES } from "./transaction.ts";
 import type {
+  BackfillProgress,
   BulkResult,
   CheckedSelection,
   CollectionOptions,
@@ -41,6 +45,8 @@ import { Verifier } from "./verifier.ts";
 const SELECTION_NAMES = { ...RANGE_NAMES, ...CALL_NAMES } as const;
 const SELECTION_OPTIONS = new OptionNames<RecordSelection>(SELECTION_NAMES);
 const PAGE_OPTIONS = new OptionNames<RecordPageOptions>({ ...SELECTION_NAMES, limit: true, descending: FLAG, cursor: true });
+const RECORDS_OPTIONS = new OptionNames<Omit<RecordPageOptions, "limit" | "cursor">>({ ...SELECTION_NAMES, descending: FLAG });
+const TOUCH_OPTIONS = new OptionNames<{ ttlSeconds: number } & WaitOptions>({ ttlSeconds: true, ...CALL_NAMES });
 const WATCH_OPTIONS = new OptionNames<RecordWatchOptions>({ ...RANGE_NAMES, fromRevision: true, progress: FLAG, signal: true });
 const WRITE_OPTIONS = new OptionNames<WriteOptions & WaitOptions>({ ...WRITE_NAMES, ...CALL_NAMES });
 
@@ -111,6 +117,19 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   }
 
   /**
+   * Yields the records of a selection in order, reading them in pages. Each that stays in it appears
+   * once. `timeoutMs` applies to each page.
+   * @throws UndecodableError, IndexNotReadyError, IndexMismatchError
+   */
+  async *records<const Given extends Omit<RecordPageOptions<keyof Indexes & string>, "limit" | "cursor">>(
+    selection?: CheckedSelection<Given, Id, Indexes, undefined, Omit<RecordPageOptions, "limit" | "cursor">>,
+  ): AsyncGenerator<T, void, undefined> {
+    const options: RecordPageOptions = selection === undefined ? {} : selection;
+    RECORDS_OPTIONS.check("records", options);
+    yield* Selection.of(this.#services, options).records(options);
+  }
+
+  /**
    * Counts the records of a selection by their keys. An index sees a plain put only after `rebuild`.
    * @throws IndexNotReadyError, IndexMismatchError
    */
@@ -141,6 +160,53 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
    */
   put(record: T, options?: WriteOptions & WaitOptions): Promise<void> {
     return this.#write("put", options, (records, lifetime) => records.put(record, lifetime));
+  }
+
+  /**
+   * Like {@link put}, unless a record has the ID.
+   * @throws RecordExistsError, DuplicateError, IndexNotReadyError
+   */
+  create(record: T, options?: Omit<WriteOptions, "keepLease"> & WaitOptions): Promise<void> {
+    return this.#write("create", options, (records, lifetime) => records.create(record, lifetime));
+  }
+
+  /**
+   * Puts the records in order, and returns their number. It is not atomic: it commits in batches, so
+   * repeat it after a failure. It has no timeout by default.
+   * @throws DuplicateError, IndexNotReadyError
+   */
+  async putAll(records: Iterable<T> | AsyncIterable<T>, options: WriteOptions & WaitOptions = {}): Promise<number> {
+    if (typeof records !== "object" || records === null || !(Symbol.iterator in records || Symbol.asyncIterator in records))
+      throw new InvalidUseError("putAll needs an array of records, or another iterable");
+    const run = ({ signal }: Deadline): Promise<number> => {
+      const { lease, ttlSeconds, keepLease, timeoutMs } = options;
+      checkOneLease(options);
+      return putAll(this.#services, records, { lease, ttlSeconds, keepLease }, { signal, timeoutMs });
+    };
+    return this.#within("putAll", options, run, WRITE_OPTIONS);
+  }
+
+  /**
+   * Makes a record and its entries expire after `ttlSeconds` from now, or up to 2 % and two seconds
+   * later. It writes nothing if they already do. Returns whether the record exists.
+   */
+  async touch(id: Id, options: { readonly ttlSeconds: number } & WaitOptions): Promise<boolean> {
+    const { client } = this.#stored;
+    const path = keyPath(...listOf(id));
+    const run = async ({ signal }: Deadline): Promise<boolean> => {
+      const { ttlSeconds, timeoutMs } = { ...options };
+      const key = client.encodeKey(this.prefix + path);
+      // A record's keys share its lease, so its own key stands for all.
+      const isInTime = async (): Promise<boolean> =>
+        (await unchangedIfInTime(client.caller, key, ttlSeconds, { signal, timeoutMs })) !== undefined;
+      const write = async (transaction: AnyTransaction): Promise<boolean> => {
+        const writes = new RecordWrites(this.#services, transaction, timeoutMs);
+        // A concurrent touch may have won.
+        return (writes.scope.attempt.isRetry && (await isInTime())) || writes.touch(path, { ttlSeconds: withHeadroom(ttlSeconds) });
+      };
+      return (await isInTime()) || (await stm(client, write, { isolation: "serializable", signal })).value;
+    };
+    return this.#within("touch", options ?? {}, run, TOUCH_OPTIONS);
   }
 
   /**
@@ -201,6 +267,12 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
         await backfill.requireNoDuplicates(index, call);
       }
     });
+  }
+
+  /** How far the backfill of an index is, whichever program runs it. It starts one if necessary. */
+  async backfillProgress(index: keyof Indexes & string, options?: WaitOptions): Promise<BackfillProgress> {
+    WAIT_OPTIONS.check("backfillProgress", options);
+    return this.#services.backfill.progress(this.#stored.layout.index(index), options);
   }
 
   /**

@@ -6,7 +6,6 @@
  */
 import { rpcError } from "../../../api/index.ts";
 import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
-import { InvalidUseError } from "../../errors.ts";
 import { leaseId } from "../../ids.ts";
 import { LEASE_SCOPE } from "../../time-to-live.ts";
 import { rejectWriteBack, rewrite } from "../../validation.ts";
@@ -14,8 +13,8 @@ import { encodeRecord } from "../records.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { StoredEntry } from "../stm-attempt.ts";
 import { type AnyTransaction, StmScope } from "../stm-scope.ts";
-import { rejectChangedKeys } from "./changed-keys.ts";
 import { ENTRIES_MAX, type Index, tooManyEntries } from "./layout.ts";
+import { type Prepared, prepare } from "./prepared.ts";
 import type { Services } from "./services.ts";
 import { isPlaced, type Stored } from "./stored.ts";
 import { UniqueKeys } from "./unique-keys.ts";
@@ -54,11 +53,6 @@ export class RecordWrites<T> {
     return { ...record, owned: layout.ownedKeys(owned.stored) };
   }
 
-  /** Returns the record as a read would. */
-  async put(value: T, options: WriteOptions | undefined): Promise<T> {
-    return this.#write(value, this.#stored.layout.codec.encode(value), options);
-  }
-
   /** Stores the result of `change`. `record` is the decoded `stored`. Returns undefined if `change` does. */
   async update(
     id: string,
@@ -68,24 +62,23 @@ export class RecordWrites<T> {
     options: WriteOptions,
   ): Promise<T | undefined> {
     const next = rewrite(this.#stored.layout.codec, stored, record, change);
-    return next && this.#write(next.value, next.stored, options, id);
+    return next && this.put(prepare(this.#stored, next.value, next.stored, id), options);
   }
 
-  /** With `expectedId`, the record must have that ID. */
-  async #write(value: T, stored: Uint8Array, options: WriteOptions | undefined, expectedId?: string): Promise<T> {
+  /** Stores the same bytes with another lease. False if the record does not exist. */
+  async touch(id: string, options: WriteOptions): Promise<boolean> {
+    const { stored } = await this.current(id);
+    if (stored !== undefined) await this.put(prepare(this.#stored, this.#stored.decode(id, stored), stored, id), options);
+    return stored !== undefined;
+  }
+
+  /** Returns the record as a read would. */
+  async put({ id, stored, record, entries, isUpdate }: Prepared<T>, options: WriteOptions | undefined): Promise<T> {
     const { layout } = this.#stored;
-    // The indexes must see what the backfill would: JSON turns a date into a string.
-    const record = this.#stored.decode(expectedId ?? "", stored);
-    rejectChangedKeys(layout, value, record);
-    const id = layout.idOf(record);
-    if (id !== (expectedId ?? id)) throw new InvalidUseError("an update must not change a record's ID; delete it and put another");
-    const entries = layout.indexes.map((index) => index.entriesOf(record, id));
-    const all = entries.flat();
-    if (all.length > ENTRIES_MAX) throw tooManyEntries(`the indexes of ${layout.name}`, all.length);
     this.#registered ??= this.scope.keys(layout.registrations);
     const [current, registered] = await Promise.all([this.current(id), this.#registered]);
     if (options?.keepLease === true && current.stored === undefined) throw rpcError("key-not-found");
-    if (expectedId === undefined && current.stored && returned.has(current.stored)) rejectWriteBack(layout.codec, [current.stored, stored]);
+    if (!isUpdate && current.stored && returned.has(current.stored)) rejectWriteBack(layout.codec, [current.stored, stored]);
     const kept = current.stored === undefined ? [] : current.owned;
     const { backfill } = this.#services;
     backfill.resume();
@@ -110,7 +103,7 @@ export class RecordWrites<T> {
     // A claim rewrites the pending marks, so that it conflicts with one in another version of the
     // index.
     const unchanged = hasSameLease ? kept.filter((key) => claimed.length === 0 || !pending.includes(key)) : [];
-    this.#own(id, { ...current, lifetime }, [...all, ...pending], unchanged);
+    this.#own(id, { ...current, lifetime }, [...entries.flat(), ...pending], unchanged);
     // The record had this key before, but no entry, so this write does the work of the backfill.
     for (const one of unique) if (!claimed.includes(one) && !kept.includes(one.entry)) await this.#markIfDuplicate(one.index, one.entry);
     return record;

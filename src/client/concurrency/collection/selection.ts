@@ -135,7 +135,7 @@ export class Selection<T> {
    * behind the cursor of an index, so the pages share one revision. If that is compacted, another
    * pass follows.
    */
-  async *pages(options: WaitOptions): AsyncGenerator<SelectedPage<T>> {
+  async *pages(options: RecordPageOptions): AsyncGenerator<SelectedPage<T>> {
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       let page = await this.page(options);
       let isOneRevision = true;
@@ -147,6 +147,20 @@ export class Selection<T> {
       if (isOneRevision || this.index === undefined) return;
     }
     throw rpcError("compacted");
+  }
+
+  /** Yields each record that stays in the selection, once. @throws the error of an undecodable one */
+  async *records(options: RecordPageOptions): AsyncGenerator<T, void, undefined> {
+    const seen = new Set<string>();
+    for await (const { kvs, unplaced } of this.pages(options)) {
+      if (unplaced.first[0] !== undefined) throw unplaced.first[0].error;
+      for (const { id, record, undecodable } of kvs) {
+        if (undecodable !== undefined) throw undecodable.error;
+        if (record === undefined || seen.has(id)) continue;
+        if (this.index !== undefined) seen.add(id);
+        yield record;
+      }
+    }
   }
 
   async count(options: WaitOptions): Promise<number> {
@@ -211,7 +225,7 @@ export class Selection<T> {
       entries = [...new Set([...candidates.entries, ...added])].map(entryOf).sort((a, b) => direction * compareBytes(a.key, b.key));
     }
     const at = { signal: options.signal, timeoutMs: options.timeoutMs, revision };
-    const kvs = await this.#records(index, entries.slice(0, request.limit), added, at);
+    const kvs = await this.#recordsAt(index, entries.slice(0, request.limit), added, at);
     const first = this.range.isWhole ? places.filter((place) => typeof place !== "string").slice(0, SKIPPED_MAX) : [];
     return { kvs, more: candidates.more || entries.length > kvs.length, revision, unplaced: { count: candidates.unplacedCount, first } };
   }
@@ -271,7 +285,7 @@ export class Selection<T> {
   }
 
   /** `computed` are the entries that this read has derived from their records. */
-  async #records(index: Index<T>, entries: readonly Entry[], computed: readonly string[], options: ReadOptions): Promise<Found<T>[]> {
+  async #recordsAt(index: Index<T>, entries: readonly Entry[], computed: readonly string[], options: ReadOptions): Promise<Found<T>[]> {
     const { stored, verifier } = this.#services;
     const ids = entries.map(({ text }) => index.split(text)[1]);
     const values = await stored.values(ids, options);

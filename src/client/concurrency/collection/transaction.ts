@@ -3,10 +3,12 @@ import { InvalidUseError } from "../../errors.ts";
 import { keyPath } from "../../key-path.ts";
 import { FLAG, OptionNames } from "../../option-names.ts";
 import { checkOneLease } from "../../time-to-live.ts";
+import { RecordExistsError } from "../errors.ts";
 import type { WriteOptions } from "../stm.ts";
 import type { AnyTransaction } from "../stm-scope.ts";
 import { RANGE_NAMES } from "./key-range.ts";
-import { listOf } from "./layout.ts";
+import { listOf, partsIn } from "./layout.ts";
+import { prepare } from "./prepared.ts";
 import { idsInRange } from "./range-reads.ts";
 import { RecordWrites, returned } from "./record-writes.ts";
 import type { Services } from "./services.ts";
@@ -49,8 +51,18 @@ export class RecordTransaction<T> {
     });
   }
 
+  create(record: T, options?: WriteOptions): Promise<void> {
+    return this.#writes.scope.inOrder(async () => {
+      checked("create", options);
+      const prepared = prepare(this.#stored, record);
+      if ((await this.#writes.current(prepared.id)).stored !== undefined)
+        throw new RecordExistsError({ collection: this.#stored.layout.name, id: partsIn(prepared.id) });
+      await this.#writes.put(prepared, options);
+    });
+  }
+
   put(record: T, options?: WriteOptions): Promise<void> {
-    return this.#writes.scope.inOrder(async () => void (await this.#writes.put(record, checked("put", options))));
+    return this.#writes.scope.inOrder(async () => void (await this.#writes.put(prepare(this.#stored, record), checked("put", options))));
   }
 
   update(id: KeyParts, change: (record: T) => T, options?: WriteOptions): Promise<T | undefined> {

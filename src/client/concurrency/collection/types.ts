@@ -158,6 +158,13 @@ export interface RecordBatch<T> {
   readonly revision: number;
 }
 
+export interface BackfillProgress {
+  /** The records of the collection. */
+  readonly total: number;
+  /** Those that the backfill has yet to place. A program without the index adds to them. */
+  readonly remaining: number;
+}
+
 export interface BulkResult {
   /** The records that were deleted or written. */
   readonly count: number;
@@ -187,6 +194,8 @@ export interface CollectionTransaction<T, Id, Indexes> {
   range<const Given extends RecordRangeOptions<keyof Indexes & string>>(
     selection: CheckedSelection<Given, Id, Indexes, undefined, RecordRangeOptions>,
   ): Promise<T[]>;
+  /** Like `put`, unless a record has the ID. @throws RecordExistsError, DuplicateError */
+  create(record: T, options?: Omit<WriteOptions, "keepLease">): Promise<void>;
   /** Creates or replaces a record. Without options it has no TTL. @throws DuplicateError */
   put(record: T, options?: WriteOptions): Promise<void>;
   /**
