@@ -40,6 +40,7 @@ export type { LeaseInput, MemberInput } from "./ids.ts";
 export type { LocalMember, LocalServices } from "./in-process.ts";
 /** @internal */
 export { inProcess } from "./in-process.ts";
+export type { Instant } from "./instant.ts";
 export { type KeyPart, type KeyPath, keyPath } from "./key-path.ts";
 export { type GrantOptions, Lease, LeaseClient, type LeaseEnd, LeaseLostError, type LeaseOptions, type TimeToLive } from "./lease.ts";
 export { type LocalClientOptions, localClient } from "./local.ts";

@@ -4,8 +4,9 @@
  */
 import { InvalidUseError } from "./errors.ts";
 import { describe } from "./ids.ts";
+import { type Instant, instantToDate } from "./instant.ts";
 
-export type KeyPart = string | number | bigint | boolean | Date;
+export type KeyPart = string | number | bigint | boolean | Date | Instant;
 
 export interface KeyPath {
   /** Builds a key. Keys sort by their first part, then by their second, and so on. */
@@ -13,11 +14,14 @@ export interface KeyPath {
   /** Builds the prefix of all keys that have these parts and at least one more. */
   prefix(...parts: readonly KeyPart[]): string;
   /**
-   * Returns a key's parts. An integer is a bigint only if it is too large for a number.
+   * Returns a key's parts. An integer is a bigint only if it is too large for a number, and
+   * an instant has become a date.
    * @throws InvalidUseError if `keyPath` cannot have built the key
    */
-  parse(key: string): KeyPart[];
+  parse(key: string): Exclude<KeyPart, Instant>[];
 }
+
+type Parsed = Exclude<KeyPart, Instant>;
 
 /** A slash alone would sort "a-b/x" before "a/x", because "-" is the lower character. */
 const STRING_END = "$";
@@ -28,7 +32,8 @@ const PART = /#([^/]*)(?:\/|$)|([^$]*)(?:\$\/|\$?$)/y;
 const NUMBER = /^([A-Za-z])(\d+)(?:_(\d+))?$/;
 const BOOLEANS: Readonly<Record<string, boolean>> = { "~false": false, "~true": true };
 
-export const keyPath: KeyPath = Object.assign(
+// The annotation lets a bundler leave this module out.
+export const keyPath: KeyPath = /* @__PURE__ */ Object.assign(
   (...parts: readonly KeyPart[]): string => {
     if (parts.length === 0) throw new InvalidUseError("a key needs at least one part");
     return prefixOf(parts.slice(0, -1)) + (encode(parts.at(-1)) || STRING_END);
@@ -42,7 +47,8 @@ function prefixOf(parts: readonly KeyPart[]): string {
   return prefix;
 }
 
-function encode(part: unknown): string {
+function encode(given: unknown): string {
+  const part = typeof given === "object" ? instantToDate(given) : given;
   if (typeof part === "string") {
     // UTF-8 cannot hold a lone surrogate, so two such strings could share a key.
     if (!/\p{Surrogate}/u.test(part))
@@ -81,14 +87,14 @@ function complement(digits: string): string {
   return digits.replace(/\d/g, (digit) => String(9 - Number(digit)));
 }
 
-function parse(key: string): KeyPart[] {
+function parse(key: string): Parsed[] {
   const parts = partsOf(key);
   if (parts === undefined) throw new InvalidUseError(`keyPath did not build the key ${describe(key)}`);
   return parts;
 }
 
-function partsOf(key: string): KeyPart[] | undefined {
-  const parts: KeyPart[] = [];
+function partsOf(key: string): Parsed[] | undefined {
+  const parts: Parsed[] = [];
   try {
     for (PART.lastIndex = 0; PART.lastIndex < key.length;) {
       const [, marked, text] = PART.exec(key) as RegExpExecArray;
@@ -101,7 +107,7 @@ function partsOf(key: string): KeyPart[] | undefined {
   }
 }
 
-function parseMarked(text: string): KeyPart {
+function parseMarked(text: string): Parsed {
   const [, length, digits, fraction] = NUMBER.exec(text) ?? [];
   if (length === undefined || digits === undefined) return BOOLEANS[text] ?? new Date(text);
   const integer = length < "a" ? -BigInt(complement(digits)) : BigInt(digits);

@@ -1,7 +1,7 @@
 /** The calls of a collection beyond single records and pages. */
 import { describe, expect, expectTypeOf, it } from "vitest";
 import { z } from "zod";
-import { Collection, DuplicateError, type RecordBatch, RecordExistsError, stm } from "../../../src/client/concurrency/index.ts";
+import { Collection, DuplicateError, type RecordBatch, RecordExistsError, stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { started, withRole } from "./collection-setup.ts";
@@ -385,4 +385,30 @@ describe("a collection", { timeout: 60_000 }, () => {
     expect(await bookings.backfillProgress("label")).toEqual({ total: 10, remaining: 10 });
     await eventually(async () => expect(await bookings.backfillProgress("label")).toEqual({ total: 10, remaining: 0 }));
   });
+});
+
+it("takes a Temporal.Instant for the Date of its millisecond", async () => {
+  const client = await started();
+  const instant = z.string().transform((text) => Temporal.Instant.from(text));
+  const events = new Collection(client, "events", {
+    schema: z.object({ id: z.number(), at: instant }),
+    id: ({ id }) => id,
+    indexes: { at: { key: ({ at }) => at } },
+  });
+  const times = ["1969-12-31T23:59:59.9999Z", "2030-01-01T00:00:00Z", "2030-01-01T00:00:00.5000001Z"].map((text) =>
+    Temporal.Instant.from(text),
+  );
+  expect(times.map((at) => keyPath(at))).toEqual([-1, 1_893_456_000_000, 1_893_456_000_500].map((ms) => keyPath(new Date(ms))));
+  await events.putAll(times.map((at, id) => ({ id, at })));
+  await events.update(2, (one) => one);
+  for (const from of [times[1] as Temporal.Instant, new Date(0)])
+    expect((await events.page({ index: "at", from })).records).toMatchObject([{ id: 1 }, { id: 2 }]);
+  // @ts-expect-error it has a time zone
+  expect(() => keyPath(Temporal.Now.zonedDateTimeISO())).toThrow("a key's part must be");
+
+  const queue = new WorkQueue(client, "q");
+  const runAt = Temporal.Now.instant().add({ hours: 1 });
+  await queue.add("", { id: "a", runAt });
+  await queue.reschedule("a", { runAt: runAt.add({ seconds: 1 }) });
+  expect((await queue.get("a"))?.dueAt).toEqual(new Date(runAt.epochMilliseconds + 1000));
 });

@@ -18,9 +18,12 @@ export function rejectChangedKeys<T>({ codec, keyFunctions }: Layout<T>, given: 
       // The function is written for the schema's output, not for its input.
       continue;
     }
-    const unsorted = meant.flat().find((part) => typeof part === "object" && UNSORTED.has(typeName(part)));
-    if (unsorted !== undefined)
-      throw new InvalidUseError(`${name} has a ${typeName(unsorted)}, whose text does not sort by time; store a number or a Date`);
+    const parts = meant.flat();
+    const at = parts.findIndex((part) => typeof part === "object" && UNSORTED.has(typeName(part)));
+    if (at >= 0 && typeof keysOf(read).flat()[at] === "string")
+      throw new InvalidUseError(
+        `${name} has a ${typeName(parts[at])}, whose text does not sort by time; use a schema that reads it as an Instant or a Date`,
+      );
     if (validationOf(codec) === undefined && countOf(keysOf(read)) < countOf(meant))
       throw new InvalidUseError(`${name} is missing once the record is read back; store plain data, or use a schema that converts it back`);
   }

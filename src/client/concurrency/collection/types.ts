@@ -1,5 +1,6 @@
 /** The public types of a collection. */
 import type { Codec } from "../../codec.ts";
+import type { Instant } from "../../instant.ts";
 import type { KeyPart } from "../../key-path.ts";
 import type { StandardSchema } from "../../schema.ts";
 import type { WaitOptions } from "../session.ts";
@@ -88,7 +89,15 @@ type GivenParts<Given, Parts = Option<Given, "parts">> = Parts extends readonly 
 type SelectedKey<Name, Id, Indexes> = Name extends keyof Indexes ? IndexKey<Indexes[Name]> : Id;
 type PartList<Key> = unknown extends Key ? readonly KeyPart[] : Key extends KeyPart ? [Key] : Key;
 /** A bound need not be one of the stored values, so literal types are widened. */
-type Wide<Part> = Part extends string ? string : Part extends number | bigint ? number | bigint : Part extends boolean ? boolean : Part;
+type Wide<Part> = Part extends string
+  ? string
+  : Part extends number | bigint
+    ? number | bigint
+    : Part extends boolean
+      ? boolean
+      : Part extends Date | Instant
+        ? Date | Instant
+        : Part;
 /** The lists of one or more leading parts. */
 type Leading<List> = List extends readonly [infer First, ...infer Rest]
   ? readonly [Wide<First>] | readonly [Wide<First>, ...Leading<Rest>]

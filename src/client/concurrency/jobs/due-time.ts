@@ -1,5 +1,6 @@
 /** The two ways to say when a job is due. */
 import { InvalidUseError } from "../../errors.ts";
+import { type Instant, instantToDate } from "../../instant.ts";
 import { milliseconds } from "../recipe-input.ts";
 
 /** Times in keys have 15 digits. */
@@ -9,7 +10,7 @@ export interface DueOptions {
   /** The job is not delivered before this time has passed. Default 0. */
   readonly delayMs?: number | undefined;
   /** Instead of `delayMs`: the job is not delivered before this date. A past date means now. */
-  readonly runAt?: Date | undefined;
+  readonly runAt?: Date | Instant | undefined;
 }
 
 /**
@@ -19,10 +20,13 @@ export interface DueOptions {
 export function dueTime({ delayMs, runAt }: DueOptions, nowMs: number): number {
   if (runAt === undefined) return nowMs + (delayMs === undefined ? 0 : milliseconds("delayMs", delayMs));
   if (delayMs !== undefined) throw new InvalidUseError("pass either delayMs or runAt, not both");
+  const date = instantToDate<Date>(runAt);
   // Fake timers and test sandboxes have their own Date class.
-  const timeMs = typeof runAt?.getTime === "function" ? runAt.getTime() : Number.NaN;
+  const timeMs = typeof date?.getTime === "function" ? date.getTime() : Number.NaN;
   if (timeMs <= TIME_MS_MAX) return Math.max(timeMs, nowMs);
-  throw new InvalidUseError(`runAt must be a valid Date before the year 33658, not the ${typeof runAt} ${String(runAt)}`);
+  throw new InvalidUseError(
+    `runAt must be a valid Date or Temporal.Instant before the year 33658, not the ${typeof runAt} ${String(runAt)}`,
+  );
 }
 
 /** Like {@link dueTime}, where one of the options is required. */

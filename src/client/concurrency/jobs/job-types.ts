@@ -1,5 +1,7 @@
 /** The options and results of `WorkQueue`. */
+
 import type { CallOptions } from "../../deadline.ts";
+import type { Instant } from "../../instant.ts";
 import type { ReplaceOptions } from "../replacement.ts";
 import type { AttemptContext } from "./attempt.ts";
 import type { DueOptions } from "./due-time.ts";
@@ -92,7 +94,7 @@ export interface RescheduleOptions extends CallOptions {
 
 export interface RescheduleAtOptions extends CallOptions {
   /** The new due time. A past date means now. */
-  readonly runAt: Date;
+  readonly runAt: Date | Instant;
 }
 
 /** A job that has used up its attempts. */

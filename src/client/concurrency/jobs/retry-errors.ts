@@ -1,4 +1,5 @@
 /** The errors with which a handler decides about its retry. */
+import type { Instant } from "../../instant.ts";
 import { OptionNames } from "../../option-names.ts";
 import { flag } from "../recipe-input.ts";
 import { type DueOptions, requiredDueTime } from "./due-time.ts";
@@ -10,7 +11,7 @@ import { propertyOf } from "./error-text.ts";
  */
 const RETRY = Symbol.for("holdfast.retry");
 
-export type RetryAfterOptions = ({ readonly delayMs: number } | { readonly runAt: Date }) & {
+export type RetryAfterOptions = ({ readonly delayMs: number } | { readonly runAt: Date | Instant }) & {
   readonly cause?: unknown;
   /** If false, the job is only postponed: it uses no attempt, and is not reported. Default true. */
   readonly usesAttempt?: boolean | undefined;
@@ -37,7 +38,7 @@ export class RetryAfterError extends Error {
     super(message, options);
     this.name = "RetryAfterError";
     OPTIONS.check("RetryAfterError", options);
-    const due: { delayMs?: number; runAt?: Date } = { ...options };
+    const due: { delayMs?: number; runAt?: Date | Instant } = { ...options };
     // A delay that was computed from a past date means now, as that date does.
     if (typeof due.delayMs === "number" && due.delayMs < 0) due.delayMs = 0;
     const ms = requiredDueTime(due, 0);
