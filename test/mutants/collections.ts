@@ -67,6 +67,26 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     edits: [{ file: `${FOLDER}/selection.ts`, from: "if (keys.length > 0) {", to: "{" }],
   },
   {
+    name: "range-misses-a-phantom",
+    breaks: "a transaction fails if a record enters the range that it has read",
+    edits: [{ file: `${FOLDER}/range-reads.ts`, from: "scope.requireNoPuts(from, end, revision, listed.length);", to: "" }],
+  },
+  {
+    name: "range-misses-a-pending-phantom",
+    breaks: "a transaction fails if a program without the index writes into its range",
+    edits: [{ file: `${FOLDER}/unlisted.ts`, from: "this.requireNoNewMarks(index, revision);", to: "" }],
+  },
+  {
+    name: "live-list-keeps-a-record",
+    breaks: "a watch reports the records that leave its selection",
+    edits: [{ file: `${FOLDER}/record-watcher.ts`, from: "return before === undefined ? undefined", to: "return true ? undefined" }],
+  },
+  {
+    name: "count-repeats-a-record",
+    breaks: "a count has a record with several keys once",
+    edits: [{ file: `${FOLDER}/selection.ts`, from: "if (sameKey === count)", to: "if (true)" }],
+  },
+  {
     name: "console-marks-nothing",
     breaks: "an index has the records that the console edits or restores",
     edits: [{ file: "src/base/collection-upkeep.ts", from: "write.value === undefined ? [] : indexes", to: "[]" }],

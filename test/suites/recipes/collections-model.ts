@@ -9,7 +9,7 @@ export interface Item {
   readonly name: string | null;
   readonly team: number;
   readonly rank: number;
-  /** The schema generates it for a put, and an update keeps it. */
+  /** The schema generates it for a put, and an update keeps it. That of `create` begins with "c". */
   readonly token: string;
   /** Only the newer schema has it. */
   readonly note?: string | undefined;
@@ -19,7 +19,7 @@ export interface Item {
   readonly since: number;
 }
 
-/** A page that is compared once the history has its revision. */
+/** A page, range or live list that is compared once the history has its revision. */
 export interface Seen {
   readonly collection: string;
   readonly revision: number;
@@ -31,20 +31,37 @@ export interface Seen {
 
 type Part = number | string;
 
-export function select(items: readonly Item[], indexes: IndexDefinitions<Item>, { index, parts = [], from }: RecordSelection): Item[] {
-  const placed = items.flatMap((item) => {
-    const key = [(index === undefined ? item.id : indexes[index]?.key?.(item)) ?? []].flat() as Part[];
-    const isInside =
-      key.length > 0 &&
-      parts.every((part, at) => key[at] === part) &&
-      (from === undefined || (key[parts.length] as Part) >= (from as Part));
-    return isInside ? { item, key: [...key, item.id] } : [];
-  });
+/** A count has no revision, so it must be right at one of those of its call. */
+export interface Counted extends Pick<Seen, "collection" | "expected"> {
+  readonly revisions: readonly [first: number, last: number];
+  readonly count: number;
+}
+
+/** One for each entry in the selection, in order: the record at its first entry, and undefined at its others. */
+export function entriesIn(
+  items: readonly Item[],
+  indexes: IndexDefinitions<Item>,
+  { index, parts = [], from }: RecordSelection,
+): (Item | undefined)[] {
+  const definition = index === undefined ? undefined : indexes[index];
+  const isInside = (key: readonly Part[]): boolean =>
+    key.length > 0 && parts.every((part, at) => key[at] === part) && (from === undefined || (key[parts.length] as Part) >= (from as Part));
+  const placed = items.flatMap((item) =>
+    [...new Set(definition === undefined ? [item.id] : (definition.keys?.(item) ?? [definition.key?.(item)]))]
+      .map((key) => [key ?? []].flat() as Part[])
+      .filter(isInside)
+      .map((key) => ({ item, key: [...key, item.id] })),
+  );
   const order = (a: readonly Part[], b: readonly Part[]): number => {
     const at = a.findIndex((part, n) => part !== b[n]);
     return (a[at] as Part) < (b[at] as Part) ? -1 : 1;
   };
-  return placed.sort((a, b) => order(a.key, b.key)).map(({ item }) => item);
+  const seen = new Set<Item>();
+  return placed.sort((a, b) => order(a.key, b.key)).map(({ item }) => (seen.has(item) ? undefined : seen.add(item) && item));
+}
+
+export function select(items: readonly Item[], indexes: IndexDefinitions<Item>, selection: RecordSelection): Item[] {
+  return entriesIn(items, indexes, selection).filter((item) => item !== undefined);
 }
 
 interface Version {
@@ -56,13 +73,15 @@ interface Version {
 const collectionOf = (key: string): string => key.slice(0, key.indexOf("/"));
 
 /** Returns the number of pages that it has compared. */
-export function checkHistory(history: readonly (readonly WatchEvent[])[], seen: readonly Seen[]): number {
+export function checkHistory(history: readonly (readonly WatchEvent[])[], seen: readonly Seen[], counts: readonly Counted[]): number {
   const stored = new Map<string, Version>();
   const versionsIn = (collection: string): Version[] => [...stored].flatMap(([key, one]) => (collectionOf(key) === collection ? one : []));
+  const itemsIn = (collection: string): Item[] => versionsIn(collection).map(({ item }) => item);
   /** By collection, the revision at which a version of its unique index was first complete. */
   const completedAt = new Map<string, number>();
   const leaseOwners = new Map<bigint, string>();
   const pagesAt = Map.groupBy(seen, ({ revision }) => revision);
+  const unmatched = new Set(counts);
   let compared = 0;
   for (const events of history) {
     const named: [collection: string, Version][] = [];
@@ -72,7 +91,7 @@ export function checkHistory(history: readonly (readonly WatchEvent[])[], seen: 
       check(collection !== "unused", `a read has written ${key}`);
       if (event.type !== "put") {
         stored.delete(key);
-        if (key.endsWith(".unique/pending/") && !completedAt.has(collection)) completedAt.set(collection, revision);
+        if (/\.unique(\.multi)?\/pending\/$/.test(key) && !completedAt.has(collection)) completedAt.set(collection, revision);
       } else if (key.includes("/records/")) {
         const { value, lease } = event.kv;
         if (lease) check(leaseOwners.getOrInsert(lease, collection) === collection, `${key} shares a lease with another collection`);
@@ -86,20 +105,24 @@ export function checkHistory(history: readonly (readonly WatchEvent[])[], seen: 
     for (const [collection, version] of named)
       if (collection === "strict" || version.item.since >= (completedAt.get(collection) ?? Number.POSITIVE_INFINITY))
         checkUnique(version, versionsIn(collection));
-    for (const page of pagesAt.get(events[0]?.revision ?? 0) ?? []) {
-      checkPage(
-        page,
-        versionsIn(page.collection).map(({ item }) => item),
-      );
+    const now = events[0]?.revision ?? 0;
+    for (const page of pagesAt.get(now) ?? []) {
+      checkPage(page, itemsIn(page.collection));
       compared += 1;
     }
+    for (const one of unmatched)
+      if (now >= one.revisions[0] && now <= one.revisions[1] && one.expected(itemsIn(one.collection)).length === one.count)
+        unmatched.delete(one);
   }
+  // The history has no events for the first revision.
+  for (const one of unmatched) check(one.revisions[0] === 1, `a count is wrong: ${JSON.stringify(one)}`);
   return compared;
 }
 
 function checkForm(item: Item, before: Item | undefined): void {
   const isValidated = typeof item.token === "string" && !("role" in item) && item.name === (item.name?.toLowerCase() ?? null);
   check(isValidated, `${JSON.stringify(item)} is not stored as it was validated`);
+  check(!item.token.startsWith("c") || (before ?? item).token === item.token, `create has replaced ${JSON.stringify(before)}`);
   check(before?.token !== item.token || before.note === item.note, `an update has lost the note of ${JSON.stringify(before)}`);
 }
 

@@ -29,7 +29,7 @@ it.for(COLLECTION_MUTANTS.map(({ name }) => name))("the model finds %s", { timeo
       await faulty.runCollections({ seed, transport: "in-process", followers: false, busyMs: 4000, faults: [] });
   };
   await expect(search()).rejects.toThrow(
-    /a page has|has stored a duplicate|the index has the keys|IndexMismatchError|a wrong selection|shares a lease|a read has written/,
+    /a page has|a live list|a count is wrong|an iteration has|has stored a duplicate|the index has the keys|IndexMismatchError|a wrong selection|shares a lease|a read has written/,
   );
 });
 

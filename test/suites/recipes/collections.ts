@@ -7,10 +7,10 @@
  */
 import { z } from "zod";
 import { type KeyWrite, upkeepOf } from "../../../src/base/collection-upkeep.ts";
-import { Collection, type IndexDefinitions, stm } from "../../../src/client/concurrency/index.ts";
+import { Collection, type IndexDefinitions, type RecordSelection, stm, type Transaction } from "../../../src/client/concurrency/index.ts";
 import { compare, type EtcdClient, EtcdError, keyPath, op } from "../../../src/client/index.ts";
 import { check, isExpected, MEMBERS, type RecipeRun, settle, untilOver, untilRecovered } from "./checks.ts";
-import { checkHistory, type Item, type Seen, select } from "./collections-model.ts";
+import { type Counted, checkHistory, entriesIn, type Item, type Seen, select } from "./collections-model.ts";
 import { runRecipe, type Setup } from "./recipe-run.ts";
 
 const IDS = 40;
@@ -20,16 +20,19 @@ const name = { unique: true, key: (item: Item) => item.name };
 const changedName = { ...name, version: 2 };
 const team = { key: (item: Item) => [item.team, item.rank] };
 const changedTeam = { version: 2, key: (item: Item) => (item.rank % 5 === 0 ? undefined : [item.team, -item.rank]) };
+const aliases = { unique: true, keys: (item: Item) => (item.name === null ? [] : [item.name, `${item.name}x`]) };
+const label = { keys: ({ id, team, rank }: Item) => (id >= IDS || rank % 4 === 0 ? [] : [team, rank % 5, rank % 7]) };
 /**
  * Every version of "strict" has a unique index, so it never has a duplicate. "plain" also gets
  * plain puts.
  */
 const VERSIONS: Readonly<Record<string, readonly IndexDefinitions<Item>[]>> = {
-  mixed: [{}, { name, team }, { name, team: changedTeam }, { name: changedName }, { team: changedTeam }],
-  strict: [{ name }, { name, team }, { name: changedName }],
+  mixed: [{}, { name, team }, { name, team: changedTeam, label }, { name: changedName }, { name: aliases, label }, { team: changedTeam }],
+  strict: [{ name }, { name, team, label }, { name: changedName }, { name: aliases }],
   plain: [{ team }],
 };
 export const COLLECTIONS = Object.keys(VERSIONS);
+const ISOLATIONS = ["serializable-snapshot", "serializable", "repeatable-reads"] as const;
 /** No fault explains these. */
 const FINDINGS = ["permission-denied", "index-mismatch", "undecodable"];
 
@@ -72,11 +75,58 @@ async function unlessFinding(call: Promise<unknown>): Promise<void> {
   } catch (error) {
     if (!EtcdError.is(error)) throw error;
     check(!FINDINGS.includes(error.reason), `a call has failed with ${error}`);
-    if (error.reason !== "duplicate") throw error;
+    if (error.reason !== "duplicate" && error.reason !== "record-exists") throw error;
   }
 }
 
-async function program(run: RecipeRun, collection: string, seen: Seen[]): Promise<void> {
+function anySelection(run: RecipeRun, indexes: IndexDefinitions<Item>) {
+  const { random } = run;
+  const index = pick(run, [undefined, ...Object.keys(indexes)]);
+  const bound = index === "name" ? `n${random.below(20)}` : random.below(20) - 8;
+  const hasParts = index === "team" || (index === "label" && random.below(2) === 0);
+  const ranged = { ...(index && { index }), ...(hasParts && { parts: [random.below(3)] }) };
+  const bounded = index === "label" && hasParts ? ranged : { ...ranged, from: bound };
+  return { index, ranged, selection: pick<RecordSelection>(run, [ranged, bounded, bounded, { parts: [random.below(IDS)] }]) };
+}
+
+/** Keeps a page up to date, and resumes its watch on other members. */
+async function liveList(run: RecipeRun, collection: string, seen: Seen[]): Promise<void> {
+  const clients = MEMBERS.map((member) => run.client(`${collection} on ${member}`));
+  const byId = (items: Iterable<Item>): Item[] => [...items].sort((a, b) => a.id - b.id);
+  await untilOver(run, async () => {
+    const indexes = pick(run, VERSIONS[collection] ?? []);
+    const { selection } = anySelection(run, indexes);
+    const anyReplica = () => open(run, pick(run, clients), collection, indexes);
+    const page = await anyReplica().page({ ...selection, limit: 1000 } as never);
+    const list = new Map<unknown, Item>(page.records.map((item) => [item.id, item]));
+    for (let [resumes, last] = [0, page.revision]; resumes < 3; resumes += 1) {
+      const watcher = anyReplica().watch({ ...selection, fromRevision: last + 1 } as never);
+      void run.sleep(run.random.below(600)).then(() => watcher.close());
+      for await (const { changes, revision } of watcher) {
+        for (const { type, id, record } of changes) {
+          check(list.has(id) === (type !== "enter"), `a live list has received ${type} for the record ${id}`);
+          check(
+            select([record], indexes, selection).length === 1,
+            `a live list has received ${JSON.stringify(record)} of another selection`,
+          );
+          if (type === "leave") list.delete(id);
+          else list.set(id, record);
+        }
+        seen.push({
+          collection,
+          revision,
+          records: byId(list.values()),
+          mayLack: false,
+          expected: (all) => byId(select(all, indexes, selection)),
+        });
+        last = revision;
+      }
+    }
+  });
+  for (const client of clients) client.close();
+}
+
+async function program(run: RecipeRun, collection: string, seen: Seen[], counts: Counted[]): Promise<void> {
   const { random } = run;
   const deploy = () => {
     // Some replicas stay on one member, so that clients of the leader and of followers compete.
@@ -88,17 +138,41 @@ async function program(run: RecipeRun, collection: string, seen: Seen[]): Promis
   await untilRecovered(run, async () => {
     const { client, indexes, items } = process;
     const isChecked = "name" in indexes;
-    const index = pick(run, [undefined, ...Object.keys(indexes)]);
-    const bound = index === "name" ? `n${random.below(20)}` : random.below(20) - 8;
-    const ranged = { ...(index && { index }), ...(index === "team" && { parts: [random.below(3)] }) };
-    const selection = pick(run, [ranged, { ...ranged, from: bound }, { ...ranged, from: bound }, { parts: [random.below(IDS)] }]);
+    const { index, ranged, selection } = anySelection(run, indexes);
+    const mayLack = collection === "plain" && "index" in selection;
+    const descending = random.below(2) === 0;
+    const first = <One>(all: One[], limit?: number): One[] => (descending ? all.reverse() : all).slice(0, mayLack ? undefined : limit);
     const read = async (): Promise<void> => {
-      const mayLack = collection === "plain" && "index" in selection;
-      const [descending, limit] = [random.below(2) === 0, pick(run, [3, 100])];
-      const { records, revision } = await items.page({ ...selection, descending, limit });
+      const limit = pick(run, [3, 100]);
+      const { records, revision } = await items.page({ ...selection, descending, limit } as never);
       const expected = (all: readonly Item[]): Item[] =>
-        (descending ? select(all, indexes, selection).reverse() : select(all, indexes, selection)).slice(0, mayLack ? undefined : limit);
+        first(entriesIn(all, indexes, selection), limit).filter((item) => item !== undefined);
       seen.push({ collection, revision, records, mayLack, expected });
+    };
+    // The range must still hold at the revision of the commit.
+    const readInTransaction = async (): Promise<void> => {
+      const limit = pick(run, [3, "parts" in selection ? undefined : 20]);
+      const body = async (tx: Transaction): Promise<Item[]> => {
+        const records = await items.in(tx).range({ ...selection, descending, limit } as never);
+        await run.sleep(random.below(100));
+        tx.put(`${collection}/read ${random.below(100)}`, "");
+        return records;
+      };
+      const { value: records, revision } = await stm(client, body, { attemptsMax: 3, isolation: pick(run, ISOLATIONS) });
+      seen.push({ collection, revision, records, mayLack, expected: (all) => first(select(all, indexes, selection), limit) });
+    };
+    const count = async (): Promise<void> => {
+      const [before, count, after] = [await client.revision(), await items.count(selection as never), await client.revision()];
+      if (!mayLack) counts.push({ collection, revisions: [before, after], count, expected: (all) => select(all, indexes, selection) });
+    };
+    const iterate = async (): Promise<void> => {
+      const records = await Array.fromAsync(items.records(selection as never));
+      const distinct = new Map(select(records, indexes, selection).map((item) => [item.id, item]));
+      check(distinct.size === records.length, `an iteration has yielded ${JSON.stringify(records)}`);
+    };
+    const progress = async (): Promise<void> => {
+      const { total, remaining } = index === undefined ? { total: 0, remaining: 0 } : await items.backfillProgress(index);
+      check(remaining >= 0 && remaining <= total, `a backfill has ${remaining} of ${total} records left`);
     };
     const deleteWrongly = async (): Promise<void> => {
       const wrong = { ...ranged, before: pick<unknown>(run, index === "name" ? [undefined, 5] : [undefined, "5", ["5", 1]]) };
@@ -110,18 +184,26 @@ async function program(run: RecipeRun, collection: string, seen: Seen[]): Promis
     const put = (): Promise<void> => items.put(anyInput(run, isChecked), { ttlSeconds: pick(run, [undefined, undefined, 3]) });
     const rare = [
       deleteWrongly,
+      iterate,
+      progress,
       () => items.deleteAll(index === "team" ? { index, parts: [random.below(3)], from: 15 } : { parts: [random.below(IDS)] }),
       () => items.dropOtherIndexes(),
-      () => items.updateAll(selection, (item) => ({ ...item, rank: item.rank + 1 })),
+      () => items.updateAll(selection as never, (item) => ({ ...item, rank: item.rank + 1 })),
       () => (collection === "plain" ? items.page() : pick(run, [items.rebuild, items.indexed, items.indexed]).call(items)),
     ];
     const call = unlessFinding(
       pick<() => Promise<unknown>>(run, [
-        ...[read, read, read, put, put, put],
+        ...[read, read, read, readInTransaction, readInTransaction, count, put, put, put],
+        pick<() => Promise<unknown>>(run, [
+          () => items.create({ ...anyInput(run, isChecked), token: `c${random.below(2 ** 30)}` }),
+          () => items.touch(random.below(IDS), { ttlSeconds: 3 }),
+          () => items.putAll([0, 1, 2].map(() => anyInput(run, isChecked))),
+        ]),
         () => Promise.all([put(), put(), put()].map(unlessFinding)),
         () => items.update(random.below(IDS), (item) => ({ ...item, ...anyFields(run, isChecked) })),
         () => items.delete(random.below(IDS)),
         () => stm(client, (tx) => Promise.all([0, 1].map(() => items.in(tx).put(anyInput(run, isChecked))))),
+        pick(run, rare),
         pick(run, rare),
       ])(),
     );
@@ -164,7 +246,10 @@ async function operator(run: RecipeRun): Promise<void> {
     const restore = async (): Promise<void> => {
       const old = run.history?.flat().find((event) => event.key === key);
       if (old?.type === "put")
-        await writeAsConsole(client, { key, value: JSON.stringify({ ...JSON.parse(old.kv.value), isChecked: false }) });
+        await writeAsConsole(client, {
+          key,
+          value: JSON.stringify({ ...JSON.parse(old.kv.value), isChecked: false, token: `r${old.revision}` }),
+        });
     };
     const expiring = { ttlSeconds: pick(run, [3, 1000]) };
     const rare = [
@@ -189,26 +274,31 @@ async function operator(run: RecipeRun): Promise<void> {
 
 /** Returns the number of pages that it has compared. */
 export async function collections(run: RecipeRun): Promise<number> {
-  const seen: Seen[] = [];
-  const programs = ["mixed", "mixed", "mixed", "strict", "strict", "strict", "plain"].map((collection) => program(run, collection, seen));
-  await Promise.all([...programs, operator(run)]);
+  const [seen, counts]: [Seen[], Counted[]] = [[], []];
+  const programs = ["mixed", "mixed", "mixed", "strict", "strict", "strict", "plain"].map((collection) =>
+    program(run, collection, seen, counts),
+  );
+  await Promise.all([...programs, operator(run), liveList(run, "mixed", seen), liveList(run, "strict", seen)]);
   const client = run.client("root");
   await run.sleep(5000);
   await settle(run, "the index keys are exactly those of the records", async () => {
-    const indexes = { team: changedTeam };
+    const indexes = { label, team: changedTeam };
     const items = open(run, client, "mixed", indexes);
     await items.dropOtherIndexes();
     await unlessFinding(items.indexed());
     const { records, revision } = await items.page({ limit: 1000 });
     const { keys } = await client.keys("mixed/index/", { prefix: true, revision });
     const ids = keys.map(({ key }) => key.slice(key.indexOf("!") + 1));
-    const expected = select(records, indexes, { index: "team" }).map(({ id }) => keyPath(id));
+    const labeled = records
+      .flatMap((item) => [...new Set(label.keys(item))].map((key) => ({ key, ...item })))
+      .sort((a, b) => a.key - b.key);
+    const expected = [...labeled, ...select(records, indexes, { index: "team" })].map(({ id }) => keyPath(id));
     check(ids.join() === expected.join(), `the index has the keys ${keys.map(({ key }) => key)}`);
     return true;
   });
-  const newest = Math.max(...seen.map(({ revision }) => revision));
+  const newest = Math.max(...seen.map(({ revision }) => revision), ...counts.map(({ revisions }) => revisions[1]));
   await settle(run, "the history is complete", async () => latestRevision(run) >= newest);
-  return checkHistory(run.history ?? [], seen);
+  return checkHistory(run.history ?? [], seen, counts);
 }
 
 export async function runCollections(setup: Setup): Promise<number> {
