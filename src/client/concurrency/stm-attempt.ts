@@ -26,6 +26,8 @@ const GET_OPTIONS = new OptionNames<{ codec: unknown }>({ codec: true });
 const RANGE_OPTIONS = new OptionNames<KeySelection & { codec: unknown }>({ ...SELECTION_NAMES, codec: true });
 /** The server's limit on comparisons is usually much lower, but only a commit can find it. */
 export const RANGE_KEYS_MAX = 10_000;
+/** Its characters are its bytes. */
+const ASCII = /^[\0-\x7f]+$/;
 const REMEDY = "read fewer keys, or keep a count in one key";
 
 /** The property of a transaction through which recipes reach its attempt. */
@@ -85,14 +87,27 @@ function decodedValue<V, K>(coding: Coding<V, K>, name: KeyString, entry: Entry<
   return entry.decoded.value;
 }
 
+const rawClients = new WeakMap<object, unknown>();
+
+/** It returns bytes: each call can have its own codec, and a decoded key need not encode the same. */
+function rawClientOf<V, K>(client: EtcdClient<V, K>): EtcdClient<Uint8Array, K | Uint8Array> {
+  const { keys } = client.coding;
+  if (!rawClients.has(client))
+    rawClients.set(
+      client,
+      client.withValues(bytes).withKeys<K | Uint8Array>({ encode: (key) => keys.encode(key as K), decode: bytes.decode }),
+    );
+  return rawClients.get(client) as EtcdClient<Uint8Array, K | Uint8Array>;
+}
+
 export class Attempt<V, K> {
   readonly client: EtcdClient<V, K>;
   readonly isolation: Isolation;
   readonly signal: AbortSignal;
   readonly isRetry: boolean;
-  /** It returns bytes: each call can have its own codec, and a decoded key need not encode the same. */
   readonly #client: EtcdClient<Uint8Array, K | Uint8Array>;
   readonly #coding: Coding<V, K>;
+  readonly #namespace: KeyString;
   readonly #reads = new Map<KeyString, Read<V, K>>();
   readonly #writes = new Map<KeyString, Write<V, K>>();
   readonly #ranges: ReadRange<K>[] = [];
@@ -108,8 +123,8 @@ export class Attempt<V, K> {
 
   constructor(client: EtcdClient<V, K>, isolation: Isolation, signal: AbortSignal, isRetry: boolean) {
     this.client = client;
-    const { keys } = client.coding;
-    this.#client = client.withValues(bytes).withKeys<K | Uint8Array>({ encode: (key) => keys.encode(key as K), decode: bytes.decode });
+    this.#client = rawClientOf(client);
+    this.#namespace = keyStringOf(client.coding.prefix);
     this.#coding = client.coding;
     this.isolation = isolation;
     this.signal = signal;
@@ -152,6 +167,16 @@ export class Attempt<V, K> {
       throw new InvalidUseError("the transaction cannot be used after its function has returned; await all work in the function");
   }
 
+  /** The stored key. */
+  nameOf(key: KeyInput<K>): KeyString {
+    return typeof key === "string" && ASCII.test(key) ? ((this.#namespace + key) as KeyString) : keyStringOf(this.#client.encodeKey(key));
+  }
+
+  /** About as many as the commit counts toward the server's limit. */
+  get operationCount(): number {
+    return Math.max(this.#reads.size + this.#ranges.length, this.#writes.size);
+  }
+
   /** A range has the name of its start, and counts as written if a key in it is. */
   get footprint(): Footprint {
     const written = [...this.#writes.keys()];
@@ -182,7 +207,7 @@ export class Attempt<V, K> {
   async get(key: KeyInput<K>, options?: object): Promise<V | undefined> {
     this.#throwIfOver();
     GET_OPTIONS.check("tx.get", options);
-    const name = keyStringOf(this.#client.encodeKey(key));
+    const name = this.nameOf(key);
     const coding = this.#coding.forOperation(options);
     return decodedValue(coding, name, this.#writes.get(name) ?? (await this.#read(name, key)));
   }
@@ -194,13 +219,13 @@ export class Attempt<V, K> {
     return entries.map(([name, entry]) => ({ key: coding.keyOf(bytesOfKey(name)), value: decodedValue(coding, name, entry) as V }));
   }
 
-  /** Like `get`, without a codec. */
+  /** Like `get`, without a codec, and not for "read-committed". The bytes must not be modified. */
   async stored(key: KeyInput<K>): Promise<StoredEntry> {
     this.#throwIfOver();
-    const name = keyStringOf(this.#client.encodeKey(key));
+    const name = this.nameOf(key);
     const write = this.#writes.get(name);
     if (write !== undefined) return { stored: write.stored, lifetime: write.options ?? {} };
-    const read = await this.#read(name, key);
+    const read = this.#reads.get(name) ?? (await this.#read(name, key));
     read.isOfRecipe = true;
     return { stored: read.stored, lifetime: { lease: read.lease } };
   }
@@ -208,16 +233,19 @@ export class Attempt<V, K> {
   /** Reads many keys with few requests, so that `stored` needs none. */
   async preload(keys: readonly KeyInput<K>[]): Promise<void> {
     this.#throwIfOver();
-    const named = keys.map((key) => ({ key, name: keyStringOf(this.#client.encodeKey(key)) }));
+    const named = keys.map((key) => ({ key, name: this.nameOf(key) }));
     const missing = named.filter(({ name }) => !this.#reads.has(name) && !this.#writes.has(name));
+    if (this.#revision === 0 && this.#first !== undefined) await this.#first;
     const first = this.#revision === 0 ? missing.shift() : undefined;
     if (first !== undefined) await this.#read(first.name, first.key);
+    if (missing.length === 0) return;
     const { coding, caller } = this.#client;
     const wanted = missing.map(({ key }) => key);
-    const kvs = await this.peek((options) => readMany(coding, caller, wanted, options, (kv) => coding.pairOrNone(kv)));
+    const kvs = await this.peek((options) => readMany(coding, caller, wanted, options, (kv) => kv));
     for (const [at, { key, name }] of missing.entries()) {
       const kv = kvs[at];
-      if (!this.#reads.has(name)) this.#reads.set(name, { key, stored: kv?.value, modRevision: kv?.modRevision ?? 0, lease: kv?.lease });
+      if (!this.#reads.has(name))
+        this.#reads.set(name, { key, stored: kv?.value.subarray(), modRevision: kv?.modRevision ?? 0, lease: kv?.lease });
     }
   }
 
@@ -275,7 +303,7 @@ export class Attempt<V, K> {
    */
   requireNoPuts(key: KeyInput<K>, end: KeyInput<K>, revision: number, length = 0): void {
     this.#throwIfOver();
-    const [from, to] = [keyStringOf(this.#client.encodeKey(key)), keyStringOf(this.#client.encodeKey(end))];
+    const [from, to] = [this.nameOf(key), this.nameOf(end)];
     const name = `${from.length} ${from}${to}`;
     if (!this.#unread.has(name)) this.#ranges.push({ key, selection: { end }, revision, length });
     this.#unread.add(name);
@@ -283,7 +311,7 @@ export class Attempt<V, K> {
 
   async revision(key: KeyInput<K>): Promise<number> {
     this.#throwIfOver();
-    return (await this.#read(keyStringOf(this.#client.encodeKey(key)), key)).modRevision;
+    return (await this.#read(this.nameOf(key), key)).modRevision;
   }
 
   async #read(name: KeyString, key: KeyInput<K>): Promise<Read<V, K>> {
@@ -327,20 +355,29 @@ export class Attempt<V, K> {
     if (read?.stored !== undefined && stored !== value)
       rejectWriteBack(coding.codecAt(bytesOfKey(name)), [read.stored, stored], read.decoded?.value);
     const decoded = { codec: coding.values, value: coding.valueAt(bytesOfKey(name), stored) };
-    const write = { key, stored, decoded, options, operation: op.put(key, stored, { ...options, codec: bytes }) };
+    this.#put(name, { key, stored, decoded, options, operation: op.put(key, stored, { ...options, codec: bytes }) });
+  }
+
+  /** Like `put`, without a codec. It does not check the options. */
+  putStored(key: KeyInput<K>, stored: Uint8Array, options: WriteOptions | undefined): void {
+    this.#throwIfOver();
+    const coded = this.#coding.values.takesBytes === true ? ({ ...options, codec: bytes } as WriteOptions) : options;
+    this.#put(this.nameOf(key), { key, stored, options, operation: { op: "put", key, value: stored, options: coded } });
+  }
+
+  #put(name: KeyString, write: Write<V, K> & { readonly stored: Uint8Array }): void {
+    const { key, stored, options } = write;
     // The server sees only the last write of a key, so it would keep the lease of the stored key.
     const earlier = options?.keepLease === true ? this.#writes.get(name) : undefined;
-    if (earlier !== undefined) {
-      if (earlier.stored === undefined) throw rpcError("key-not-found");
-      write.options = earlier.options;
-      write.operation = op.put(key, stored, { ...earlier.options, codec: bytes });
-    }
-    this.#writes.set(name, write);
+    if (earlier === undefined) this.#writes.set(name, write);
+    else if (earlier.stored === undefined) throw rpcError("key-not-found");
+    else
+      this.#writes.set(name, { ...write, options: earlier.options, operation: op.put(key, stored, { ...earlier.options, codec: bytes }) });
   }
 
   delete(key: KeyInput<K>): void {
     this.#throwIfOver();
-    this.#writes.set(keyStringOf(this.#client.encodeKey(key)), { key, operation: op.delete(key, { prefix: false }), stored: undefined });
+    this.#writes.set(this.nameOf(key), { key, operation: op.delete(key, { prefix: false }), stored: undefined });
   }
 
   do(...ops: readonly Op<never, never>[]): void {

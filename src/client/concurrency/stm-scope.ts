@@ -1,6 +1,5 @@
 /** Lets a recipe read and write its own keys inside an `stm` function. */
-import { bytesOfKey, concatBytes, equalBytes, type KeyString, keyStringOf, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
-import { bytes } from "../codec.ts";
+import { bytesOfKey, concatBytes, equalBytes, type KeyString, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { InvalidUseError } from "../errors.ts";
 import type { RecordClient } from "./records.ts";
 import type { Transaction, WriteOptions } from "./stm.ts";
@@ -60,8 +59,12 @@ export class StmScope {
 
   /** The keys with the prefix that the transaction itself has put or deleted. */
   writtenKeys(prefix: string): string[] {
-    const start = keyStringOf(this.attempt.client.encodeKey(this.#key(prefix)));
-    return [...this.attempt.written].filter((name) => name.startsWith(start)).map((name) => this.#relative(name));
+    const start = this.attempt.nameOf(this.#key(prefix));
+    const end = start.length - 1;
+    const keys: string[] = [];
+    // A batch calls this for each record, and one character excludes most keys.
+    for (const name of this.attempt.written) if (name[end] === start[end] && name.startsWith(start)) keys.push(this.#relative(name));
+    return keys;
   }
 
   /** The transaction runs again if a key from `key` up to `end` is put after `revision`. */
@@ -70,7 +73,7 @@ export class StmScope {
   }
 
   put(key: string, value: Uint8Array, lifetime?: WriteOptions): void {
-    this.attempt.put(this.#key(key), value, { ...lifetime, codec: bytes } as WriteOptions);
+    this.attempt.putStored(this.#key(key), value, lifetime);
   }
 
   delete(key: string): void {

@@ -1,7 +1,15 @@
 /** The calls of a collection beyond single records and pages. */
 import { describe, expect, expectTypeOf, it } from "vitest";
 import { z } from "zod";
-import { Collection, DuplicateError, type RecordBatch, RecordExistsError, stm, WorkQueue } from "../../../src/client/concurrency/index.ts";
+import {
+  Collection,
+  DuplicateError,
+  type IndexDefinitions,
+  type RecordBatch,
+  RecordExistsError,
+  stm,
+  WorkQueue,
+} from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, json, keyPath } from "../../../src/client/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { started, withRole } from "./collection-setup.ts";
@@ -411,4 +419,19 @@ it("takes a Temporal.Instant for the Date of its millisecond", async () => {
   await queue.add("", { id: "a", runAt });
   await queue.reschedule("a", { runAt: runAt.add({ seconds: 1 }) });
   expect((await queue.get("a"))?.dueAt).toEqual(new Date(runAt.epochMilliseconds + 1000));
+});
+
+it.each([
+  [63, {}],
+  [42, { at: { key: ({ at }: Booking) => at } }],
+  [31, { at: { key: ({ at }: Booking) => at, unique: true } }],
+])("a transaction creates at most %i records, as the manual says", { timeout: 60_000 }, async (most, indexes) => {
+  const client = await started();
+  const bookings = new Collection(client, "bookings", { schema, id: ({ id }) => id, indexes: indexes as IndexDefinitions<Booking> });
+  await bookings.indexed();
+  const create = (count: number) =>
+    stm(client, (tx) => Promise.all(Array.from({ length: count }, (_, id) => bookings.in(tx).create(booking(id)))));
+  await expect(create(most + 1)).rejects.toThrow(/too many operations|--max-txn-ops/);
+  await create(most);
+  expect(await bookings.count()).toBe(most);
 });

@@ -181,13 +181,14 @@ export class Backfill<T> {
     const writes = this.#writesIn(transaction);
     if ((await writes.scope.read(index.registration)).stored === undefined) return undefined;
     const { ids, more } = await this.#idsAfter(writes, index.skipped, after, size);
+    await writes.preload(ids);
     for (const id of ids) {
-      const { stored } = await writes.current(id);
+      const stored = await writes.value(id);
       if (stored !== undefined && !isPlaced(this.#stored.placeOf(index, id, stored))) {
         this.#stored.warn(index, "it lacks records that the schema rejects; a page of the whole index lists them");
         continue;
       }
-      await writes.reindex(index, id);
+      await writes.reindex(index, [id]);
       writes.scope.delete(index.skipped + id);
     }
     return more ? ids.at(-1) : undefined;
@@ -212,12 +213,8 @@ export class Backfill<T> {
     // A record that appears meanwhile is no conflict: its writer has seen the registration.
     const folder = progress.stored === undefined ? index.pending : this.#stored.layout.records;
     const { ids, more } = await this.#idsAfter(writes, folder, utf8Text(progress.stored ?? EMPTY_BYTES), size);
-    await Promise.all(ids.map((id) => writes.current(id)));
-    let hasDuplicates = false;
-    for (const id of ids) {
-      hasDuplicates = (await writes.reindex(index, id)) || hasDuplicates;
-      if (progress.stored === undefined) scope.delete(index.pending + id);
-    }
+    const hasDuplicates = await writes.reindex(index, ids);
+    if (progress.stored === undefined) for (const id of ids) scope.delete(index.pending + id);
     if (progress.stored === undefined) return { isDone: !more, hasDuplicates };
     if (more) scope.put(index.pending, utf8Bytes(ids.at(-1) as string));
     else scope.delete(index.pending);

@@ -2,10 +2,12 @@ import { isRpcError } from "../../../api/index.ts";
 import { StmConflictError } from "../errors.ts";
 import type { RecordClient } from "../records.ts";
 import { stm } from "../stm.ts";
-import type { AnyTransaction } from "../stm-scope.ts";
+import { type AnyTransaction, StmScope } from "../stm-scope.ts";
 
-/** With three indexes, so many records fit the default limit of 128 operations. */
-const SIZE_MAX = 16;
+/** The default of `--max-txn-ops`, less the operations that a batch needs besides its records. */
+const OPERATIONS_MAX = 124;
+/** A record takes at least two comparisons. */
+const SIZE_MAX = 60;
 const ATTEMPTS_MAX = 2;
 
 /** Runs transactions over as many records as the server allows, and as concurrent writes let through. */
@@ -30,8 +32,14 @@ export class Batches {
     for (;;) {
       const size = this.#size;
       const options = { isolation: "serializable", signal: this.#signal, attemptsMax: size === 1 ? undefined : ATTEMPTS_MAX } as const;
+      let operations = 0;
+      const run = async (transaction: AnyTransaction): Promise<Result> => {
+        const result = await batch(transaction, size);
+        operations = new StmScope(transaction, this.#client).attempt.operationCount;
+        return result;
+      };
       try {
-        const { value } = await stm(this.#client, (transaction) => batch(transaction, size), options);
+        const { value } = await stm(this.#client, run, options);
         this.#size = Math.min(this.#sizeMax, 2 * size);
         return value;
       } catch (error) {
@@ -39,7 +47,8 @@ export class Batches {
         const isTooLarge =
           isRpcError(error, "request-too-large") || (error as { reason?: string } | undefined)?.reason === "message-too-large";
         if (size === 1 || !(hasTooManyOps || isTooLarge || error instanceof StmConflictError)) throw error;
-        this.#size = size >> 1;
+        const isAboveDefault = hasTooManyOps && operations > OPERATIONS_MAX;
+        this.#size = isAboveDefault ? Math.max(1, Math.floor((size * OPERATIONS_MAX) / operations)) : size >> 1;
         if (hasTooManyOps) this.#sizeMax = this.#size;
       }
     }

@@ -13,11 +13,12 @@ import type { AnyTransaction } from "../stm-scope.ts";
 import { Batches } from "./batches.ts";
 import { type Prepared, prepare } from "./prepared.ts";
 import { RecordWrites } from "./record-writes.ts";
-import type { Selection } from "./selection.ts";
+import type { Found, Selection } from "./selection.ts";
 import type { Services } from "./services.ts";
 import type { BulkResult, UndecodableRecord } from "./types.ts";
 
 const REPORTED_MAX = 100;
+const PAGE_SIZE = 1200;
 
 /** Whether the record was written, or why it could not be. */
 type Outcome = boolean | UndecodableRecord;
@@ -29,12 +30,13 @@ export async function writeSelection<T>(
   write: BulkWrite<T>,
   options: WaitOptions,
 ): Promise<BulkResult> {
-  const writeBatch = async (ids: readonly string[], transaction: AnyTransaction): Promise<Outcome[]> => {
+  const writeBatch = async (found: readonly Found<T>[], transaction: AnyTransaction): Promise<Outcome[]> => {
     const writes = new RecordWrites(services, transaction, options.timeoutMs);
+    await writes.preload(found.map(({ id }) => id));
     const outcomes: Outcome[] = [];
-    for (const [at, { stored }] of (await Promise.all(ids.map((id) => writes.current(id)))).entries()) {
-      const id = ids[at] as string;
-      outcomes.push(stored !== undefined && selection.stillHas(id, stored) && (await write(writes, id, stored)));
+    for (const one of found) {
+      const stored = await writes.value(one.id);
+      outcomes.push(stored !== undefined && (await selection.stillHas(one, stored, writes.scope)) && (await write(writes, one.id, stored)));
     }
     return outcomes;
   };
@@ -43,13 +45,12 @@ export async function writeSelection<T>(
   // The pages of an index can have a record more than once.
   const seen = new Set<string>();
   let [count, rejected, unplaced] = [0, 0, 0];
-  for await (const page of selection.pages(options)) {
-    const ids = [...new Set(page.kvs.map(({ id }) => id))].filter((id) => !seen.has(id));
-    if (selection.index !== undefined) for (const id of ids) seen.add(id);
+  for await (const page of selection.pages({ ...options, limit: PAGE_SIZE })) {
+    const found = selection.index === undefined ? page.kvs : page.kvs.filter(({ id }) => !seen.has(id) && seen.add(id));
     const outcomes: Outcome[] = [];
-    while (outcomes.length < ids.length)
+    while (outcomes.length < found.length)
       outcomes.push(
-        ...(await batches.next((transaction, size) => writeBatch(ids.slice(outcomes.length, outcomes.length + size), transaction))),
+        ...(await batches.next((transaction, size) => writeBatch(found.slice(outcomes.length, outcomes.length + size), transaction))),
       );
     const failures = outcomes.filter((outcome) => typeof outcome === "object");
     for (const one of [...failures, ...page.unplaced.first]) if (undecodable.size < REPORTED_MAX) undecodable.set(one.key, one);
@@ -73,7 +74,13 @@ export async function putAll<T>(
   const writeBatch = async (transaction: AnyTransaction, size: number): Promise<number> => {
     const writes = new RecordWrites(services, transaction, options.timeoutMs);
     const batch = waiting.slice(0, size);
-    await Promise.all(batch.map(({ id }) => writes.current(id)));
+    await writes.preload(batch.map(({ id }) => id));
+    for (const [at, index] of services.stored.layout.indexes.entries())
+      if (index.isUnique)
+        await writes.unique.preload(
+          index,
+          batch.flatMap(({ entries }) => entries[at] ?? []),
+        );
     for (const one of batch) await writes.put(one, lifetime);
     return batch.length;
   };

@@ -2,7 +2,7 @@
 import { InvalidUseError } from "../../errors.ts";
 import { typeName } from "../../fingerprint.ts";
 import { validationOf } from "../../validation.ts";
-import type { Layout } from "./layout.ts";
+import { type Layout, listOf } from "./layout.ts";
 import type { KeyParts } from "./types.ts";
 
 /** Their texts do not sort by time: "…:00.5Z" is less than "…:00Z". */
@@ -18,15 +18,18 @@ export function rejectChangedKeys<T>({ codec, keyFunctions }: Layout<T>, given: 
       // The function is written for the schema's output, not for its input.
       continue;
     }
-    const parts = meant.flat();
-    const at = parts.findIndex((part) => typeof part === "object" && UNSORTED.has(typeName(part)));
+    const at = meant.some((key) => listOf(key).some(isUnsorted)) ? meant.flat().findIndex(isUnsorted) : -1;
     if (at >= 0 && typeof keysOf(read).flat()[at] === "string")
       throw new InvalidUseError(
-        `${name} has a ${typeName(parts[at])}, whose text does not sort by time; use a schema that reads it as an Instant or a Date`,
+        `${name} has a ${typeName(meant.flat()[at])}, whose text does not sort by time; use a schema that reads it as an Instant or a Date`,
       );
     if (validationOf(codec) === undefined && countOf(keysOf(read)) < countOf(meant))
       throw new InvalidUseError(`${name} is missing once the record is read back; store plain data, or use a schema that converts it back`);
   }
+}
+
+function isUnsorted(part: unknown): boolean {
+  return typeof part === "object" && UNSORTED.has(typeName(part));
 }
 
 function countOf(keys: readonly unknown[]): number {

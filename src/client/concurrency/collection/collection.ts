@@ -59,6 +59,8 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   readonly prefix: string;
   readonly #stored: Stored<T>;
   readonly #services: Services<T>;
+  /** A transaction reads and compares the registrations once, however often it calls `in`. */
+  readonly #inside = new WeakMap<AnyTransaction, RecordTransaction<T>>();
 
   /** Sends no request. @throws InvalidUseError */
   constructor(client: Pick<EtcdClient, "text">, name: string, options: CollectionOptions<T, Id, Indexes>) {
@@ -70,7 +72,9 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
 
   /** The collection inside an `stm` function, whose writes commit together. */
   in(transaction: AnyTransaction): CollectionTransaction<T, Id, Indexes> {
-    return new RecordTransaction(this.#services, transaction) as CollectionTransaction<T, Id, Indexes>;
+    const records = this.#inside.get(transaction) ?? new RecordTransaction(this.#services, transaction);
+    this.#inside.set(transaction, records);
+    return records as CollectionTransaction<T, Id, Indexes>;
   }
 
   /** @throws UndecodableError */
@@ -260,12 +264,12 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
     const { backfill, verifier } = this.#services;
     return this.#within("indexed", options, async (deadline) => {
       const call = { signal: deadline.signal };
-      for (const index of this.#stored.layout.indexes) {
+      const { indexes } = this.#stored.layout;
+      do {
         // A run that is about to end has not seen the latest writes.
-        do await deadline.race(backfill.run(index).then(() => backfill.run(index)));
-        while (!(await verifier.verify(index, call)));
-        await backfill.requireNoDuplicates(index, call);
-      }
+        for (const index of indexes) await deadline.race(backfill.run(index).then(() => backfill.run(index)));
+      } while (!(await verifier.verify(indexes, call)));
+      for (const index of indexes) await backfill.requireNoDuplicates(index, call);
     });
   }
 
@@ -353,7 +357,7 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
   async #inBatches(call: string, options: RecordSelection, write: BulkWrite<T>): Promise<BulkResult> {
     requireExplicit(call, options);
     const run = ({ signal }: Deadline): Promise<BulkResult> =>
-      writeSelection(this.#services, Selection.of(this.#services, options), write, { signal, timeoutMs: options.timeoutMs });
+      writeSelection(this.#services, Selection.of(this.#services, options, "bulk"), write, { signal, timeoutMs: options.timeoutMs });
     return this.#within(call, options, run, SELECTION_OPTIONS);
   }
 }

@@ -47,10 +47,21 @@ export class RecordWrites<T> {
     this.#stored = services.stored;
   }
 
-  async current(id: string): Promise<Current> {
+  /** Reads records and their `owned` keys together, so that their writes need no request for them. */
+  preload(ids: readonly string[]): Promise<void> {
+    const { records, owned } = this.#stored.layout;
+    return this.scope.preload([...ids.map((id) => records + id), ...ids.map((id) => owned + id)]);
+  }
+
+  /** Undefined if the record does not exist. */
+  async value(id: string): Promise<Uint8Array | undefined> {
+    return (await this.scope.read(this.#stored.layout.records + id)).stored;
+  }
+
+  async #current(id: string): Promise<Current> {
     const { layout } = this.#stored;
     const [record, owned] = await Promise.all([this.scope.read(layout.records + id), this.scope.read(layout.owned + id)]);
-    return { ...record, owned: layout.ownedKeys(owned.stored) };
+    return { stored: record.stored, lifetime: record.lifetime, owned: layout.ownedKeys(owned.stored) };
   }
 
   /** Stores the result of `change`. `record` is the decoded `stored`. Returns undefined if `change` does. */
@@ -67,7 +78,7 @@ export class RecordWrites<T> {
 
   /** Stores the same bytes with another lease. False if the record does not exist. */
   async touch(id: string, options: WriteOptions): Promise<boolean> {
-    const { stored } = await this.current(id);
+    const stored = await this.value(id);
     if (stored !== undefined) await this.put(prepare(this.#stored, this.#stored.decode(id, stored), stored, id), options);
     return stored !== undefined;
   }
@@ -76,7 +87,7 @@ export class RecordWrites<T> {
   async put({ id, stored, record, entries, isUpdate }: Prepared<T>, options: WriteOptions | undefined): Promise<T> {
     const { layout } = this.#stored;
     this.#registered ??= this.scope.keys(layout.registrations);
-    const [current, registered] = await Promise.all([this.current(id), this.#registered]);
+    const [current, registered] = await Promise.all([this.#current(id), this.#registered]);
     if (options?.keepLease === true && current.stored === undefined) throw rpcError("key-not-found");
     if (!isUpdate && current.stored && returned.has(current.stored)) rejectWriteBack(layout.codec, [current.stored, stored]);
     const kept = current.stored === undefined ? [] : current.owned;
@@ -85,11 +96,15 @@ export class RecordWrites<T> {
     // Another program may have dropped it, or the first write may have failed to register it.
     for (const index of layout.indexes) if (!registered.includes(index.registration)) backfill.start(index);
 
-    const unique = layout.indexes.flatMap((index, at) => (index.isUnique ? (entries[at] ?? []).map((entry) => ({ index, entry })) : []));
-    const claimed = unique.filter(({ index, entry }) => {
+    const [all, held]: [string[], { index: Index<T>; entry: string }[]] = [[], []];
+    const claimed: typeof held = [];
+    for (const [at, index] of layout.indexes.entries()) {
+      const own = entries[at] ?? [];
+      all.push(...own);
+      if (!index.isUnique) continue;
       const before = current.stored === undefined ? [] : this.#stored.placeOf(index, id, current.stored);
-      return !isPlaced(before) || !before.includes(entry);
-    });
+      for (const entry of own) (isPlaced(before) && before.includes(entry) ? held : claimed).push({ index, entry });
+    }
     if (claimed.length > 0) await Promise.all(claimed.map(({ index, entry }) => this.unique.claim(index, entry, registered)));
 
     const unknown = registered.filter((key) => !layout.indexes.some(({ registration }) => registration === key));
@@ -103,22 +118,33 @@ export class RecordWrites<T> {
     // A claim rewrites the pending marks, so that it conflicts with one in another version of the
     // index.
     const unchanged = hasSameLease ? kept.filter((key) => claimed.length === 0 || !pending.includes(key)) : [];
-    this.#own(id, { ...current, lifetime }, [...entries.flat(), ...pending], unchanged);
+    this.#own(id, { owned: current.owned, lifetime }, [...all, ...pending], unchanged);
     // The record had this key before, but no entry, so this write does the work of the backfill.
-    for (const one of unique) if (!claimed.includes(one) && !kept.includes(one.entry)) await this.#markIfDuplicate(one.index, one.entry);
+    for (const one of held) if (!kept.includes(one.entry)) await this.#markIfDuplicate(one.index, one.entry);
     return record;
   }
 
   async delete(id: string): Promise<boolean> {
-    const current = await this.current(id);
+    const current = await this.#current(id);
     if (current.stored !== undefined) this.scope.delete(this.#stored.layout.records + id);
     this.#own(id, current, [], []);
     return current.stored !== undefined;
   }
 
-  /** Gives a stored record its place in one index. Returns true if it is a duplicate there. */
-  async reindex(index: Index<T>, id: string): Promise<boolean> {
-    const current = await this.current(id);
+  /** Gives stored records their places in one index. Returns true if one is a duplicate there. */
+  async reindex(index: Index<T>, ids: readonly string[]): Promise<boolean> {
+    await this.preload(ids);
+    const entries: string[] = [];
+    for (const id of ids) entries.push(...this.#place(index, id, await this.#current(id)));
+    if (!index.isUnique) return false;
+    await this.unique.preload(index, entries, 0);
+    let hasDuplicates = false;
+    for (const entry of entries) hasDuplicates = (await this.#markIfDuplicate(index, entry)) || hasDuplicates;
+    return hasDuplicates;
+  }
+
+  /** Returns the record's entries. */
+  #place(index: Index<T>, id: string, current: Current): readonly string[] {
     const place = current.stored === undefined ? [] : this.#stored.placeOf(index, id, current.stored);
     // A program with a wider schema may have placed it.
     const entries = isPlaced(place) ? place : current.owned.filter((key) => key.startsWith(index.entries));
@@ -126,20 +152,18 @@ export class RecordWrites<T> {
     const keys = [...others, ...(isPlaced(place) || entries.length > 0 ? entries : [index.skipped + id])];
     if (keys.length > 2 * ENTRIES_MAX) throw tooManyEntries(`the indexes of ${this.#stored.layout.name}`, keys.length);
     this.#own(id, current, keys, others);
-    let isDuplicate = false;
-    if (index.isUnique) for (const entry of entries) isDuplicate = (await this.#markIfDuplicate(index, entry)) || isDuplicate;
-    return isDuplicate;
+    return entries;
   }
 
   async #markIfDuplicate(index: Index<T>, entry: string): Promise<boolean> {
+    if (!(await this.unique.isShared(index, entry))) return false;
     const [same] = index.split(entry);
-    if ((await this.scope.firstKeys(same, 2)).length === 1) return false;
     this.scope.put(index.duplicates + same.slice(index.entries.length), EMPTY_BYTES);
     return true;
   }
 
   /** Replaces the keys that the record owns. Those in `kept` are already stored on the right lease. */
-  #own(id: string, { owned, lifetime }: Current, keys: readonly string[], kept: readonly string[]): void {
+  #own(id: string, { owned, lifetime }: Omit<Current, "stored">, keys: readonly string[], kept: readonly string[]): void {
     const { layout } = this.#stored;
     const [removed, added] = [owned.filter((key) => !keys.includes(key)), keys.filter((key) => !kept.includes(key))];
     if (removed.length + added.length === 0) return;

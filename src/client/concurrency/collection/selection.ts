@@ -13,10 +13,12 @@
  *    only those that have none yet.
  */
 import { type RangeRequest, rpcError, SortOrder } from "../../../api/index.ts";
-import { compareBytes, utf8Bytes } from "../../../base/bytes/bytes.ts";
+import { compareBytes, utf8Bytes, utf8Text } from "../../../base/bytes/bytes.ts";
 import { type CursorPage, readCursorPage } from "../../cursor-page.ts";
+import type { KeysResult } from "../../results.ts";
 import { op } from "../../txn.ts";
 import type { WaitOptions } from "../session.ts";
+import type { StmScope } from "../stm-scope.ts";
 import { isWithin, KeyRange } from "./key-range.ts";
 import { endOf, type Index } from "./layout.ts";
 import type { Services } from "./services.ts";
@@ -68,6 +70,12 @@ interface Candidates {
   readonly revision: number;
 }
 
+/**
+ * A lookup has no bounds, and reports no unplaced records. The pages of a bulk call have no records,
+ * because its transactions read them.
+ */
+type Use = "read" | "lookup" | "bulk";
+
 interface Counted {
   readonly count: number;
   /** Some of the keys, which prove the types of the selection. */
@@ -82,31 +90,37 @@ export class Selection<T> {
   readonly index: Index<T> | undefined;
   readonly range: KeyRange;
   readonly #services: Services<T>;
-  /** False for a lookup, which has no bounds and reports no unplaced records. */
-  readonly #isRange: boolean;
+  readonly #use: Use;
 
-  private constructor(services: Services<T>, index: Index<T> | undefined, range: KeyRange, isRange: boolean) {
+  private constructor(services: Services<T>, index: Index<T> | undefined, range: KeyRange, use: Use) {
     this.index = index;
     this.#services = services;
     this.range = range;
-    this.#isRange = isRange;
+    this.#use = use;
   }
 
-  static of<T>(services: Services<T>, selection: RecordSelection): Selection<T> {
+  static of<T>(services: Services<T>, selection: RecordSelection, use: Use = "read"): Selection<T> {
     const { layout } = services.stored;
     const index = selection.index === undefined ? undefined : layout.index(selection.index);
-    return new Selection(services, index, new KeyRange(index?.entries ?? layout.records, selection, index === undefined), true);
+    return new Selection(services, index, new KeyRange(index?.entries ?? layout.records, selection, index === undefined), use);
   }
 
   /** `same` is the prefix of one key's entries. */
   static ofKey<T>(services: Services<T>, index: Index<T>, same: string): Selection<T> {
-    return new Selection(services, index, new KeyRange(same, {}), false);
+    return new Selection(services, index, new KeyRange(same, {}), "lookup");
   }
 
-  /** Whether a record that was found is still in the range. An undecodable one keeps its place. */
-  stillHas(id: string, stored: Uint8Array): boolean {
-    const place = this.index && this.#services.stored.placeOf(this.index, id, stored);
-    return place === undefined || !isPlaced(place) || place.some((entry) => this.range.has(entry));
+  /**
+   * Whether a record that was found is still in the range. An undecodable one keeps its place.
+   * @throws IndexMismatchError
+   */
+  async stillHas({ id, key }: Found<T>, value: Uint8Array, { attempt }: StmScope): Promise<boolean> {
+    const { index } = this;
+    if (index === undefined) return true;
+    const [place, entry] = [this.#services.stored.placeOf(index, id, value), utf8Text(key)];
+    if (!isPlaced(place) || place.includes(entry)) return true;
+    await attempt.peek((options) => this.#services.verifier.staleAmong(index, [entry], options));
+    return place.some((one) => this.range.has(one));
   }
 
   /** Reads an index at `revision` if that is still possible. */
@@ -126,7 +140,7 @@ export class Selection<T> {
       unplaced = batch.unplaced;
       return batch;
     });
-    if (this.#isRange) await this.range.requireTypes(this.#services.stored, kvs, call);
+    if (this.#use !== "lookup") await this.range.requireTypes(this.#services.stored, kvs, call);
     return { kvs, next, previous, revision: readAt, unplaced };
   }
 
@@ -200,12 +214,20 @@ export class Selection<T> {
   async #readIds(request: RangeRequest, options: WaitOptions): Promise<Batch<T>> {
     const { stored, backfill } = this.#services;
     const { stem, exactKey } = this.range;
-    const read = (from: string | Uint8Array) => stored.client.range(from, { ...options, ...rangeOptionsOf(request, 0) });
+    const read = async (
+      from: string | Uint8Array,
+    ): Promise<Omit<KeysResult, "keys"> & { kvs: readonly { key: string; value?: Uint8Array }[] }> => {
+      const all = { ...options, ...rangeOptionsOf(request, 0) };
+      if (this.#use !== "bulk") return stored.client.range(from, all);
+      const result = await stored.client.keys(from, all);
+      return { ...result, kvs: result.keys };
+    };
     const { kvs, more, revision } = await (compareBytes(request.key, stem) === 0 ? this.range.fromStart(read) : read(request.key));
     if (kvs.length > 0) backfill.resume();
     const found = kvs.map((kv): Found<T> => {
       // A cursor cannot refer to a key before the stem, so the stem stands for the exact key.
       const [key, id] = [kv.key === exactKey ? stem : utf8Bytes(kv.key), kv.key.slice(stored.layout.records.length)];
+      if (kv.value === undefined) return { key, id };
       try {
         return { key, id, record: stored.decode(id, kv.value) };
       } catch (error) {
@@ -246,7 +268,7 @@ export class Selection<T> {
         op.get(index.registration, { revision: pinned }),
         op.range(request.key, rangeOptionsOf(request, pinned)),
         ...stored.waitingOps(index, PENDING_MAX, pinned),
-        ...(this.#isRange ? [op.range(index.skipped, { prefix: true, limit: SKIPPED_MAX, revision: pinned })] : []),
+        ...(this.#use !== "lookup" ? [op.range(index.skipped, { prefix: true, limit: SKIPPED_MAX, revision: pinned })] : []),
       )
       .commit(options);
     const [registration, entries, pending, untried, skipped] = read.results;
@@ -288,7 +310,7 @@ export class Selection<T> {
   async #recordsAt(index: Index<T>, entries: readonly Entry[], computed: readonly string[], options: ReadOptions): Promise<Found<T>[]> {
     const { stored, verifier } = this.#services;
     const ids = entries.map(({ text }) => index.split(text)[1]);
-    const values = await stored.values(ids, options);
+    const values = this.#use === "bulk" ? [] : await stored.values(ids, options);
     const differing: string[] = [];
     const found = entries.map(({ text, key }, at): Found<T> => {
       const [id, value] = [ids[at] as string, values[at]];

@@ -120,21 +120,23 @@ export class Stored<T> {
     return { ids: waitingIds(index, read.results, max), revision: revision || read.revision };
   }
 
-  /** `same` is the prefix of the key's entries. */
-  async stateOf(index: Index<T>, same: string, max: number, { revision, signal }: ReadOptions): Promise<KeyState> {
-    const ofKey = [op.range(same, { prefix: true, limit: DUPLICATES_MAX, revision }), op.get(index.guard, { revision })] as const;
+  /** Each of `sames` is the prefix of a key's entries. */
+  async statesOf(index: Index<T>, sames: readonly string[], max: number, { revision, signal }: ReadOptions): Promise<KeyState[]> {
+    const first = { prefix: true, limit: DUPLICATES_MAX, revision };
     const read = await this.client
       .txn()
-      .do(...ofKey, ...this.waitingOps(index, max, revision))
+      .do(op.get(index.guard, { revision }), ...this.waitingOps(index, max, revision))
+      .do(...sames.map((same) => op.range(same, first)))
       .commit({ signal });
-    const [entries, guard, pending, untried] = read.results;
-    return {
-      ids: waitingIds(index, [pending, untried], max),
-      isFilling: pending?.kvs[0]?.key === index.pending,
+    const [guard, pending, untried, ...found] = read.results;
+    const [ids, isFilling] = [waitingIds(index, [pending, untried], max), pending?.kvs[0]?.key === index.pending];
+    return found.map(({ kvs }) => ({
+      ids,
+      isFilling,
       hasGuard: guard !== undefined,
-      entries: entries?.kvs.map(({ key }) => key) ?? [],
+      entries: kvs.map(({ key }) => key),
       revision: revision || read.revision,
-    };
+    }));
   }
 
   /**

@@ -55,7 +55,7 @@ export class RecordTransaction<T> {
     return this.#writes.scope.inOrder(async () => {
       checked("create", options);
       const prepared = prepare(this.#stored, record);
-      if ((await this.#writes.current(prepared.id)).stored !== undefined)
+      if ((await this.#writes.value(prepared.id)) !== undefined)
         throw new RecordExistsError({ collection: this.#stored.layout.name, id: partsIn(prepared.id) });
       await this.#writes.put(prepared, options);
     });

@@ -17,6 +17,7 @@
  *   come later.
  */
 import { EMPTY_BYTES, utf8Bytes } from "../../../base/bytes/bytes.ts";
+import { TextMap } from "../../../base/collections/text-map.ts";
 import { compare, op } from "../../txn.ts";
 import { DuplicateError } from "../errors.ts";
 import type { StmScope } from "../stm-scope.ts";
@@ -47,11 +48,41 @@ export class UniqueKeys<T> {
   readonly #services: Services<T>;
   readonly #scope: StmScope;
   readonly #unlisted: Unlisted<T>;
+  /** By `same`. The commit's conditions keep them valid. */
+  readonly #states = new TextMap<string, KeyState>();
+  /** By the IDs of a state. */
+  readonly #places = new Map<readonly string[], Promise<unknown[]>>();
 
   constructor(services: Services<T>, scope: StmScope, unlisted: Unlisted<T>) {
     this.#services = services;
     this.#scope = scope;
     this.#unlisted = unlisted;
+  }
+
+  /** Reads the keys of these entries with one request. */
+  async preload(index: Index<T>, entries: readonly string[], pendingMax = WRITE_PENDING_MAX): Promise<void> {
+    const sames = entries.map((entry) => index.split(entry)[0]).filter((same) => !this.#states.has(same));
+    if (sames.length === 0) return;
+    const states = await this.#scope.attempt.peek((options) => this.#services.stored.statesOf(index, sames, pendingMax, options));
+    for (const [at, state] of states.entries()) this.#states.set(sames[at] as string, state);
+  }
+
+  /** Whether another entry has the key of this one, which the transaction has written. */
+  async isShared(index: Index<T>, entry: string): Promise<boolean> {
+    const [same] = index.split(entry);
+    const { entries } = await this.#stateOf(index, entry);
+    const written = this.#scope.writtenKeys(same);
+    for (const other of written) if (other !== entry && (await this.#scope.read(other)).stored !== undefined) return true;
+    return entries.some((other) => other !== entry && !written.includes(other));
+  }
+
+  /** A new entry with the same key is a conflict. */
+  async #stateOf(index: Index<T>, entry: string): Promise<KeyState> {
+    const [same] = index.split(entry);
+    if (!this.#states.has(same)) await this.preload(index, [entry]);
+    const state = this.#states.get(same) as KeyState;
+    this.#scope.requireNoPuts(same, endOf(same), state.revision);
+    return state;
   }
 
   /** Returns the ID of the record with the key. @throws DuplicateError */
@@ -70,8 +101,7 @@ export class UniqueKeys<T> {
     const { stored, backfill, verifier } = this.#services;
     const scope = this.#scope;
     const [same] = index.split(entry);
-    const state = await scope.attempt.peek((options) => stored.stateOf(index, same, WRITE_PENDING_MAX, options));
-    scope.requireNoPuts(same, endOf(same), state.revision);
+    const state = await this.#stateOf(index, entry);
     const isFilling = state.isFilling || !registered.includes(index.registration);
     const ids = isFilling ? undefined : state.ids;
     if (ids?.length !== 0) backfill.start(index);
@@ -81,8 +111,9 @@ export class UniqueKeys<T> {
       else if (!verifier.isSampled(index)) await verifier.sample(index, { signal: scope.attempt.signal });
       await this.#excludeRivals(index, state);
       if (ids !== undefined && ids.length > 0) {
-        const places = await scope.attempt.peek((options) => stored.places(index, ids, options));
-        others = places.filter((place): place is string => typeof place === "string" && place.startsWith(same));
+        const places = this.#places.get(ids) ?? scope.attempt.peek((options) => stored.places(index, ids, options));
+        this.#places.set(ids, places);
+        others = (await places).filter((place): place is string => typeof place === "string" && place.startsWith(same));
       }
     }
     const entries = [...state.entries, ...scope.writtenKeys(same)];

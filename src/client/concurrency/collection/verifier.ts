@@ -10,6 +10,7 @@
  */
 import { isRpcError } from "../../../api/index.ts";
 import { Deadline, pause } from "../../deadline.ts";
+import { readMany } from "../../many-keys.ts";
 import { op } from "../../txn.ts";
 import { IndexMismatchError } from "../errors.ts";
 import type { WaitOptions } from "../session.ts";
@@ -33,7 +34,8 @@ interface StoredRecord {
   readonly modRevision: number;
 }
 
-interface Difference {
+interface Difference<T> {
+  readonly index: Index<T>;
   readonly id: string;
   /** The entries that the record owns. */
   readonly entries: readonly string[];
@@ -70,17 +72,24 @@ export class Verifier<T> {
     await deadline.race(running).finally(() => deadline.done());
   }
 
-  /** Compares all records. False if the index has become incomplete. @throws IndexMismatchError */
-  async verify(index: Index<T>, options: WaitOptions): Promise<boolean> {
-    const differences: Difference[] = [];
-    for (let after: string | undefined = this.#stored.layout.records; after !== undefined && differences.length < REPORTED_MAX;) {
-      const page = await this.#page(index, after, PAGE_SIZE, options);
+  /** Compares all records. False if an index has become incomplete. @throws IndexMismatchError */
+  async verify(indexes: readonly Index<T>[], options: WaitOptions): Promise<boolean> {
+    if (indexes.length === 0) return true;
+    const differences: Difference<T>[] = [];
+    for (
+      let after: string | undefined = this.#stored.layout.records;
+      after !== undefined && differences.length < REPORTED_MAX * indexes.length;
+    ) {
+      const page = await this.#page(indexes, after, PAGE_SIZE, options);
       if (page === undefined) return false;
       differences.push(...page.differences);
       after = page.last;
     }
-    if (differences.length > 0) throw this.#mismatch(index, differences);
-    this.#samples.set(index, true);
+    for (const index of indexes) {
+      const own = differences.filter((one) => one.index === index);
+      if (own.length > 0) throw this.#mismatch(index, own);
+      this.#samples.set(index, true);
+    }
     return true;
   }
 
@@ -92,7 +101,7 @@ export class Verifier<T> {
     const { client, layout } = this.#stored;
     const keys = entries.map((entry) => layout.records + index.split(entry)[1]);
     const records = (await client.getMany([...new Set(keys)], options)).filter((kv) => kv !== undefined);
-    const differences = await this.#compare(index, records, options);
+    const differences = await this.#compare([index], records, options);
     const wrong = differences.filter(({ reason }) => reason !== "generated-key");
     this.#report(index, wrong, Number.POSITIVE_INFINITY);
     return entries.filter((entry) => !differences.some((one) => one.entries.includes(entry) && one.reason === "generated-key"));
@@ -101,7 +110,7 @@ export class Verifier<T> {
   async #sample(index: Index<T>): Promise<void> {
     let hasPassed = false;
     try {
-      const page = await this.#page(index, this.#stored.layout.records, SAMPLE_SIZE, {});
+      const page = await this.#page([index], this.#stored.layout.records, SAMPLE_SIZE, {});
       this.#report(index, page?.differences ?? [], SAMPLE_DIFFERENCES_MAX);
       hasPassed = page !== undefined;
     } catch (error) {
@@ -114,18 +123,19 @@ export class Verifier<T> {
     }
   }
 
-  /** Compares the records after the key `after`. Undefined if the index is incomplete. */
-  #page(index: Index<T>, after: string, limit: number, options: WaitOptions) {
+  /** Compares the records after the key `after`. Undefined if an index is incomplete. */
+  #page(indexes: readonly Index<T>[], after: string, limit: number, options: WaitOptions) {
     const { client, layout } = this.#stored;
-    return despiteCompaction(async (): Promise<{ differences: Difference[]; last: string | undefined } | undefined> => {
+    return despiteCompaction(async (): Promise<{ differences: Difference<T>[]; last: string | undefined } | undefined> => {
       const { results, revision } = await client
         .txn()
-        .do(op.get(index.registration), op.range(index.pending, { end: `${index.pending}\0` }))
         .do(op.range(`${after}\0`, { end: endOf(layout.records), limit }))
+        .do(...indexes.flatMap((index) => [op.get(index.registration), op.get(index.pending)]))
         .commit(options);
-      const [registration, progress, records] = results;
-      if (registration === undefined || progress?.kvs.length !== 0 || records === undefined) return undefined;
-      const differences = await this.#compare(index, records.kvs, { ...options, revision });
+      const [records, ...states] = results;
+      if (records === undefined || indexes.some((_, at) => states[2 * at] === undefined || states[2 * at + 1] !== undefined))
+        return undefined;
+      const differences = await this.#compare(indexes, records.kvs, { ...options, revision });
       return {
         differences: differences.filter(({ reason }) => reason !== "generated-key"),
         last: records.more ? records.kvs.at(-1)?.key : undefined,
@@ -133,39 +143,46 @@ export class Verifier<T> {
     });
   }
 
-  async #compare(index: Index<T>, records: readonly StoredRecord[], options: ReadOptions): Promise<Difference[]> {
+  async #compare(indexes: readonly Index<T>[], records: readonly StoredRecord[], options: ReadOptions): Promise<Difference<T>[]> {
     const stored = this.#stored;
     const { client, layout } = stored;
     const ids = records.map(({ key }) => key.slice(layout.records.length));
-    const owned = await client.getMany(
+    const owned = await readMany(
+      client.coding,
+      client.caller,
       ids.map((id) => layout.owned + id),
       options,
+      (kv) => layout.ownedKeys(kv?.value).filter((key) => indexes.some(({ folder }) => key.startsWith(folder))),
     );
-    const held = owned.map((kv) => layout.ownedKeys(kv?.value).filter((key) => key.startsWith(index.folder)));
-    const kvs = await client.getMany(held.flat(), options);
-    const revisions = new Map(kvs.flatMap((kv) => (kv === undefined ? [] : [[kv.key, kv.modRevision] as const])));
-    const differing = records.flatMap(({ value, modRevision }, at) => {
+    const revisions = await readMany(client.coding, client.caller, owned.flat(), options, (kv) => kv?.modRevision ?? 0);
+    const differing = [];
+    let read = 0;
+    for (const [at, { value, modRevision }] of records.entries()) {
       const id = ids[at] as string;
-      const entries = held[at]?.filter((key) => revisions.has(key)) ?? [];
-      const place = stored.placeOf(index, id, value);
-      // Reads place a record with a mark themselves, and an undecodable one keeps its place.
-      if (!isPlaced(place) || isSame(place, entries) || entries.some((key) => !key.startsWith(index.entries))) return [];
-      return { id, entries, value, place, isFromThisValue: entries.some((key) => (revisions.get(key) as number) >= modRevision) };
-    });
+      const held = (owned[at] ?? []).map((key) => ({ key, revision: revisions[read++] ?? 0 })).filter(({ revision }) => revision > 0);
+      for (const index of indexes) {
+        const place = stored.placeOf(index, id, value);
+        const own = held.filter(({ key }) => key.startsWith(index.folder));
+        const entries = own.map(({ key }) => key);
+        // Reads place a record with a mark themselves, and an undecodable one keeps its place.
+        if (!isPlaced(place) || isSame(place, entries) || entries.some((key) => !key.startsWith(index.entries))) continue;
+        differing.push({ index, id, entries, value, place, isFromThisValue: own.some(({ revision }) => revision >= modRevision) });
+      }
+    }
     if (differing.length > 0) await pause(client.clock, TICK_MS, options.signal);
-    return differing.map(({ id, entries, value, place, isFromThisValue }) => {
-      if (entries.length > 0 && !isSame(stored.placeOf(index, id, value), place)) return { id, entries, reason: "generated-key" };
-      return { id, entries, reason: isFromThisValue ? "changed-function" : "plain-put" };
+    return differing.map(({ index, id, entries, value, place, isFromThisValue }) => {
+      if (entries.length > 0 && !isSame(stored.placeOf(index, id, value), place)) return { index, id, entries, reason: "generated-key" };
+      return { index, id, entries, reason: isFromThisValue ? "changed-function" : "plain-put" };
     });
   }
 
-  #report(index: Index<T>, differences: readonly Difference[], max: number): void {
+  #report(index: Index<T>, differences: readonly Difference<T>[], max: number): void {
     if (differences.length > max || differences.some(({ reason }) => reason === "changed-function"))
       throw this.#mismatch(index, differences);
     if (differences.length > 0) this.#stored.warn(index, "a record does not match its entry; indexed() lists all such records");
   }
 
-  #mismatch(index: Index<T>, differences: readonly Difference[]): IndexMismatchError {
+  #mismatch(index: Index<T>, differences: readonly Difference<T>[]): IndexMismatchError {
     const ids = differences.slice(0, REPORTED_MAX).map(({ id }) => partsIn(id));
     return new IndexMismatchError({ collection: this.#stored.layout.name, index: index.name, ids });
   }
