@@ -26,6 +26,10 @@ const { args, options } = chooseProgram("bench", {
     about: "a quiet client beside one that overloads the leader",
     args: typescript("test/bench/overload/main.ts", ...server),
   },
+  tenants: {
+    about: "a quiet tenant beside one that reads, writes and deletes as fast as it can",
+    args: typescript("test/bench/tenants/main.ts", ...server),
+  },
   tail: {
     about: "the slowest puts of a light load during compactions, backups and restarts",
     args: typescript("test/bench/tail/main.ts", ...server),

@@ -97,6 +97,8 @@ export class ProcessCluster implements AsyncDisposable {
   readonly #links = new LinkStates();
   /** Of clients; undefined where nobody speaks TLS. */
   readonly credentials: Credentials | undefined;
+  /** Issues the certificates of further clients. */
+  readonly authority: TestAuthority | undefined;
   readonly #tlsFlags: readonly string[];
   #made = 0;
   /** Asked for and not known to be added. */
@@ -109,6 +111,7 @@ export class ProcessCluster implements AsyncDisposable {
     mkdirSync(this.directory, { recursive: true });
     if (options.secure === true) {
       const authority = new TestAuthority();
+      this.authority = authority;
       const { cert, key } = authority.issue();
       this.credentials = { ca: authority.ca, cert, key };
       this.#tlsFlags = tlsFlags(this.directory, this.credentials);
