@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { ManualClock } from "../../../test/support/manual-clock.ts";
-import { CompactionRequest, TxnRequest } from "../../api/index.ts";
+import { CompactionRequest, PutRequest, TxnRequest } from "../../api/index.ts";
 import { LightAbort } from "../../base/async/light-abort.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { seededRandom } from "../../base/random.ts";
@@ -8,10 +8,12 @@ import { Flow } from "../../base/scheduler/flow.ts";
 import { Scheduler } from "../../base/scheduler/scheduler.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome } from "../../raft/index.ts";
 import type { CallContext } from "../calls/services.contract.ts";
+import { NARROW_WRITES_MIN } from "./narrow-window.ts";
 import { type Proposal, Proposals } from "./proposals.ts";
-import { raftRequest } from "./raft-request.ts";
+import { type RaftRequest, raftRequest } from "./raft-request.ts";
 import { RequestIdGenerator } from "./request-id.ts";
 import { TICK_MS, WINDOW_WRITES, WriteWindow } from "./write-window.ts";
+import { QUIET_MS } from "./writers.ts";
 
 const TIMEOUT_MS = 1000;
 
@@ -264,6 +266,76 @@ test("a client that writes alone gets twice the window", async () => {
   await pass(2000);
   for (let n = 0; n < 3 * WINDOW_WRITES; n++) submit("burst", { flow });
   expect(proposed).toHaveLength(1 + 2 * WINDOW_WRITES);
+});
+
+type Stage = ReturnType<typeof stage>;
+
+interface Storm {
+  /** Runs every tenth commit. */
+  readonly other: (staged: Stage) => void;
+  /** The time of a commit without writes: before the storm, and during it. */
+  readonly commitMs?: readonly [before: number, during: number];
+  readonly writesPerMs?: number;
+}
+
+/** A noisy client keeps the window full for three seconds. Returns the size of its last batch. */
+async function lastBatch({ other, commitMs: [beforeMs, duringMs] = [1, 1], writesPerMs = 10 }: Storm, staged = stage()): Promise<number> {
+  const { proposals, proposed, submit, pass } = staged;
+  const flow = new Flow("noisy");
+  const commit = async (tookMs: number): Promise<void> => {
+    const batch = proposed.splice(0);
+    await pass(tookMs);
+    for (const { id } of batch) proposals.take(id);
+    await pass(0);
+  };
+  submit("first", { flow });
+  await commit(beforeMs);
+  let size = 0;
+  for (let ms = 0, round = 0; ms < 3000; round++) {
+    while (proposals.pending < 3 * WINDOW_WRITES) submit("noise", { flow });
+    size = proposed.length;
+    if (round % 10 === 0) other(staged);
+    const tookMs = duringMs + size / writesPerMs;
+    await commit(tookMs);
+    ms += tookMs;
+  }
+  return size;
+}
+
+const quietWrite = ({ submit }: Stage): unknown => submit("quiet", { flow: new Flow("quiet") });
+const PUT = raftRequest("put", PutRequest.create());
+
+function elsewhere(request: RaftRequest, count: number): Storm["other"] {
+  return ({ proposals }) => {
+    for (let n = 0; n < count; n++) proposals.onUnawaited(request, 100);
+  };
+}
+
+test("the window narrows beside a quiet client, on this member or on another", async () => {
+  for (const other of [quietWrite, elsewhere(PUT, 1)]) expect(await lastBatch({ other })).toBe(NARROW_WRITES_MIN);
+});
+
+test("a faster member keeps a larger window beside a quiet client", async () => {
+  expect(await lastBatch({ other: quietWrite, writesPerMs: 50 })).toBeGreaterThan(2 * NARROW_WRITES_MIN);
+});
+
+test("the window stays wide for a client that is alone, also if it uses several members", async () => {
+  const ownWork = raftRequest("compaction", CompactionRequest.create());
+  for (const other of [elsewhere(ownWork, 1), elsewhere(PUT, 20 * WINDOW_WRITES)]) {
+    expect(await lastBatch({ other, writesPerMs: 50 })).toBeGreaterThanOrEqual(2 * WINDOW_WRITES);
+  }
+});
+
+test("the window does not narrow on a slow disk, and follows a disk that becomes slow", async () => {
+  expect(await lastBatch({ other: quietWrite, commitMs: [10, 10], writesPerMs: 30 })).toBeGreaterThanOrEqual(WINDOW_WRITES);
+  expect(await lastBatch({ other: quietWrite, commitMs: [1, 60], writesPerMs: 30 })).toBeGreaterThan(3 * NARROW_WRITES_MIN);
+});
+
+test("the window widens when the quiet client has stopped", async () => {
+  const staged = stage();
+  await lastBatch({ other: quietWrite }, staged);
+  for (let ms = 0; ms < QUIET_MS; ms += 3000) await lastBatch({ other: () => undefined }, staged);
+  expect(await lastBatch({ other: () => undefined }, staged)).toBeGreaterThanOrEqual(2 * WINDOW_WRITES);
 });
 
 test.for(["applied", "a later term", "a marker"])("an abandoned proposal keeps its reservation until: %s", async (end) => {

@@ -315,6 +315,11 @@ export class Proposals {
     return proposal;
   }
 
+  /** For an applied request that `take` did not find. */
+  onUnawaited(request: RaftRequest, bytes: number): void {
+    this.#options.window?.onOtherRequest(request, bytes);
+  }
+
   /** Proposes the queued requests in order. Called when a leader becomes known. */
   retryWaiting(): void {
     if (this.#waiting.length === 0) return;

@@ -1,18 +1,22 @@
 /**
  * Limits the client writes that are in Raft. The log has one order, so only writes that still wait
- * here can be overtaken by those of a quiet client.
+ * here can be overtaken by those of a quiet client. Beside such a client, on any member, the window
+ * narrows (`narrow-window.ts`).
  *
  * Invariants:
  * 1. The writes of one connection and user are proposed in their order.
  * 2. A write that ends while it waits is never proposed.
  * 3. A write delays others for two ticks at most, because it may have been lost on its way.
+ * 4. The window narrows only for a quiet writer, so a client that is alone keeps its rate.
  */
 import type { DeleteRangeRequest, TxnRequest } from "../../api/index.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Flow } from "../../base/scheduler/flow.ts";
 import { Gate, type GateTicket } from "../../base/scheduler/gate.ts";
 import type { Scheduler } from "../../base/scheduler/scheduler.ts";
+import { NarrowWindow } from "./narrow-window.ts";
 import type { RaftRequest } from "./raft-request.ts";
+import { Writers } from "./writers.ts";
 
 /** In small writes. They keep a cluster busy whose commit takes up to `COMMIT_MS`. */
 export const WINDOW_WRITES = 512;
@@ -60,7 +64,9 @@ export class WriteWindow {
   /** Runs while writes wait. */
   #tick: Timer | undefined;
   #shedsUntilMs = 0;
+  readonly #writers = new Writers();
   #growth = 1;
+  readonly #narrow = new NarrowWindow(COMMIT_MS);
   #lastClient: string | undefined;
   #sharedUntilMs = 0;
 
@@ -71,16 +77,22 @@ export class WriteWindow {
 
   /** The cost of a request of that encoded size, in small writes. */
   weightOf(request: RaftRequest, bytes: number): number {
-    const ops = request.kind === "txn" ? Math.max(request.body.success.length, request.body.failure.length) : 0;
     const keys = request.kind === "txn" || request.kind === "delete-range" ? this.#options.scannedKeys(request.body) : 0;
-    return 1 + Math.floor(bytes / ONE_WRITE.bytes + ops / ONE_WRITE.ops + keys / ONE_WRITE.keys);
+    return weigh(request, bytes, keys);
+  }
+
+  /** Call it for each applied request of another member. */
+  onOtherRequest(request: RaftRequest, bytes: number): void {
+    const { kind, username } = request;
+    if (kind === "put" || kind === "txn" || kind === "delete-range") this.#writers.add(username, weigh(request, bytes, 0));
   }
 
   /** Undefined if the write must `wait`. */
   tryEnter(flow: Flow, weight: number, nowMs: number): WindowPlace | undefined {
     if (flow.client !== this.#lastClient) this.#sharedUntilMs = nowMs + SHARED_MS;
     this.#lastClient = flow.client;
-    this.#gate.capacity = WINDOW_WRITES * this.#growth * (nowMs < this.#sharedUntilMs ? 1 : 2);
+    this.#gate.capacity = this.#capacityAt(nowMs);
+    this.#writers.add(flow.client, weight);
     if (!this.#gate.tryEnter(flow, weight)) return undefined;
     this.#options.scheduler.charge(flow, weight * WRITE_MS);
     this.#current.weight += weight;
@@ -115,6 +127,7 @@ export class WriteWindow {
       halfTimeMs: (ticket.sinceMs + deadlineMs) / 2,
       isAlone: false,
     };
+    if (this.#tick === undefined) this.#narrow.beginPeriod();
     this.#tick ??= clock.timer(TICK_MS, this.#onTick);
     return place;
   }
@@ -122,9 +135,9 @@ export class WriteWindow {
   /** Call it once, when the write has been applied or has failed. */
   leave(place: WindowPlace, isApplied: boolean): void {
     const { weight, ticket, period } = place;
-    const { clock } = this.#options;
-    if (isApplied && place.isAlone && weight === 1) this.#fitTo(clock.monotonicMs() - place.enteredMs);
-    if (!isApplied && clock.monotonicMs() > place.halfTimeMs) this.#shedsUntilMs = clock.monotonicMs() + SHEDDING_MS;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (isApplied) this.#measure(nowMs - place.enteredMs, place.isAlone && weight === 1);
+    else if (nowMs > place.halfTimeMs) this.#shedsUntilMs = nowMs + SHEDDING_MS;
     if (ticket !== undefined) this.#gate.drop(ticket);
     else if (period === this.#current || period === this.#previous) {
       period.weight -= weight;
@@ -136,15 +149,28 @@ export class WriteWindow {
     this.#tick?.cancel();
   }
 
-  #fitTo(commitMs: number): void {
+  #capacityAt(nowMs: number): number {
+    const wide = WINDOW_WRITES * this.#growth;
+    if (this.#writers.includeQuiet(nowMs)) return Math.min(wide, this.#narrow.capacity);
+    return nowMs < this.#sharedUntilMs ? wide : 2 * wide;
+  }
+
+  #measure(tookMs: number, wasAlone: boolean): void {
+    this.#narrow.onApplied(tookMs, wasAlone);
     // One slow commit proves little.
-    this.#growth = Math.max(1, Math.min(GROWTH_MAX, commitMs / COMMIT_MS, 1.25 * this.#growth));
+    if (wasAlone) this.#growth = Math.max(1, Math.min(GROWTH_MAX, tookMs / COMMIT_MS, 1.25 * this.#growth));
   }
 
   readonly #onTick = (): void => {
+    if (this.#gate.waiting > 0) this.#narrow.fit(this.#gate.capacity);
     this.#gate.leave(this.#previous.weight);
     this.#previous = this.#current;
     this.#current = { weight: 0 };
     this.#tick = this.#gate.waiting > 0 ? this.#options.clock.timer(TICK_MS, this.#onTick) : undefined;
   };
+}
+
+function weigh(request: RaftRequest, bytes: number, scannedKeys: number): number {
+  const ops = request.kind === "txn" ? Math.max(request.body.success.length, request.body.failure.length) : 0;
+  return 1 + Math.floor(bytes / ONE_WRITE.bytes + ops / ONE_WRITE.ops + scannedKeys / ONE_WRITE.keys);
 }

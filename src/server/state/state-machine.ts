@@ -60,6 +60,8 @@ export interface OperationCounts {
 export interface ApplySinks extends AuthSinks {
   /** Removes and returns the request's waiter on this member. */
   takeWaiter(requestId: bigint): Waiter | undefined;
+  /** A request is applied for which no caller on this member waits. */
+  onUnawaited?(request: RaftRequest, bytes: number): void;
   /** Whether a caller on this member waits for that request. */
   isAwaited(requestId: bigint): boolean;
   /** All events of one revision. */
@@ -273,6 +275,7 @@ export class StateMachine {
     const started = this.#options.onApplied === undefined ? 0 : this.#options.nowMs();
     if (request.etcdMark !== 0) state.onEtcdMark(request.etcdMark);
     const waiter = this.#options.sinks.takeWaiter(request.id);
+    if (waiter === undefined) this.#options.sinks.onUnawaited?.(request, entry.data.length);
     let result: unknown;
     try {
       if (request.leaderTerm !== 0 && request.leaderTerm !== entry.term) throw rpcError("not-leader");

@@ -69,6 +69,7 @@ function sinksOf(member: Earlier, assembled: Assembled): ApplySinks {
   const subscriptions = (): Subscriptions => assembled().requests.core.access.subscriptions;
   return {
     takeWaiter: (id) => proposals.take(id),
+    onUnawaited: (request, bytes) => proposals.onUnawaited(request, bytes),
     isAwaited: (id) => proposals.has(id),
     onEvents: (revision: Revision, events: readonly MvccEvent[]) => {
       subscriptions().checkIfDue();

@@ -1,0 +1,48 @@
+/** Finds out whether a quiet client shares the log with one that writes much more. */
+
+const PERIOD_MS = 250;
+/** A writer is quiet if another has written this many times as much in a period. */
+const QUIET_FACTOR = 8;
+/** Kubernetes' controllers renew their leases every two seconds. */
+export const QUIET_MS = 5000;
+
+export class Writers {
+  /** The weight of each writer in this period, without the latest run of one writer's writes. */
+  readonly #weights = new Map<string, number>();
+  #runWriter = "";
+  #runWeight = 0;
+  #periodEndMs = Number.NEGATIVE_INFINITY;
+  #quietUntilMs = 0;
+
+  /** `writer` is a client of this member, or the user of a write that another member has proposed. */
+  add(writer: string, weight: number): void {
+    if (writer !== this.#runWriter) this.#endRun();
+    this.#runWriter = writer;
+    this.#runWeight += weight;
+  }
+
+  includeQuiet(nowMs: number): boolean {
+    if (nowMs >= this.#periodEndMs) this.#endPeriod(nowMs);
+    return nowMs < this.#quietUntilMs;
+  }
+
+  #endRun(): void {
+    if (this.#runWeight > 0) this.#weights.set(this.#runWriter, (this.#weights.get(this.#runWriter) ?? 0) + this.#runWeight);
+    this.#runWeight = 0;
+  }
+
+  #endPeriod(nowMs: number): void {
+    this.#endRun();
+    let least = Number.POSITIVE_INFINITY;
+    let most = 0;
+    for (const weight of this.#weights.values()) {
+      least = Math.min(least, weight);
+      most = Math.max(most, weight);
+    }
+    // A period ends only at a write to this member, so its writers may have stopped long ago.
+    const isRecent = nowMs < this.#periodEndMs + QUIET_MS;
+    if (isRecent && least * QUIET_FACTOR <= most) this.#quietUntilMs = nowMs + QUIET_MS;
+    this.#weights.clear();
+    this.#periodEndMs = nowMs + PERIOD_MS;
+  }
+}
