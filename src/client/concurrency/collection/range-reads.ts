@@ -8,12 +8,16 @@
  *   has a mark, is compared by itself.
  *
  * With a `limit`, the compared range ends at the last key that was read.
+ *
+ * An undecodable record in the range is an error, because its place is not free. If it has no
+ * entry, its place is the one that another version of the index gives it, as in `unique-keys.ts`.
  */
 import { utf8Bytes } from "../../../base/bytes/bytes.ts";
 import { InvalidUseError } from "../../errors.ts";
 import { counter } from "../../requests.ts";
 import { RANGE_KEYS_MAX } from "../stm-attempt.ts";
 import { compareKeys } from "./key-range.ts";
+import type { Index } from "./layout.ts";
 import type { RecordWrites } from "./record-writes.ts";
 import { Selection } from "./selection.ts";
 import type { Services } from "./services.ts";
@@ -37,6 +41,7 @@ export async function idsInRange<T>(services: Services<T>, writes: RecordWrites<
   if (range.isEmpty) return [];
   const [direction, order] = options.descending === true ? ([-1, "descending"] as const) : ([1, "ascending"] as const);
   const written = scope.writtenKeys(records).map((key) => key.slice(records.length));
+  const foreign = index === undefined ? [] : await undecodableInOtherVersions(services, writes, index, written);
   const others = index === undefined ? written : [...written, ...(await unlisted.ids(index, (entry) => range.has(entry)))];
 
   // Some keys give no record: they are stale or repeated, or this transaction has moved the record.
@@ -51,9 +56,10 @@ export async function idsInRange<T>(services: Services<T>, writes: RecordWrites<
       throw new InvalidUseError(`the selection has more than ${limit} records, which is too many for stm; narrow it, or pass a limit`);
     const listed = keys.map(({ key }) => ({ key, id: index === undefined ? key.slice(records.length) : index.split(key)[1] }));
     const last = more ? listed.at(-1)?.key : undefined;
-    const found = (await positioned(services, writes, selection, listed, others)).filter(
-      ({ key }) => last === undefined || direction * compareKeys(key, last) <= 0,
-    );
+    const isRead = ({ key }: { key: string }): boolean => range.has(key) && (last === undefined || direction * compareKeys(key, last) <= 0);
+    const blocking = foreign.find(isRead);
+    if (blocking !== undefined) throw blocking.error;
+    const found = (await positioned(services, writes, selection, listed, others)).filter(isRead);
     if (more && found.length < limit) continue;
 
     const [from, end] = last === undefined ? [start, range.end] : direction > 0 ? [start, `${last}\0`] : [last, range.end];
@@ -68,6 +74,41 @@ export async function idsInRange<T>(services: Services<T>, writes: RecordWrites<
       .slice(0, limit)
       .map(({ id }) => id);
   }
+}
+
+/** The entries that other versions give the undecodable records with a mark, as keys of `index`. */
+async function undecodableInOtherVersions<T>(
+  { stored }: Services<T>,
+  writes: RecordWrites<T>,
+  index: Index<T>,
+  written: readonly string[],
+): Promise<{ key: string; error: unknown }[]> {
+  const { client, layout } = stored;
+  const isVersion = (key: string, folder: string): boolean => key.startsWith(`${folder}${index.name}.`);
+  if (!(await writes.registered()).some((key) => key !== index.registration && isVersion(key, layout.registrations))) return [];
+  return writes.scope.attempt.peek(async (options) => {
+    const found: { key: string; error: unknown }[] = [];
+    for (const folder of [index.pending, index.skipped])
+      for await (const { kvs, revision } of client.pages(folder, { ...options, prefix: true })) {
+        // With "repeatable-reads", later reads are at a later revision.
+        writes.unlisted.requireNoNewMarks(index, options.revision || revision);
+        const ids = kvs.map(({ key }) => key.slice(folder.length)).filter((id) => !written.includes(id));
+        const [values, owned] = await Promise.all([
+          stored.values(ids, options),
+          client.getMany(
+            ids.map((id) => layout.owned + id),
+            options,
+          ),
+        ]);
+        for (const [at, id] of ids.entries()) {
+          const place = values[at] && stored.placeOf(index, id, values[at]);
+          if (place === undefined || isPlaced(place)) continue;
+          for (const key of layout.ownedKeys(owned[at]?.value).filter((one) => isVersion(one, layout.indexFolders)))
+            found.push({ key: index.folder + key.slice(key.indexOf("/", layout.indexFolders.length) + 1), error: place.error });
+        }
+      }
+    return found;
+  });
 }
 
 /** Reads the records, and returns those that are in the selection as the transaction sees them. */

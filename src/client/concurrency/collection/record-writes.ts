@@ -53,6 +53,12 @@ export class RecordWrites<T> {
     return this.scope.preload([...ids.map((id) => records + id), ...ids.map((id) => owned + id)]);
   }
 
+  /** The registrations of all programs' indexes. A change is a conflict. */
+  registered(): Promise<string[]> {
+    this.#registered ??= this.scope.keys(this.#stored.layout.registrations);
+    return this.#registered;
+  }
+
   /** Undefined if the record does not exist. */
   async value(id: string): Promise<Uint8Array | undefined> {
     return (await this.scope.read(this.#stored.layout.records + id)).stored;
@@ -86,8 +92,7 @@ export class RecordWrites<T> {
   /** Returns the record as a read would. */
   async put({ id, stored, record, entries, isUpdate }: Prepared<T>, options: WriteOptions | undefined): Promise<T> {
     const { layout } = this.#stored;
-    this.#registered ??= this.scope.keys(layout.registrations);
-    const [current, registered] = await Promise.all([this.#current(id), this.#registered]);
+    const [current, registered] = await Promise.all([this.#current(id), this.registered()]);
     if (options?.keepLease === true && current.stored === undefined) throw rpcError("key-not-found");
     if (!isUpdate && current.stored && returned.has(current.stored)) rejectWriteBack(layout.codec, [current.stored, stored]);
     const kept = current.stored === undefined ? [] : current.owned;

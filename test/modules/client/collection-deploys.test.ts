@@ -1,0 +1,36 @@
+/** Ranges and bulk calls beside a replica of another version of the program. */
+import { describe, expect, it } from "vitest";
+import { z } from "zod";
+import { Collection, stm } from "../../../src/client/concurrency/index.ts";
+import type { EtcdClient } from "../../../src/client/index.ts";
+import { started } from "./collection-setup.ts";
+
+const narrow = z.object({ id: z.number(), room: z.string(), state: z.enum(["booked"]) });
+const wide = narrow.extend({ state: z.enum(["booked", "held"]) });
+const open = <T extends z.infer<typeof wide>>(client: EtcdClient, schema: z.ZodType<T>, version = 1) =>
+  new Collection<T, number>(client, "bookings", {
+    schema,
+    id: ({ id }) => id,
+    indexes: { room: { key: ({ room, id }) => [room, id], version } },
+  });
+const booked = (id: number, room = "a") => ({ id, room, state: "booked" }) as const;
+const held = (id: number, room = "a") => ({ id, room, state: "held" }) as const;
+const roomA = { index: "room", parts: ["a"] } as const;
+
+describe("a range in a transaction", { timeout: 60_000 }, () => {
+  it("does not report the place of a record from a newer schema and index version as free", async () => {
+    const client = await started();
+    const [old, next] = [open(client, narrow), open(client, wide, 2)];
+    await old.put(booked(1));
+    await Promise.all([old.indexed(), next.indexed()]);
+    await next.put(held(2));
+    const read = async (selection: object) => (await stm(client, (tx) => old.in(tx).range({ ...roomA, ...selection }))).value;
+    // The record has a pending mark at first, and a skipped one after the backfill.
+    for (let pass = 0; pass < 2; pass++) {
+      await expect(read({})).rejects.toMatchObject({ reason: "undecodable" });
+      await expect(read({ descending: true, limit: 1 })).rejects.toMatchObject({ reason: "undecodable" });
+      expect([await read({ parts: ["b"] }), await read({ before: 2 })]).toEqual([[], [booked(1)]]);
+      await old.indexed();
+    }
+  });
+});
