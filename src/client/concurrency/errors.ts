@@ -133,8 +133,13 @@ export class DuplicateError extends ClientError {
 export class IndexNotReadyError extends ClientError {
   readonly index: string;
 
-  constructor({ collection, index }: { collection: string; index: string }, options?: { cause?: unknown }) {
-    const advice = "try again later, or await indexed() first";
+  constructor(
+    { collection, index, hasOldWriter }: { collection: string; index: string; hasOldWriter?: boolean },
+    options?: { cause?: unknown },
+  ) {
+    const advice = hasOldWriter
+      ? "a replica without the index keeps writing, so try again once all replicas declare it"
+      : "try again later, or await indexed() first";
     super(
       "index-not-ready",
       GrpcCode.FailedPrecondition,

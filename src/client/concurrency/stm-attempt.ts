@@ -104,7 +104,8 @@ export class Attempt<V, K> {
   readonly client: EtcdClient<V, K>;
   readonly isolation: Isolation;
   readonly signal: AbortSignal;
-  readonly isRetry: boolean;
+  /** The time since the first conflict of the call. Undefined in its first attempt. */
+  readonly retryingForMs: number | undefined;
   readonly #client: EtcdClient<Uint8Array, K | Uint8Array>;
   readonly #coding: Coding<V, K>;
   readonly #namespace: KeyString;
@@ -121,14 +122,18 @@ export class Attempt<V, K> {
   /** The errors after which the function runs again. */
   readonly #restarts = new Set<unknown>();
 
-  constructor(client: EtcdClient<V, K>, isolation: Isolation, signal: AbortSignal, isRetry: boolean) {
+  constructor(client: EtcdClient<V, K>, isolation: Isolation, signal: AbortSignal, retryingForMs: number | undefined) {
     this.client = client;
     this.#client = rawClientOf(client);
     this.#namespace = keyStringOf(client.coding.prefix);
     this.#coding = client.coding;
     this.isolation = isolation;
     this.signal = signal;
-    this.isRetry = isRetry;
+    this.retryingForMs = retryingForMs;
+  }
+
+  get isRetry(): boolean {
+    return this.retryingForMs !== undefined;
   }
 
   /** Whether the error only says that the pinned revision is of no use. */

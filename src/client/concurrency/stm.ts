@@ -136,9 +136,11 @@ export async function runUntilCommitted<V, K, T>(
   try {
     const fairness = new Fairness(client, deadline.signal);
     let footprint: Footprint | undefined;
+    let firstConflictMs: number | undefined;
     for (let attempts = 1; ; attempts += 1) {
       deadline.throwIfOver();
-      const attempt = new Attempt(client, isolation, deadline.signal, attempts > 1);
+      const retryingForMs = firstConflictMs === undefined ? undefined : client.clock.monotonicMs() - firstConflictMs;
+      const attempt = new Attempt(client, isolation, deadline.signal, retryingForMs);
       let committed: { revision: number } | undefined;
       let value: T | undefined;
       let release: (() => void) | undefined;
@@ -161,6 +163,7 @@ export async function runUntilCommitted<V, K, T>(
         return { value: value as T, revision: committed.revision, attempts };
       }
       if (attempts >= attemptsMax) throw new StmConflictError(attempts);
+      firstConflictMs ??= client.clock.monotonicMs();
       footprint = attempt.footprint;
       const isSettled = await fairness.onConflict(attempt.contested);
       if (!isSettled && attempts > CONFLICTS_BEFORE_BACKOFF) {

@@ -1,8 +1,10 @@
 /** Ranges and bulk calls beside a replica of another version of the program. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { z } from "zod";
+import { portableClock } from "../../../src/client/clock.ts";
 import { Collection, stm } from "../../../src/client/concurrency/index.ts";
-import type { EtcdClient } from "../../../src/client/index.ts";
+import { type EtcdClient, localClient } from "../../../src/client/index.ts";
+import { startEtcd } from "../../../src/index.ts";
 import { started } from "./collection-setup.ts";
 
 const narrow = z.object({ id: z.number(), room: z.string(), state: z.enum(["booked"]) });
@@ -13,6 +15,7 @@ const open = <T extends z.infer<typeof wide>>(client: EtcdClient, schema: z.ZodT
     id: ({ id }) => id,
     indexes: { room: { key: ({ room, id }) => [room, id], version } },
   });
+const withoutIndex = (client: EtcdClient) => new Collection(client, "bookings", { schema: wide, id: ({ id }) => id });
 const booked = (id: number, room = "a") => ({ id, room, state: "booked" }) as const;
 const held = (id: number, room = "a") => ({ id, room, state: "held" }) as const;
 const roomA = { index: "room", parts: ["a"] } as const;
@@ -32,5 +35,28 @@ describe("a range in a transaction", { timeout: 60_000 }, () => {
       expect([await read({ parts: ["b"] }), await read({ before: 2 })]).toEqual([[], [booked(1)]]);
       await old.indexed();
     }
+  });
+
+  it("stops retrying beside a busy replica without the index, and says why", async () => {
+    const server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [] });
+    onTestFinished(() => server.close());
+    await server.ready;
+    let runs = 0;
+    const clock = { ...portableClock, monotonicMs: () => portableClock.monotonicMs() + runs * 2000 };
+    const client = localClient({ members: [{ name: "a", services: () => server.services }], clock });
+    onTestFinished(() => client.close());
+    const [old, next] = [withoutIndex(server.client), open(client, wide)];
+    await next.indexed();
+    const starving = stm(
+      client,
+      async (tx) => {
+        await next.in(tx).range(roomA);
+        await next.in(tx).put(booked(0));
+        await old.put(booked(++runs, "b"));
+      },
+      { attemptsMax: 30 },
+    );
+    await expect(starving).rejects.toMatchObject({ reason: "index-not-ready", message: expect.stringContaining("without the index") });
+    expect([runs > 7, await next.get(0)]).toEqual([true, undefined]);
   });
 });

@@ -13,12 +13,11 @@ import type { AnyTransaction } from "../stm-scope.ts";
 import { Batches } from "./batches.ts";
 import { endOf, type Index } from "./layout.ts";
 import { RecordWrites } from "./record-writes.ts";
-import { cannotWrite, DUPLICATES_MAX, despiteCompaction, isPlaced, type Stored } from "./stored.ts";
+import { cannotWrite, DUPLICATES_MAX, despiteCompaction, isPlaced, type Stored, WAIT_MS } from "./stored.ts";
 import type { BackfillProgress } from "./types.ts";
 import { duplicateIn } from "./unique-keys.ts";
 import type { Verifier } from "./verifier.ts";
 
-const WAIT_MS = 15_000;
 /**
  * Beside a busy old replica, a run need not end. A waiting call therefore also checks its progress.
  */

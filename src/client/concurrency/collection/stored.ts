@@ -16,6 +16,8 @@ import type { UndecodableRecord } from "./types.ts";
 export const PENDING_MAX = 128;
 /** So many records with one key are reported. */
 export const DUPLICATES_MAX = 100;
+/** A call waits so long for an incomplete index. */
+export const WAIT_MS = 15_000;
 const SCAN_PAGE = 1000;
 const RESTARTS_MAX = 3;
 

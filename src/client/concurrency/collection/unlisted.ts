@@ -1,7 +1,9 @@
 /** Finds the records that may belong in an index but have no entry there, in one `stm` attempt. */
+import { IndexNotReadyError } from "../errors.ts";
 import type { StmScope } from "../stm-scope.ts";
 import { endOf, type Index } from "./layout.ts";
 import type { Services } from "./services.ts";
+import { WAIT_MS } from "./stored.ts";
 
 /** Each pending record takes one of the transaction's 128 comparisons. */
 const READ_PENDING_MAX = 16;
@@ -28,6 +30,9 @@ export class Unlisted<T> {
     const { attempt } = this.#scope;
     const registration = await this.#scope.read(index.registration);
     const { ids, revision } = await attempt.peek((options) => stored.waiting(index, READ_PENDING_MAX, options));
+    // Any new mark is a conflict, so a busy replica without the index can win every time.
+    if (ids?.length !== 0 && (attempt.retryingForMs ?? 0) > WAIT_MS)
+      throw new IndexNotReadyError({ collection: stored.layout.name, index: index.name, hasOldWriter: true });
     if (registration.stored === undefined || ids === undefined)
       return (await this.ofIncomplete(index, isWanted, READ_PENDING_MAX)).map((entry) => index.split(entry)[1]);
     if (ids.length > 0) backfill.start(index);
