@@ -60,3 +60,22 @@ describe("a range in a transaction", { timeout: 60_000 }, () => {
     expect([runs > 7, await next.get(0)]).toEqual([true, undefined]);
   });
 });
+
+it("deleteAll keeps a record that a newer schema has moved out of the selection meanwhile", { timeout: 60_000 }, async () => {
+  const client = await started();
+  const [old, next] = [open(client, narrow), open(client, wide)];
+  await old.putAll(Array.from({ length: 300 }, (_, id) => booked(id)));
+  await old.indexed();
+  const firstBatch = client.watch(old.prefix, { prefix: true });
+  await firstBatch.ready;
+  const deleting = old.deleteAll(roomA);
+  await firstBatch.next();
+  firstBatch.close();
+  await stm(client, async (tx) => {
+    await next.in(tx).put(held(297));
+    await next.in(tx).put(held(298, "b"));
+    await withoutIndex(client).in(tx).put(held(299, "b"));
+  });
+  expect(await deleting).toMatchObject({ count: 298, skipped: 1, undecodable: [{ id: 299 }] });
+  expect((await next.page()).records).toEqual([held(298, "b"), held(299, "b")]);
+});

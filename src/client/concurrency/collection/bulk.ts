@@ -36,7 +36,8 @@ export async function writeSelection<T>(
     const outcomes: Outcome[] = [];
     for (const one of found) {
       const stored = await writes.value(one.id);
-      outcomes.push(stored !== undefined && (await selection.stillHas(one, stored, writes.scope)) && (await write(writes, one.id, stored)));
+      const isSelected = stored !== undefined && (await selection.stillHas(one, stored, writes.scope));
+      outcomes.push(stored !== undefined && isSelected === true ? await write(writes, one.id, stored) : isSelected);
     }
     return outcomes;
   };

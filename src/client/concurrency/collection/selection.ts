@@ -111,15 +111,21 @@ export class Selection<T> {
   }
 
   /**
-   * Whether a record that was found is still in the range. An undecodable one keeps its place.
+   * Whether a record that was found is still in the range. For an undecodable one, its entries
+   * decide. It is returned if it has none.
    * @throws IndexMismatchError
    */
-  async stillHas({ id, key }: Found<T>, value: Uint8Array, { attempt }: StmScope): Promise<boolean> {
+  async stillHas({ id, key }: Found<T>, value: Uint8Array, scope: StmScope): Promise<boolean | UndecodableRecord> {
     const { index } = this;
     if (index === undefined) return true;
-    const [place, entry] = [this.#services.stored.placeOf(index, id, value), utf8Text(key)];
-    if (!isPlaced(place) || place.includes(entry)) return true;
-    await attempt.peek((options) => this.#services.verifier.staleAmong(index, [entry], options));
+    const { stored, verifier } = this.#services;
+    const [place, entry] = [stored.placeOf(index, id, value), utf8Text(key)];
+    if (!isPlaced(place)) {
+      const owned = stored.layout.ownedKeys((await scope.read(stored.layout.owned + id)).stored);
+      return owned.some((one) => one.startsWith(index.entries)) ? owned.some((one) => this.range.has(one)) : place;
+    }
+    if (place.includes(entry)) return true;
+    await scope.attempt.peek((options) => verifier.staleAmong(index, [entry], options));
     return place.some((one) => this.range.has(one));
   }
 
