@@ -412,7 +412,7 @@ export class LeaseClient<K> {
     return { ttlSeconds: response.ttl, grantedTtlSeconds: response.grantedTtl, keys: own.map((key) => this.#coding.keyOf(key)) };
   }
 
-  /** Returns the IDs of all leases, as seen by one member. */
+  /** Returns the IDs of the leases whose keys the user may read, as seen by one member. */
   async list(options?: CallOptions): Promise<readonly bigint[]> {
     CALL_OPTIONS.check("list", options);
     const { leases } = await this.#caller.unary(api.LeaseService.leaseLeases, {}, options, "read");
