@@ -92,21 +92,22 @@ app.get("/teams/:team/flags", async ({ params, query }, response) => {
   response.json(await list(flags, query, { index: "team", parts: [params.team] }));
 });
 
+// Each change has a `type` ("enter", "change" or "leave") and the flag as its `record`.
 // A browser passes a list's `revision` as `after`. It reconnects to any replica with Last-Event-ID.
 const watches = new Set();
 app.get("/events", async (request, response) => {
   const after = request.get("last-event-id") ?? request.query.after;
   check(/^\d{1,15}$/.test(after), "after must be a revision");
   if (response.closed || stop.signal.aborted) return response.destroy();
-  const watch = db.watch(flags.prefix, { prefix: true, only: "puts", fromRevision: Number(after) + 1 });
+  const watch = flags.watch({ fromRevision: Number(after) + 1 });
   watches.add(watch);
   response.on("close", () => watch.close());
   response.writeHead(200, { "content-type": "text/event-stream", "cache-control": "no-store", connection: "close" }).flushHeaders();
   try {
-    for await (const { events, revision } of watch) {
+    for await (const { changes, revision } of watch) {
       // A browser that has stopped reading is disconnected, and resumes later.
       if (response.writableLength > 2 ** 20) response.destroy();
-      else response.write(`id: ${revision}\ndata: ${JSON.stringify(events.map(({ kv }) => kv.value))}\n\n`);
+      else response.write(`id: ${revision}\ndata: ${JSON.stringify(changes)}\n\n`);
     }
   } catch (error) {
     // The browser must read the list again, and open a new stream.

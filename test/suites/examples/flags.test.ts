@@ -7,6 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { Collection, type RecordChange } from "../../../src/client/concurrency/index.ts";
+import { attach, json } from "../../../src/index.ts";
 import { prepareBuild, ROOT } from "../../support/built.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { eventually } from "../../support/waiting.ts";
@@ -78,7 +80,7 @@ async function listen(replica: number, after: number, lastEventId?: string) {
   return {
     ended: read(),
     lastId: () => events().at(-1)?.[1],
-    names: () => events().flatMap(([, , data = ""]) => (JSON.parse(data) as Flag[]).map(({ name }) => name)),
+    changes: () => events().flatMap(([, , data = ""]) => (JSON.parse(data) as RecordChange<Flag>[]).map(({ type, id }) => `${type} ${id}`)),
   };
 }
 
@@ -146,12 +148,14 @@ it("ends a stream on SIGTERM, and resumes it on another replica without a gap", 
   await save("before", "live");
   const first = await listen(0, revision);
   await save("during", "live");
-  await eventually("the stream has both changes", () => first.names().length === 2, WAIT_MS);
+  await eventually("the stream has both changes", () => first.changes().length === 2, WAIT_MS);
   await Promise.all([stop(0), first.ended]);
   await save("missed", "live");
   const second = await listen(1, revision, first.lastId());
-  await save("after", "live");
-  await eventually("the stream has the last change", () => second.names().includes("after"), WAIT_MS);
-  expect([...first.names(), ...second.names()]).toEqual(["before", "during", "missed", "after"]);
+  const dataDir = join(root, "1");
+  await using script = await attach({ dataDir });
+  await new Collection(script, "flags", { codec: json<Flag>(), id: ({ name }) => name }).delete("before");
+  await eventually("the stream has the last change", () => second.changes().length === 2, WAIT_MS);
+  expect([...first.changes(), ...second.changes()]).toEqual(["enter before", "enter during", "enter missed", "leave before"]);
   await Promise.all([stop(1), second.ended]);
 });
