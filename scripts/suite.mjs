@@ -103,6 +103,11 @@ const { args, options, isolated, nodeOptions } = chooseProgram("suite", {
     args: typescript("test/suites/backup/kubernetes-run.ts"),
     isolated: true,
   },
+  tenants: {
+    about: "follows docs/guides/many-control-planes.md with three kube-apiservers; needs root",
+    args: typescript("test/suites/tenants/main.ts"),
+    isolated: true,
+  },
   helm: {
     about: "installs, upgrades, scales and destroys the Helm chart's cluster under load; needs root",
     args: typescript("test/suites/helm/main.ts"),

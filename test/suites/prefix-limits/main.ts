@@ -11,6 +11,7 @@ import { parseArgs } from "node:util";
 import { createClient } from "../../../src/client/index.ts";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { KubeApiServer } from "../../support/kube-apiserver.ts";
+import { Loop } from "../../support/loop.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";
 import { holdfastKind } from "../../support/server-process.ts";
 import { eventually, sleep } from "../../support/waiting.ts";
@@ -22,7 +23,6 @@ const durationMs = 1000 * Number(values.seconds);
 assert(durationMs > 0, "--seconds must be a positive number");
 
 const PATIENCE_MS = 300_000;
-const PAUSE_MS = 200;
 const QUOTA_BYTES = 24e6;
 const LIMIT_BYTES = 2e6;
 const OBJECT_BYTES = 80_000;
@@ -38,35 +38,6 @@ type Culprit = (typeof CULPRITS)[number];
 const pathOf = (plural: Culprit): string => `/apis/${GROUP}/v1/namespaces/default/${plural}`;
 const prefixOf = (plural: Culprit): string => `/registry/${GROUP}/${plural}/`;
 const payload = (): object => ({ data: randomBytes(OBJECT_BYTES / 2).toString("hex") });
-
-/** Repeats a write until it is stopped. */
-class Loop implements AsyncDisposable {
-  successes = 0;
-  readonly failures: string[] = [];
-  readonly #running: Promise<void>;
-  #isStopped = false;
-
-  constructor(write: (round: number) => Promise<unknown>) {
-    this.#running = this.#run(write);
-  }
-
-  async #run(write: (round: number) => Promise<unknown>): Promise<void> {
-    for (let round = 0; !this.#isStopped; round += 1) {
-      try {
-        await write(round);
-        this.successes += 1;
-      } catch (error) {
-        this.failures.push((error as Error).message);
-      }
-      await sleep(PAUSE_MS);
-    }
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    this.#isStopped = true;
-    return this.#running;
-  }
-}
 
 function create(kube: KubeApiServer, plural: Culprit, name: string): Promise<string> {
   const metadata = { name, finalizers: [`${GROUP}/cleanup`] };
