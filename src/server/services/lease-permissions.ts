@@ -18,29 +18,41 @@ import { awaitCurrentState, type CurrentStateCore } from "./current-state.ts";
 type PermissionsCore = CurrentStateCore & Pick<ServiceCore, "scheduler" | "state">;
 
 /** The lease would delete the keys that already name its ID, so the caller must be able to. */
-export async function requireGrantable(
-  core: PermissionsCore,
-  caller: Identity | undefined,
-  id: LeaseId,
-  context: CallContext,
-): Promise<void> {
-  const permissions = core.access.leasePermissions(caller);
-  if (permissions.unlimited) return;
-  const isForbidden = (key: KeyString): boolean => !permissions.mayWriteKey(key);
-  if (await inSlices(someKey(core.state.lessor.orphanedKeys(id), isForbidden), core.scheduler.slicer(context))) deny(permissions);
+export function requireGrantable(core: PermissionsCore, id: LeaseId, context: CallContext): Promise<void> {
+  return requireAllowed(core, context, async (permissions) => {
+    const isForbidden = (key: KeyString): boolean => !permissions.mayWriteKey(key);
+    return !(await inSlices(someKey(core.state.lessor.orphanedKeys(id), isForbidden), core.scheduler.slicer(context)));
+  });
 }
 
 /**
  * The TTL of a lease with keys needs a permission for one of them. An ID that holds its deadline is
  * exempt: it already shows the TTL, and clients look up such shared leases while their keys change.
  */
-export async function requireTimeToLive(core: PermissionsCore, permissions: Permissions, id: LeaseId, context: CallContext): Promise<void> {
+export async function requireTimeToLive(core: PermissionsCore, id: LeaseId, context: CallContext): Promise<void> {
   if (deadlineOf(id) !== undefined) return;
-  const isOwn = (key: KeyString): boolean => permissions.mayReadKey(key) || permissions.mayWriteKey(key);
-  const hasOwnKey = (): Promise<boolean> => inSlices(someKey(core.state.lessor.attachedKeys(id), isOwn), core.scheduler.slicer(context));
-  if (await hasOwnKey()) return;
+  await requireAllowed(core, context, async (permissions, isCurrent) => {
+    const { lessor } = core.state;
+    const isOwn = (key: KeyString): boolean => permissions.mayReadKey(key) || permissions.mayWriteKey(key);
+    const hasOwnKey = await inSlices(someKey(lessor.attachedKeys(id), isOwn), core.scheduler.slicer(context));
+    return hasOwnKey || (isCurrent && lessor.keyCountOf(id) === 0);
+  });
+}
+
+/** This member may lag, so it rejects a call only by the cluster's current roles and keys. */
+async function requireAllowed(
+  core: PermissionsCore,
+  context: CallContext,
+  isAllowed: (permissions: Permissions, isCurrent: boolean) => Promise<boolean>,
+): Promise<void> {
+  const { access } = core;
+  const local = access.leasePermissions(await access.requireUser(context));
+  if (local.unlimited || (await isAllowed(local, false))) return;
   await awaitCurrentState(core, context);
-  if (!(await hasOwnKey()) && core.state.lessor.keyCountOf(id) > 0) deny(permissions);
+  const current = access.leasePermissions(await access.requireUser(context));
+  if (current.unlimited || (await isAllowed(current, true))) return;
+  current.requireCurrentUser();
+  throw rpcError("permission-denied");
 }
 
 /**
@@ -75,11 +87,6 @@ function* readableLeases(permissions: Permissions, ids: Iterable<LeaseId>, lesso
     yield;
   }
   return readable;
-}
-
-function deny(permissions: Permissions): never {
-  permissions.requireCurrentUser();
-  throw rpcError("permission-denied");
 }
 
 function* someKey(keys: Iterable<KeyString>, test: (key: KeyString) => boolean): Steps<boolean> {

@@ -23,6 +23,8 @@ function laggingMember() {
     access,
     state: { lessor, store: { revision: 1 } },
     caughtUp: async () => keys.push("key"),
+    deadline: () => ({ done: () => undefined }),
+    linearizable: () => undefined,
     scheduler: { slicer: () => SLICER },
     memberId: 1n,
     leader: 1n,
@@ -79,4 +81,23 @@ it("a user grants a missing lease only if it may delete the keys that name it", 
   const { leaseGrant } = createLeaseService(core, seededRandom(1));
   await expect(leaseGrant({ id: 1n, ttl: 60 }, {})).resolves.toMatchObject({ id: 1n });
   await expect(leaseGrant({ id: 2n, ttl: 60 }, {})).rejects.toMatchObject({ reason: "permission-denied" });
+});
+
+it.for(["leaseTimeToLive", "leaseGrant"] as const)("%s uses a permission that this member has not applied yet", async (method) => {
+  const key = "key" as KeyString;
+  const keys = { attachedKeys: () => [key], orphanedKeys: () => [key] };
+  const { core: lagging, access } = laggingMember();
+  const core = {
+    ...lagging,
+    access: Object.assign(access, { requireUser: async () => ({}) }),
+    state: { ...lagging.state, lessor: { ...keys, keyCountOf: () => 1, grantedTtl: () => undefined } },
+    linearizable: () => {
+      access.revision += 1;
+      access.leasePermissions = () => Permissions.of([], [pointInterval(key)]);
+    },
+    space: { admit: () => undefined },
+    propose: async () => ({ response: { id: 7n, ttl: 60 } }),
+    leases: { awaitCurrent: () => undefined, revokeIfOverdue: () => undefined },
+  } as unknown as ServiceCore;
+  await expect(createLeaseService(core, seededRandom(1))[method]({ id: 7n, ttl: 60, keys: false }, {})).resolves.toMatchObject({ id: 7n });
 });

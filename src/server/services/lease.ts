@@ -55,7 +55,7 @@ export function createLeaseService(core: LeaseCore, random: Random): LeaseServic
     const space = core.space.admit(GRANT_COST_BYTES, context);
     if (space !== undefined) await space;
     const caller = await core.access.requireUser(context);
-    if (caller !== undefined && request.id !== 0n) await requireGrantable(core, caller, request.id as LeaseId, context);
+    if (caller !== undefined && request.id !== 0n) await requireGrantable(core, request.id as LeaseId, context);
     const ttl = Math.max(request.ttl, ttlMin);
     const { response, revision } = await withLeaseTerms(core, random, { id: request.id, ttl }, (id, deadlineMs) => {
       const grant = raftRequest("lease-grant", api.LeaseGrantRequest.create({ id, ttl }), { deadlineMs });
@@ -108,12 +108,13 @@ export function createLeaseService(core: LeaseCore, random: Random): LeaseServic
 
   async function leaseTimeToLive(request: api.LeaseTimeToLiveRequest, context: CallContext): Promise<api.LeaseTimeToLiveResponse> {
     core.admit(context);
+    const id = request.id as LeaseId;
+    // First, because it may wait for a newer auth revision.
+    if (!request.keys && core.access.enabled) await requireTimeToLive(core, id, context);
     const caller = await core.access.requireUser(context);
     const { revision } = core.access;
     const permissions = core.access.leasePermissions(caller);
-    const id = request.id as LeaseId;
     if (request.keys) await inSlices(checkLeaseRead(permissions, id, core.state.lessor), core.scheduler.slicer(context));
-    else if (!permissions.unlimited) await requireTimeToLive(core, permissions, id, context);
     const response = await onLeader(core, LEASE_TIME_TO_LIVE, request, context);
     if (core.access.enabled && core.access.revision !== revision) throw rpcError("auth-old-revision");
     // The leader may know of more keys than this member did (test/failure-catalogue.md:
