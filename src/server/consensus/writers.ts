@@ -5,6 +5,8 @@ const PERIOD_MS = 250;
 const QUIET_FACTOR = 8;
 /** Kubernetes' controllers renew their leases every two seconds. */
 export const QUIET_MS = 5000;
+/** A period never ends on a member without writes of its own, so its writers need a bound. */
+export const WRITERS_MAX = 16_384;
 
 export class Writers {
   /** The weight of each writer in this period, without the latest run of one writer's writes. */
@@ -27,6 +29,7 @@ export class Writers {
   }
 
   #endRun(): void {
+    if (this.#weights.size >= WRITERS_MAX) this.#weights.clear();
     if (this.#runWeight > 0) this.#weights.set(this.#runWriter, (this.#weights.get(this.#runWriter) ?? 0) + this.#runWeight);
     this.#runWeight = 0;
   }
