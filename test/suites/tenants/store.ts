@@ -58,7 +58,8 @@ export class Store implements AsyncDisposable {
 
   async start(): Promise<void> {
     await this.run("holdfastutl secret generate cluster.secret");
-    this.#flags = (await this.run(guide("Preparing the cluster", 1))).split(" ");
+    const flags = (await this.run(guide("Preparing the cluster", 1))).split(" ");
+    this.#flags = ["--cluster-secret-file", join(this.#cluster.directory, "cluster.secret"), ...flags];
     await this.#launch(this.#cluster.list);
     await this.run(guide("Preparing the cluster", 2));
   }
