@@ -11,22 +11,16 @@ const TARGET_MS_MIN = 4;
 const TARGET_COMMITS = 4;
 /** A burst may end before its first fit, so the window has at least this many for each ms of a commit. */
 const WRITES_PER_COMMIT_MS = 25;
-/**
- * Under a lasting load, no write shows that the disk has become slow. So the window also has this
- * many writes for each millisecond in it. Members apply more than that, so it cannot feed itself.
- */
+/** Members apply more than this, even with too little CPU time. */
 const WRITES_PER_MS_MIN = 3;
 
 export class NarrowWindow {
   #fitted = 0;
   /** An estimate of the commit time without queueing, which errs low. */
-  #commitMs: number;
+  #commitMs = Number.POSITIVE_INFINITY;
+  #fastestMs = Number.POSITIVE_INFINITY;
   #totalMs = 0;
   #writes = 0;
-
-  constructor(commitMs: number) {
-    this.#commitMs = commitMs;
-  }
 
   /** In small writes. */
   get capacity(): number {
@@ -37,6 +31,7 @@ export class NarrowWindow {
   onApplied(tookMs: number, wasAlone: boolean): void {
     this.#totalMs += tookMs;
     this.#writes += 1;
+    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
     // One slow commit proves little.
     this.#commitMs = Math.min(tookMs, wasAlone ? 1.25 * Math.max(1, this.#commitMs) : this.#commitMs);
   }
@@ -44,13 +39,17 @@ export class NarrowWindow {
   beginPeriod(): void {
     this.#totalMs = 0;
     this.#writes = 0;
+    this.#fastestMs = Number.POSITIVE_INFINITY;
   }
 
   /** Ends a period in which a window of that capacity was full. */
   fit(capacity: number): void {
-    const meanMs = this.#totalMs / this.#writes;
-    const targetMs = Math.max(TARGET_MS_MIN, TARGET_COMMITS * this.#commitMs);
-    if (meanMs > 0) this.#fitted = Math.max((capacity * targetMs) / meanMs, WRITES_PER_MS_MIN * meanMs);
+    if (this.#totalMs > 0) {
+      // Under a lasting load no write is alone. Time that the window cannot explain shows a slow disk.
+      this.#commitMs = Math.max(this.#commitMs, this.#fastestMs - capacity / WRITES_PER_MS_MIN);
+      const targetMs = Math.max(TARGET_MS_MIN, TARGET_COMMITS * this.#commitMs);
+      this.#fitted = (capacity * targetMs) / (this.#totalMs / this.#writes);
+    }
     this.beginPeriod();
   }
 }

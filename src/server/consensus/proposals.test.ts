@@ -327,8 +327,13 @@ test("the window stays wide for a client that is alone, also if it uses several 
 });
 
 test("the window does not narrow on a slow disk, and follows a disk that becomes slow", async () => {
-  expect(await lastBatch({ other: quietWrite, commitMs: [10, 10], writesPerMs: 30 })).toBeGreaterThanOrEqual(WINDOW_WRITES);
-  expect(await lastBatch({ other: quietWrite, commitMs: [1, 60], writesPerMs: 30 })).toBeGreaterThan(3 * NARROW_WRITES_MIN);
+  for (const commitMs of [
+    [10, 10],
+    [50, 50],
+    [1, 50],
+  ] as const) {
+    expect(await lastBatch({ other: quietWrite, commitMs, writesPerMs: 30 })).toBeGreaterThanOrEqual(WINDOW_WRITES);
+  }
 });
 
 test("the window widens when the quiet client has stopped", async () => {

@@ -66,7 +66,7 @@ export class WriteWindow {
   #shedsUntilMs = 0;
   readonly #writers = new Writers();
   #growth = 1;
-  readonly #narrow = new NarrowWindow(COMMIT_MS);
+  readonly #narrow = new NarrowWindow();
   #lastClient: string | undefined;
   #sharedUntilMs = 0;
 
