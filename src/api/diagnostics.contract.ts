@@ -23,7 +23,7 @@ export interface ClusterReport {
   readonly conflictingRoles?: readonly string[] | undefined;
   /** Only for a nearly full store or a NOSPACE alarm, once it is measured. Only root sees it. */
   readonly usage?: StoreUsage | undefined;
-  /** The limited prefixes. Only root sees them. */
+  /** The limited prefixes that the caller may read. */
   readonly limits?: readonly PrefixSpace[] | undefined;
   /** The caller is not root, so key prefixes, client addresses and error details are left out. */
   readonly isRestricted?: boolean | undefined;
@@ -48,6 +48,16 @@ export interface PrefixSpace {
   readonly historyBytes: number;
   readonly limitBytes?: number | undefined;
   readonly limitKeys?: number | undefined;
+  /** The limited prefix in base64. */
+  readonly key?: string | undefined;
+  /** Set while the limit has no space for a write that a member has recently rejected. */
+  readonly rejected?: RejectedWrite | undefined;
+}
+
+/** What the write would have added to a limited prefix. */
+export interface RejectedWrite {
+  readonly bytes: number;
+  readonly keys: number;
 }
 
 export interface MemberReport {
@@ -273,6 +283,11 @@ export interface Traffic {
   /** Disjoint: a prefix does not include the requests of a longer prefix that is listed. */
   readonly prefixes: readonly PrefixRate[];
   readonly clients: readonly ClientRate[];
+  /**
+   * One member's recent rejections, by their limited prefix in base64. They are here because every
+   * release hides `traffic` from users other than root.
+   */
+  readonly rejected?: readonly (RejectedWrite & { readonly prefix: string })[] | undefined;
 }
 
 export interface PrefixRate {

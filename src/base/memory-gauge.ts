@@ -17,6 +17,8 @@ export interface MemoryReading {
   readonly usedBytes: number;
   /** The most that can be in use while the process still has headroom to work and to restart. */
   readonly limitBytes: number;
+  /** The part of `usedBytes` that is only set aside, for memory that is not counted. */
+  readonly reservedBytes?: number;
   /** Which of the two limits is closer. */
   readonly kind: "heap" | "process";
   /** Rises whenever a reading can show memory that has been freed. */

@@ -51,9 +51,10 @@ export class SystemMemoryGauge implements MemoryGauge {
     this.#heapLimit ??= Math.floor(heapBytes() * HEAP_SHARE);
     const { heap, total } = this.isShared ? this.#count(own.stored) : this.#measure(own);
     const collections = this.#collections;
-    return heap / this.#heapLimit >= total / this.#processLimit
+    const reservedBytes = this.isShared ? Math.floor(this.#processLimit * UNCOUNTED.share) : 0;
+    return heap / this.#heapLimit >= (total + reservedBytes) / this.#processLimit
       ? { kind: "heap", usedBytes: heap, limitBytes: this.#heapLimit, collections }
-      : { kind: "process", usedBytes: total, limitBytes: this.#processLimit, collections };
+      : { kind: "process", usedBytes: total + reservedBytes, limitBytes: this.#processLimit, reservedBytes, collections };
   }
 
   async collect(): Promise<void> {
@@ -65,7 +66,7 @@ export class SystemMemoryGauge implements MemoryGauge {
     const heap = UNCOUNTED.heapBytes + stored.heapBytes;
     this.#otherBytes ??= Math.max(0, this.#heapBytes - heap);
     const clientBytes = Math.min(this.#otherBytes, CLIENT_FACTOR_MAX * stored.heapBytes);
-    return { heap: heap + clientBytes, total: heap + stored.bufferBytes + Math.floor(this.#processLimit * UNCOUNTED.share) };
+    return { heap: heap + clientBytes, total: heap + stored.bufferBytes };
   }
 
   #measure({ stored, cacheBytes, inFlightBytes }: OwnMemory): { heap: number; total: number } {

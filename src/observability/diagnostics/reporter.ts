@@ -8,6 +8,7 @@ import * as api from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
 import { CLUSTER_VERSION } from "../../api/versions.ts";
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { CallDeadline } from "../../server/calls/call-deadline.ts";
@@ -17,7 +18,7 @@ import type { ServiceCore } from "../../server/services/core.ts";
 import { alarmName, statusHere } from "../../server/services/maintenance.ts";
 import { END_OF_ETCD_RULES } from "../../server/state/format-level.ts";
 import { HIGH_SHARE, isOldRelease, memberStatusOf, OLD_RELEASE_ADVICE, restricted } from "../doctor/index.ts";
-import { limitedSpaceOf, StoreUsageFinder } from "./store-usage.ts";
+import { limitedSpaces, StoreUsageFinder } from "./store-usage.ts";
 import type { VitalsParts } from "./vitals.ts";
 
 interface ReporterParts extends VitalsParts, Parts<"shutdown"> {
@@ -61,16 +62,21 @@ export class Reporter {
       logger.error({ member: name, release, advice: OLD_RELEASE_ADVICE }, "a member's release is too old for this cluster");
   }
 
-  /** Like Status, it is open to every user. Only root sees key prefixes, clients and roles. */
+  /** Like Status, it is open to every user. Only root sees others' prefixes, clients and roles. */
   async report(context: CallContext): Promise<ClusterReport> {
     const { core } = this.#member.requests;
     core.admit(context, { learnerMay: true, healingMay: true });
     const caller = await core.access.requireUser(context);
     const isRoot = caller === undefined || core.state.auth.adminError(caller.username) === undefined;
+    const permissions = core.access.userPermissions(caller);
     this.#running ??= this.#collect().finally(() => {
       this.#running = undefined;
     });
-    const report = await this.#running;
+    const collected = await this.#running;
+    const limits = core.space.limits.all.filter(
+      ({ meter: { prefix } }) => permissions.readDenial(prefix, endOfPrefix(prefix)) === undefined,
+    );
+    const report = { ...collected, limits: limitedSpaces(limits, collected.members) };
     return isRoot ? { ...report, conflictingRoles: core.state.auth.rolesWithConflicts() } : restricted(report);
   }
 
@@ -81,10 +87,9 @@ export class Reporter {
     const described = Promise.all(member.state.membership.list().map((record) => this.#describe(record, deadline)));
     const measured = Promise.all([described, this.#storeUsage(deadline)]).finally(() => deadline.done());
     const [[members, usage], separatePeers] = await Promise.all([measured, this.#separatePeers()]);
-    const limits = member.requests.core.space.limits.all.map(limitedSpaceOf);
     const alarms = member.state.alarms.list().map(({ memberId, alarm }) => ({ member: String(memberId), alarm: alarmName(alarm) }));
     const migration = member.state.etcdRules ? { version: CLUSTER_VERSION, formatLevel: END_OF_ETCD_RULES } : undefined;
-    return { clusterId: String(member.clusterId), now: clock.wallMs(), members, alarms, migration, separatePeers, usage, limits };
+    return { clusterId: String(member.clusterId), now: clock.wallMs(), members, alarms, migration, separatePeers, usage };
   }
 
   /** It walks the whole index, so only for a store that needs attention. */

@@ -1,8 +1,8 @@
 /** Finds the prefix that fills a nearly full store, for the health checks. */
 
-import type { PrefixSpace, StoreUsage } from "../../api/diagnostics.contract.ts";
+import type { MemberReport, PrefixSpace, StoreUsage } from "../../api/diagnostics.contract.ts";
 import { addAbortListener } from "../../base/async/abort-listeners.ts";
-import { bytesOfKey, type KeyString, utf8Text } from "../../base/bytes/bytes.ts";
+import { base64Text, bytesOfKey, type KeyString, utf8Text } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import type { Logger } from "../../base/logger.ts";
 import { CallDeadline } from "../../server/calls/call-deadline.ts";
@@ -10,7 +10,7 @@ import type { ServiceCore } from "../../server/services/core.ts";
 import type { Limit } from "../../server/space/limit.ts";
 import type { State } from "../../server/state/state.ts";
 
-type Usage = Omit<PrefixSpace, "prefix"> & { readonly key: KeyString };
+type Usage = Omit<PrefixSpace, "prefix" | "key"> & { readonly key: KeyString };
 type UsageCore = Pick<ServiceCore, "clock" | "reading">;
 
 const MEASURING_MS_MAX = 120_000;
@@ -87,8 +87,14 @@ function spaceOf({ key, keys, currentBytes, historyBytes }: Usage): PrefixSpace 
   return { prefix: utf8Text(bytesOfKey(key)), keys, currentBytes, historyBytes };
 }
 
-export function limitedSpaceOf({ meter: { prefix, keys, bytes, currentBytes }, bytesMax, keysMax }: Limit): PrefixSpace {
+/** Only the member that receives a write checks it, so the rejections come from all `members`. */
+export function limitedSpaces(limits: readonly Limit[], members: readonly MemberReport[]): PrefixSpace[] {
   const finite = (max: number): number | undefined => (Number.isFinite(max) ? max : undefined);
-  const space = spaceOf({ key: prefix, keys, currentBytes, historyBytes: bytes - currentBytes });
-  return { ...space, limitBytes: finite(bytesMax), limitKeys: finite(keysMax) };
+  const writes = members.flatMap(({ vitals }) => vitals?.traffic?.rejected ?? []).sort((a, b) => a.bytes - b.bytes);
+  const largest = new Map(writes.map(({ prefix, ...write }) => [prefix, write]));
+  return limits.map(({ meter: { prefix, keys, bytes, currentBytes }, bytesMax, keysMax }) => {
+    const space = spaceOf({ key: prefix, keys, currentBytes, historyBytes: bytes - currentBytes });
+    const key = base64Text(bytesOfKey(prefix));
+    return { ...space, key, limitBytes: finite(bytesMax), limitKeys: finite(keysMax), rejected: largest.get(key) };
+  });
 }

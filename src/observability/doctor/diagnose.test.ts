@@ -160,9 +160,11 @@ it("names the absent voters of replicas, with and without a quorum", () => {
 it("advises defragmentation only for the members that need it", () => {
   const advice = (...changes: Change[]): string | undefined =>
     diagnose(cluster(changes, { alarms: [{ member: "1", alarm: "NOSPACE" }] })).findings[0]?.advice;
-  expect(advice({}, {}, {})).toMatch(/^(?!.*defrag).*alarm disarm$/);
-  expect(advice({}, ETCD, {})).toContain("defrag on n2,");
-  expect(advice(AUTOPILOT)).toContain("Autopilot then compacts and clears the alarm.");
+  const full = { status: { storeBytes: 1e9, storeBytesInUse: 1e9 } };
+  expect(advice({}, ETCD, {})).toBe("The store has free space. Run: holdfastctl alarm disarm");
+  expect(advice(full, {}, {})).toMatch(/^Delete(?!.*defrag).*alarm disarm$/);
+  expect(advice(full, ETCD, {})).toContain("defrag on n2,");
+  expect(advice({ ...AUTOPILOT, ...full })).toContain("Autopilot then compacts and clears the alarm.");
 });
 
 it("treats a learner with autopilot as a standby", () => {

@@ -1,7 +1,7 @@
 /** The health checks that `holdfastctl doctor` and the console share. They do no I/O. */
 
-export { withoutLimits } from "./checks/limits.ts";
-export { HIGH_SHARE } from "./checks/storage.ts";
+export { isFull, withoutLimits } from "./checks/limits.ts";
+export { HIGH_SHARE, hasAmpleSpace } from "./checks/storage.ts";
 export { costliestClients } from "./costliest-clients.ts";
 export { diagnose } from "./diagnose.ts";
 export { p99Of, SLOW_FSYNC_SECONDS } from "./fsync.ts";

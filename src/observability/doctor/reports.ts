@@ -18,10 +18,13 @@ export function memberStatusOf(status: StatusResponse, roundTripMs: number): Mem
   };
 }
 
-/** The report for a user other than root: without key prefixes, clients and the backup's location. */
+/**
+ * The report for a user other than root: without key prefixes, clients and the backup's location.
+ * Its `limits` must already be those that the user may read.
+ */
 export function restricted(report: ClusterReport): ClusterReport {
   const members = report.members.map((member) => ({ ...member, vitals: member.vitals && restrictedVitals(member.vitals) }));
-  return { ...report, members, usage: undefined, limits: undefined, isRestricted: true };
+  return { ...report, members, usage: undefined, isRestricted: true };
 }
 
 function restrictedVitals({ traffic: _, autopilot, backup, recovery, ...rest }: Vitals): Vitals {

@@ -23,7 +23,7 @@ import { checkFields } from "./write-permissions.ts";
 
 export type LimitsCore = Pick<
   ServiceCore,
-  "access" | "byEtcdRules" | "config" | "deadline" | "linearizable" | "scheduler" | "space" | "state"
+  "access" | "byEtcdRules" | "clock" | "config" | "deadline" | "linearizable" | "scheduler" | "space" | "state"
 >;
 
 /** A rejection waits this long for the meter to follow a compaction. */
@@ -79,7 +79,7 @@ function reject(core: LimitsCore, write: LimitedWrite, demand: Demand, exceeded:
   if (!write.isCurrent) return prepareRejection(core, write);
   if (exceeded === "bytes" && !limit.meter.isSettled && write.waitedMs < SETTLING_MS_MAX) return "wait";
   if (exceeded === "keys" && limit.isFullOfPendingKeys(demand)) return "wait";
-  limit.rejections += 1;
+  limit.onRejected(demand, core.clock.monotonicMs());
   if (exceeded === "bytes") core.space.prefixCompactor.onRejected(limit, bytesMax - demand.bytes);
   throw limit.errorFor(exceeded, demand);
 }

@@ -29,6 +29,8 @@ const CLEANUP_SHARE = { usual: 0.9, ofRunaway: 0.8 } as const;
 const RUNAWAY = { factor: 3, share: 0.3 } as const;
 /** The share of the quota that the other members together may have pending under one prefix. */
 const PENDING_SHARE = 1 / 40;
+/** A rejected write marks its limit as full for at most this long. */
+const REJECTED_MS = 15 * 60_000;
 
 export type Dimension = "bytes" | "keys";
 
@@ -60,6 +62,7 @@ export class Limit {
   #initial = { bytes: 0, keys: 0 };
   /** When the prefix was last within its limit, or first seen beyond it since a compaction. */
   #fullSince: Revision | undefined;
+  #rejected: { readonly growth: Growth; readonly atMs: number } | undefined;
 
   constructor(meter: PrefixMeter) {
     this.meter = meter;
@@ -74,6 +77,7 @@ export class Limit {
   set({ bytes = Number.POSITIVE_INFINITY, keys = Number.POSITIVE_INFINITY }: PrefixLimit, initial: Record<Dimension, number>): void {
     if (bytes === this.bytesMax && keys === this.keysMax) return;
     [this.bytesMax, this.keysMax, this.#initial, this.#fullSince] = [bytes, keys, initial, undefined];
+    this.#rejected = undefined;
     this.changes += 1;
   }
 
@@ -82,6 +86,22 @@ export class Limit {
     const { bytes, keys } = this.meter;
     this.#initial = { bytes: Math.min(bytes, this.#initial.bytes), keys: Math.min(keys, this.#initial.keys) };
     this.#fullSince = undefined;
+    if (this.#rejected !== undefined && this.#fits(this.#rejected.growth)) this.#rejected = undefined;
+  }
+
+  onRejected({ bytes, puts, keys }: Growth, atMs: number): void {
+    this.rejections += 1;
+    this.#rejected = { growth: { bytes, puts, keys }, atMs };
+  }
+
+  /** The last rejected write, while it is recent and would still exceed the limit. */
+  rejectedWrite(nowMs: number): Growth | undefined {
+    const last = this.#rejected;
+    return last === undefined || nowMs - last.atMs > REJECTED_MS || this.#fits(last.growth) ? undefined : last.growth;
+  }
+
+  #fits(growth: Growth): boolean {
+    return !this.exceedsLimit("bytes", growth) && !this.exceedsLimit("keys", growth);
   }
 
   ceiling(what: Dimension): number {

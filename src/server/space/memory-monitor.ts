@@ -61,7 +61,7 @@ export class MemoryMonitor {
   /** Takes a new sample. */
   usage(): Usage {
     const { reading, storeBytes } = this.#sample();
-    const usage = usageOf(reading.usedBytes, reading.limitBytes);
+    const usage = { ...usageOf(reading.usedBytes, reading.limitBytes), reservedBytes: reading.reservedBytes };
     if (this.plan.writes === "reject") return { ...usage, level: "full" };
     if (!concernsStore(storeBytes / reading.limitBytes)) return { ...usage, level: "ok" };
     return usage.level === "full" ? { ...usage, level: "high" } : usage;

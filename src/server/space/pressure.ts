@@ -16,6 +16,8 @@ export interface Usage {
   readonly limitBytes: number;
   /** "high" from {@link WARNING_SHARE} of the limit on. */
   readonly level: "ok" | "high" | "full";
+  /** The part of `usedBytes` that is only set aside. */
+  readonly reservedBytes?: number | undefined;
 }
 
 export interface Pressure {

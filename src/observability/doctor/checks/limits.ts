@@ -18,25 +18,44 @@ export function withoutLimits(members: readonly MemberReport[]): MemberReport[] 
   return members.filter(({ runs, vitals }) => runs === "etcd" || (vitals !== undefined && vitals.enforcesLimits !== true));
 }
 
-const nearlyFull: Check = ({ limits = [] }) => {
-  const high = limits.filter((limit) => shareOf(limit) >= HIGH_SHARE).sort((a, b) => shareOf(b) - shareOf(a));
+/** A limit rejects large writes well below 100 %. */
+export function isFull(limit: PrefixSpace): boolean {
+  return limit.rejected !== undefined || shareOf(limit) >= 1;
+}
+
+const nearlyFull: Check = ({ limits = [], isRestricted }) => {
+  const high = limits
+    .filter((limit) => isFull(limit) || shareOf(limit) >= HIGH_SHARE)
+    .sort((a, b) => Number(isFull(b)) - Number(isFull(a)) || shareOf(b) - shareOf(a));
   return high.slice(0, LISTED_MAX).map((limit, at) => {
-    const { prefix, keys, currentBytes, historyBytes, limitBytes = UNLIMITED, limitKeys = UNLIMITED } = limit;
-    const isKeys = keysShare(limit) > bytesShare(limit);
-    const amount = isKeys ? `${count(keys)} of ${plural(limitKeys, "key")}` : `${size(currentBytes + historyBytes)} of ${size(limitBytes)}`;
     const more = at === LISTED_MAX - 1 && high.length > LISTED_MAX ? ` holdfastctl limit list shows ${high.length - LISTED_MAX} more.` : "";
-    const summary = `The prefix ${JSON.stringify(prefix)} uses ${Math.floor(100 * shareOf(limit))} % of its limit (${amount}).${more}`;
-    let remedy = isKeys ? "Delete keys there" : "Delete keys there and then compact";
-    if (!isKeys && historyBytes > currentBytes) remedy = `${size(historyBytes)} of it is history. Compact (holdfastctl compact REVISION)`;
-    return finding(
-      "prefix-limit",
-      "warning",
-      [],
-      summary,
-      `Writes to it are rejected at 100 %. ${remedy}, or raise it with holdfastctl limit set.`,
-    );
+    const effect = isFull(limit) ? "" : "Writes to it are rejected at 100 %. ";
+    const byRoot = isRestricted === true ? " Only root can compact or raise a limit." : "";
+    return finding("prefix-limit", "warning", [], summaryOf(limit) + more, effect + remedyFor(limit) + byRoot);
   });
 };
+
+function summaryOf(limit: PrefixSpace): string {
+  const { prefix, keys, currentBytes, historyBytes, limitBytes = UNLIMITED, limitKeys = UNLIMITED, rejected } = limit;
+  const lacksBytes = currentBytes + historyBytes + (rejected?.bytes ?? 0) > limitBytes;
+  const isKeys = rejected === undefined ? keysShare(limit) > bytesShare(limit) : !lacksBytes && limitKeys < UNLIMITED;
+  const amount = isKeys ? `${count(keys)} of ${plural(limitKeys, "key")}` : `${size(currentBytes + historyBytes)} of ${size(limitBytes)}`;
+  const name = `The prefix ${JSON.stringify(prefix)}`;
+  if (!isFull(limit)) return `${name} uses ${Math.floor(100 * shareOf(limit))} % of its limit (${amount}).`;
+  if (rejected === undefined) return `${name} is full (${amount}), and its limit rejects writes.`;
+  return `${name} is full (${amount}). Its limit rejected a write of ${isKeys ? plural(rejected.keys, "new key") : size(rejected.bytes)}.`;
+}
+
+/** After these steps, the rejected write fits. Without one, the prefix is no longer nearly full. */
+function remedyFor({ keys, currentBytes, historyBytes, limitBytes = UNLIMITED, limitKeys = UNLIMITED, rejected }: PrefixSpace): string {
+  const raise = "it with holdfastctl limit set.";
+  const bytesMax = rejected === undefined ? HIGH_SHARE * limitBytes : limitBytes - rejected.bytes;
+  const keysMax = rejected === undefined ? HIGH_SHARE * limitKeys : limitKeys - rejected.keys;
+  if (bytesMax < 0 || keysMax < 0) return `That write is larger than the limit. Raise ${raise}`;
+  if (currentBytes + historyBytes <= bytesMax) return `Delete keys there, or raise ${raise}`;
+  if (currentBytes > bytesMax || (keys > keysMax && rejected?.keys !== 0)) return `Delete keys there and then compact, or raise ${raise}`;
+  return `${size(historyBytes)} of it is history. Compact (holdfastctl compact REVISION), or raise ${raise}`;
+}
 
 const notEnforced: Check = ({ limits = [], members }) => {
   const old = withoutLimits(members);

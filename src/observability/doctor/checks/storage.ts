@@ -6,6 +6,8 @@ import { type Check, finding, hasAutopilot, hexOf, nameOf, namesOf, type Subject
 
 /** The share at which a member warns in its log, too. */
 export const HIGH_SHARE = 0.8;
+/** Below this share, a disarmed alarm does not soon return. */
+const AMPLE_SHARE = 0.5;
 const DAY_SECONDS = 24 * 3600;
 /** A forecast further out is not shown. */
 const FORECAST_MAX_SECONDS = 30 * DAY_SECONDS;
@@ -66,9 +68,17 @@ const alarms: Check = (cluster) =>
       : finding("alarm", "critical", members, `${kind} alarm on ${names}.`, "List the alarms: holdfastctl alarm list");
   });
 
+/** True if a NOSPACE alarm only needs to be disarmed. */
+export function hasAmpleSpace(members: readonly DiagnosedMember[]): boolean {
+  const quotas = members.flatMap(({ quota: usage }) => usage ?? []);
+  const hasMemory = members.every(({ vitals }) => (vitals?.memory?.level ?? "ok") === "ok");
+  return hasMemory && quotas.length > 0 && quotas.every(({ usedBytes, limitBytes }) => usedBytes < AMPLE_SHARE * limitBytes);
+}
+
 function adviceForAlarm(cluster: Subject): string {
   if (cluster.members.some(({ vitals }) => vitals?.memory?.level === "full"))
     return "A member is out of memory. The alarm clears itself when memory is freed.";
+  if (hasAmpleSpace(cluster.members)) return "The store has free space. Run: holdfastctl alarm disarm";
   const fragmented = cluster.members.filter((member) => member.isUp && needsDefragmentation(member));
   if (fragmented.length > 0)
     return `${stepsToFree(cluster)} Then run holdfastctl defrag on ${namesOf(fragmented)}, and finally: holdfastctl alarm disarm`;

@@ -185,7 +185,9 @@ it("reports a nearly full prefix in doctor and the metrics, which hide its name 
   await client.maintenance.setLimit("b/", { bytes: 1e6 });
   await client.put("a/1", "");
   await expect(client.put("a/2", "")).rejects.toThrow();
-  expect((await findingOf(ctl, "prefix-limit"))?.summary).toBe('The prefix "a/" uses 100 % of its limit (1 of 1 key).');
+  expect((await findingOf(ctl, "prefix-limit"))?.summary).toBe(
+    'The prefix "a/" is full (1 of 1 key). Its limit rejected a write of 1 new key.',
+  );
   const samples = ['limit_used_ratio{prefix="a/"} 1', 'rejections_total{prefix="a/"} 1', 'limit_bytes{prefix="b/"} 1e+06'];
   expect(await scrape()).toEqual(expect.arrayContaining(samples.map((sample) => `holdfast_prefix_${sample}`)));
   for (const user of ["root", "guest"]) await client.auth.addUser(user, "secret");
