@@ -68,18 +68,22 @@ export const texts = {
   // Signing in.
   signIn: "Sign in",
   ownFolders: "Your folders",
-  noOwnFolders: "Your roles allow you to read no folder.",
+  noOwnFolders: "Your roles allow you to read no folder. The Access page lists your other keys.",
   signOut: "Sign out",
   userName: "User",
   password: "Password",
   byCertificate: "client certificate",
   whyToSignIn: "Authentication is enabled on this cluster. Sign in with the same user and password as for any other client.",
 
-  // Errors. The server's own message follows each of these.
+  // Errors. The server's own message follows most of these.
   unreachable: "Connection failed.",
   readOnly: "The console is read-only on this member:",
   notAllowed: "Your roles do not permit this request:",
-  signInFirst: "Sign-in required:",
+  signInFirst: "You are not signed in, or your sign-in has expired. Sign in to continue.",
+  noSpace: "The store is out of space, and rejects writes. See the Storage page.",
+  limitFull: "A limit rejects this write. See the Storage page.",
+  noQuorum: "The cluster has no leader, and may have lost its quorum. See the Cluster page.",
+  timedOut: "The cluster did not respond in time, and may have lost its quorum. A write may still be applied. See the Cluster page.",
   noLeader: "Cluster unavailable.",
   requestFailed: "Request failed:",
   loginExpired: "Your login has expired or does not permit this request. Reload the page to sign in again.",
@@ -277,6 +281,8 @@ export const texts = {
   clearAlarm: (name: string) => `Disarm ${name} alarm`,
   clearAlarmEffect: "Writes resume. The alarm is raised again if its cause persists.",
   failingSchedules: (schedules: number) => `${plural(schedules, "schedule")} failing`,
+  fullLimits: (limits: number) => `${plural(limits, "limit")} full`,
+  pageFailed: "This page failed. Check its address, or open another page.",
   reloadPage: "this page failed to load; reload the console",
 
   // Access page.
@@ -292,6 +298,7 @@ export const texts = {
   allBelow: "all keys under",
   keysFrom: "all keys from",
   upToKey: "up to",
+  noKeysInRange: "No keys in this range.",
   throughRole: (role: string) => `via role ${role}`,
   checkPermissions: "Check permissions",
   yourself: "current user",

@@ -176,6 +176,7 @@ describe("Storage", { timeout: 300_000 }, () => {
       await submit(page);
     };
     const work: Work = async (page) => {
+      await page.page.locator(".problems summary").click();
       await page.sees(/Delete keys that you do not need .*, and compact/);
       expect(await textOf(page)).not.toContain("in about 0 s");
       await own.client.delete("uploads/", { prefix: true });

@@ -7,10 +7,11 @@
  * option of `runWhileLeader` adds the key `__NAME/candidates/IDENTITY` to the same lease.
  */
 
-import { base64Text, type KeyString } from "../../../base/bytes/bytes.ts";
+import { base64Text, type KeyString, utf8Text } from "../../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../../base/bytes/range-end.ts";
 import { TextMap } from "../../../base/collections/text-map.ts";
 import { hexId, type LeaseId } from "../../../base/ids.ts";
-import { type ClaimMode, claimIn, holdersAmong } from "../../../base/lock-claims.ts";
+import { type ClaimMode, claimIn, holdersAmong, isEmbeddedClaim } from "../../../base/lock-claims.ts";
 import type { Lessor } from "../../../lease/index.ts";
 import type { KnownChange, StoreBrowser } from "../../../mvcc/index.ts";
 import type { Claim, Lock, LocksResponse } from "../../ui/contract.ts";
@@ -21,6 +22,8 @@ import { RemainingTtls } from "./remaining-ttls.ts";
 import { encoded, Fields, nextPage } from "./request.ts";
 
 const CLAIMS_MAX = 100;
+/** Bounds the search for an older key under a lock's name. */
+const NEIGHBOURS_MAX = 1000;
 const VALUE_BYTES = 1024;
 const CANDIDATES = "/candidates/";
 /** Bounds the work for a key with many underscores. */
@@ -143,13 +146,15 @@ async function describeLocks(
   identities: TextMap<string, KeyString>,
   left: RemainingTtls,
 ): Promise<Lock[]> {
-  const locks: (Lock & { readonly claims: Claim[] })[] = [];
+  const locks: Lock[] = [];
   const shown: (Found & { readonly claims: Claim[]; readonly seconds: number | undefined })[] = [];
   for (const [name, claims] of names) {
     const found = claimsThere(browser, claims);
     if (found.length === 0) continue;
     const described: Claim[] = [];
-    locks.push({ name: encoded(name), claims: described, count: found.length, holders: holdersAmong(found) });
+    const blocker = await blockerOf(browser, name, found);
+    const held = blocker === undefined ? { holders: holdersAmong(found) } : { holders: 0, blocker: encoded(blocker) };
+    locks.push({ name: encoded(name), claims: described, count: found.length, ...held });
     const some = found.slice(0, CLAIMS_MAX);
     const times = await Promise.all(some.map(({ lease }) => left.of(lease)));
     shown.push(...some.map((one, i) => ({ ...one, claims: described, seconds: times[i] })));
@@ -176,6 +181,19 @@ async function describeLocks(
     },
   );
   return locks;
+}
+
+/** The key for which the first claim waits, if it is an etcd client's. See `Lock.blocker`. */
+async function blockerOf(browser: StoreBrowser, name: KeyString, claims: readonly Found[]): Promise<KeyString | undefined> {
+  const first = (claims[0] as Found).change;
+  const folder = `${name}/` as KeyString;
+  if (browser.countNow(folder, endOfPrefix(folder)) === claims.length) return undefined;
+  const keys = await browser.keys(folder, endOfPrefix(folder), NEIGHBOURS_MAX);
+  let blocker = keys.find(({ create }) => create < first.create)?.key;
+  await browser.pairs([first], (pair) => {
+    if (pair !== undefined && isEmbeddedClaim(utf8Text(pair.valueBytes.subarray(-VALUE_BYTES)))) blocker = undefined;
+  });
+  return blocker;
 }
 
 /** Returns the claims that still exist, oldest first. */

@@ -18,6 +18,11 @@ import { UsersAndRoles } from "./users-and-roles.tsx";
 export function AccessPage() {
   const access = useResponse("access", {}, { every: 30_000 });
   const { value } = access;
+  const [edits, setEdits] = useState(0);
+  const onEdited = (): void => {
+    setEdits((last) => last + 1);
+    access.reload();
+  };
   return (
     <div class="page">
       <section class="panel padded" aria-label={texts.pages.access}>
@@ -25,8 +30,8 @@ export function AccessPage() {
         {value === undefined && access.error === undefined && <Loading />}
         {value !== undefined && (value.enabled ? <Own access={value} /> : <Open reload={access.reload} />)}
       </section>
-      {value?.enabled === true && <PermissionCheck isRoot={value.isRoot} />}
-      {value?.enabled === true && value.isRoot && <UsersAndRoles reload={access.reload} />}
+      {value?.enabled === true && <PermissionCheck isRoot={value.isRoot} edits={edits} />}
+      {value?.enabled === true && value.isRoot && <UsersAndRoles reload={onEdited} />}
     </div>
   );
 }
@@ -59,7 +64,7 @@ function Own({ access }: { readonly access: AccessResponse }) {
   return (
     <>
       <h1>{texts.signedInAs(access.user)}</h1>
-      {access.isRoot ? <p>{texts.fullAccess}</p> : <Ranges ranges={access.ranges} />}
+      {access.isRoot ? <p>{texts.fullAccess}</p> : <Ranges ranges={access.ranges} listsKeys />}
       {!access.isRoot && access.ranges.length === 0 && <p>{texts.noAccess}</p>}
     </>
   );

@@ -2,29 +2,35 @@
 import { useState } from "preact/hooks";
 import { toBase64, typed } from "../bytes/byte-text.ts";
 import type { AccessResponse } from "../contract.ts";
-import { type CallError, call } from "../member/calls.ts";
+import { call } from "../member/calls.ts";
+import { useFresh } from "../member/polling.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
 
-export function PermissionCheck({ isRoot }: { readonly isRoot: boolean }) {
+const EVERY_MS = 3000;
+
+/** A change of `edits` discards the verdict, and so does a change of the form. */
+export function PermissionCheck({ isRoot, edits }: { readonly isRoot: boolean; readonly edits: number }) {
   const [user, setUser] = useState("");
   const [key, setKey] = useState("");
-  const [response, setResponse] = useState<AccessResponse | undefined>(undefined);
-  const [error, setError] = useState<CallError | undefined>(undefined);
-  const check = async (event: Event): Promise<void> => {
+  const request = { key: toBase64(typed(key)), ...(user === "" ? {} : { user }) };
+  const form = JSON.stringify(request);
+  const [submitted, setSubmitted] = useState<string>();
+  const wanted = submitted === form;
+  const {
+    value: response,
+    error,
+    reload,
+  } = useFresh(`${edits} ${wanted} ${form}`, (signal) => call("access", request, signal), { every: EVERY_MS, wanted });
+  const check = (event: Event): void => {
     event.preventDefault();
-    try {
-      setResponse(await call("access", { key: toBase64(typed(key)), ...(user === "" ? {} : { user }) }));
-      setError(undefined);
-    } catch (reason) {
-      setResponse(undefined);
-      setError(reason as CallError);
-    }
+    setSubmitted(form);
+    reload();
   };
   return (
     <section class="panel padded" aria-label={texts.checkPermissions}>
       <h2>{texts.checkPermissions}</h2>
-      <form class="tools compare-form" onSubmit={(event) => void check(event)}>
+      <form class="tools compare-form" onSubmit={check}>
         {isRoot && (
           <label>
             {texts.userName}
@@ -46,7 +52,7 @@ export function PermissionCheck({ isRoot }: { readonly isRoot: boolean }) {
         </button>
       </form>
       <ErrorMessage error={error} />
-      {response !== undefined && (
+      {response !== undefined && error === undefined && (
         <ul class="plain" role="status">
           <Verdict what={texts.toRead} verdict={response.read} user={response.user} />
           <Verdict what={texts.toWrite} verdict={response.write} user={response.user} />

@@ -6,6 +6,7 @@ import type { AccessResponse } from "../contract.ts";
 import { addressOf } from "../member/address.ts";
 import { KeyName } from "../parts/key-name.tsx";
 import { texts } from "../texts.ts";
+import { RangeKeys } from "./range-keys.tsx";
 
 type Range = AccessResponse["ranges"][number];
 
@@ -13,17 +14,23 @@ interface RangesProps {
   readonly ranges: readonly Range[];
   /** Rendered instead of the role name. */
   readonly beside?: (range: Range) => VNode;
+  /** Lists the keys of the readable ranges that the Keys page cannot open as a folder. */
+  readonly listsKeys?: boolean;
 }
 
-export function Ranges({ ranges, beside }: RangesProps) {
+const isEveryKey = (from: ByteText, end: ByteText): boolean => end === "\0" && from <= "\0";
+
+export function Ranges({ ranges, beside, listsKeys = false }: RangesProps) {
   return (
     <ul class="plain">
       {ranges.map((range) => {
-        const key = fromBase64(range.key);
+        const [key, end] = [fromBase64(range.key), fromBase64(range.rangeEnd)];
+        const hasList = listsKeys && range.type !== "WRITE" && end !== "" && !isRangeOfPrefix(key, end) && !isEveryKey(key, end);
         return (
           <li key={`${range.role} ${range.type} ${range.key} ${range.rangeEnd}`}>
-            {texts.permissionTypes[range.type]} <RangeName from={key} end={fromBase64(range.rangeEnd)} />{" "}
+            {texts.permissionTypes[range.type]} <RangeName from={key} end={end} />{" "}
             {beside === undefined ? <span class="muted">{texts.throughRole(range.role)}</span> : beside(range)}
+            {hasList && <RangeKeys from={range.key} end={range.rangeEnd} />}
           </li>
         );
       })}
@@ -44,7 +51,7 @@ function RangeName({ from, end }: { readonly from: ByteText; readonly end: ByteT
     </a>
   );
   if (end === "") return <>{name}</>;
-  if (end === "\0" && (from === "\0" || from === "")) return <>{texts.everyKey}</>;
+  if (isEveryKey(from, end)) return <>{texts.everyKey}</>;
   if (isRangeOfPrefix(from, end)) {
     return (
       <>

@@ -7,7 +7,7 @@ import { TextField } from "../parts/text-field.tsx";
 import { texts } from "../texts.ts";
 
 /** The name of both the user and the role with full access. */
-const ROOT = "root";
+export const ROOT = "root";
 
 interface UserTaskProps {
   readonly user: string;
@@ -122,7 +122,14 @@ export function ChooseRoles({ user, has, all, close }: ChooseRolesProps) {
         {/* The root role can be granted without having been created. */}
         {[...new Set([...all, ROOT])].map((role, at) => (
           <label key={role} class="check">
-            <input type="checkbox" autofocus={at === 0} checked={chosen.has(role)} onChange={() => flip(role)} /> {role}
+            <input
+              type="checkbox"
+              autofocus={at === 0}
+              disabled={user === ROOT && role === ROOT}
+              checked={chosen.has(role)}
+              onChange={() => flip(role)}
+            />{" "}
+            {role}
           </label>
         ))}
       </fieldset>

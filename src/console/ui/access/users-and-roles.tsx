@@ -9,7 +9,7 @@ import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 import { Ranges } from "./ranges.tsx";
 import { AddRole, DeleteNamed, GrantPermission, RevokePermission } from "./role-dialogs.tsx";
-import { AddUser, ChangePassword, ChooseRoles, DisableAuth } from "./user-dialogs.tsx";
+import { AddUser, ChangePassword, ChooseRoles, DisableAuth, ROOT } from "./user-dialogs.tsx";
 
 const SHOWN = 100;
 
@@ -41,7 +41,7 @@ async function readUsersAndRoles(shown: number, signal: AbortSignal) {
 
 type RenderDialog = (close: () => void) => VNode;
 
-/** `reload` fetches the current user's permissions again. */
+/** Calls `reload` after each dialog, which may have changed permissions. */
 export function UsersAndRoles({ reload }: { readonly reload: () => void }) {
   const [shown, setShown] = useState(SHOWN);
   const people = useFresh("people", (signal) => readUsersAndRoles(shown, signal), { changed: shown });
@@ -140,9 +140,11 @@ function User({ name, roles, all, open }: UserProps) {
         <DialogButton open={open} dialog={(done) => <ChangePassword user={name} close={done} />}>
           {texts.password} …
         </DialogButton>
-        <DialogButton open={open} dialog={(done) => <DeleteNamed kind="user" name={name} close={done} />}>
-          {texts.delete} …
-        </DialogButton>
+        {name !== ROOT && (
+          <DialogButton open={open} dialog={(done) => <DeleteNamed kind="user" name={name} close={done} />}>
+            {texts.delete} …
+          </DialogButton>
+        )}
       </fieldset>
     </li>
   );
@@ -160,7 +162,7 @@ function Role({ name, perm, open }: RoleProps) {
   return (
     <li>
       <strong>{name}</strong>
-      {name === "root" ? (
+      {name === ROOT ? (
         <span class="muted"> {texts.fullAccess}</span>
       ) : (
         <>

@@ -45,7 +45,7 @@ export function ChangesPage() {
   const authors = new Map(writes.value?.writes.map((write) => [write.succeeded ? write.revision : undefined, write.user ?? write.address]));
   const groups = changes.value?.groups ?? [];
   const isComparing = view === "compare";
-  const isOpen = key !== undefined && view !== undefined && !isComparing;
+  const isOpen = key !== undefined && view !== undefined && /^\d{1,19}$/.test(view);
   return (
     <div class={isOpen || isComparing ? "two-panels opened" : "two-panels"}>
       <section class="panel" aria-label={texts.changesBelow(prefix)}>

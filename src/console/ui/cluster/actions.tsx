@@ -5,7 +5,7 @@
 import { useState } from "preact/hooks";
 import type { DiagnosedMember } from "../../../api/diagnostics.contract.ts";
 import { hexId } from "../bytes/amounts.ts";
-import { about, hasClientUrl } from "../member/about.ts";
+import { about, hasClientUrl, isRoot } from "../member/about.ts";
 import { callV3 } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
@@ -66,11 +66,7 @@ export function Actions({ rows }: { readonly rows: readonly DiagnosedMember[] })
   return (
     <section class="panel padded" aria-label={texts.maintenance}>
       <h2>{texts.maintenance}</h2>
-      <div class="tools">
-        {actions.map((action) => (
-          <ActionButton key={action.title} action={action} />
-        ))}
-      </div>
+      <div class="tools">{isRoot.value && actions.map((action) => <ActionButton key={action.title} action={action} />)}</div>
       <div class="ways">
         <div>
           <h3>{texts.checkFromShell}</h3>

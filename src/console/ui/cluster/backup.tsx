@@ -1,7 +1,7 @@
 /** The state of the continuous backup, and a snapshot as a download. */
 import type { BackupState, Diagnosis } from "../../../api/diagnostics.contract.ts";
 import { ago, count, duration } from "../bytes/amounts.ts";
-import { about, memberNow } from "../member/about.ts";
+import { isRoot, memberNow } from "../member/about.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { fitted } from "./advice.ts";
@@ -51,7 +51,7 @@ function Snapshot() {
     <div>
       <h3>{texts.snapshot}</h3>
       <div class="beside">
-        {about.value?.auth.isRoot === true && (
+        {isRoot.value && (
           <button type="button" aria-disabled={isRunning} onClick={() => void downloadSnapshot()}>
             {texts.downloadBackup}
           </button>

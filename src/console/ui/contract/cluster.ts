@@ -1,6 +1,6 @@
 /** The calls of the Cluster page. See `../contract.ts`. */
 import type { Diagnosis } from "../../../api/diagnostics.contract.ts";
-import type { AtRevision, Time } from "./basics.ts";
+import type { AtRevision, Bytes, Time } from "./basics.ts";
 
 export interface ClusterCalls {
   members: [MembersRequest, MembersResponse];
@@ -10,7 +10,12 @@ export interface ClusterCalls {
 export type MembersRequest = Record<string, never>;
 
 /** The state of all members and the findings, as `holdfastctl doctor` reports them. */
-export interface MembersResponse extends AtRevision, Diagnosis {}
+export interface MembersResponse extends AtRevision, Diagnosis {
+  /** The prefixes whose limit rejects writes, among those that the caller may read. */
+  readonly fullLimits: readonly Bytes[];
+  /** A NOSPACE alarm would only need to be disarmed. */
+  readonly hasAmpleSpace: boolean;
+}
 
 export interface SeriesRequest {
   /** Only samples taken after this time. */

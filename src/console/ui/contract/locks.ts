@@ -30,8 +30,13 @@ export interface Lock {
   /** The holders, followed by the waiters in queue order. At most 100 are listed. */
   readonly claims: readonly Claim[];
   readonly count: number;
-  /** More than 1 if readers share the lock. */
+  /** More than 1 if readers share the lock, and 0 if it has a `blocker`. */
   readonly holders: number;
+  /**
+   * An older key under the name, such as the claim of a nested lock. etcd's clients wait for it.
+   * holdfast's client does not, but its claim looks the same unless the client is embedded.
+   */
+  readonly blocker?: Bytes;
 }
 
 export interface Claim {

@@ -17,6 +17,7 @@ import { texts } from "../texts.ts";
 import { Help } from "./help.tsx";
 import { lazyPage } from "./lazy-page.tsx";
 import { Notices } from "./notices.tsx";
+import { PageBoundary } from "./page-boundary.tsx";
 import { PendingConfirmation } from "./pending-confirmation.tsx";
 import { SearchDialog } from "./search-dialog.tsx";
 import { CurrentUser, SignIn } from "./sign-in.tsx";
@@ -102,7 +103,9 @@ export function Frame() {
       <ErrorMessage error={response.error} at={response.at} />
       <ErrorMessage error={grantError} />
       <main id="main" tabIndex={-1}>
-        <Page />
+        <PageBoundary>
+          <Page />
+        </PageBoundary>
       </main>
       <Notices />
       <SnapshotDownload />

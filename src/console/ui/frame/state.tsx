@@ -28,11 +28,17 @@ export function State({ isCutOff }: { readonly isCutOff: boolean }) {
   const [tone, words] = verdict(isCutOff);
   if (member === undefined) return <span class={`state ${tone}`}>{words}</span>;
   const { leader } = member;
+  const fullLimits = health.value.value?.fullLimits.length ?? 0;
   return (
     <span class="state">
       <a href="#/cluster/" class={`verdict ${tone}`}>
         <span aria-hidden="true">{SIGNS[tone]}</span> {words}
       </a>
+      {fullLimits > 0 && (
+        <a href="#/storage/" class="verdict bad">
+          {texts.fullLimits(fullLimits)}
+        </a>
+      )}
       {member.failingSchedules && (
         <a href={addressOf({ page: "jobs", prefix: fromBase64(member.failingIn ?? "") })} class="verdict bad">
           {texts.failingSchedules(member.failingSchedules)}

@@ -23,11 +23,18 @@ interface Tenure {
   readonly who: string;
   readonly requested: number;
   /** When the lock was acquired; undefined if it has not been. */
-  held?: number;
+  held?: number | undefined;
   ended?: number;
 }
 
-export function LockHistory({ name, claims }: { readonly name: ByteText; readonly claims: readonly Claim[] }) {
+interface LockHistoryProps {
+  readonly name: ByteText;
+  readonly claims: readonly Claim[];
+  /** The first claim waits for a key that is no claim of this lock. */
+  readonly isBlocked: boolean;
+}
+
+export function LockHistory({ name, claims, isBlocked }: LockHistoryProps) {
   const changes = useFullPage(
     "changes",
     { prefix: toBase64(`${name}/`), limit: CHANGES, valueBytes: 400 },
@@ -40,14 +47,14 @@ export function LockHistory({ name, claims }: { readonly name: ByteText; readonl
   for (const change of records.value?.groups.flatMap((group) => group.changes) ?? [])
     if (change.type === "put") identities.set(change.lease, fromBase64(change.key).slice(candidates.length));
   for (const { lease, identity } of claims) if (identity !== undefined) identities.set(lease, fromBase64(identity));
-  const own = [...(changes.value?.groups ?? [])]
-    .reverse()
-    .flatMap((group) => group.changes)
-    .filter(({ key }) => CLAIM.test(fromBase64(key).slice(name.length)));
+  const underName = [...(changes.value?.groups ?? [])].reverse().flatMap((group) => group.changes);
+  const own = underName.filter(({ key }) => CLAIM.test(fromBase64(key).slice(name.length)));
   const all = tenuresOf(name, own, claims, identities);
+  if (isBlocked) for (const one of all) if (one.ended === undefined) one.held = undefined;
   const tenures = all.filter(({ requested, held, ended }) => ![requested, held, ended].some(Number.isNaN));
   const compacted = about.value?.compactRevision ?? "-1";
   const gaps = [
+    own.length < underName.length && texts.otherKeysWaited,
     all.length > tenures.length && texts.untimed(all.length - tenures.length),
     changes.value?.next !== undefined || tenures.length > BARS ? texts.recentOnly : compacted !== "-1" && texts.compactedBefore(compacted),
   ].filter(Boolean);

@@ -1,23 +1,24 @@
 /** The Locks page: locks and elections with their queues, followed by the leases. */
 import { useState } from "preact/hooks";
-import { duration, hexId, moment, plural } from "../bytes/amounts.ts";
+import { duration, moment, plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64, typed } from "../bytes/byte-text.ts";
 import type { Claim, Lock } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
+import { addressOf } from "../member/address.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { useResponse } from "../member/polling.ts";
 import { go, route } from "../member/route.ts";
-import { commands } from "../parts/commands.ts";
+import { commands, inWords } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { Paging, useCursors } from "../parts/cursor-paging.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { ListState } from "../parts/list-state.tsx";
 import { Table } from "../parts/table.tsx";
-import { holderName } from "./holder-name.ts";
 import { LeaseView } from "./lease-view.tsx";
 import { Leases } from "./leases.tsx";
 import { LockHistory } from "./lock-history.tsx";
 import { texts } from "./texts.ts";
+import { Who } from "./who.tsx";
 
 const EVERY_MS = 3000;
 const SHOWN = 50;
@@ -32,7 +33,7 @@ export function LocksPage() {
       </section>
       <div class="panel detail">
         {view !== undefined ? (
-          <LeaseView key={view} id={view} />
+          <LeaseView key={view} named={view} />
         ) : prefix === "" ? (
           <p class="muted">{texts.chooseALock}</p>
         ) : (
@@ -103,22 +104,16 @@ function LockRow({ lock, isChosen }: { readonly lock: Lock; readonly isChosen: b
         </button>
       </td>
       <td>
-        {holder !== undefined && <Who claim={holder} />} {lock.holders > 1 && <span class="muted">{texts.otherKeys(lock.holders)}</span>}
+        {lock.blocker === undefined ? (
+          holder !== undefined && <Who claim={holder} />
+        ) : (
+          <span class="warning">{texts.blockedBy(inWords(fromBase64(lock.blocker)))}</span>
+        )}{" "}
+        {lock.holders > 1 && <span class="muted">{texts.otherKeys(lock.holders)}</span>}
       </td>
       <td class="one-line">{holder !== undefined && <Since claim={holder} />}</td>
       <td class="number">{lock.count - lock.holders}</td>
     </tr>
-  );
-}
-
-/** Identifies a claimant by its identity and its key's value, or by its lease if it has neither. */
-function Who({ claim: { identity = "", value, lease, mode } }: { readonly claim: Claim }) {
-  const [name, more] = new Set([identity, value].filter(Boolean).map((bytes) => holderName(fromBase64(bytes), lease)));
-  return (
-    <>
-      {name === undefined ? <span class="muted">{texts.leaseNamed(hexId(lease))}</span> : <span class="name">{name}</span>}{" "}
-      {more !== undefined && <span class="name muted">{more}</span>} {mode !== "sole" && <span class="muted">{texts.modes[mode]}</span>}
-    </>
   );
 }
 
@@ -147,6 +142,7 @@ function LockView({ name }: { readonly name: ByteText }) {
         </button>
       </header>
       {isDenied ? <p>{texts.lockDenied}</p> : <ListState of={found} count={lock?.count ?? 0} empty={<p>{texts.lockIsFree}</p>} />}
+      {lock?.blocker !== undefined && <p class="warning">{texts.blockerEffect(inWords(fromBase64(lock.blocker)))}</p>}
       {lock !== undefined && (
         <ol class="queue">
           {lock.claims.map((claim, place) => (
@@ -160,7 +156,9 @@ function LockView({ name }: { readonly name: ByteText }) {
               <span class="muted">
                 <Since claim={claim} />
               </span>
-              <a href={`#/locks/?view=${claim.lease}`}>{texts.openLease(claim.left === undefined ? undefined : duration(claim.left))}</a>
+              <a href={addressOf({ page: "locks", prefix: name, view: claim.lease })}>
+                {texts.openLease(claim.left === undefined ? undefined : duration(claim.left))}
+              </a>
             </li>
           ))}
         </ol>
@@ -168,7 +166,9 @@ function LockView({ name }: { readonly name: ByteText }) {
       {lock !== undefined && lock.count > lock.claims.length && (
         <p class="muted">{texts.andMore(plural(lock.count - lock.claims.length, "claim"))}</p>
       )}
-      {found.value !== undefined && !isDenied && <LockHistory name={name} claims={lock?.claims ?? []} />}
+      {found.value !== undefined && !isDenied && (
+        <LockHistory name={name} claims={lock?.claims ?? []} isBlocked={lock?.blocker !== undefined} />
+      )}
     </article>
   );
 }

@@ -20,6 +20,10 @@ export const texts = {
   openLease: (left: string | undefined) => (left === undefined ? "Open lease" : `Open lease (${left} left)`),
   holds: "Holder",
   waitsAt: (place: number) => (place === 1 ? "Next in line" : `${place}${ordinalEnd(place)} in line`),
+  blockedBy: (key: string) => `Blocked by ${key}`,
+  blockerEffect: (key: string) =>
+    `The older key ${key} is under this lock's name. etcd clients, such as etcdctl, wait until it is deleted. holdfast's client library ignores it: if the first in line uses that library, it holds the lock.`,
+  otherKeysWaited: "Waits for other keys under this name are not shown.",
   lockHistory: "Lock history",
   neverHeld: "not acquired",
   stillWaits: "still waiting",
@@ -39,6 +43,9 @@ export const texts = {
   whatALeaseIs: "No leases. A lease has a TTL that its client keeps alive. When it expires, the keys attached to it are deleted.",
   leaseIsGone: "This lease has expired or was revoked. Its keys were deleted.",
   attachedKeys: (keys: number) => `${plural(keys, "attached key")}`,
+  notALease: (text: string) => `${text} is not a lease ID.`,
+  holdsLock: "holds the lock",
+  waitsForLock: "waits for the lock",
   revokeLease: "Revoke lease",
   confirmRevoke: (id: string) => `Revoke lease ${id}?`,
   revokeEffect: (keys: number) =>

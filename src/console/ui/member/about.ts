@@ -7,6 +7,8 @@ const OPEN_MS = 15 * 60_000;
 
 export const about = signal<AboutResponse | undefined>(undefined);
 export const hasClientUrl = computed(() => about.value?.withoutClientUrl === undefined);
+export const isRoot = computed(() => about.value?.auth.isRoot === true);
+export const hasNoSpaceAlarm = computed(() => about.value?.alarms.some(({ alarm }) => alarm === "NOSPACE") === true);
 /** The current time in milliseconds, updated every second. All countdowns use it. */
 export const now = signal(Date.now());
 setInterval(() => {

@@ -40,6 +40,10 @@ export class CallError extends Error {
     this.code = code;
     this.reason = reason;
   }
+
+  get needsSignIn(): boolean {
+    return this.code === SIGN_IN || EMPTY_USER.test(this.message);
+  }
 }
 
 /** The error code used when there was no response. */
@@ -175,7 +179,7 @@ async function post<Result>(path: string, request: object, signal: AbortSignal |
  * the call was in flight.
  */
 function promptIfUnauthenticated(error: CallError, used: string): CallError {
-  if ((error.code === SIGN_IN || EMPTY_USER.test(error.message)) && used === token.peek()) signInWanted.value = true;
+  if (error.needsSignIn && used === token.peek()) signInWanted.value = true;
   return error;
 }
 

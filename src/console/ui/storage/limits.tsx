@@ -2,6 +2,7 @@
 import { count, plural, size } from "../bytes/amounts.ts";
 import { fromBase64 } from "../bytes/byte-text.ts";
 import type { Usage } from "../contract.ts";
+import { health } from "../member/health.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { Bar } from "./bar.tsx";
@@ -12,6 +13,8 @@ function shareOf(usage: Usage): number {
   return Math.max(usage.limitBytes && bytesOf(usage) / usage.limitBytes, usage.limitKeys && usage.keys / usage.limitKeys);
 }
 
+const isFull = ({ key }: Usage): boolean => health.value.value?.fullLimits.includes(key) === true;
+
 export function Limits({ limits }: { readonly limits: readonly Usage[] }) {
   if (limits.length === 0) return null;
   return (
@@ -19,7 +22,7 @@ export function Limits({ limits }: { readonly limits: readonly Usage[] }) {
       <h2>{texts.limits}</h2>
       <ul class="plain limits">
         {limits
-          .toSorted((a, b) => shareOf(b) - shareOf(a))
+          .toSorted((a, b) => Number(isFull(b)) - Number(isFull(a)) || shareOf(b) - shareOf(a))
           .map((usage) => (
             <Limit key={usage.key} usage={usage} />
           ))}
@@ -35,16 +38,16 @@ function Limit({ usage }: { readonly usage: Usage }) {
   const bytes = bytesOf(usage);
   return (
     <li>
-      <FolderName name={fromBase64(key)} />
+      <FolderName name={fromBase64(key)} /> {isFull(usage) && <strong class="bad">{texts.full}</strong>}
       {limitBytes > 0 && (
         <>
-          <Bar share={bytes / limitBytes} />
+          <Bar share={bytes / limitBytes} isFull={isFull(usage)} />
           {texts.ofLimit(size(bytes), size(limitBytes), bytes / limitBytes)} {historyBytes > 0 && texts.ofItHistory(size(historyBytes))}
         </>
       )}
       {limitKeys > 0 && (
         <>
-          <Bar share={keys / limitKeys} />
+          <Bar share={keys / limitKeys} isFull={isFull(usage) && limitBytes === 0} />
           {texts.ofLimit(count(keys), plural(limitKeys, "key"), keys / limitKeys)}
         </>
       )}

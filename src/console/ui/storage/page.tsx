@@ -8,7 +8,7 @@ import { ListState } from "../parts/list-state.tsx";
 import { Limits } from "./limits.tsx";
 import { Folders, LargestKeys } from "./rankings.tsx";
 import { Steps } from "./steps.tsx";
-import { Summary } from "./summary.tsx";
+import { Policy, Summary } from "./summary.tsx";
 import { texts } from "./texts.ts";
 
 const SHOWN = 20;
@@ -36,6 +36,7 @@ export function StoragePage() {
       <Steps historyBytes={isWholeStore ? value.total.historyBytes : undefined} reload={storage.reload} />
       {value !== undefined && (
         <>
+          <Policy storage={value} />
           <Folders storage={value} prefix={prefix} />
           <LargestKeys keys={value.keys} prefix={prefix} />
           <Limits limits={value.limits} />

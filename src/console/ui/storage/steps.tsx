@@ -5,8 +5,9 @@
 import { useState } from "preact/hooks";
 import { size } from "../bytes/amounts.ts";
 import { ActionButton, disarming } from "../cluster/actions.tsx";
-import { about } from "../member/about.ts";
+import { hasNoSpaceAlarm, isRoot } from "../member/about.ts";
 import { CallError, callV3 } from "../member/calls.ts";
+import { health } from "../member/health.ts";
 import { useFresh } from "../member/polling.ts";
 import { commands } from "../parts/commands.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
@@ -24,7 +25,8 @@ interface StepsProps {
 
 export function Steps({ historyBytes, reload }: StepsProps) {
   const [isCompacting, setCompacting] = useState(false);
-  const hasAlarm = about.value?.alarms.some(({ alarm }) => alarm === "NOSPACE") === true;
+  const hasAlarm = hasNoSpaceAlarm.value;
+  const onlyDisarms = hasAlarm && health.value.value?.hasAmpleSpace === true;
   const close = (): void => {
     setCompacting(false);
     reload();
@@ -33,16 +35,24 @@ export function Steps({ historyBytes, reload }: StepsProps) {
     <section class="panel padded" aria-label={texts.reclaimSpace}>
       <h2>{texts.reclaimSpace}</h2>
       <ol class="steps">
-        <li>{texts.deleteFirst}</li>
-        <li>
-          <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setCompacting(true))}>
-            {texts.compact} …
-          </button>
-          <span class="effect">{texts.compactEffect(historyBytes === undefined ? undefined : size(historyBytes))}</span>
-        </li>
+        {!onlyDisarms && (
+          <>
+            <li>{texts.deleteFirst}</li>
+            <li>
+              {isRoot.value ? (
+                <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setCompacting(true))}>
+                  {texts.compact} …
+                </button>
+              ) : (
+                texts.rootCompacts
+              )}
+              <span class="effect">{texts.compactEffect(historyBytes === undefined ? undefined : size(historyBytes))}</span>
+            </li>
+          </>
+        )}
         {hasAlarm && (
           <li>
-            <ActionButton action={disarming("NOSPACE")} />
+            {isRoot.value ? <ActionButton action={disarming("NOSPACE")} /> : texts.rootDisarms}
             <span class="effect">{texts.clearAlarmEffect}</span>
           </li>
         )}
