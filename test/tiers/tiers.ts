@@ -76,6 +76,7 @@ const FROM_CI = [
   "test/modules/console/operations-truth.test.ts",
   "test/modules/console/queue-page.test.ts",
   "test/modules/console/queues.test.ts",
+  "test/modules/console/unseen-writes-page.test.ts",
   "test/modules/continuous-backup/**",
   "test/modules/embed/abandoned-claims.test.ts",
   "test/modules/embed/attach.test.ts",

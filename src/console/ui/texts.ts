@@ -58,6 +58,7 @@ export const texts = {
   indexKey: "This belongs to a collection's indexes, which follow its records. Change the records instead.",
   undoing: "Undoing …",
   notUndone: "Cannot undo: the key has been modified since.",
+  undoCompacted: "The history has been compacted, so this deletion can no longer be undone.",
   did: {
     created: (key: string) => `${key} created`,
     changed: (key: string) => `${key} updated`,

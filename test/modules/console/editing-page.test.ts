@@ -8,7 +8,7 @@ import { msgpack } from "../../../src/client/msgpack.ts";
 import { amount } from "../../support/amounts.ts";
 import { eventually } from "../../support/waiting.ts";
 import type { ConsolePage } from "./browser.ts";
-import { button, putAll, sharedConsole, unlock } from "./shared-console.ts";
+import { button, deleteFolder, putAll, sharedConsole, unlock } from "./shared-console.ts";
 
 const editor = ({ page }: ConsolePage): Locator => page.getByRole("textbox", { name: "New value" });
 
@@ -39,12 +39,6 @@ describe("editing in the console", { timeout: 300_000 }, () => {
     await editor(page).fill(value);
     await save(page);
     await page.sees(page.page.getByRole("region", { name: "Value" }).getByText(value, { exact: true }));
-  }
-
-  async function deleteFolder(page: ConsolePage, prefix: string): Promise<void> {
-    await button(page, "Delete folder").click();
-    await page.page.getByRole("textbox", { name: `Type ${prefix}` }).fill(prefix);
-    await page.page.getByRole("button", { name: /^Delete [\d,]+ keys?$/ }).click();
   }
 
   it("changes no byte of an arbitrary value but those that were typed", async () => {

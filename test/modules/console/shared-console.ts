@@ -48,6 +48,12 @@ export const button = ({ page }: ConsolePage, name: string): Locator => page.get
 
 export const unlock = (page: ConsolePage): Promise<void> => button(page, "Editing locked").click();
 
+export async function deleteFolder(page: ConsolePage, prefix: string): Promise<void> {
+  await button(page, "Delete folder").click();
+  await page.page.getByRole("textbox", { name: `Type ${prefix}` }).fill(prefix);
+  await page.page.getByRole("button", { name: /^Delete [\d,]+ keys?$/ }).click();
+}
+
 export async function putAll(client: EtcdClient, keys: readonly string[], value = "v"): Promise<void> {
   for (let at = 0; at < keys.length; at += PUTS_PER_TXN) {
     const puts = keys.slice(at, at + PUTS_PER_TXN).map((key) => op.put(key, value));

@@ -19,12 +19,20 @@ interface Attempt {
 
 export function Notices() {
   const compacted = BigInt(about.value?.compactRevision ?? -1);
+  const last = done.value.at(-1);
   // Only a folder's old values are read from the history. The page holds those of single keys.
-  const last = done.value.findLast(({ what, revision }) => what !== "deleted-folder" || BigInt(revision) > compacted);
+  const isCompacted = last?.what === "deleted-folder" && BigInt(last.revision) <= compacted;
   const [attempt, setAttempt] = useState<Attempt | undefined>(undefined);
+  // The result takes the place of the button, so a double click cannot undo the previous write too.
+  const finished = attempt?.remaining === done.value ? attempt : undefined;
   const { run, isBusy, error } = useAction();
   const undo = (): void => {
-    if (last === undefined || !allowWriting.peek()) return;
+    // After a failed undo, the user may be trying again. Show the previous write before undoing it.
+    if (finished !== undefined && finished.result?.extent !== "all") {
+      setAttempt(undefined);
+      return;
+    }
+    if (last === undefined || isCompacted || !allowWriting.peek()) return;
     whenUnlocked(() =>
       run(async () => {
         setAttempt({ entry: last });
@@ -39,8 +47,6 @@ export function Notices() {
     );
   };
   useKeys({ u: ({ repeat }) => repeat || undo() });
-  // The result takes the place of the button, so a double click cannot undo the previous write too.
-  const finished = attempt?.remaining === done.value ? attempt : undefined;
   const entry = finished?.entry ?? last;
   const result = attempt?.entry === entry ? attempt?.result : undefined;
   return (
@@ -55,12 +61,14 @@ export function Notices() {
             </span>{" "}
             {texts.did[entry.what](inWords(entry.key), entry.count)}
           </span>
-          {finished === undefined ? (
+          {finished !== undefined ? (
+            <strong>{result && texts.undone[result.extent]}</strong>
+          ) : isCompacted ? (
+            <span>{texts.undoCompacted}</span>
+          ) : (
             <button type="button" disabled={isBusy || !allowWriting.value} onClick={undo}>
               {isBusy ? texts.undoing : texts.undo} <kbd>u</kbd>
             </button>
-          ) : (
-            <strong>{result && texts.undone[result.extent]}</strong>
           )}
           <button
             type="button"

@@ -3,7 +3,7 @@
  * client's change and keeps the user's input.
  */
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { fromText, toText } from "../bytes/byte-text.ts";
+import { type ByteText, fromText, toText } from "../bytes/byte-text.ts";
 import { draftOf, edited, textOf } from "../bytes/draft.ts";
 import { indented, onOneLine } from "../bytes/json-layout.ts";
 import { jsonProblem, recognise } from "../bytes/values.ts";
@@ -13,6 +13,7 @@ import { changeKey, createKey, type StoredKey } from "../member/writes.ts";
 import { Difference } from "../parts/difference.tsx";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { Secret } from "../parts/secret.tsx";
+import { ignoreHeldEnter } from "../parts/shortcuts.ts";
 import { useAction } from "../parts/use-action.ts";
 import { texts } from "../texts.ts";
 
@@ -38,6 +39,8 @@ export function Editor({ from, current, close, saved }: EditorProps) {
   const [conflicting, setConflicting] = useState<{ readonly value: StoredKey | undefined } | undefined>(undefined);
   const { run, isBusy, error } = useAction();
   const form = useRef<HTMLFormElement>(null);
+  /** The value of a save that has failed with an error. The member may have applied it. */
+  const inDoubt = useRef<ByteText | undefined>(undefined);
   const area = useRef<HTMLTextAreaElement>(null);
   useEffect(() => {
     if (step === "type") area.current?.focus();
@@ -51,17 +54,23 @@ export function Editor({ from, current, close, saved }: EditorProps) {
   const value = fromText(!keepsOneLine ? text : !isDirty ? stored : onOneLine(text, stored));
   const isJson = recognise(from.value).form === "json";
   const problem = isJson ? jsonProblem(text) : undefined;
-  const isStale = conflicting === undefined && past.value === undefined && current?.modRevision !== from.modRevision;
+  const isOwn = current !== undefined && current.value === inDoubt.current;
+  const isStale = conflicting === undefined && past.value === undefined && current?.modRevision !== from.modRevision && !isOwn;
 
   const save = async (): Promise<void> => {
     // The disabled button would lose the focus, and a second Enter must not overwrite a conflict.
     form.current?.focus();
-    const outcome = base === undefined ? await createKey(from.key, value, from.lease) : await changeKey(base, value);
+    const earlier = inDoubt.current;
+    inDoubt.current = value;
+    let outcome = base === undefined ? await createKey(from.key, value, from.lease) : await changeKey(base, value);
+    if (!outcome.written && outcome.current !== undefined && outcome.current.value === earlier)
+      outcome = await changeKey(outcome.current, value);
     if (outcome.written) {
       saved();
       close();
       return;
     }
+    inDoubt.current = undefined;
     setConflicting({ value: outcome.current });
     setBase(outcome.current);
   };
@@ -72,6 +81,7 @@ export function Editor({ from, current, close, saved }: EditorProps) {
     else if (!isUnchanged) setStep("compare");
   };
   const pressed = (event: KeyboardEvent): void => {
+    ignoreHeldEnter(event);
     if (event.key === "Escape") {
       event.stopPropagation();
       // Otherwise the same key press would close the confirmation.
@@ -80,7 +90,9 @@ export function Editor({ from, current, close, saved }: EditorProps) {
       else if (!isDirty) close();
       else void confirmDiscard().then((isConfirmed) => isConfirmed && close());
     } else if ((event.ctrlKey || event.metaKey) && (event.key === "s" || event.key === "Enter")) {
-      submit(event);
+      // Only the button overwrites a conflict, so that a habitual key press cannot.
+      if (event.repeat || (step === "compare" && conflicting !== undefined)) event.preventDefault();
+      else submit(event);
     }
   };
 
@@ -127,7 +139,7 @@ export function Editor({ from, current, close, saved }: EditorProps) {
           </button>
         ) : (
           <>
-            <button type="submit" class="main" disabled={isBusy} ref={focusNow}>
+            <button type="submit" class="main" disabled={isBusy} ref={focusNow} onClick={ignoreSecondClick}>
               {conflicting === undefined ? texts.save : texts.replaceTheirs}
             </button>
             <button type="button" onClick={() => setStep("type")}>
@@ -145,6 +157,11 @@ export function Editor({ from, current, close, saved }: EditorProps) {
 
 function confirmDiscard(): Promise<boolean> {
   return confirmed({ title: texts.confirmDiscard, paragraphs: [], verb: texts.discard, otherwise: texts.continueEditing });
+}
+
+/** The first click may have brought up the diff or a conflict. */
+function ignoreSecondClick(event: MouseEvent): void {
+  if (event.detail > 1) event.preventDefault();
 }
 
 /** Focuses the button so that Enter saves. */

@@ -3,8 +3,18 @@ import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import { commonEdges } from "../bytes/draft.ts";
 import type { DeletedKey } from "../contract.ts";
 import { about } from "../member/about.ts";
-import { call } from "../member/calls.ts";
-import { broughtBack, confirmWithoutLease, putAllIfAbsent, putIfAbsent, readVersions, type Undone, undoRule } from "../member/writes.ts";
+import { CallError, call } from "../member/calls.ts";
+import {
+  broughtBack,
+  confirmWithoutLease,
+  putAllIfAbsent,
+  putIfAbsent,
+  readVersions,
+  retractIfRewritten,
+  type StoredKey,
+  type Undone,
+  undoRule,
+} from "../member/writes.ts";
 import { texts } from "../texts.ts";
 
 export interface Restored {
@@ -47,14 +57,34 @@ export async function allDeleted(prefix: ByteText, revision?: string): Promise<D
   return keys;
 }
 
+const commonPrefix = (keys: readonly DeletedKey[]): ByteText =>
+  keys.map(({ last }) => fromBase64(last.key)).reduce((a, b) => a.slice(0, commonEdges(a, b, 0)[0]));
+
+/** Each call of the result adds the newest puts under `prefix`: their revisions, by key in base64. */
+function trackPuts(prefix: ByteText): () => Promise<ReadonlyMap<string, readonly bigint[]>> {
+  const puts = new Map<string, bigint[]>();
+  let after = about.peek()?.revision ?? "0";
+  return async () => {
+    const request = { prefix: toBase64(prefix), after, limit: 1000, previousSizes: false };
+    let from: string | undefined;
+    do {
+      const page = await call("changes", { ...request, ...(from === undefined ? {} : { from }) });
+      if (from === undefined) after = page.revision;
+      for (const { type, key, modRevision } of page.groups.flatMap(({ changes }) => changes))
+        if (type === "put") puts.set(key, [...(puts.get(key) ?? []), BigInt(modRevision)]);
+      from = page.next;
+    } while (from !== undefined);
+    return puts;
+  };
+}
+
 /**
  * Replaces each key by its latest deletion. A transaction cannot detect that a key was written and
  * deleted again, because it is absent either way.
  */
 export async function latestDeletions(keys: readonly DeletedKey[]): Promise<DeletedKey[]> {
   if (keys.length === 0) return [];
-  const prefix = keys.map(({ last }) => fromBase64(last.key)).reduce((a, b) => a.slice(0, commonEdges(a, b, 0)[0]));
-  const latest = new Map((await allDeleted(prefix)).map((key) => [key.last.key, key]));
+  const latest = new Map((await allDeleted(commonPrefix(keys))).map((key) => [key.last.key, key]));
   return keys.map((key) => latest.get(key.last.key) ?? key);
 }
 
@@ -90,7 +120,9 @@ export async function restoreData(
   let [restored, rewritten, ofIndexes] = [0, 0, 0];
   /** Returns the keys whose lease has ended. */
   const write = async (keys: readonly DeletedKey[], keepsLeases: boolean): Promise<DeletedKey[]> => {
+    if (keys.length === 0) return [];
     const expired: DeletedKey[] = [];
+    const readPuts = trackPuts(commonPrefix(keys));
     // A dialog may have been open since the keys were listed.
     const latest = await latestDeletions(keys);
     const unchanged = keys.filter(({ revision }, at) => revision === latest[at]?.revision);
@@ -104,14 +136,26 @@ export async function restoreData(
         return { version, key, value, lease: keepsLeases ? version.lease : "0", blocks: blockingOf(key, value) };
       });
       const together = puts.some(({ blocks }) => blocks.length > 0) ? undefined : await putAllIfAbsent(puts);
+      const written = new Map<string, { version: StoredKey; target: ByteText; writtenAt: string }>();
       for (const one of puts) {
         // Otherwise write key by key, so that one key does not block the others.
         const outcome = together === undefined ? await putIfAbsent(one, ...one.blocks) : ({ written: true, revision: together } as const);
         if (outcome === undefined) expired.push(...batch.filter(({ last }) => last.key === toBase64(one.version.key)));
         else if (outcome.written) {
           restored += 1;
-          broughtBack(one.version, outcome.revision);
+          written.set(toBase64(one.version.key), { version: one.version, target: one.key, writtenAt: outcome.revision });
         } else rewritten += 1;
+      }
+      // One call for the batch finds the few keys whose history is worth reading.
+      const allPuts = await readPuts();
+      for (const { last, revision: deletedAt } of batch) {
+        const one = written.get(last.key);
+        if (one === undefined) continue;
+        const isSuspect = allPuts.get(last.key)?.some((at) => at > BigInt(deletedAt) && at < BigInt(one.writtenAt));
+        if (isSuspect && (await retractIfRewritten({ ...one, key: one.version.key, deletedAt }))) {
+          restored -= 1;
+          rewritten += 1;
+        } else broughtBack(one.version, one.writtenAt);
       }
       onProgress(restored);
     }
@@ -135,8 +179,13 @@ export async function restoreData(
 export function undoOfDeletion(prefix: ByteText, revision: string, count: number): () => Promise<Undone> {
   let restored = 0;
   return async () => {
-    // If the deletion is compacted, this fails. The list of deleted keys would only be empty.
-    await call("keys", { prefix: toBase64(prefix), revision: String(BigInt(revision) - 1n), limit: 1 });
+    try {
+      // If the deletion is compacted, this fails. The list of deleted keys would only be empty.
+      await call("keys", { prefix: toBase64(prefix), revision: String(BigInt(revision) - 1n), limit: 1 });
+    } catch (error) {
+      if (!(error instanceof CallError && error.reason === "compacted")) throw error;
+      return { extent: restored === 0 ? "none" : "part", details: texts.undoCompacted };
+    }
     const result = await restoreData(await allDeleted(prefix, revision), () => undefined);
     restored += result.restored;
     const missing = count - restored - result.ofIndexes;

@@ -1,15 +1,19 @@
 /**
  * The console's key writes. Each is a transaction guarded by the version that the user saw, so
  * nothing is written if another client changed the key first. A key that is written again returns to its lease.
+ *
+ * No guard can see that a deleted key was written and deleted again. A restore therefore checks the
+ * key's history before its write, and again afterward: see `retractIfRewritten`.
  */
 
 import { signal } from "@preact/signals";
 import type { Keys, KeyWrite, ReadKeys } from "../../../base/collection-upkeep.ts";
 import { type ByteText, fromBase64, rangeEndOf, toBase64 } from "../bytes/byte-text.ts";
 import { texts } from "../texts.ts";
-import { CallError, callV3, NOT_WRITTEN, writeV3 } from "./calls.ts";
+import { about } from "./about.ts";
+import { CallError, call, callV3, NOT_WRITTEN, UNREACHABLE, writeV3 } from "./calls.ts";
 import { confirmed } from "./confirmation.ts";
-import { allBelow, type KeyRange, oneKey } from "./permissions.ts";
+import { allBelow, type KeyRange, may, oneKey } from "./permissions.ts";
 
 /** A key-value in `/v3/` form. Zero and empty fields may be absent. */
 interface RawKey {
@@ -63,6 +67,12 @@ export async function readKey(key: ByteText, revision?: string, signal?: AbortSi
   return raw === undefined ? undefined : stored(raw);
 }
 
+/** The revision of the key's last change, or its last before `revision`. Undefined if compacted. */
+async function lastChange(key: ByteText, revision?: string): Promise<string | undefined> {
+  const { changes } = await call("history", { key: toBase64(key) });
+  return changes.find(({ modRevision }) => revision === undefined || BigInt(modRevision) < BigInt(revision))?.modRevision;
+}
+
 export type Outcome =
   | { readonly written: true; readonly revision: string }
   /** Another client changed the key first. `current` is its state now. */
@@ -71,6 +81,8 @@ export type Outcome =
 const txn = (request: object, range?: KeyRange): Promise<TxnResponse> => writeV3("kv/txn", request, range);
 
 const PERMISSION_DENIED = 7;
+/** After these errors, the member may have applied the write: no response, a timeout, no leader. */
+const IN_DOUBT = [UNREACHABLE, 4, 14];
 /** A backfill can change the keys that a record owns between their read and the write. */
 const UPKEEP_ATTEMPTS = 3;
 
@@ -124,15 +136,45 @@ async function commit(write: KeyWrite, compare: readonly object[], more: readonl
   }
 }
 
-async function guarded(write: KeyWrite, guard: object, ...operations: object[]): Promise<Outcome> {
-  const response = await commit(write, [{ key: toBase64(write.key), result: "EQUAL", ...guard }], operations);
-  if (response.succeeded === true) return { written: true, revision: response.header.revision };
-  const raw = response.responses?.[0]?.response_range?.kvs?.[0];
-  return { written: false, current: raw === undefined ? undefined : stored(raw) };
+/** The expected modification revision of a key. */
+interface Guard {
+  readonly target: "MOD";
+  readonly mod_revision: string;
 }
 
-const unchanged = (modRevision: string): object => ({ target: "MOD", mod_revision: modRevision });
-const absent = { target: "CREATE", create_revision: "0" };
+const unchanged = (modRevision: string): Guard => ({ target: "MOD", mod_revision: modRevision });
+const absent = unchanged("0");
+
+/** The last write whose response was lost, and a revision before it. The user may repeat it. */
+let inDoubt: { readonly id: string; readonly after: bigint } | undefined;
+
+/** The revision of `write`, if the key's last change is exactly that write and is past `after`. */
+async function appliedAt({ key, value }: KeyWrite, guard: Guard, after: bigint): Promise<string | undefined> {
+  const current = await readKey(key);
+  const revision = current?.modRevision ?? (await lastChange(key));
+  if (current?.value !== value || revision === undefined || BigInt(revision) <= after) return undefined;
+  const isNext = guard === absent ? current?.version === "1" : (await lastChange(key, revision)) === guard.mod_revision;
+  return isNext ? revision : undefined;
+}
+
+async function guarded(write: KeyWrite, guard: Guard, ...operations: object[]): Promise<Outcome> {
+  const id = JSON.stringify([write, guard]);
+  const attempt = inDoubt?.id === id ? inDoubt : { id, after: BigInt(about.peek()?.revision ?? 0) };
+  try {
+    const response = await commit(write, [{ key: toBase64(write.key), result: "EQUAL", ...guard }], operations);
+    const earlier = response.succeeded !== true && attempt === inDoubt ? await appliedAt(write, guard, attempt.after) : undefined;
+    inDoubt = undefined;
+    if (response.succeeded === true || earlier !== undefined) return { written: true, revision: earlier ?? response.header.revision };
+    const raw = response.responses?.[0]?.response_range?.kvs?.[0];
+    return { written: false, current: raw === undefined ? undefined : stored(raw) };
+  } catch (error) {
+    if (!(error instanceof CallError && IN_DOUBT.includes(error.code))) throw error;
+    const revision = await appliedAt(write, guard, attempt.after).catch(() => undefined);
+    inDoubt = revision === undefined ? attempt : undefined;
+    if (revision === undefined) throw error;
+    return { written: true, revision };
+  }
+}
 
 type NewKey = Pick<StoredKey, "key" | "value" | "lease">;
 
@@ -167,6 +209,25 @@ export async function putAllIfAbsent(keys: readonly NewKey[]): Promise<string | 
   const compare = keys.map(({ key }) => ({ key: toBase64(key), result: "EQUAL", ...absent }));
   const response = await unlessLeaseEnded(txn({ compare, success: keys.map(operationOf) }));
   return response?.succeeded === true ? response.header.revision : undefined;
+}
+
+/** A deleted key that has been written again, as `target`. */
+interface Restore {
+  readonly key: ByteText;
+  readonly target: ByteText;
+  readonly deletedAt: string;
+  readonly writtenAt: string;
+}
+
+/** Deletes a restored key again if another client wrote it in between. Returns whether one did. */
+export async function retractIfRewritten({ key, target, deletedAt, writtenAt }: Restore): Promise<boolean> {
+  const deletion = (await lastChange(key, writtenAt)) ?? deletedAt;
+  if (deletion === deletedAt) return false;
+  // The newer value must be the key's last again, or the next restore would return the older one.
+  const newer = key === target ? await readKey(key, String(BigInt(deletion) - 1n)) : undefined;
+  const put = newer && (await unlessLeaseEnded(guarded(newer, unchanged(writtenAt))));
+  await guarded({ key: target }, unchanged(put?.written ? put.revision : writtenAt));
+  return true;
 }
 
 export function confirmWithoutLease(keys: number): Promise<boolean> {
@@ -217,7 +278,7 @@ export function forget(entry: Done): void {
 }
 
 /** Records that `version` is back at `revision`, so that the write that made it can still be undone. */
-export function broughtBack(version: StoredKey, revision: string): void {
+export function broughtBack(version: Pick<StoredKey, "key" | "modRevision">, revision: string): void {
   for (const entry of done.peek()) if (entry.key === version.key && entry.revision === version.modRevision) entry.revision = revision;
 }
 
@@ -242,7 +303,14 @@ function undoable(
 export async function createKey(key: ByteText, value: ByteText, lease = "0"): Promise<Outcome> {
   // History and the editor pass the lease of a deleted key, which may have been a lock.
   if (lease !== "0" && (await undoRule()).isOwned(key, lease)) throw new CallError({ code: NOT_WRITTEN, message: texts.ownedKey });
-  return undoable("created", key, await create({ key, value, lease }), (revision) => guarded({ key }, unchanged(revision)));
+  const created = await create({ key, value, lease });
+  return undoable("created", key, created, async (revision) => {
+    // A user who may only write the key has no deletion to undo.
+    const deletion = created.written && may("READ", oneKey(key)) ? await lastChange(key, created.revision) : undefined;
+    const outcome = await guarded({ key }, unchanged(revision));
+    if (outcome.written && deletion !== undefined) broughtBack({ key, modRevision: deletion }, outcome.revision);
+    return outcome;
+  });
 }
 
 export async function changeKey(before: StoredKey, value: ByteText): Promise<Outcome> {
@@ -253,11 +321,15 @@ export async function changeKey(before: StoredKey, value: ByteText): Promise<Out
 
 export async function deleteKey(before: StoredKey): Promise<Outcome> {
   const { key } = before;
-  const restore = async (): Promise<Outcome | "owned"> => {
+  const restore = async (deletedAt: string): Promise<Outcome | "owned"> => {
     const { isOwned, targetOf, blockingOf } = await undoRule();
     if (isOwned(key, before.lease)) return "owned";
+    const rewritten = { written: false, current: undefined } as const;
+    // After an undo with a lost response, `create` recognizes the last change as its own.
+    if (inDoubt === undefined && ((await lastChange(key)) ?? deletedAt) !== deletedAt) return rewritten;
     const target = targetOf(toBase64(key), before.modRevision);
-    return create({ ...before, key: target }, ...blockingOf(target, before.value));
+    const outcome = await create({ ...before, key: target }, ...blockingOf(target, before.value));
+    return outcome.written && (await retractIfRewritten({ key, target, deletedAt, writtenAt: outcome.revision })) ? rewritten : outcome;
   };
   return undoable("deleted", key, await guarded({ key }, unchanged(before.modRevision)), restore, before);
 }

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { texts } from "../texts.ts";
+import { ignoreHeldEnter } from "./shortcuts.ts";
 
 interface DialogProps {
   readonly title: string;
@@ -20,7 +21,14 @@ export function Dialog({ title, close, children, wide = false }: DialogProps) {
     return () => (before instanceof HTMLElement || before instanceof SVGElement) && before.focus();
   }, []);
   return (
-    <dialog ref={element} class={wide ? "wide" : ""} aria-labelledby={id} onClose={close} onCancel={(event) => event.stopPropagation()}>
+    <dialog
+      ref={element}
+      class={wide ? "wide" : ""}
+      aria-labelledby={id}
+      onClose={close}
+      onKeyDown={ignoreHeldEnter}
+      onCancel={(event) => event.stopPropagation()}
+    >
       <header>
         <h2 id={id}>{title}</h2>
         <button type="button" class="quiet" aria-label={texts.close} onClick={() => element.current?.close()}>

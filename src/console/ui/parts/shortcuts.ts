@@ -17,6 +17,11 @@ export function useKeys(actions: Readonly<Record<string, (event: KeyboardEvent) 
   }, []);
 }
 
+/** A held Enter would also press the button that its first press has focused. */
+export function ignoreHeldEnter(event: KeyboardEvent): void {
+  if (event.repeat && event.key === "Enter" && !(event.target instanceof HTMLTextAreaElement)) event.preventDefault();
+}
+
 /** Also true inside a dialog, which handles its own keys. */
 function isTyping(target: EventTarget | null): boolean {
   return target instanceof Element && target.closest("input, textarea, select, dialog") !== null;

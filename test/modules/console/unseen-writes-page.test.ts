@@ -1,0 +1,197 @@
+/** The Keys page in a real browser, with held keys, lost responses and other writers. */
+import { describe, expect, it } from "vitest";
+import type { ConsolePage } from "./browser.ts";
+import { button, deleteFolder, putAll, sharedConsole, unlock } from "./shared-console.ts";
+
+describe("the console writes only what the user has seen", { timeout: 120_000 }, () => {
+  const shared = sharedConsole();
+  const valueAt = async (key: string) => (await shared.client.get(key))?.value;
+  const use = (place: string, work: (page: ConsolePage) => Promise<void>): Promise<void> =>
+    shared.use(place, async (page) => {
+      await unlock(page);
+      await work(page);
+    });
+
+  async function draft(page: ConsolePage, value: string): Promise<void> {
+    await button(page, "Edit").click();
+    await page.page.getByRole("textbox", { name: "New value" }).fill(value);
+  }
+
+  async function deleteKey(page: ConsolePage): Promise<void> {
+    await button(page, "Delete").click();
+    await page.page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+    await page.sees(button(page, "Undo u"));
+  }
+
+  /** Each further `down` of a key is an automatic repeat. */
+  async function hold({ page }: ConsolePage, ...keys: string[]): Promise<void> {
+    for (const key of keys) await page.keyboard.down(key);
+    for (let repeat = 0; repeat < 10; repeat++) await page.keyboard.down(keys.at(-1) as string);
+    for (const key of keys) await page.keyboard.up(key);
+  }
+
+  async function writeAndDelete(key: string): Promise<void> {
+    await shared.client.put(key, "newer");
+    await shared.client.delete(key);
+  }
+
+  /** Rewrites the key after the page's last check, just before its write arrives. */
+  async function raceWith({ page }: ConsolePage, key: string): Promise<void> {
+    let isRewritten = false;
+    await page.route("**/kv/txn", async (route) => {
+      if (!isRewritten && route.request().postData()?.includes("request_put")) {
+        isRewritten = true;
+        await writeAndDelete(key);
+      }
+      await route.continue();
+    });
+  }
+
+  /** The member applies the next write. With `isOffline`, reads fail too, until `unrouteAll`. */
+  async function loseResponse({ page }: ConsolePage, isOffline = false): Promise<void> {
+    await page.route(
+      "**/kv/txn",
+      async (route) => {
+        await route.fetch();
+        if (isOffline) await page.route("**/kv/range", (read) => read.abort());
+        await route.abort();
+      },
+      { times: 1 },
+    );
+  }
+
+  it("stops a held Ctrl+S at the diff, and overwrites a conflict only with its button", async () => {
+    await shared.client.put("held", "one");
+    await use("#/keys/?key=held", async (page) => {
+      await draft(page, "mine");
+      await shared.client.put("held", "theirs");
+      await hold(page, "Control", "s");
+      await page.sees("+ mine");
+      expect(page.calls).not.toContain("call/kv/txn");
+      await page.press("Control+s");
+      await page.sees("Not saved");
+      await page.press("Control+s", "Control+Enter");
+      await page.sees("− theirs");
+      expect(page.calls.filter((name) => name === "call/kv/txn")).toHaveLength(1);
+      await button(page, "Overwrite their changes").click();
+      await page.sees("held updated");
+    });
+  });
+
+  it("confirms nothing for a held Enter or a double click", async () => {
+    await shared.client.put("enter", "one");
+    await use("#/keys/?key=enter", async (page) => {
+      await button(page, "Delete").focus();
+      await hold(page, "Enter");
+      await page.sees("Delete enter?");
+      expect(page.calls).not.toContain("call/kv/txn");
+      await page.press("Escape");
+      await draft(page, "two");
+      await button(page, "Compare").focus();
+      await hold(page, "Enter");
+      await page.sees("+ two");
+      await button(page, "Save").dispatchEvent("click", { detail: 2 });
+      await button(page, "Continue editing").click();
+      expect(page.calls).not.toContain("call/kv/txn");
+    });
+  });
+
+  it("does not undo an earlier write in place of a compacted deletion", async () => {
+    await putAll(shared.client, ["earlier", "compacted/a"]);
+    await use("#/keys/compacted/?key=earlier", async (page) => {
+      await draft(page, "edited");
+      await page.press("Control+s");
+      await button(page, "Save").click();
+      await page.sees("earlier updated");
+      await deleteFolder(page, "compacted/");
+      await page.sees("1 key deleted");
+      await shared.client.compact(await shared.client.revision());
+      await page.press("u");
+      await page.sees("can no longer be undone");
+      await page.press("u");
+      await page.sees(/earlier updated|can no longer be undone/);
+      expect(await valueAt("earlier")).toBe("edited");
+    });
+  });
+
+  it.each(["before", "during"])("does not undo a deletion if the key is rewritten %s the undo", async (when) => {
+    await shared.client.put(when, "older");
+    await use(`#/keys/?key=${when}`, async (page) => {
+      await deleteKey(page);
+      await (when === "before" ? writeAndDelete(when) : raceWith(page, when));
+      await page.press("u");
+      await page.sees("the key has been modified since");
+      expect(await valueAt(when)).toBeUndefined();
+      if (when === "before") expect(page.calls.filter((name) => name === "call/kv/txn")).toHaveLength(1);
+    });
+  });
+
+  it("undoes a deletion after undoing the tab's own later write", async () => {
+    await shared.client.put("own", "one");
+    await use("#/keys/?key=own", async (page) => {
+      await deleteKey(page);
+      await page.page.locator(".history .row", { hasText: "3 B" }).click();
+      await button(page, "Restore this version").click();
+      await page.sees("own created");
+      await page.press("u");
+      await page.sees(/own created.*Undone/);
+      await page.press("u");
+      await page.sees(/own deleted.*Undone/);
+      expect(await valueAt("own")).toBe("one");
+    });
+  });
+
+  it("leaves a key deleted that is rewritten during its restore", async () => {
+    await putAll(shared.client, ["race/a", "race/b"], "older");
+    await shared.client.delete("race/", { prefix: true });
+    await use("#/keys/race/?view=bin", async (page) => {
+      await raceWith(page, "race/a");
+      await button(page, "Restore all …").click();
+      await button(page, "Restore 2 keys").click();
+      await page.sees("1 key restored. Skipped 1 key");
+      expect([await valueAt("race/a"), await valueAt("race/b")]).toEqual([undefined, "older"]);
+      await button(page, "Restore all …").click();
+      await button(page, "Restore 1 key").click();
+      await page.sees(/1 key restored\.$/);
+      expect(await valueAt("race/a")).toBe("newer");
+    });
+  });
+
+  it("recognizes its own save and deletion after a lost response, and can undo them", async () => {
+    await shared.client.put("lost", "one");
+    await use("#/keys/?key=lost", async (page) => {
+      await draft(page, "two");
+      await page.press("Control+s");
+      await loseResponse(page);
+      await button(page, "Save").click();
+      await page.sees("lost updated");
+      await page.sees(page.page.getByRole("region", { name: "Value" }).getByText("two"));
+      await loseResponse(page);
+      await deleteKey(page);
+      await page.sees("lost deleted");
+      await page.press("u");
+      await page.sees(/lost deleted.*Undone/);
+      await page.press("u");
+      await page.sees(/lost updated.*Undone/);
+      expect(await valueAt("lost")).toBe("one");
+    });
+  });
+
+  it.each(["two", "three"])("reports no conflict with its own save when it saves %s after an outage", async (value) => {
+    await shared.client.put(value, "one");
+    await use(`#/keys/?key=${value}`, async (page) => {
+      await draft(page, "two");
+      await page.press("Control+s");
+      await loseResponse(page, true);
+      await button(page, "Save").click();
+      await page.sees(page.page.locator(".editor").getByText("Connection failed."));
+      await page.page.unrouteAll();
+      await button(page, "Continue editing").click();
+      await page.page.getByRole("textbox", { name: "New value" }).fill(value);
+      await page.press("Control+s");
+      await button(page, "Save").click();
+      await page.sees(`${value} updated`);
+      expect(await valueAt(value)).toBe(value);
+    });
+  });
+});
