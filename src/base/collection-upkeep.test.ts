@@ -21,7 +21,7 @@ it.each([
 });
 
 it("guards a record's write against the first registration of an index", async () => {
-  const guards = [{ key: "users/indexes/", isPrefix: true, below: 8n }];
+  const guards = [{ key: "users/indexes/", isPrefix: true, result: "LESS", revision: 8n }];
   expect(await upkeepOf({ key: "users/records/a", value: "{}" }, storeOf({}))).toEqual({ guards, writes: [] });
 });
 

@@ -44,8 +44,8 @@ export type ReadKeys = (keys: Keys & { readonly limit: number }) => Promise<{ re
 
 /** What a write's own transaction must also contain. */
 export interface Upkeep {
-  /** The modification revision of each of these keys must be less than `below`. */
-  readonly guards: (Keys & { readonly below: bigint })[];
+  /** Comparisons of the modification revision of each of these keys. */
+  readonly guards: (Keys & { readonly result: "LESS" | "GREATER"; readonly revision: bigint })[];
   readonly writes: KeyWrite[];
 }
 
@@ -83,20 +83,23 @@ export async function upkeepOf(write: KeyWrite, read: ReadKeys): Promise<Upkeep 
   const upkeep: Upkeep = { guards: [], writes: [] };
   const readGuarded = async (keys: Keys): Promise<readonly StoredKey[]> => {
     const found = await read({ ...keys, limit: INDEXES_MAX });
-    if (found !== undefined) upkeep.guards.push({ ...keys, below: found.revision + 1n });
+    if (found !== undefined) upkeep.guards.push({ ...keys, result: "LESS", revision: found.revision + 1n });
     return found?.kvs ?? [];
   };
   for (const [root, rest] of splitsOf(write.key)) {
     // A prefix that covers the whole collection leaves nothing to keep right.
     const reaches = (folder: string): boolean =>
       rest.startsWith(folder) || (write.isPrefix === true && rest !== "" && folder.startsWith(rest));
-    if (!reaches(RECORDS) && !INDEX_FOLDERS.some(reaches)) continue;
+    // A single key of `unique/` may be restored, because it keeps a unique index enforced.
+    if (![RECORDS, ...INDEX_FOLDERS, ...(write.isPrefix ? ["unique/"] : [])].some(reaches)) continue;
     const registrations = `${root}indexes/`;
     const indexes = (await readGuarded({ key: registrations, isPrefix: true }))
       .filter(({ key, value }) => value === "" && INDEX_ID.test(key.slice(registrations.length)))
       .map(({ key }) => key.slice(registrations.length));
     if (indexes.length === 0) continue;
     if (!reaches(RECORDS)) return "index-key";
+    // The guard of the range cannot see that a registration has been deleted.
+    for (const index of indexes) upkeep.guards.push({ key: registrations + index, result: "GREATER", revision: 0n });
     const id = rest.slice(RECORDS.length);
     if (write.isPrefix === true) upkeep.writes.push(...refill(root, id, indexes));
     else if (id !== "") {

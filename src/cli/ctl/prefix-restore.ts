@@ -180,8 +180,8 @@ export class PrefixRestore {
           api.Compare.create({
             ...rangeOf(guard),
             target: api.CompareTarget.MOD,
-            result: api.CompareResult.LESS,
-            modRevision: Number(guard.below),
+            result: api.CompareResult[guard.result],
+            modRevision: Number(guard.revision),
           }),
         );
         const request = api.TxnRequest.create({

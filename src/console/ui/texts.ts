@@ -112,6 +112,8 @@ export const texts = {
   noSeparator: "none",
   keysBelow: (prefix: ByteText) => (prefix === "" ? "All keys" : `Keys under ${shown(prefix)}`),
   keyNamed: (key: ByteText) => `Key ${shown(key)}`,
+  isCollection: "This folder is a collection.",
+  showRecords: "Show its records",
   closeKey: "Close this key",
   live: "Live",
   liveLong: "Show changes as they happen. The number counts changes since you opened this view.",

@@ -4,7 +4,7 @@ import { Collection } from "../../../src/client/concurrency/index.ts";
 import { json } from "../../../src/client/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import type { ConsolePage } from "./browser.ts";
-import { button, sharedConsole, unlock } from "./shared-console.ts";
+import { button, deleteFolder, sharedConsole, unlock } from "./shared-console.ts";
 
 describe("a collection in the console", { timeout: 120_000 }, () => {
   const shared = sharedConsole();
@@ -35,12 +35,6 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
     });
   const becomes = (key: string, text: string | undefined): Promise<unknown> =>
     eventually(`${key} is ${text}`, async () => (await shared.client.get(key))?.value === text);
-
-  async function deleteFolder(page: ConsolePage, prefix: string): Promise<void> {
-    await button(page, "Delete folder").click();
-    await page.page.getByRole("textbox", { name: `Type ${prefix}` }).fill(prefix);
-    await page.page.getByRole("button", { name: /^Delete [\d,]+ keys?$/ }).click();
-  }
 
   it("edits a record on its lease, and undoes the edit", async () => {
     const { users, emails } = await filled("edit");
@@ -111,12 +105,80 @@ describe("a collection in the console", { timeout: 120_000 }, () => {
     });
   });
 
-  it("rejects the deletion of an index's keys", async () => {
-    const { emails } = await filled("index");
-    await use("#/keys/index/index/", async (page) => {
-      await deleteFolder(page, "index/index/");
+  it.each(["index", "unique"])("rejects the deletion of the folder %s/", async (name) => {
+    const { emails } = await filled(name);
+    await use(`#/keys/${name}/${name}/`, async (page) => {
+      await deleteFolder(page, `${name}/${name}/`);
       await page.sees("Change the records instead.");
       expect(await emails()).toEqual(["1", "2", "3"]);
+    });
+  });
+
+  it("leads from the collection's folder to its records, and offers to change only those", async () => {
+    await filled("open");
+    const { keys } = await shared.client.keys("open/", { prefix: true });
+    await use("#/keys/open/", async (page) => {
+      await page.page.getByRole("link", { name: "Show its records" }).click();
+      await page.sees(page.page.getByRole("grid", { name: "Keys under open/records/" }));
+      for (const { key } of keys.filter((one) => !one.key.includes("/records/"))) {
+        await page.go(`#/keys/open/?key=${encodeURIComponent(key)}`);
+        await page.sees(page.page.getByRole("article", { name: `Key ${key}` }).getByText("Change the records instead."));
+        expect([await button(page, "Edit").isDisabled(), await button(page, "Delete").isDisabled()]).toEqual([true, true]);
+      }
+    });
+  });
+
+  const tagged = (name: string, isIndexed = true) =>
+    new Collection(shared.client, name, {
+      codec: json<{ id: string; tags: string[] }>(),
+      id: ({ id }) => id,
+      indexes: (isIndexed ? { tag: { keys: ({ tags }) => tags } } : {}) as { tag: { keys: (post: { tags: string[] }) => string[] } },
+    });
+
+  async function retag(page: ConsolePage): Promise<void> {
+    await button(page, "Edit").click();
+    await page.page.getByRole("textbox", { name: "New value" }).fill('{"id":"p","tags":["b","c","d"]}');
+    await page.press("Control+s");
+    await button(page, "Save").click();
+    await page.sees("records/p updated");
+  }
+
+  it("keeps a multi-key index right through an edit, a deletion and a restore", async () => {
+    const posts = tagged("multi");
+    await posts.put({ id: "p", tags: ["a", "b"] });
+    const tags = async (): Promise<string> => {
+      await posts.page({ index: "tag" });
+      await posts.indexed();
+      const { keys } = await shared.client.keys("multi/index/tag.1.multi/entries/", { prefix: true });
+      return keys.map(({ key }) => key.split("/")[4]?.[0]).join("");
+    };
+    expect(await tags()).toBe("ab");
+    await use("#/keys/multi/?key=multi/records/p", async (page) => {
+      await retag(page);
+      expect(await tags()).toBe("bcd");
+      await page.sees(page.page.getByRole("region", { name: "Value" }).getByText('"d"'));
+      await button(page, "Delete").click();
+      await page.page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+      await page.sees("records/p deleted");
+      expect(await tags()).toBe("");
+      await button(page, "Deleted keys").click();
+      await button(page, "Restore all …").click();
+      await page.page.getByRole("button", { name: /^Restore \d+ keys$/ }).click();
+      await page.sees("1 key restored.");
+      expect(await tags()).toBe("bcd");
+    });
+  });
+
+  it("leaves no mark in an index that is dropped during an edit", async () => {
+    const posts = tagged("drop");
+    // This record owns no entry, so its guard does not notice the drop.
+    await posts.put({ id: "p", tags: [] });
+    await posts.indexed();
+    await use("#/keys/?key=drop/records/p", async (page) => {
+      const drop = () => tagged("drop", false).dropOtherIndexes();
+      await page.page.route("**/kv/txn", (route) => drop().then(() => route.continue()), { times: 1 });
+      await retag(page);
+      expect(await shared.client.count("drop/index/", { prefix: true })).toBe(0);
     });
   });
 });

@@ -227,7 +227,11 @@ async function writeAsConsole(client: EtcdClient, write: KeyWrite): Promise<void
     value === undefined ? op.delete(key, { prefix: isPrefix }) : op.put(key, value);
   await client
     .txn()
-    .if(...upkeep.guards.map(({ key, isPrefix = false, below }) => compare.modRevision(key, "<", Number(below), { prefix: isPrefix })))
+    .if(
+      ...upkeep.guards.map(({ key, isPrefix = false, result, revision }) =>
+        compare.modRevision(key, result === "LESS" ? "<" : ">", Number(revision), { prefix: isPrefix }),
+      ),
+    )
     .do(...[write, ...upkeep.writes].map(operationOf))
     .commit();
 }

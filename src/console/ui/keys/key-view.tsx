@@ -12,7 +12,7 @@ import { oneKey } from "../member/permissions.ts";
 import { useFresh } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
 import { readOnlyReason } from "../member/write-gate.ts";
-import { readKey, type StoredKey } from "../member/writes.ts";
+import { belongsToIndex, readKey, type StoredKey } from "../member/writes.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
@@ -27,16 +27,18 @@ import { ValueView } from "./value-view.tsx";
 
 export function KeyView({ bytes, generation }: { readonly bytes: ByteText; readonly generation: number }) {
   const at = past.value;
-  const read = useFresh(`${toBase64(bytes)} ${at ?? ""}`, async (signal) => ({ found: await readKey(bytes, at, signal) }), {
-    changed: generation,
-  });
+  const readWithRole = async (signal: AbortSignal) => {
+    const found = await readKey(bytes, at, signal);
+    return { found, isOfIndex: found !== undefined && (await belongsToIndex(found)) };
+  };
+  const read = useFresh(`${toBase64(bytes)} ${at ?? ""}`, readWithRole, { changed: generation });
   const history = useFullPage("history", { key: toBase64(bytes), limit: VERSIONS_SHOWN }, { changed: generation });
   const [task, setTask] = useState<{ name: "edit" | "delete"; from: StoredKey } | undefined>(undefined);
   const found = read.value?.found;
   const last = history.value?.changes.find((change) => change.type === "put" && change.modRevision === found?.modRevision);
   const msgpack = useFresh(`${found?.modRevision}`, () => asMsgpack(found?.value ?? ""));
   const known = recognise(found?.value ?? "");
-  const whyNotDelete = readOnlyReason(oneKey(bytes));
+  const whyNotDelete = read.value?.isOfIndex ? texts.indexKey : readOnlyReason(oneKey(bytes));
   const whyNot = { edit: whyNotDelete ?? known.readOnlyReason, delete: whyNotDelete };
   const begin = (name: "edit" | "delete"): void => {
     if (found !== undefined && task === undefined && !known.isManaged && whyNot[name] === undefined)
@@ -72,6 +74,7 @@ export function KeyView({ bytes, generation }: { readonly bytes: ByteText; reado
         found !== undefined && (
           <>
             <Facts found={found} time={last?.time} />
+            {read.value?.isOfIndex && <p class="muted">{texts.indexKey}</p>}
             <ValueView found={found} msgpack={msgpack.value}>
               {!known.isManaged &&
                 (["edit", "delete"] as const).map((name) => (

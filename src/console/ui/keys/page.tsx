@@ -1,10 +1,11 @@
 /** The Keys page (the start page): folder tree, key list and details of the open key. */
 import { useEffect, useState } from "preact/hooks";
 import { count } from "../bytes/amounts.ts";
-import { type ByteText, toBase64 } from "../bytes/byte-text.ts";
+import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import { about } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
 import { allBelow, may, mayWriteSome } from "../member/permissions.ts";
+import { useResponse } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
@@ -128,6 +129,7 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
           </span>
         </div>
         <ErrorMessage error={live.error} />
+        <RecordsLink prefix={prefix} />
         <KeyList prefix={prefix} chosen={key} live={{ ...live, moved }} />
       </section>
       <div class="panel detail">
@@ -141,6 +143,18 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
       </div>
       {task === "new" && <NewKey prefix={prefix} close={() => setTask(undefined)} />}
       {task === "delete" && <DeleteFolder prefix={prefix} close={() => setTask(undefined)} />}
+    </div>
+  );
+}
+
+/** A collection's index keys sort before its records, and would hide them. */
+function RecordsLink({ prefix }: { readonly prefix: ByteText }) {
+  const { value } = useResponse("keys", { prefix: toBase64(`${prefix}indexes/`), limit: 1 }, { wanted: prefix.endsWith("/") });
+  const first = value?.keys[0];
+  if (first?.size !== 0 || !/\/indexes\/[\w-]+\.\d/.test(fromBase64(first.key))) return null;
+  return (
+    <div class="tools">
+      {texts.isCollection} <a href={addressOf({ page: "keys", prefix: `${prefix}records/`, at: past.value })}>{texts.showRecords}</a>
     </div>
   );
 }

@@ -7,7 +7,7 @@
  */
 
 import { signal } from "@preact/signals";
-import type { Keys, KeyWrite, ReadKeys } from "../../../base/collection-upkeep.ts";
+import type { Keys, KeyWrite, ReadKeys, Upkeep } from "../../../base/collection-upkeep.ts";
 import { type ByteText, fromBase64, rangeEndOf, toBase64 } from "../bytes/byte-text.ts";
 import { texts } from "../texts.ts";
 import { about } from "./about.ts";
@@ -102,11 +102,11 @@ const operationOf = (write: KeyWrite): object =>
         },
       };
 
-const olderThan = (keys: Keys, revision: bigint): object => ({
-  ...rangeOf(keys),
+const compareOf = (guard: Upkeep["guards"][number]): object => ({
+  ...rangeOf(guard),
   target: "MOD",
-  result: "LESS",
-  mod_revision: String(revision),
+  result: guard.result,
+  mod_revision: String(guard.revision),
 });
 
 const readKeys: ReadKeys = async (keys) => {
@@ -122,6 +122,12 @@ const readKeys: ReadKeys = async (keys) => {
 /** Only such keys need the code for collections, which is loaded on demand. */
 const mayBeInCollection = ({ key, isPrefix }: Keys): boolean => isPrefix === true || /\/(records|owned|index|indexes)\//.test(key);
 
+/** Whether a collection maintains this key for its indexes. */
+export async function belongsToIndex({ key, value }: StoredKey): Promise<boolean> {
+  if (/\/unique\/[\w-]+\/(completed|guard)$/.test(key)) return /^\d*$/.test(value);
+  return mayBeInCollection({ key }) && (await undoRule()).isIndexKey(key, value);
+}
+
 /** Commits `write`, and keeps the indexes right if it reaches a collection. */
 async function commit(write: KeyWrite, compare: readonly object[], more: readonly object[] = []): Promise<TxnResponse> {
   const range = write.isPrefix ? allBelow(write.key) : oneKey(write.key);
@@ -129,7 +135,7 @@ async function commit(write: KeyWrite, compare: readonly object[], more: readonl
   for (let attempt = 1; ; attempt += 1) {
     const upkeep = mayBeInCollection(write) ? await (await undoRule()).upkeepOf(write, readKeys) : { guards: [], writes: [] };
     if (upkeep === "index-key") throw new CallError({ code: NOT_WRITTEN, message: texts.indexKey });
-    const guards = upkeep.guards.map((guard) => olderThan(guard, guard.below));
+    const guards = upkeep.guards.map(compareOf);
     const success = [...[write, ...upkeep.writes].map(operationOf), ...more];
     const response = await txn({ compare: [...compare, ...guards], success, failure }, range);
     if (response.succeeded === true || guards.length === 0 || attempt === UPKEEP_ATTEMPTS) return response;
@@ -343,7 +349,10 @@ export async function deleteFolder(
   revision: string | undefined,
 ): Promise<{ readonly count: number; readonly revision: string } | undefined> {
   const folder = { key: prefix, isPrefix: true };
-  const response = await commit(folder, revision === undefined ? [] : [olderThan(folder, BigInt(revision) + 1n)]);
+  const response = await commit(
+    folder,
+    revision === undefined ? [] : [compareOf({ ...folder, result: "LESS", revision: BigInt(revision) + 1n })],
+  );
   if (response.succeeded !== true) return undefined;
   const count = Number(response.responses?.[0]?.response_delete_range?.deleted ?? 0);
   return { count, revision: response.header.revision };
