@@ -67,6 +67,7 @@ const FROM_CI = [
   "test/modules/console/collection-page.test.ts",
   "test/modules/console/deployed-page.test.ts",
   "test/modules/console/editing-page.test.ts",
+  "test/modules/console/key-details-page.test.ts",
   "test/modules/console/limits-page.test.ts",
   "test/modules/console/lists-page.test.ts",
   "test/modules/console/locks-page.test.ts",

@@ -205,7 +205,7 @@ export interface SearchRequest {
   /** These narrow the prefix to the keys in [start, end). */
   readonly start?: Bytes;
   readonly end?: Bytes;
-  /** Applies to ASCII letters only. Default false. */
+  /** Applies to ASCII letters, and to all letters if `text` is UTF-8. Default false. */
   readonly ignoreCase?: boolean;
   readonly revision?: Int64;
   /** Matches per response: 1 to 1000, default 100. */

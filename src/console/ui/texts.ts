@@ -54,7 +54,8 @@ export const texts = {
   leaveDeleted: "Leave deleted",
   undo: "Undo",
   undone: { all: "Undone", part: "Partly undone", none: "Not undone" },
-  ownedKey: "This key belonged to a lock, an election, a worker or a schedule. Only its client can create it again.",
+  ownedKey:
+    "This key belonged to a lock, an election, a service registration, a worker or a schedule. Only its client can create it again.",
   indexKey: "This belongs to a collection's indexes, which follow its records. Change the records instead.",
   undoing: "Undoing …",
   notUndone: "Cannot undo: the key has been modified since.",
@@ -148,6 +149,7 @@ export const texts = {
   forms: { json: "JSON", yaml: "YAML", msgpack: "MessagePack", text: "Text", hex: "Hex" },
   download: "Download",
   emptyValue: "The value is empty.",
+  asMsgpackNumber: (number: number) => `As MessagePack, this is the number ${number}.`,
   secretHidden: "Value hidden because the key name suggests a secret.",
   reveal: "Reveal",
   firstPart: (part: string, all: string) => `Showing the first ${part} of ${all}.`,
@@ -193,6 +195,7 @@ export const texts = {
   wasDeleted: "deleted",
   wasWritten: "written",
   isWhatYouSee: "This is the version shown above.",
+  towardVersion: "From the value above (−) to this version (+):",
   restoreVersion: "Restore this version",
   browseAtRevision: "Browse all keys at this revision",
   historyBegins: (revision: string) =>
@@ -202,7 +205,9 @@ export const texts = {
 
   // Deleting and restoring keys.
   deleteThis: (name: string) => `Delete ${name}?`,
-  canBeRestored: 'You can restore from "Deleted keys" until the next compaction.',
+  canBeRestored: (isPartly: boolean) => `You can restore ${isPartly ? "the others " : ""}from "Deleted keys" until the next compaction.`,
+  cannotBeRestored: (keys: number, isSample: boolean) =>
+    `${isSample ? "At least " : ""}${plural(keys, "key")} cannot be restored: only its client can create a lock, an election, a service registration, a worker or a schedule.`,
   deleteFolder: "Delete folder",
   deleteCount: (keys: number) => `Delete ${plural(keys, "key")}`,
   leasedAmong: (keys: number) => `, ${count(keys)} of them attached to a lease`,
@@ -229,8 +234,8 @@ export const texts = {
   restoreCount: (keys: number) => `Restore ${plural(keys, "key")}`,
   restoring: (through: number) => `Restoring: ${count(through)} done …`,
   restored: (keys: number) => `${plural(keys, "key")} restored.`,
-  restoreAllLeavesOut: "Locks, elections, schedules, finished jobs and the indexes of collections are left out.",
-  leftOut: (keys: number) => `Left out ${plural(keys, "key")} of locks, elections, schedules and finished jobs.`,
+  restoreAllLeavesOut: "Locks, elections, service registrations, schedules, finished jobs and the indexes of collections are left out.",
+  leftOut: (keys: number) => `Left out ${plural(keys, "key")} of locks, elections, service registrations, schedules and finished jobs.`,
   leftOutIndexes: (keys: number) => `Left out ${plural(keys, "key")} of indexes, which their programs fill again.`,
   skippedRewritten: (keys: number) => `Skipped ${plural(keys, "key")} that had already been restored or rewritten.`,
   restoreInterrupted: (keys: number) => `Interrupted after restoring at least ${plural(keys, "key")}. Try again to restore the rest.`,

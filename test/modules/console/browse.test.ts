@@ -121,7 +121,7 @@ describe("search", () => {
     await etcd.client.delete("values/", { prefix: true });
   });
 
-  test("ignores the case of ASCII letters only, and takes nothing for a pattern", async () => {
+  test("ignores the case of letters but not of other bytes, and takes nothing for a pattern", async () => {
     const found = async (part: string): Promise<string[]> => (await ask("search", { text: b64(part), ignoreCase: true })).keys.map(text);
     expect(await found("COLOR")).toEqual(["config/color"]);
     expect(await found("\xdf")).toEqual([]);

@@ -1,4 +1,5 @@
 /** The `search` call: finds keys by a substring of the key or value. */
+import { isUtf8 } from "node:buffer";
 import { type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../../base/bytes/range-end.ts";
 import type { StoreBrowser } from "../../../mvcc/index.ts";
@@ -90,15 +91,23 @@ function exactly(part: KeyString): Find {
   return (text, from) => text.indexOf(part, from);
 }
 
-/** Ignores the case of ASCII letters only, since the encoding of other bytes is unknown. */
+/** Ignores the case of UTF-8 letters, or of ASCII letters only if the text is not UTF-8. */
 function anyCase(text: KeyString): Find {
-  if (!/[a-z]/i.test(text)) return exactly(text);
-  const patterns = Array.from(text, (char) =>
-    /[a-z]/i.test(char) ? `[${char.toLowerCase()}${char.toUpperCase()}]` : `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`,
-  );
+  const bytes = Buffer.from(text, "latin1");
+  const encoding = isUtf8(bytes) ? "utf8" : "latin1";
+  const patterns = Array.from(bytes.toString(encoding), (char) => {
+    const cases = encoding === "utf8" || char < "\x80" ? [char, char.toLowerCase(), char.toUpperCase()] : [char];
+    // A match must be as long as the text.
+    const forms = [...new Set(cases)].map((one) => Buffer.from(one, encoding).toString("hex"));
+    return `(?:${forms
+      .filter((hex) => hex.length === forms[0]?.length)
+      .join("|")
+      .replace(/\w\w/g, "\\x$&")})`;
+  });
+  if (!patterns.some((pattern) => pattern.includes("|"))) return exactly(text);
   const expression = new RegExp(patterns.join(""), "g");
-  return (bytes, from) => {
+  return (searched, from) => {
     expression.lastIndex = from;
-    return expression.test(bytes) ? expression.lastIndex - text.length : -1;
+    return expression.test(searched) ? expression.lastIndex - text.length : -1;
   };
 }

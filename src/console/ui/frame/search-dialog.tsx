@@ -35,6 +35,7 @@ export function SearchDialog({ close }: { readonly close: () => void }) {
     ...direct(text),
     ...(exact === undefined ? [] : [keyChoice(texts.exactly, exact)]),
     ...hits.filter(({ name }) => name !== exact),
+    ...(found?.deleted === undefined ? [] : [keyChoice(texts.wasDeleted, found.deleted)]),
   ];
   const chosen = Math.min(active, choices.length - 1);
   const take = (choice: Choice | undefined): void => {

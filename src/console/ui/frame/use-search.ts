@@ -1,6 +1,6 @@
 /** Searches keys in all that the user can read, or values in the open folder. */
 import { useEffect, useState } from "preact/hooks";
-import { type ByteText, fromBase64, toBase64, typed } from "../bytes/byte-text.ts";
+import { type ByteText, fromBase64, fromText, toBase64, toText, typed } from "../bytes/byte-text.ts";
 import { asPart } from "../bytes/key-parts.ts";
 import type { OwnRanges } from "../keys/own-ranges.ts";
 import { type CallError, call } from "../member/calls.ts";
@@ -15,6 +15,8 @@ const HITS_MAX = 200;
 interface Found {
   /** The key that equals the text, if it exists. */
   readonly exact: ByteText | undefined;
+  /** The key that equals the text, if it is deleted and still has a history. */
+  readonly deleted?: ByteText;
   readonly keys: readonly ByteText[];
   readonly looked: number;
   /** "stopped" means that there were enough matches before all keys were searched. */
@@ -54,18 +56,26 @@ function scopeOf(inValues: boolean): readonly KeyRange[] {
   return inValues && may("READ", open) ? [open] : readableRanges();
 }
 
+function lowerCase(bytes: ByteText): ByteText {
+  const text = toText(bytes);
+  return text === undefined ? bytes : fromText(text.toLowerCase());
+}
+
 async function* search(text: string, inValues: boolean, signal: AbortSignal): AsyncGenerator<Found> {
   const sought = typed(text);
   const at = past.peek();
   const ignoreCase = text === text.toLowerCase();
-  const forms = [...new Set(inValues ? [sought] : [sought, asPart(sought)])];
-  const exact = may("READ", oneKey(sought)) ? (await readKey(sought, at, signal))?.key : undefined;
+  // A backslash may begin an escape or be literal. JSON doubles a literal one.
+  const literal = fromText(text);
+  const forms = [...new Set([sought, literal, inValues ? literal.replaceAll("\\", "\\\\") : asPart(sought)])];
+  const mayRead = may("READ", oneKey(sought));
+  const exact = mayRead ? (await readKey(sought, at, signal))?.key : undefined;
   const keys = new Set<ByteText>();
   let looked = 0;
   const found = (state: Found["state"]): Found => ({ exact, keys: [...keys], looked, state });
   for (const [start, end] of scopeOf(inValues)) {
     // A role can have many single keys. Those whose name cannot match need no call.
-    const name = ignoreCase ? start.replace(/[A-Z]/g, (letter) => letter.toLowerCase()) : start;
+    const name = ignoreCase ? start.replace(/[A-Z]|[\x80-\xff]+/g, lowerCase) : start;
     if (!inValues && end === `${start}\0` && !forms.some((form) => name.includes(form))) continue;
     const before = looked;
     for (const form of forms) {
@@ -88,5 +98,7 @@ async function* search(text: string, inValues: boolean, signal: AbortSignal): As
       } while (from !== undefined);
     }
   }
-  yield found("complete");
+  const isAbsentNow = mayRead && exact === undefined && at === undefined;
+  const history = isAbsentNow ? await call("history", { key: toBase64(sought), limit: 1 }, signal) : undefined;
+  yield { ...found("complete"), ...(history?.changes[0]?.type === "delete" && { deleted: sought }) };
 }

@@ -17,6 +17,7 @@ import { KeyName } from "../parts/key-name.tsx";
 import { useAction } from "../parts/use-action.ts";
 import { texts } from "../texts.ts";
 import { undoOfDeletion } from "./restore.ts";
+import { RestorePromise } from "./restore-promise.tsx";
 
 const SHOWN = 5;
 
@@ -38,7 +39,7 @@ export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; rea
       first: first.keys.slice(0, SHOWN),
       last: last.keys.slice(-SHOWN),
       // Counting the leased keys of a large folder would mean reading all of it.
-      sampled: first.keys.length,
+      sample: first.keys.map((row) => ({ ...row, key: fromBase64(row.key) })),
       leased: first.keys.filter((row) => row.lease !== undefined).length,
     };
   });
@@ -74,8 +75,8 @@ export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; rea
           <>
             <p>
               <strong>{plural(seen.value.count, "key")}</strong>
-              {seen.value.sampled < seen.value.count
-                ? texts.leasedAmongFirst(seen.value.leased, seen.value.sampled)
+              {seen.value.sample.length < seen.value.count
+                ? texts.leasedAmongFirst(seen.value.leased, seen.value.sample.length)
                 : seen.value.leased > 0 && texts.leasedAmong(seen.value.leased)}
             </p>
             <ul class="sample">
@@ -93,7 +94,7 @@ export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; rea
           {texts.typeToDelete(wanted)}
           <input value={name} spellcheck={false} autocomplete="off" autofocus onInput={(event) => setName(event.currentTarget.value)} />
         </label>
-        <p class="muted">{texts.canBeRestored}</p>
+        {seen.value !== undefined && <RestorePromise keys={seen.value.sample} count={seen.value.count} />}
         <Copyable text={commands.deletePrefix(prefix)} />
         <footer>
           <button type="submit" class="danger" disabled={!isReady}>

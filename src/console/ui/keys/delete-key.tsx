@@ -9,6 +9,7 @@ import { Dialog } from "../parts/dialog.tsx";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { useAction } from "../parts/use-action.ts";
 import { texts } from "../texts.ts";
+import { RestorePromise } from "./restore-promise.tsx";
 
 const SHOWN = 2000;
 
@@ -26,7 +27,7 @@ export function DeleteKey({ from, close }: { readonly from: StoredKey; readonly 
         <ErrorMessage error={error} />
         {isChanged && <p class="trouble">{texts.changedNotDeleted}</p>}
         {!isSecret(from.key) && <pre>{toText(part) ?? hexLines(part.slice(0, 256))}</pre>}
-        <p class="muted">{texts.canBeRestored}</p>
+        <RestorePromise keys={[from]} count={1} />
         <Copyable text={commands.delete(from.key)} />
         <footer>
           <button type="submit" class="danger" disabled={isChanged} autofocus>

@@ -108,6 +108,7 @@ function Version({ bytes, revision, current, reload }: VersionProps) {
         <p class="muted">{texts.isWhatYouSee}</p>
       ) : (
         <Secret of={bytes}>
+          {current !== undefined && <p class="muted">{texts.towardVersion}</p>}
           <Difference before={current?.value ?? ""} after={found.value} />
         </Secret>
       )}

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { size } from "../bytes/amounts.ts";
+import { asMsgpackNumber } from "../bytes/as-msgpack.ts";
 import { type ByteText, toArray, toText } from "../bytes/byte-text.ts";
 import { type Form, hexLines, prettyJson, recognise } from "../bytes/values.ts";
 import { useYaml } from "../kubernetes/as-yaml.ts";
@@ -35,6 +36,8 @@ export function ValueView({ found, msgpack, children }: ValueViewProps) {
   const forms: readonly Form[] = msgpack === undefined ? plainForms : ["msgpack", ...plainForms];
   const chosen = form ?? (forms[0] as Form);
   const whole = chosen === "yaml" ? (yaml ?? "") : chosen === "msgpack" ? (msgpack ?? "") : value;
+  // The bytes do not show which codec has written them.
+  const number = asMsgpackNumber(value);
   const isCut = !all && whole.length > FIRST_BYTES;
   const part = isCut ? whole.slice(0, FIRST_BYTES) : whole;
   return (
@@ -67,6 +70,7 @@ export function ValueView({ found, msgpack, children }: ValueViewProps) {
           <pre tabIndex={0}>
             {chosen === "hex" ? hexLines(part) : <Text bytes={part} isJson={(chosen === "json" || chosen === "msgpack") && !isCut} />}
           </pre>
+          {number !== undefined && <p class="muted">{texts.asMsgpackNumber(number)}</p>}
           {isCut && (
             <p class="muted">
               {texts.firstPart(size(FIRST_BYTES), size(whole.length))}{" "}
