@@ -79,14 +79,3 @@ it("deleteAll keeps a record that a newer schema has moved out of the selection 
   expect(await deleting).toMatchObject({ count: 298, skipped: 1, undecodable: [{ id: 299 }] });
   expect((await next.page()).records).toEqual([held(298, "b"), held(299, "b")]);
 });
-
-it("dropOtherIndexes deletes a mark that a console edit has written just after an earlier drop", async () => {
-  const client = await started();
-  const bookings = open(client, narrow, 2);
-  await bookings.put(booked(1));
-  await bookings.indexed();
-  for (const index of ["room.1", "room.3"]) await client.put(`bookings/index/${index}/pending/a`, "");
-  expect(await bookings.dropOtherIndexes()).toEqual([]);
-  const { keys } = await client.keys("bookings/index/", { prefix: true });
-  expect(keys).toMatchObject([{ key: expect.stringContaining("room.2/entries/") }]);
-});

@@ -8,7 +8,7 @@ import { keyPath } from "../../key-path.ts";
 import { CALL_NAMES, FLAG, OptionNames, WAIT_OPTIONS } from "../../option-names.ts";
 import { unchangedIfInTime, withHeadroom } from "../../sliding-ttl.ts";
 import { checkOneLease } from "../../time-to-live.ts";
-import { compare, op } from "../../txn.ts";
+import { op } from "../../txn.ts";
 import { IndexNotReadyError } from "../errors.ts";
 import type { WaitOptions } from "../session.ts";
 import { stm, type WriteOptions } from "../stm.ts";
@@ -16,7 +16,7 @@ import type { AnyTransaction } from "../stm-scope.ts";
 import { Backfill } from "./backfill.ts";
 import { type BulkWrite, putAll, writeSelection } from "./bulk.ts";
 import { RANGE_NAMES, requireExplicit } from "./key-range.ts";
-import { endOf, Layout, listOf } from "./layout.ts";
+import { Layout, listOf } from "./layout.ts";
 import { RecordWatcher } from "./record-watcher.ts";
 import { RecordWrites } from "./record-writes.ts";
 import { Selection } from "./selection.ts";
@@ -309,26 +309,7 @@ export class Collection<T, Id extends KeyParts = KeyParts, const Indexes extends
         .do(...(completed === undefined ? [] : [op.put(completed, EMPTY_BYTES)]))
         .commit(options);
     }
-    await this.#deleteUnregistered(options);
     return others;
-  }
-
-  /** A console edit or a restore cannot see a concurrent drop, so it may leave a mark in its folder. */
-  async #deleteUnregistered(options: WaitOptions | undefined): Promise<void> {
-    const { client, layout } = this.#stored;
-    for (let from = layout.indexFolders; ;) {
-      const { keys } = await client.keys(from, { ...options, end: endOf(layout.indexFolders), limit: 1 });
-      if (keys[0] === undefined) return;
-      const [id] = keys[0].key.slice(layout.indexFolders.length).split("/");
-      const folder = `${layout.indexFolders}${id}/`;
-      if (!layout.indexes.some((index) => index.id === id))
-        await client
-          .txn()
-          .if(compare.absent(layout.registrations + id))
-          .do(op.delete(folder, { prefix: true }))
-          .commit(options);
-      from = keys[0].key.startsWith(folder) ? endOf(folder) : `${keys[0].key}\0`;
-    }
   }
 
   async #write<Result>(
