@@ -10,7 +10,7 @@ export const NARROW_WRITES_MIN = 64;
 const TARGET_MS_MIN = 4;
 const TARGET_COMMITS = 4;
 /** A burst may end before its first fit, so the window has at least this many for each ms of a commit. */
-const WRITES_PER_COMMIT_MS = 25;
+const WRITES_PER_COMMIT_MS = 50;
 /** Members apply more than this, even with too little CPU time. */
 const WRITES_PER_MS_MIN = 3;
 
