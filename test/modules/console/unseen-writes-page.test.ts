@@ -194,4 +194,39 @@ describe("the console writes only what the user has seen", { timeout: 120_000 },
       expect(await valueAt(value)).toBe(value);
     });
   });
+
+  it.each([
+    ["rejected", { status: 403, json: { code: 7, message: "etcdserver: permission denied" } }, ["two"]],
+    ["dropped", { status: 502, body: "" }, ["other", "two"]],
+  ])("does not take another client's equal value for its own %s save", async (key, response, theirs) => {
+    await shared.client.put(key, "one");
+    await use(`#/keys/?key=${key}`, async (page) => {
+      await draft(page, "two");
+      await page.press("Control+s");
+      await page.page.route("**/kv/txn", (route) => route.fulfill(response), { times: 1 });
+      await button(page, "Save").click();
+      await page.sees(page.page.locator(".editor q"));
+      for (const value of theirs) await shared.client.put(key, value);
+      await button(page, "Continue editing").click();
+      await page.page.getByRole("textbox", { name: "New value" }).fill("three");
+      await page.press("Control+s");
+      await button(page, "Save").click();
+      await page.sees(new RegExp(`Not saved|${key} updated`));
+      expect(await valueAt(key)).toBe("two");
+    });
+  });
+
+  it("does not take a key with another lease for its own dropped creation", async () => {
+    await use("#/keys/", async (page) => {
+      await button(page, "New key").click();
+      await page.page.getByRole("textbox", { name: "Key", exact: true }).fill("leased");
+      await page.page.route("**/kv/txn", (route) => route.abort(), { times: 1 });
+      await button(page, "Create").click();
+      await page.sees("Connection failed.");
+      await shared.client.put("leased", "", { ttlSeconds: 600 });
+      await button(page, "Create").click();
+      await page.sees(/already exists|leased created/);
+      expect(await button(page, "Undo u").count()).toBe(0);
+    });
+  });
 });

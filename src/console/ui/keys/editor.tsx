@@ -9,7 +9,7 @@ import { indented, onOneLine } from "../bytes/json-layout.ts";
 import { jsonProblem, recognise } from "../bytes/values.ts";
 import { confirmed } from "../member/confirmation.ts";
 import { guardRoute, past } from "../member/route.ts";
-import { changeKey, createKey, type StoredKey } from "../member/writes.ts";
+import { changeKey, createKey, isInDoubt, type Outcome, type StoredKey } from "../member/writes.ts";
 import { Difference } from "../parts/difference.tsx";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { Secret } from "../parts/secret.tsx";
@@ -39,7 +39,7 @@ export function Editor({ from, current, close, saved }: EditorProps) {
   const [conflicting, setConflicting] = useState<{ readonly value: StoredKey | undefined } | undefined>(undefined);
   const { run, isBusy, error } = useAction();
   const form = useRef<HTMLFormElement>(null);
-  /** The value of a save that has failed with an error. The member may have applied it. */
+  /** The value of a save whose response was lost. The member may have applied it. */
   const inDoubt = useRef<ByteText | undefined>(undefined);
   const area = useRef<HTMLTextAreaElement>(null);
   useEffect(() => {
@@ -54,17 +54,25 @@ export function Editor({ from, current, close, saved }: EditorProps) {
   const value = fromText(!keepsOneLine ? text : !isDirty ? stored : onOneLine(text, stored));
   const isJson = recognise(from.value).form === "json";
   const problem = isJson ? jsonProblem(text) : undefined;
-  const isOwn = current !== undefined && current.value === inDoubt.current;
-  const isStale = conflicting === undefined && past.value === undefined && current?.modRevision !== from.modRevision && !isOwn;
+  // That save was guarded by `base`, so only the very next version can be its result.
+  const isOwn = (one: StoredKey | undefined): one is StoredKey =>
+    one !== undefined && one.value === inDoubt.current && Number(one.version) === Number(base?.version ?? 0) + 1;
+  const isStale =
+    conflicting === undefined && past.value === undefined && !isBusy && current?.modRevision !== base?.modRevision && !isOwn(current);
 
+  const write = async (): Promise<Outcome> => {
+    const outcome = base === undefined ? await createKey(from.key, value, from.lease) : await changeKey(base, value);
+    if (outcome.written || !isOwn(outcome.current)) return outcome;
+    setBase(outcome.current);
+    return changeKey(outcome.current, value);
+  };
   const save = async (): Promise<void> => {
     // The disabled button would lose the focus, and a second Enter must not overwrite a conflict.
     form.current?.focus();
-    const earlier = inDoubt.current;
-    inDoubt.current = value;
-    let outcome = base === undefined ? await createKey(from.key, value, from.lease) : await changeKey(base, value);
-    if (!outcome.written && outcome.current !== undefined && outcome.current.value === earlier)
-      outcome = await changeKey(outcome.current, value);
+    const outcome = await write().catch((failure: unknown) => {
+      if (isInDoubt(failure)) inDoubt.current = value;
+      throw failure;
+    });
     if (outcome.written) {
       saved();
       close();

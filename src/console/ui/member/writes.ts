@@ -81,8 +81,8 @@ export type Outcome =
 const txn = (request: object, range?: KeyRange): Promise<TxnResponse> => writeV3("kv/txn", request, range);
 
 const PERMISSION_DENIED = 7;
-/** After these errors, the member may have applied the write: no response, a timeout, no leader. */
-const IN_DOUBT = [UNREACHABLE, 4, 14];
+/** Whether the member may have applied the write: no response, a timeout, no leader. */
+export const isInDoubt = (error: unknown): boolean => error instanceof CallError && [UNREACHABLE, 4, 14].includes(error.code);
 /** A backfill can change the keys that a record owns between their read and the write. */
 const UPKEEP_ATTEMPTS = 3;
 
@@ -155,10 +155,11 @@ const absent = unchanged("0");
 let inDoubt: { readonly id: string; readonly after: bigint } | undefined;
 
 /** The revision of `write`, if the key's last change is exactly that write and is past `after`. */
-async function appliedAt({ key, value }: KeyWrite, guard: Guard, after: bigint): Promise<string | undefined> {
+async function appliedAt({ key, value, lease }: KeyWrite, guard: Guard, after: bigint): Promise<string | undefined> {
   const current = await readKey(key);
   const revision = current?.modRevision ?? (await lastChange(key));
   if (current?.value !== value || revision === undefined || BigInt(revision) <= after) return undefined;
+  if (lease !== undefined && current?.lease !== lease) return undefined;
   const isNext = guard === absent ? current?.version === "1" : (await lastChange(key, revision)) === guard.mod_revision;
   return isNext ? revision : undefined;
 }
@@ -174,7 +175,7 @@ async function guarded(write: KeyWrite, guard: Guard, ...operations: object[]): 
     const raw = response.responses?.[0]?.response_range?.kvs?.[0];
     return { written: false, current: raw === undefined ? undefined : stored(raw) };
   } catch (error) {
-    if (!(error instanceof CallError && IN_DOUBT.includes(error.code))) throw error;
+    if (!isInDoubt(error)) throw error;
     const revision = await appliedAt(write, guard, attempt.after).catch(() => undefined);
     inDoubt = revision === undefined ? attempt : undefined;
     if (revision === undefined) throw error;
