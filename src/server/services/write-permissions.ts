@@ -16,7 +16,7 @@ import type { WriteRequest } from "../space/write-cost.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, type CurrentStateCore } from "./current-state.ts";
 
-type WriterCore = CurrentStateCore & Pick<ServiceCore, "byEtcdRules" | "config">;
+type WriterCore = CurrentStateCore & Pick<ServiceCore, "byEtcdRules" | "config" | "state">;
 type Caller = Identity | undefined | Promise<Identity>;
 
 const NO_LEASES: AttachedKeys = { attachedKeys: () => [], approvalsOf: () => undefined };
@@ -24,7 +24,8 @@ const NO_LEASES: AttachedKeys = { attachedKeys: () => [], approvalsOf: () => und
 /** Undefined if the write may proceed immediately. A read-only transaction is checked as a read. */
 export function checkWriter(core: WriterCore, request: WriteRequest, context: CallContext): Promise<undefined> | undefined {
   const { access } = core;
-  if (!access.enabled || ("success" in request && isReadOnly(request))) return undefined;
+  // As in etcd, an alarm's error comes first. No put is applied then, so none can harm a neighbour.
+  if (!access.enabled || core.state.alarms.any || ("success" in request && isReadOnly(request))) return undefined;
   let caller: Caller;
   try {
     caller = access.identify(context);
