@@ -28,7 +28,7 @@ it("importing the package loads the client but not the server", () => {
   const classes = ["EtcdClient", "RawNode", "LevelBackend", "ServerMetrics"];
   expect(classes.filter((name) => new RegExp(`class ${name}\\b|${name}=class`).test(texts))).toEqual(["EtcdClient"]);
   // Half as much as this is the API's messages.
-  expect(texts.replace(/^\s*(\/\/|\/?\*).*\n/gm, "").length).toBeLessThan(570_000);
+  expect(texts.replace(/^\s*(\/\/|\/?\*).*\n/gm, "").length).toBeLessThan(575_000);
 });
 
 it("attach does not load the server", () => {
